@@ -13,6 +13,7 @@
 mod causes;
 mod columns;
 mod comparison;
+mod html;
 mod packets;
 mod page;
 mod picture;
@@ -23,6 +24,7 @@ mod unnumbered;
 pub use causes::{Past, past};
 pub use columns::{Tone, View, columns, message_types};
 pub use comparison::side_by_side;
+pub use html::{document, escaped};
 pub use page::page;
 pub use picture::{PICTURE_EVENTS, picture};
 pub use reading::read_diagram;

@@ -25,6 +25,7 @@ use serde_json::json;
 
 use crate::base::NodeName;
 use crate::diagram::columns::message_types;
+use crate::diagram::html::document;
 use crate::diagram::{Cause, Diagram, Fate, NoteKind, StepKind};
 use crate::wire::StateChange;
 
@@ -39,19 +40,7 @@ const PIECE_BYTES: usize = 64 * 1024;
 #[must_use]
 pub fn page(diagram: &Diagram, title: &str) -> String {
     let data = elements(&data(diagram, title));
-    let template = PAGE.replacen("<head>", "<head>\n<meta name=\"generator\" content=\"splitbrain\">", 1);
-    let title = title.replace('&', "&amp;").replace('<', "&lt;");
-    let parts = [("<!--title-->", &*title), ("/*style*/", STYLE), ("/*script*/", SCRIPT), ("<!--data-->", &data)];
-    // The parts are inserted from the beginning to the end, so that no placeholder is looked for in text of the user's.
-    let mut page = String::with_capacity(PAGE.len() + STYLE.len() + SCRIPT.len() + data.len());
-    let mut rest = template.as_str();
-    for (place, part) in parts {
-        let (before, after) = rest.split_once(place).expect("the page has a place for each part, in this order");
-        page.push_str(before);
-        page.push_str(part);
-        rest = after;
-    }
-    page + rest
+    document(title, STYLE, &format!("{PAGE}<script>{SCRIPT}</script>\n{data}"))
 }
 
 /// Splits the data into elements. The script of the page joins their texts again.
