@@ -81,6 +81,7 @@ pub fn calls(history: &[Timed]) -> Vec<Call> {
         let key = value(one.key as u64);
         let client = u32::try_from(one.client).expect("there are few clients");
         Call {
+            event: 0,
             process: i64::from(client),
             client: NodeName::client(client),
             server: None,

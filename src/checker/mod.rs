@@ -22,4 +22,6 @@ mod word;
 pub use operation::ModelName;
 pub use search::Budget;
 pub use sessions::judge_sessions;
-pub use verdict::{Explanation, Guarantee, HistoryVerdict, Question, explanation, judge, verdict_word};
+pub use verdict::{
+    Explanation, Guarantee, HistoryVerdict, Question, explanation, impossible_answer, judge, verdict_word,
+};

@@ -29,6 +29,8 @@ pub(super) struct CheckedOperation {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Command {
     pub text: String,
+    /// The event of the trace in which the operation began.
+    pub event: u64,
     pub begun: Time,
     pub ended: Time,
 }
@@ -80,6 +82,7 @@ impl CheckedOperation {
         };
         let command = matches!(call.request, Request::Operation(_)).then(|| Command {
             text: call.command(),
+            event: call.event,
             begun: call.begun.at,
             ended: call.ended.unwrap_or(call.begun).at,
         });

@@ -10,6 +10,7 @@ use crate::base::{NodeName, Verdict, counted};
 use crate::checker::verdict::HistoryVerdict;
 use crate::history::{Call, CallOutcome};
 use crate::store::{Operation, Value};
+use crate::trace::Problem;
 use crate::wire::Stamp;
 
 /// A write that a client has made or read, with the call that did so.
@@ -33,7 +34,7 @@ struct Session<'h> {
 #[must_use]
 pub fn judge_sessions(calls: &[Call]) -> HistoryVerdict {
     let mut sessions: BTreeMap<NodeName, Session<'_>> = BTreeMap::new();
-    let (mut judged, mut violated) = (0, Vec::new());
+    let (mut judged, mut violated) = (0, Vec::<Problem>::new());
     for (index, call) in calls.iter().enumerate().filter(|(_, call)| call.succeeded().is_some()) {
         let session = sessions.entry(call.client).or_default();
         if call.stamp().is_some() || session.keys.contains_key(call.operation().key()) {
@@ -48,14 +49,14 @@ pub fn judge_sessions(calls: &[Call]) -> HistoryVerdict {
     let (verdict, text) = match (judged, violated.is_empty()) {
         (0, _) => (Verdict::Undecided, "no answer shows which write it is about".to_owned()),
         (_, true) => (Verdict::Passed, exercised),
-        (_, false) => (Verdict::Failed, format!("{exercised}\n{}", violated.join("\n"))),
+        (_, false) => (Verdict::Failed, violated.iter().fold(exercised, |text, problem| text + "\n" + &problem.text)),
     };
-    HistoryVerdict { verdict, text }
+    HistoryVerdict { verdict, text, problems: violated }
 }
 
 impl<'h> Session<'h> {
     /// Adds an answer to what the client knows. Returns an explanation if the answer is older than that.
-    fn take(&mut self, call: &'h Call) -> Option<String> {
+    fn take(&mut self, call: &'h Call) -> Option<Problem> {
         let (key, is_read) = (call.operation().key(), call.written().is_none());
         // A write must be newer than all that its client knows, of any key. A read must not be older than what its
         // client knows of this key.
@@ -83,7 +84,7 @@ impl<'h> Session<'h> {
 
 /// Judges a value without a stamp, by the client's last write of the key that the same server acknowledged before. The
 /// outer result is `None` if there is no such write, and the inner one if the read may find this value.
-fn flaw_of_value(before: &[Call], read: &Call) -> Option<Option<String>> {
+fn flaw_of_value(before: &[Call], read: &Call) -> Option<Option<Problem>> {
     if read.written().is_some() {
         return None;
     }
@@ -102,7 +103,7 @@ fn flaw_of_value(before: &[Call], read: &Call) -> Option<Option<String>> {
 }
 
 /// Describes the guarantee that an answer breaks, with the write that the client knew already.
-fn explain(call: &Call, known: &Call) -> String {
+fn explain(call: &Call, known: &Call) -> Problem {
     let [is_read, was_read] = [call, known].map(|call| call.written().is_none());
     let guarantee = match (is_read, was_read) {
         (true, false) => "read your writes",
@@ -122,7 +123,8 @@ fn explain(call: &Call, known: &Call) -> String {
         format!("\n  {answered}  {}: {answer}{server}", call.command())
     };
     let what = if is_read { "this answer is older" } else { "this write counts as older" };
-    format!("{guarantee}: {what} than what the client knew{}{}", line(known), line(call))
+    let text = format!("{guarantee}: {what} than what the client knew{}{}", line(known), line(call));
+    Problem::of([call.event], text).against([known.event])
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use crate::checker::operation::{
 use crate::checker::search::{Budget, Candidate, Found, search};
 use crate::checker::{ordered, register, sequential};
 use crate::history::{Call, HistoryError};
+use crate::trace::{Exhibit, Problem};
 
 /// How many operations an explanation shows.
 const SHOWN: usize = 12;
@@ -20,6 +21,16 @@ pub struct HistoryVerdict {
     pub verdict: Verdict,
     /// The first line says what was checked. Further lines say why the history does not hold, or is undecided.
     pub text: String,
+    /// The violations that the text describes, as far as they name calls.
+    pub problems: Vec<Problem>,
+}
+
+impl HistoryVerdict {
+    /// Returns a result that names no call.
+    #[must_use]
+    pub fn new(verdict: Verdict, text: String) -> Self {
+        Self { verdict, text, problems: Vec::new() }
+    }
 }
 
 /// What a history is judged by.
@@ -97,12 +108,12 @@ fn judge_operations(
 ) -> HistoryVerdict {
     if operations.is_empty() {
         let text = "no operation is known to have happened".to_owned();
-        return HistoryVerdict { verdict: Verdict::Undecided, text };
+        return HistoryVerdict::new(Verdict::Undecided, text);
     }
     if let Some(foreign) = operations.iter().find(|operation| !model.has(&operation.action)) {
         let (action, line) = (foreign.action.in_words(foreign.ended.is_some()), foreign.begun_text());
         let text = format!("`{action}`, begun in line {line}, does not fit the other operations, or --model");
-        return HistoryVerdict { verdict: Verdict::Mistake, text };
+        return HistoryVerdict::new(Verdict::Mistake, text);
     }
     let Evidence { order, violated, undecided } = match question.guarantee {
         Guarantee::Linearizable => judge_keys(operations, model, question.shown_by, budget),
@@ -116,10 +127,10 @@ fn judge_operations(
     let (verdict, more) = match (violated.is_empty(), undecided.is_empty()) {
         (true, true) => (Verdict::Passed, if question.with_order { in_order() } else { Vec::new() }),
         (true, false) => (Verdict::Undecided, undecided),
-        (false, _) => (Verdict::Failed, violated),
+        (false, _) => (Verdict::Failed, violated.iter().map(|problem| problem.text.clone()).collect()),
     };
     let text = std::iter::once(exercised).chain(more).collect::<Vec<_>>().join("\n");
-    HistoryVerdict { verdict, text }
+    HistoryVerdict { verdict, text, problems: violated }
 }
 
 /// Returns the line for an operation in an order that explains all answers.
@@ -133,7 +144,7 @@ fn line_of_order(operation: &CheckedOperation) -> String {
 #[derive(Default)]
 struct Evidence {
     order: Vec<usize>,
-    violated: Vec<String>,
+    violated: Vec<Problem>,
     undecided: Vec<String>,
 }
 
@@ -149,11 +160,12 @@ fn judge_keys(all: &[CheckedOperation], model: ModelName, shown_by: Option<&str>
                 evidence.violated.push(explain(&name, shown_by, (&operations, place), model, budget));
             }
             Explanation::NoneUpTo(place) => {
-                evidence.violated.push(format!(
+                let text = format!(
                     "{name} is not linearizable: nothing explains all answers up to {}; to find the first wrong one takes \
                      more time or memory than there is",
                     operations[place].ended_text()
-                ));
+                );
+                evidence.violated.push(text.into());
             }
             Explanation::TooLarge => evidence.undecided.push(too_many(&name, operations.len())),
         }
@@ -179,7 +191,9 @@ fn judge_whole(operations: &[CheckedOperation], model: ModelName, budget: &Budge
             if part.len() > SHOWN {
                 text.push_str(&format!("\n  and {} more", part.len() - SHOWN));
             }
-            evidence.violated.push(text);
+            evidence
+                .violated
+                .push(Problem::of(events_of(part.iter().take(SHOWN).map(|place| operations[*place])), text));
         }
     }
     evidence
@@ -321,7 +335,7 @@ fn explain(
     (operations, broken): (&[&CheckedOperation], usize),
     model: ModelName,
     budget: &Budget<'_>,
-) -> String {
+) -> Problem {
     let broken = operations[broken];
     let end = &broken.ended.expect("it was answered");
     let place = if broken.command.is_some() { "at" } else { "in line" };
@@ -343,39 +357,93 @@ fn explain(
         let (begun, words) = (operation.begun_text(), operation.in_words(ended.is_some()));
         text.push_str(&format!("\n{mark} {begun} to {until}  {words}"));
     }
-    if let HistoryAction::Read(found) = &broken.action {
-        let possible = possible_reads(operations, broken, (found, *end), model, budget);
-        if !possible.is_empty() {
-            text.push_str(&format!("\n  possible was: {}", possible.join(", ")));
-        }
+    let is_read = matches!(broken.action, HistoryAction::Read(_));
+    let is_drawn = broken.command.is_some();
+    let possible = if is_read || is_drawn { possible_values(operations, broken, model, budget) } else { Vec::new() };
+    if is_read && !possible.is_empty() {
+        text.push_str(&format!("\n  possible was: {}", possible.join(", ")));
     }
-    if let Some(command) = &broken.command {
-        let show = shown_by.unwrap_or("master show SCRIPT");
-        text.push_str(&format!("\n  what led to it: {show} --why '{}'", command.text));
-    }
-    text
+    let Some(command) = &broken.command else { return text.into() };
+    let show = shown_by.unwrap_or("master show SCRIPT");
+    text.push_str(&format!("\n  what led to it: {show} --why '{}'", command.text));
+    Problem { text, ..register_problem((operations, broken), possible, model, budget) }
+}
+
+/// Returns the problem, without a text, of the call at index `broken`, whose answer is the first that nothing explains.
+/// The calls are those for [`explanation`], of a register.
+///
+/// # Panics
+/// A call is none that checkers know, or that at `broken` was not answered.
+#[must_use]
+pub fn impossible_answer(calls: &[Call], broken: usize, budget: &Budget<'_>) -> Problem {
+    let model = ModelName::Register;
+    let operations = operations_of(calls, model).expect("the calls are operations on keys");
+    let operations: Vec<_> = operations.iter().collect();
+    let broken = operations.iter().find(|operation| operation.begun == calls[broken].begun.number);
+    let broken = *broken.expect("an answered call is an operation");
+    register_problem((&operations, broken), possible_values(&operations, broken, model, budget), model, budget)
+}
+
+/// Returns what can be drawn of an impossible answer: the last operations up to it, the write that it contradicts, the
+/// write of the value that it claims, and an order that explains all earlier answers.
+fn register_problem(
+    (operations, broken): (&[&CheckedOperation], &CheckedOperation),
+    possible: Vec<String>,
+    model: ModelName,
+    budget: &Budget<'_>,
+) -> Problem {
+    let end = broken.ended.expect("it was answered");
+    let has_begun = |operation: &&CheckedOperation| operation.begun <= end;
+    let before: Vec<_> = operations.iter().copied().filter(has_begun).collect();
+    let earlier = candidates(operations, end - 1);
+    let order = if let Found::Order(order) = find_order(&earlier, model, budget) { order } else { Vec::new() };
+    let operation_of = |index: usize| before[before.partition_point(|other| other.begun < earlier[index].begun)];
+    let order: Vec<_> = order.into_iter().map(operation_of).filter(|other| other.begun != broken.begun).collect();
+    let is_acknowledged_before = |other: &CheckedOperation| other.ended.is_some_and(|ended| ended < broken.begun);
+    let witness = order.iter().copied().rfind(|other| !other.action.is_read() && is_acknowledged_before(other));
+    let claimed = match &broken.action {
+        HistoryAction::Read(Some(value)) | HistoryAction::Replace(value, _) => Some(value),
+        _ => None,
+    };
+    let source = order.iter().copied().rfind(|other| match &other.action {
+        HistoryAction::Write(value) | HistoryAction::Replace(_, value) => Some(value) == claimed,
+        _ => false,
+    });
+    let last = before[before.len().saturating_sub(SHOWN)..].iter().copied();
+    let mut calls = events_of(last.chain(witness).chain(source).chain([broken]));
+    calls.sort_unstable();
+    calls.dedup();
+    let order = events_of(order).into_iter().filter(|event| calls.contains(event)).collect();
+    let exhibit = Some(Exhibit::Register { calls, order, possible });
+    Problem { text: String::new(), wrong: events_of([broken]), witnesses: events_of(witness), exhibit }
+}
+
+/// Returns the events in which operations of a run began.
+fn events_of<'h>(operations: impl IntoIterator<Item = &'h CheckedOperation>) -> Vec<u64> {
+    operations.into_iter().filter_map(|operation| Some(operation.command.as_ref()?.event)).collect()
 }
 
 /// How many values are tried in place of an impossible one.
 const TRIED: usize = 20;
 
-/// Returns values that the broken read could have found instead.
-fn possible_reads(
+/// Returns values that a read in place of the broken operation could have found.
+fn possible_values(
     operations: &[&CheckedOperation],
     broken: &CheckedOperation,
-    (found, end): (&Option<String>, u64),
     model: ModelName,
     budget: &Budget<'_>,
 ) -> Vec<String> {
+    let end = broken.ended.expect("it was answered");
     // The latest values are tried first: they are the likeliest.
-    let written = operations.iter().rev().filter_map(|operation| match &operation.action {
+    let begun = operations.iter().rev().filter(|operation| operation.begun <= end);
+    let written = begun.filter_map(|operation| match &operation.action {
         HistoryAction::Write(value) | HistoryAction::Replace(_, value) => Some(Some(value.clone())),
         HistoryAction::Read(value) => Some(value.clone()),
         _ => None,
     });
     let mut values: Vec<Option<String>> = Vec::new();
-    for value in written.chain([None]).filter(|value| value != found) {
-        if !values.contains(&value) {
+    for value in written.chain([None]).filter(|value| broken.action != HistoryAction::Read(value.clone())) {
+        if values.len() < TRIED && !values.contains(&value) {
             values.push(value);
         }
     }
@@ -387,7 +455,7 @@ fn possible_reads(
             .collect();
         matches!(find_order(&candidates(&operations, end), model, budget), Found::Order(_))
     };
-    let mut possible: Vec<_> = values.iter().take(TRIED).filter(|value| is_possible(value)).collect();
+    let mut possible: Vec<_> = values.iter().filter(|value| is_possible(value)).collect();
     possible.sort();
     possible.into_iter().map(|value| value.clone().unwrap_or_else(|| "no value".to_owned())).collect()
 }

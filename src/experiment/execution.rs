@@ -85,7 +85,7 @@ fn continue_workload(experiment: &mut Experiment) -> Result<bool, RunError> {
         // Wrong answers are findings of the `workload` command, not of the command that is being executed.
         let command = run.command.clone();
         experiment.on_behalf_of(command, |experiment| {
-            wrong_answers.iter().try_for_each(|wrong| experiment.report_finding(wrong))
+            wrong_answers.into_iter().try_for_each(|wrong| experiment.report_problem(wrong))
         })?;
     }
     Ok(has_acted)

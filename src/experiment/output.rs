@@ -71,7 +71,7 @@ impl Observer for Warnings {
             Event::Script(ScriptEvent::Warning { line, text, details }) => {
                 self.sink.line(format_args!("warning: {}:{line}: {text}: {details}", self.script))
             }
-            Event::Script(ScriptEvent::Finding { line, text }) => {
+            Event::Script(ScriptEvent::Finding { line, text, .. }) => {
                 self.sink.line(format_args!("failed: {}:{line}: {text}", self.script))
             }
             _ => Ok(()),

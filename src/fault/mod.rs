@@ -50,6 +50,24 @@ pub enum LinkFault {
     Delay(Delay),
 }
 
+impl LinkFault {
+    /// Returns the name of the command that sets such a fault.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Cut(_) => "cut",
+            Self::Filter(FilterAction::Drop) => "drop",
+            Self::Filter(FilterAction::Hold) => "hold",
+            Self::Filter(FilterAction::Deliver) => "deliver",
+            Self::Loss(_) => "loss",
+            Self::Duplicate { .. } => "duplicate",
+            Self::Reorder(_) => "reorder",
+            Self::Rate(_) => "rate",
+            Self::Delay(_) => "delay",
+        }
+    }
+}
+
 /// The command that cut a link. A link with cuts in both layers is open again when both are lifted.
 ///
 /// There are two layers because `joinServer` mends the cuts between a server that comes back and other nodes. It must

@@ -24,6 +24,8 @@ pub struct Call {
     pub server: Option<NodeName>,
     /// What the client asks for.
     pub request: Request,
+    /// The number of the event of the trace in which the call began; 0 in histories of other tools.
+    pub event: u64,
     /// When the call began.
     pub begun: Moment,
     /// When the client got the answer, or gave up; `None` while the call is in progress.
@@ -149,6 +151,7 @@ impl Call {
             client,
             server: Some(server),
             request: Request::Message(body),
+            event: 0,
             begun,
             ended: None,
             outcome: CallOutcome::Unknown,

@@ -128,7 +128,8 @@ impl History {
         let begun = self.next_moment(header);
         let (workload, is_last) = (workload.cloned(), workload.is_some_and(|workload| workload.is_last));
         let (ended, outcome) = (None, CallOutcome::Unknown);
-        let call = Call { process, client, server, request, begun, ended, outcome, workload, is_last };
+        let call =
+            Call { process, client, server, request, event: header.event, begun, ended, outcome, workload, is_last };
         let place = match &mut self.output {
             Output::Lines(sink, line) => {
                 write_line(line, header, &call, ("invoke", None));

@@ -73,6 +73,8 @@ struct Header {
 
 #[derive(Deserialize)]
 struct Line<'a> {
+    #[serde(default)]
+    event: u64,
     time: u64,
     process: i64,
     r#type: Phase,
@@ -220,7 +222,7 @@ impl Line<'_> {
         fn value<T: DeserializeOwned>(value: &RawValue) -> serde_json::Result<T> {
             serde_json::from_str(value.get())
         }
-        let Line { time, process, r#type: phase, f, key, client, server, stamp, workload, error, .. } = self;
+        let Line { event, time, process, r#type: phase, f, key, client, server, stamp, workload, error, .. } = self;
         let begun = Moment { number, at: Time(time / NANOSECONDS_IN_A_MICROSECOND) };
         let mut found = None;
         let request = match key {
@@ -259,7 +261,7 @@ impl Line<'_> {
         let is_last = workload.as_ref().is_some_and(|workload| workload.is_last);
         // Other tools may write a history without clients. Then each process counts as one.
         let client = client.unwrap_or_else(|| NodeName::client(u32::try_from(process).unwrap_or(u32::MAX)));
-        Ok(Call { process, client, server, request, begun, ended: None, outcome, workload, is_last })
+        Ok(Call { process, client, server, request, event, begun, ended: None, outcome, workload, is_last })
     }
 }
 

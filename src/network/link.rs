@@ -260,6 +260,11 @@ impl Link {
         })
     }
 
+    /// Returns all faults in force.
+    pub fn active_faults(&self) -> impl Iterator<Item = &ActiveFault> {
+        self.faults.values().flatten()
+    }
+
     /// Returns all faults in their order of precedence; within a kind from the newest to the oldest.
     pub fn status(&self) -> Vec<FaultRule> {
         self.faults.values().flat_map(|faults| faults.iter().rev()).map(|fault| fault.rule.clone()).collect()

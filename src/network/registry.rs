@@ -21,6 +21,11 @@ pub struct FaultId {
 }
 
 impl FaultId {
+    /// Returns the position of the command among all that were registered, from 1.
+    pub(super) fn number(&self) -> u64 {
+        self.number
+    }
+
     /// Returns the key of the draws that the command makes: the seed, its canonical text, and how often the same text
     /// came before.
     #[must_use]
@@ -48,6 +53,8 @@ pub(super) struct FaultRegistry {
     occurrences: BTreeMap<String, u64>,
     /// The number of commands so far.
     given: u64,
+    /// The number of commands whose faults are over.
+    pub ended: u64,
     /// The faults in force, by the number of their command.
     in_force: BTreeMap<u64, FaultEffects>,
     /// The warnings about faults that are over and had no effect, until [`FaultRegistry::take_unused`].
@@ -90,6 +97,7 @@ impl FaultRegistry {
         effects.links -= 1;
         if effects.links == 0 {
             let over = self.in_force.remove(&id.number).expect("looked at above");
+            self.ended += 1;
             self.unused.extend(over.unused());
         }
     }

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::{Incarnation, NodeName, Span, Time};
 use crate::fault::{ClockFault, DiskFault};
 use crate::store::Operation;
-use crate::trace::{ConnectionEvent, ConnectionName, LossReason, MessageCounts, MessageName};
+use crate::trace::{ConnectionEvent, ConnectionName, LossReason, MessageCounts, MessageName, Problem};
 use crate::wire::disk::FileName;
 use crate::wire::{Completion, StateChange};
 
@@ -196,6 +196,8 @@ pub enum ScriptEvent<'a> {
         /// The finding in one line, followed by the state that shows it. The lines of that state are indented by two
         /// spaces.
         text: &'a str,
+        /// The problems that the text describes, as far as the check has them as data.
+        problems: &'a [Problem],
     },
 }
 
@@ -218,7 +220,10 @@ impl ScriptEvent<'_> {
             Self::Warning { line, text, details: _ } => {
                 visitor.kind(3, "warning").saved("script_line", line).text("text", text)
             }
-            Self::Finding { line, text } => visitor.kind(4, "finding").saved("script_line", line).text("text", text),
+            Self::Finding { line, text, problems } => {
+                let visitor = visitor.kind(4, "finding").saved("script_line", line).text("text", text);
+                visitor.saved_if_any("problems", (!problems.is_empty()).then_some(problems))
+            }
         }
     }
 }

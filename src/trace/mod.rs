@@ -9,11 +9,13 @@ mod connections;
 mod event;
 mod hash;
 mod json_line;
+mod link_faults;
 mod message;
 mod observer;
 mod packet;
 mod packet_capture;
 mod packet_log;
+mod problem;
 mod saved_trace;
 mod sink;
 mod statistics;
@@ -25,11 +27,15 @@ pub use event::{
 };
 pub use hash::TraceHash;
 pub(crate) use json_line::JsonLine;
+pub use link_faults::{LinkFaults, LinkSet};
 pub use message::{LossReason, MessageCounts, MessageName, is_heartbeat};
 pub use observer::{EventHeader, Leader, Measure, Observer, ServerActivity, ServerMachine, Trace};
 pub use packet::{Segment, ip_packet, is_packet, packet_in_body};
 pub use packet_capture::{PacketCapture, WRITTEN_BY};
 pub use packet_log::PacketLog;
-pub use saved_trace::{Ending, SavedEvent, SavedNodeEvent, SavedTrace, TRACE_VERSION, TraceError, TraceLines};
+pub use problem::{Exhibit, LostElement, Problem};
+pub use saved_trace::{
+    Ending, SavedEvent, SavedLinkFaults, SavedNodeEvent, SavedTrace, TRACE_VERSION, TraceError, TraceLines,
+};
 pub use sink::{Memory, Sink};
 pub use statistics::{Figures, Latencies, Statistics, Traffic};

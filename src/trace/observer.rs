@@ -6,7 +6,7 @@ use std::any::Any;
 
 use crate::base::{NodeName, SystemError, Time};
 use crate::machine::Payload;
-use crate::trace::{Event, LossReason, MessageName};
+use crate::trace::{Event, LinkFaults, LossReason, MessageName};
 
 /// The number and the time of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,6 +50,19 @@ pub trait Observer {
     fn wants_servers(&self) -> bool {
         false
     }
+
+    /// Receives all faults of links that are in force from the next event on, if the observer wants them.
+    ///
+    /// # Errors
+    /// Writing the faults has failed.
+    fn note_link_faults(&mut self, _at: Time, _faults: &[LinkFaults]) -> Result<(), SystemError> {
+        Ok(())
+    }
+
+    /// Returns whether the observer wants the faults of links. Collecting them visits every link.
+    fn wants_link_faults(&self) -> bool {
+        false
+    }
 }
 
 impl Observer for Box<dyn Observer> {
@@ -79,6 +92,14 @@ impl Observer for Box<dyn Observer> {
 
     fn wants_servers(&self) -> bool {
         (**self).wants_servers()
+    }
+
+    fn note_link_faults(&mut self, at: Time, faults: &[LinkFaults]) -> Result<(), SystemError> {
+        (**self).note_link_faults(at, faults)
+    }
+
+    fn wants_link_faults(&self) -> bool {
+        (**self).wants_link_faults()
     }
 }
 
@@ -189,6 +210,26 @@ impl Trace {
     #[must_use]
     pub fn wants_servers(&self) -> bool {
         self.wants_servers
+    }
+
+    /// Returns whether any observer wants the faults of links.
+    #[must_use]
+    pub fn wants_link_faults(&self) -> bool {
+        self.observers.iter().any(|observer| observer.wants_link_faults())
+    }
+
+    /// Returns the number that the next event gets.
+    #[must_use]
+    pub fn next_event(&self) -> u64 {
+        self.events + 1
+    }
+
+    /// Passes the faults of links to every observer.
+    ///
+    /// # Errors
+    /// An observer has failed.
+    pub fn note_link_faults(&mut self, at: Time, faults: &[LinkFaults]) -> Result<(), SystemError> {
+        self.observers.iter_mut().try_for_each(|observer| observer.note_link_faults(at, faults))
     }
 
     /// Passes a measure to every observer that wants measures.

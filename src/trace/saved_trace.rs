@@ -6,13 +6,13 @@
 
 use std::io::BufRead;
 
-use serde::Deserialize;
 use serde::de::Error as _;
+use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use crate::base::{NodeName, SystemError};
+use crate::base::{NodeName, SystemError, Time};
 use crate::trace::json_line::JsonLine;
-use crate::trace::{Event, EventHeader, Memory, Observer, Sink};
+use crate::trace::{Event, EventHeader, LinkFaults, Memory, Observer, ScriptEvent, Sink};
 use crate::wire::disk::FileName;
 
 /// The version of the format. It grows when a field or a kind of event is removed or changes its meaning, but not when
@@ -23,6 +23,21 @@ pub const TRACE_VERSION: u32 = 1;
 pub struct TraceLines {
     sink: Sink,
     line: JsonLine,
+    /// The text of the command that is being executed.
+    command: String,
+    /// The faults of links in the last line of the kind `faults`.
+    faults: Vec<SavedLinkFaults>,
+}
+
+/// Faults of links in the saved trace.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SavedLinkFaults {
+    /// The command that has put the faults in force. Each line repeats the text, because a temporary record may leave
+    /// out the event of that command.
+    pub text: String,
+    /// The faults.
+    #[serde(flatten)]
+    pub faults: LinkFaults,
 }
 
 impl TraceLines {
@@ -34,7 +49,7 @@ impl TraceLines {
     pub fn new(sink: Sink) -> Result<Self, SystemError> {
         let mut line = JsonLine::default();
         sink.bytes(line.begin().field("format", "splitbrain trace").field("version", TRACE_VERSION).end())?;
-        Ok(Self { sink, line })
+        Ok(Self { sink, line, command: String::new(), faults: Vec::new() })
     }
 
     /// Creates an observer that writes to memory, and returns that memory too.
@@ -48,12 +63,32 @@ impl TraceLines {
 
 impl Observer for TraceLines {
     fn observe(&mut self, header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
+        if let Event::Script(ScriptEvent::Command { text } | ScriptEvent::ConditionMet { text }) = event {
+            (*text).clone_into(&mut self.command);
+        }
         let line = self.line.begin().field("event", header.event).field("at", header.at);
         self.sink.bytes(event.visit(line).end())?;
         if matches!(event, Event::Stopped { .. } | Event::End { .. }) { self.sink.flush() } else { Ok(()) }
     }
 
     fn wants_lines(&self) -> bool {
+        true
+    }
+
+    fn note_link_faults(&mut self, at: Time, faults: &[LinkFaults]) -> Result<(), SystemError> {
+        let with_text = |faults: &LinkFaults| {
+            let known = self.faults.iter().find(|known| known.faults.command == faults.command);
+            SavedLinkFaults { text: known.map_or(&self.command, |known| &known.text).clone(), faults: faults.clone() }
+        };
+        let faults: Vec<_> = faults.iter().map(with_text).collect();
+        if faults == self.faults {
+            return Ok(());
+        }
+        self.faults = faults;
+        self.sink.bytes(self.line.begin().field("at", at).field("kind", "faults").field("in_force", &self.faults).end())
+    }
+
+    fn wants_link_faults(&self) -> bool {
         true
     }
 }

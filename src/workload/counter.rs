@@ -91,7 +91,10 @@ impl Workload for Counter {
         for operation in operations.iter().filter(|operation| operation.is_last) {
             let Some(value) = operation.answer().and_then(|answer| answer["value"].as_i64()) else { continue };
             if !sums.contains(&value) {
-                report.problems.push(format!("{} has {value} in the end; the sum is {expected}", operation.asked()));
+                report.wrong_answer(
+                    operation,
+                    format!("{} has {value} in the end; the sum is {expected}", operation.asked()),
+                );
             }
         }
         note_silent_servers(operations, &mut report);

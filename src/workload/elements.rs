@@ -6,6 +6,7 @@ use serde_json::{Value as Json, json};
 
 use crate::base::{Dice, NodeName, Span};
 use crate::history::{Call, CallOutcome, kind_of_body};
+use crate::trace::{Exhibit, LostElement, Problem};
 use crate::workload::{
     Figure, Topology, Workload, WorkloadKind, WorkloadOptions, WorkloadReport, expect_field, note_silent_servers,
 };
@@ -132,7 +133,7 @@ impl Workload for Elements {
             self.note_absent(read, &mut elements);
         }
         note_silent_servers(operations, &mut report);
-        self.conclude(&elements, &mut report);
+        self.conclude(&elements, &reads, &mut report);
         report
     }
 }
@@ -165,6 +166,8 @@ fn found<'a>(read: &'a Call, field: &str) -> impl Iterator<Item = &'a Json> {
 
 /// How many elements a problem lists.
 const SHOWN: usize = 10;
+/// How many elements the grid of a problem has.
+const GRID_ELEMENTS: usize = 60;
 
 impl Elements {
     /// Notes which known elements a read lacked.
@@ -198,13 +201,32 @@ impl Elements {
                     known.note_known(ended.number, ended.at.0);
                 }
                 None if self.others.contains(&element.to_string()) => {}
-                None => report.problems.push(format!("{} has {element}, which nobody added", read.asked())),
+                None => report.wrong_answer(read, format!("{} has {element}, which nobody added", read.asked())),
             }
         }
     }
 
+    /// Returns whether a final read is one that lacks an element. Another client of its server may have found all.
+    fn lacks_any(&self, read: &Call, elements: &[Element<'_>]) -> bool {
+        let found: BTreeSet<_> = found(read, self.words.elements).filter_map(|one| self.index_of(one)).collect();
+        let mut missing = elements.iter().enumerate().filter(|(_, element)| element.missing_at.contains(&read.asked()));
+        missing.any(|(index, _)| !found.contains(&index))
+    }
+
+    /// Returns which of these servers lacks which element in the end.
+    fn grid(&self, elements: &[Element<'_>], servers: BTreeSet<NodeName>) -> Exhibit {
+        let mut missing = elements.iter().enumerate().filter(|(_, element)| !element.missing_at.is_empty());
+        let row = |(index, element): (usize, &Element<'_>)| LostElement {
+            element: self.name(index),
+            added: element.added.map_or(0, |call| call.event),
+            lacking: element.missing_at.clone(),
+        };
+        let lost = missing.by_ref().take(GRID_ELEMENTS).map(row).collect();
+        Exhibit::Elements { servers: servers.into_iter().collect(), lost, more: missing.count() }
+    }
+
     /// Reports the elements that servers lack in the end, and the figures.
-    fn conclude(&self, elements: &[Element<'_>], report: &mut WorkloadReport) {
+    fn conclude(&self, elements: &[Element<'_>], reads: &[&Call], report: &mut WorkloadReport) {
         let known: Vec<_> = elements.iter().enumerate().filter(|(_, element)| element.known.is_some()).collect();
         let (mut lost, mut repeated) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<_, Vec<_>>::new());
         for (index, element) in &known {
@@ -215,13 +237,15 @@ impl Elements {
         report.warnings.extend(
             repeated.iter().map(|(server, elements)| format!("{server} names more than once: {}", shortened(elements))),
         );
+        let final_reads = || reads.iter().filter(|read| read.is_last);
+        // One grid shows all servers, so only the first problem has it.
+        let mut exhibit = Some(self.grid(elements, final_reads().map(|read| read.asked()).collect()));
         for (server, missing) in &lost {
-            let count = missing.len();
-            report.problems.push(format!(
-                "{server} lacks {count} of {} in the end: {}",
-                known.len(),
-                shortened(missing)
-            ));
+            let text =
+                format!("{server} lacks {} of {} in the end: {}", missing.len(), known.len(), shortened(missing));
+            let lacks = |read: &&&Call| read.asked() == *server && self.lacks_any(read, elements);
+            let wrong = final_reads().find(lacks).map(|read| read.event);
+            report.problems.push(Problem { exhibit: exhibit.take(), ..Problem::of(wrong, text) });
         }
         let is_lost = |element: &Element<'_>| !element.missing_at.is_empty();
         // Returns the stable latency of an element: from when it was known to the last read that lacked it. A read that

@@ -1,7 +1,6 @@
 //! Finds cycles of dependencies between transactions, and decides which of them an isolation level forbids.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::fmt;
 
 use crate::history::{Call, CallOutcome};
 
@@ -153,14 +152,15 @@ pub(super) enum Relation {
     RealTime,
 }
 
-impl fmt::Display for Relation {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(match self {
-            Self::WriteWrite => "(the next one overwrites it)",
-            Self::WriteRead => "(the next one reads its write)",
-            Self::ReadWrite => "(the next one overwrites what it read)",
-            Self::RealTime => "(the next one begins after its end)",
-        })
+impl Relation {
+    /// Returns why a transaction comes before the next one of a cycle.
+    pub fn reason(self) -> &'static str {
+        match self {
+            Self::WriteWrite => "the next one overwrites it",
+            Self::WriteRead => "the next one reads its write",
+            Self::ReadWrite => "the next one overwrites what it read",
+            Self::RealTime => "the next one begins after its end",
+        }
     }
 }
 

@@ -6,6 +6,7 @@ use serde_json::{Value as Json, json};
 
 use crate::base::Dice;
 use crate::history::Call;
+use crate::trace::Problem;
 use crate::workload::{Figure, Workload, WorkloadKind, WorkloadOptions, WorkloadReport, expect_field};
 
 pub(super) const KAFKA: WorkloadKind = WorkloadKind {
@@ -156,22 +157,21 @@ impl Workload for Logs {
             let offsets = |of: &BTreeSet<u64>| of.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
             if !passed.is_empty() {
                 let offsets = offsets(&passed);
-                report
-                    .problems
-                    .push(format!("log {key} was read beyond these offsets, and nobody ever read them: {offsets}"));
+                let text = format!("log {key} was read beyond these offsets, and nobody ever read them: {offsets}");
+                report.problems.push(Problem::from(text).against(log.first_send(&passed)));
             }
             if !gone.is_empty() {
                 let offsets = offsets(&gone);
-                report.problems.push(format!(
-                    "log {key} had messages at these offsets, and in the end nobody is given them: {offsets}"
-                ));
+                let text =
+                    format!("log {key} had messages at these offsets, and in the end nobody is given them: {offsets}");
+                report.problems.push(Problem::from(text).against(log.first_send(&gone)));
             }
             let is_lost = |offset: &&u64| passed.contains(offset) || gone.contains(offset);
             lost += passed.len() + gone.len();
             unobserved += log.sent.difference(&log.read).filter(|offset| !is_lost(offset)).count();
         }
         if logs.values().any(|log| !log.sent.is_empty()) && logs.values().all(|log| log.read.is_empty()) {
-            report.problems.push("nobody was ever given a message".to_owned());
+            report.problems.push("nobody was ever given a message".to_owned().into());
         }
         report.figure("lost", Figure::count(lost));
         report.figure("unobserved", Figure::count(unobserved));
@@ -195,6 +195,8 @@ struct Log {
     messages: BTreeMap<u64, String>,
     /// The offsets of messages whose sending was acknowledged.
     sent: BTreeSet<u64>,
+    /// The event of the first call that named each offset.
+    named_by: BTreeMap<u64, u64>,
     /// The offsets that any client has read.
     read: BTreeSet<u64>,
     /// The offsets that final polls have returned, which begin at the start of the log.
@@ -206,7 +208,7 @@ struct Log {
 
 impl Log {
     /// Returns all logs by their keys. Reports offsets with two messages, and messages with two offsets.
-    fn all(operations: &[Call], problems: &mut Vec<String>) -> BTreeMap<String, Self> {
+    fn all(operations: &[Call], problems: &mut Vec<Problem>) -> BTreeMap<String, Self> {
         let mut logs: BTreeMap<String, Self> = BTreeMap::new();
         let mut offsets: BTreeMap<(String, String), u64> = BTreeMap::new();
         for operation in operations {
@@ -221,14 +223,17 @@ impl Log {
                 } else {
                     log.read.insert(offset)
                 };
+                let first_call = *log.named_by.entry(offset).or_insert(operation.event);
                 let message = message.to_string();
                 let known = log.messages.entry(offset).or_insert_with(|| message.clone());
                 if *known != message {
-                    problems.push(format!("offset {offset} of log {key} has two messages: {known} and {message}"));
+                    let text = format!("offset {offset} of log {key} has two messages: {known} and {message}");
+                    problems.push(Problem::of([operation.event], text).against([first_call]));
                 }
                 let first = *offsets.entry((key.to_owned(), message.clone())).or_insert(offset);
                 if first != offset {
-                    problems.push(format!("message {message} of log {key} has two offsets: {first} and {offset}"));
+                    let text = format!("message {message} of log {key} has two offsets: {first} and {offset}");
+                    problems.push(Problem::of([operation.event], text).against([log.named_by[&first]]));
                 }
             }
             if operation.is_last {
@@ -242,6 +247,11 @@ impl Log {
             }
         }
         logs
+    }
+
+    /// Returns the event of the call that named the first of these offsets, which is usually its `send`.
+    fn first_send(&self, offsets: &BTreeSet<u64>) -> Option<u64> {
+        self.named_by.get(offsets.first()?).copied()
     }
 
     /// Returns the offsets that were acknowledged and never read, although a later one was.
@@ -261,7 +271,7 @@ impl Log {
 
 /// Reports messages that a poll returned out of order, or from before the offset that it asked for, and messages that
 /// it passed over.
-fn check_poll(poll: &Call, logs: &BTreeMap<String, Log>, problems: &mut Vec<String>) {
+fn check_poll(poll: &Call, logs: &BTreeMap<String, Log>, problems: &mut Vec<Problem>) {
     let mut next: BTreeMap<&str, u64> = BTreeMap::new();
     for (key, offset, _) in poll.answer().into_iter().flat_map(messages) {
         let asked = poll.body()["offsets"][key].as_u64().unwrap_or(0);
@@ -269,12 +279,12 @@ fn check_poll(poll: &Call, logs: &BTreeMap<String, Log>, problems: &mut Vec<Stri
         let (client, at) = (poll.client, poll.begun.at);
         // Offsets may have gaps: a message is passed over only if some answer shows that it exists.
         if offset < expected {
-            problems.push(format!(
-                "{client} at {at} is given offset {offset} of log {key}, and not one from {expected} on"
-            ));
+            let text =
+                format!("{client} at {at} is given offset {offset} of log {key}, and not one from {expected} on");
+            problems.push(Problem::of([poll.event], text));
         } else if let Some((passed, _)) = logs[key].messages.range(expected..offset).next() {
-            problems
-                .push(format!("{client} at {at} is given offset {offset} of log {key}, and {passed} is passed over"));
+            let text = format!("{client} at {at} is given offset {offset} of log {key}, and {passed} is passed over");
+            problems.push(Problem::of([poll.event], text).against([logs[key].named_by[passed]]));
         }
         next.insert(key, offset + 1);
     }
@@ -311,7 +321,7 @@ mod tests {
     fn gone(operations: &[Call]) -> Vec<u64> {
         let mut problems = Vec::new();
         let logs = Log::all(operations, &mut problems);
-        assert_eq!(problems, Vec::<String>::new());
+        assert_eq!(problems, []);
         logs["0"].gone_in_the_end().into_iter().collect()
     }
 

@@ -25,6 +25,7 @@ use serde_json::Value as Json;
 use crate::base::{Dice, NodeName, Span, decimal};
 use crate::history::{Call, CallOutcome, Moment, Request, error_code, kind_of_body};
 use crate::store::Operation;
+use crate::trace::Problem;
 use crate::wire::ErrorCode;
 
 pub use isolation::{ConsistencyModel, IsolationLevel};
@@ -248,7 +249,7 @@ fn note_silent_servers(operations: &[Call], report: &mut WorkloadReport) {
         return report.unknown.push("no server was left to ask in the end".to_owned());
     }
     if answered.is_empty() {
-        return report.problems.push(NOTHING_AT_THE_END.to_owned());
+        return report.problems.push(Problem::of(last().take(1).map(|read| read.event), NOTHING_AT_THE_END.to_owned()));
     }
     let silent: BTreeSet<_> = last().map(|read| read.asked()).filter(|server| !answered.contains(server)).collect();
     report
@@ -312,8 +313,8 @@ fn expect_field(answer: &Json, field: &str, holds: impl Fn(&Json) -> bool, what:
 /// The result of checking a workload.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WorkloadReport {
-    /// The violations, each in one or more lines.
-    pub problems: Vec<String>,
+    /// The violations.
+    pub problems: Vec<Problem>,
     /// What could not be decided.
     pub unknown: Vec<String>,
     /// Unusual answers that the workload allows.
@@ -323,6 +324,16 @@ pub struct WorkloadReport {
 }
 
 impl WorkloadReport {
+    /// Adds a violation that consists in the answer to one call.
+    fn wrong_answer(&mut self, call: &Call, text: String) {
+        self.problems.push(Problem::of([call.event], text));
+    }
+
+    /// Returns the texts of the violations.
+    fn problem_texts(&self) -> Vec<String> {
+        self.problems.iter().map(|problem| problem.text.clone()).collect()
+    }
+
     fn figure(&mut self, name: impl Into<String>, figure: Figure) {
         let name = name.into();
         debug_assert!(FIGURES.iter().any(|(known, _)| *known == name), "{name} is listed");

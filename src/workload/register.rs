@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use serde_json::{Value as Json, json};
 
 use crate::base::Dice;
-use crate::checker::{Budget, Explanation, ModelName, explanation};
+use crate::checker::{Budget, Explanation, ModelName, explanation, impossible_answer};
 use crate::history::{Call, CallOutcome, kind_of_body};
+use crate::trace::Problem;
 use crate::wire::ErrorCode;
 use crate::workload::{OtherRequests, Workload, WorkloadKind, WorkloadOptions, WorkloadReport, expect_field};
 
@@ -92,11 +93,16 @@ impl Workload for Registers {
                 Explanation::NoneUpTo(_) => {
                     report
                         .problems
-                        .push(format!("key {key} is not linearizable: no order explains all of its answers"));
+                        .push(format!("key {key} is not linearizable: no order explains all of its answers").into());
                 }
                 Explanation::NoneFor(index) => {
                     let broken = operations.iter().find(|call| call.begun == registers[index].begun);
-                    report.problems.push(explain(key, &operations, broken.expect("one of these was checked")));
+                    let text = explain(key, &operations, broken.expect("one of these was checked"));
+                    // The exhibit takes further searches, and only those of the first problems are kept.
+                    let is_kept = report.problems.len() < Problem::MOST;
+                    let problem =
+                        if is_kept { impossible_answer(&registers, index, &budget) } else { Problem::default() };
+                    report.problems.push(Problem { text, ..problem });
                 }
             }
         }

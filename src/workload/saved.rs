@@ -8,6 +8,7 @@ use crate::base::{NodeName, Span, Time, Verdict, counted};
 use crate::history::{
     Answer, Call, CallOutcome, HistoryError, Moment, Request, SavedHistory, kind_of_body, read_value,
 };
+use crate::trace::Problem;
 use crate::trace::WorkloadTag;
 use crate::workload::{
     ConsistencyModel, Topology, WORKLOADS, WorkloadKind, WorkloadOptions, outcome_of, what_never_succeeded,
@@ -155,14 +156,14 @@ impl SavedWorkload {
             });
         }
         let mut report = workload.check(&self.operations);
-        report.problems.splice(0..0, flaws);
+        report.problems.splice(0..0, flaws.into_iter().map(Problem::from));
         if self.is_own && report.problems.is_empty() {
-            report.problems.extend(what_never_succeeded(&self.operations));
+            report.problems.extend(what_never_succeeded(&self.operations).into_iter().map(Problem::from));
         }
         let (verdict, lines) = match (report.problems.is_empty(), report.unknown.is_empty()) {
             (true, true) => (Verdict::Passed, report.warnings),
             (true, false) => (Verdict::Undecided, report.unknown),
-            (false, _) => (Verdict::Failed, report.problems),
+            (false, _) => (Verdict::Failed, report.problem_texts()),
         };
         (verdict, std::iter::once(exercised).chain(lines).collect::<Vec<_>>().join("\n"))
     }

@@ -15,6 +15,7 @@ use serde_json::{Value as Json, json};
 
 use crate::base::Dice;
 use crate::history::Call;
+use crate::trace::{Exhibit, Problem};
 use crate::workload::isolation::{ConsistencyModel, Cycle, Dependencies, IsolationLevel, Relation};
 use crate::workload::transactions::observations::Observations;
 use crate::workload::transactions::version_order::{Case, Search, find_order};
@@ -180,7 +181,7 @@ impl Workload for Transactions {
             return weak;
         }
         let [below, above] = [below, above].map(IsolationLevel::name);
-        let why = strict.problems.join("\n");
+        let why = strict.problem_texts().join("\n");
         let text = format!("{name} lies between {below}, which holds, and {above}, which does not:\n{why}");
         WorkloadReport { unknown: vec![text], ..WorkloadReport::default() }
     }
@@ -196,12 +197,18 @@ impl Transactions {
         let name = |index: usize| format!("{} at {}", operations[index].client, operations[index].begun.at);
         let in_lines = |cycle: &Cycle| -> String {
             let line = |(index, relation): &(usize, Relation)| {
-                format!("\n  {}: {} {relation}", name(*index), observations.text(*index))
+                format!("\n  {}: {} ({})", name(*index), observations.text(*index), relation.reason())
             };
             cycle.iter().map(line).collect()
         };
+        let problem_of = |cycle: &Cycle, text: String| {
+            let step = |(index, relation): &(usize, Relation)| (operations[*index].event, relation.reason().to_owned());
+            let steps: Vec<_> = cycle.iter().map(step).collect();
+            let wrong = Problem::of(steps.iter().map(|(event, _)| *event), text);
+            Problem { exhibit: Some(Exhibit::Cycle { steps }), ..wrong }
+        };
         if let Some((anomaly, cycle)) = dependencies.anomaly(level) {
-            report.problems.push(format!("{anomaly}: {CYCLE}{}", in_lines(&cycle)));
+            report.problems.push(problem_of(&cycle, format!("{anomaly}: {CYCLE}{}", in_lines(&cycle))));
         }
         // With these anomalies there may be no version order at all, so a search for one would prove nothing new.
         if !report.problems.is_empty() {
@@ -222,7 +229,10 @@ impl Transactions {
                     };
                     text += &format!("\nif that of {} comes first, {follows}", name(*first));
                 }
-                report.problems.push(text);
+                report.problems.push(match cases.iter().find_map(|case| case.cycle.as_ref()) {
+                    Some(cycle) => problem_of(cycle, text),
+                    None => Problem::of(cases.iter().map(|case| operations[case.first].event), text),
+                });
             }
         }
         report

@@ -6,6 +6,7 @@ use serde_json::{Value as Json, json};
 
 use crate::base::Dice;
 use crate::history::Call;
+use crate::trace::Problem;
 use crate::workload::{Workload, WorkloadKind, WorkloadReport, expect_field};
 
 pub(super) const UNIQUE_IDS: WorkloadKind = WorkloadKind {
@@ -50,7 +51,8 @@ impl Workload for UniqueIds {
             if let Some(first) = first.get(&id) {
                 let (one, other) = (first.asked(), operation.asked());
                 let time = operation.begun.at;
-                report.problems.push(format!("the id {id} was given out by {one} and, asked at {time}, by {other}"));
+                let text = format!("the id {id} was given out by {one} and, asked at {time}, by {other}");
+                report.problems.push(Problem::of([operation.event], text).against([first.event]));
             } else {
                 first.insert(id, operation);
             }

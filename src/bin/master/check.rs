@@ -52,7 +52,7 @@ pub fn check(arguments: &CheckArguments) -> Result<Verdict, Failure> {
         }
         match judged {
             Ok(parts) => {
-                for HistoryVerdict { verdict, text } in parts {
+                for HistoryVerdict { verdict, text, .. } in parts {
                     print_for_reader(format!("{name}: {}: {text}\n", verdict_word(verdict)))?;
                     worst = worst.max(verdict);
                 }
@@ -127,7 +127,7 @@ impl<'a> CheckOptions<'a> {
                 }
             };
             let (verdict, text) = workload.judge(level);
-            parts.push(HistoryVerdict { verdict, text });
+            parts.push(HistoryVerdict::new(verdict, text));
         }
         if parts.is_empty() && self.workload.is_some() {
             return Err("--model: the history has no operation of that kind".to_owned());

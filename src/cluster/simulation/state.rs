@@ -83,6 +83,10 @@ pub(super) struct LastNumbers {
     /// The `msg_id` of the last question about a node's state. Questions are no events, so they must not change the
     /// `msg_id` of control messages.
     pub question: u64,
+    /// The [version](Switch::version) of the links that was measured last.
+    pub measured_links: u64,
+    /// The version of the links whose faults observers got last.
+    pub recorded_links: u64,
 }
 
 /// The counts of messages that were sent, duplicated, delivered and lost. `held` and `in_flight` stay 0 here, because
@@ -214,7 +218,17 @@ impl SimulatedCluster {
     /// # Errors
     /// If an observer fails.
     pub fn record<'a>(&mut self, event: impl Into<Event<'a>>) -> Result<(), RunError> {
+        let version = self.switch.version();
+        if std::mem::replace(&mut self.numbers.recorded_links, version) != version && self.trace.wants_link_faults() {
+            self.trace.note_link_faults(self.now, &self.switch.faults_by_command())?;
+        }
         Ok(self.trace.record(self.now, event.into())?)
+    }
+
+    /// Returns the number that the next event gets.
+    #[must_use]
+    pub fn next_event(&self) -> u64 {
+        self.trace.next_event()
     }
 }
 

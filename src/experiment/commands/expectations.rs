@@ -19,6 +19,7 @@ use crate::script::{
     arguments,
 };
 use crate::store::{Operation, Value};
+use crate::trace::{Exhibit, Problem};
 
 arguments! {
     /// `expect [not] THAT [within TIME] ["MESSAGE"]`
@@ -182,7 +183,9 @@ pub fn expect(
     let message = message.map_or_else(String::new, |message| format!("{message}: "));
     let within = within.map_or_else(String::new, |within| format!(" within {within}"));
     let state: String = result.state.iter().map(|line| format!("\n  {line}")).collect();
-    experiment.report_finding(&format!("{message}expected {expectation}{within}; found {}{state}", result.found))
+    let (expected, found) = (format!("{expectation}{within}"), result.found);
+    let text = format!("{message}expected {expected}; found {found}{state}");
+    experiment.report_problem(Problem { exhibit: Some(Exhibit::Expectation { expected, found }), ..text.into() })
 }
 
 /// Executes a command that must fail. It has failed if it was refused, if a client got an `ERR_` or no answer, or if it

@@ -129,26 +129,22 @@ fn in_words(FaultRule { fault, filter }: &FaultRule) -> String {
             let MessageFilter { kind, next } = filter;
             let next = next.map(|next| format!(" next {next}")).unwrap_or_default();
             let kind = kind.as_ref().map(|kind| format!(" {kind}")).unwrap_or_default();
-            let (name, setting) = name_and_setting(*fault);
-            format!("{name}{next}{kind}{setting}")
+            format!("{}{next}{kind}{}", fault.name(), setting_of(*fault))
         }
     }
 }
 
-/// Returns the name of the command that sets a fault, and its last argument with a blank before it.
-fn name_and_setting(fault: LinkFault) -> (&'static str, String) {
+/// Returns the last argument of the command that sets a fault, with a blank before it.
+fn setting_of(fault: LinkFault) -> String {
     let percent = |Chance { millionths }: Chance| format!(" {}", Percent::text(millionths));
     match fault {
-        LinkFault::Cut(_) => ("cut", String::new()),
-        LinkFault::Filter(FilterAction::Drop) => ("drop", String::new()),
-        LinkFault::Filter(FilterAction::Hold) => ("hold", String::new()),
-        LinkFault::Filter(FilterAction::Deliver) => ("deliver", String::new()),
-        LinkFault::Loss(chance) => ("loss", percent(chance)),
-        LinkFault::Duplicate { chance, lag: Span(0) } => ("duplicate", percent(chance)),
-        LinkFault::Duplicate { chance, lag } => ("duplicate", format!("{} after {lag}", percent(chance))),
-        LinkFault::Reorder(chance) => ("reorder", percent(chance)),
-        LinkFault::Rate(bits_per_second) => ("rate", format!(" {}", Rate::text(bits_per_second))),
-        LinkFault::Delay(Delay { base, jitter: Span(0), .. }) => ("delay", format!(" {base}")),
+        LinkFault::Cut(_) | LinkFault::Filter(_) => String::new(),
+        LinkFault::Loss(chance) | LinkFault::Reorder(chance) | LinkFault::Duplicate { chance, lag: Span(0) } => {
+            percent(chance)
+        }
+        LinkFault::Duplicate { chance, lag } => format!("{} after {lag}", percent(chance)),
+        LinkFault::Rate(bits_per_second) => format!(" {}", Rate::text(bits_per_second)),
+        LinkFault::Delay(Delay { base, jitter: Span(0), .. }) => format!(" {base}"),
         LinkFault::Delay(Delay { base, jitter, distribution, order }) => {
             let distribution = match distribution {
                 Distribution::Uniform => "",
@@ -156,7 +152,7 @@ fn name_and_setting(fault: LinkFault) -> (&'static str, String) {
                 Distribution::Exponential => " dist exponential",
             };
             let order = if order == DeliveryOrder::ByDelay { " order any" } else { "" };
-            ("delay", format!(" {base} jitter {jitter}{distribution}{order}"))
+            format!(" {base} jitter {jitter}{distribution}{order}")
         }
     }
 }

@@ -16,6 +16,7 @@ use crate::experiment::command::{Command, Statement};
 use crate::experiment::state::{Evidence, Experiment, Settings};
 use crate::protocol::Consistency;
 use crate::script::{Choice, Choices, CommandInfo, Phase, arguments};
+use crate::trace::Problem;
 
 pub use recovery::has_late_messages;
 
@@ -37,24 +38,30 @@ struct RunVerdict {
     /// `None` if nothing has happened that could be judged.
     verdict: Option<Verdict>,
     text: String,
+    /// The violations that the text describes, as far as they name calls.
+    problems: Vec<Problem>,
 }
 
 impl RunVerdict {
     fn holds(text: impl Into<String>) -> Self {
-        Self { verdict: Some(Verdict::Passed), text: text.into() }
+        Self { verdict: Some(Verdict::Passed), ..Self::nothing(text) }
     }
 
     fn violated(text: impl Into<String>) -> Self {
-        Self { verdict: Some(Verdict::Failed), text: text.into() }
+        Self { verdict: Some(Verdict::Failed), ..Self::nothing(text) }
+    }
+
+    fn violated_by(problem: Problem) -> Self {
+        Self { verdict: Some(Verdict::Failed), text: problem.text.clone(), problems: vec![problem] }
     }
 
     fn undecided(text: impl Into<String>) -> Self {
-        Self { verdict: Some(Verdict::Undecided), text: text.into() }
+        Self { verdict: Some(Verdict::Undecided), ..Self::nothing(text) }
     }
 
     /// Returns a result without a verdict. `why` says what was missing to judge.
     fn nothing(why: impl Into<String>) -> Self {
-        Self { verdict: None, text: why.into() }
+        Self { verdict: None, text: why.into(), problems: Vec::new() }
     }
 }
 
@@ -195,17 +202,15 @@ impl Command for Verify {
         // The evidence is cloned, because checks change `experiment` while they read it. Clones share the data.
         let Some(evidence) = experiment.evidence.clone() else {
             let text = "only a script that has `verify` from the beginning notes what happens";
-            return tell(experiment, "verify", Verdict::Undecided, text);
+            return tell(experiment, "verify", &RunVerdict::undecided(text));
         };
         match self.check {
             WantedChecks::One(check) => {
-                let RunVerdict { verdict, mut text } = check.judge(experiment, &evidence)?;
-                // Without evidence the verdict is `undecided`.
-                let verdict = verdict.unwrap_or(Verdict::Undecided);
-                if verdict == Verdict::Passed {
-                    text.push_str(&format!("; the run had {}", evidence.notes().exercised()));
+                let mut judged = check.judge(experiment, &evidence)?;
+                if judged.verdict == Some(Verdict::Passed) {
+                    judged.text.push_str(&format!("; the run had {}", evidence.notes().exercised()));
                 }
-                tell(experiment, check.name, verdict, &text)
+                tell(experiment, check.name, &judged)
             }
             WantedChecks::All => judge_promises(experiment, &evidence),
         }
@@ -236,17 +241,17 @@ fn judge_promises(experiment: &mut Experiment, evidence: &Evidence) -> Result<()
     let program = experiment.settings.server_program.clone();
     let mut verdicts = Vec::new();
     for check in CHECKS.iter().filter(|check| (check.is_promised)(&program)) {
-        let RunVerdict { verdict, text } = check.judge(experiment, evidence)?;
-        if let Some(verdict) = verdict {
-            tell(experiment, check.name, verdict, &text)?;
+        let judged = check.judge(experiment, evidence)?;
+        if let Some(verdict) = judged.verdict {
+            tell(experiment, check.name, &judged)?;
             verdicts.push(verdict);
         }
     }
     match verdicts.iter().max() {
-        None => tell(experiment, ALL, Verdict::Undecided, "nothing has happened that could be judged")?,
+        None => tell(experiment, ALL, &RunVerdict::undecided("nothing has happened that could be judged"))?,
         Some(Verdict::Passed) => {
             let (checks, exercised) = (counted(verdicts.len() as u64, "check"), evidence.notes().exercised());
-            tell(experiment, ALL, Verdict::Passed, &format!("{checks}; the run had {exercised}"))?;
+            tell(experiment, ALL, &RunVerdict::holds(format!("{checks}; the run had {exercised}")))?;
         }
         // The checks that did not pass were reported one by one.
         Some(_) => {}
@@ -261,11 +266,17 @@ fn judge_promises(experiment: &mut Experiment, evidence: &Evidence) -> Result<()
 }
 
 /// Reports the verdict of a check: prints a success, reports a violation as a finding, and warns of any other verdict.
-fn tell(experiment: &mut Experiment, name: &str, verdict: Verdict, text: &str) -> Result<(), RunError> {
+fn tell(
+    experiment: &mut Experiment,
+    name: &str,
+    RunVerdict { verdict, text, problems }: &RunVerdict,
+) -> Result<(), RunError> {
+    // Without evidence the verdict is `undecided`.
+    let verdict = verdict.unwrap_or(Verdict::Undecided);
     let text = format!("{name}: {}: {}", verdict_word(verdict), text.replace('\n', "\n  "));
     match verdict {
         Verdict::Passed => experiment.print(&text),
-        Verdict::Failed => experiment.report_finding_of(name, &text),
+        Verdict::Failed => experiment.report_finding_of(name, &text, problems),
         other => {
             experiment.raise_verdict(other);
             experiment.warn(&text)

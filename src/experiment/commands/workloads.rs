@@ -11,7 +11,7 @@ use crate::experiment::state::{Evidence, Experiment, FinishedWorkload, Pace, Set
 use crate::fault::{FaultRule, FilterAction, LinkFault};
 use crate::history::{Call, CallOutcome, Moment};
 use crate::script::{Choice, Choices, CommandInfo, Count, Decimal, Duration, Object, Phase, Server, arguments};
-use crate::trace::WorkloadTag;
+use crate::trace::{Problem, WorkloadTag};
 use crate::workload::{
     ConsistencyModel, FIGURES, Figure, Topology, WORKLOADS, Workload, WorkloadKind, WorkloadOptions, common_figures,
     number_above, what_never_succeeded,
@@ -23,8 +23,6 @@ const TIME: Span = Span::seconds(10);
 const RATE: u64 = 5_000;
 /// The time in which the cluster can recover before the final requests.
 const RECOVERY: Span = Span::seconds(10);
-/// The most problems of a workload that are shown.
-const PROBLEMS_SHOWN: usize = 10;
 
 arguments! {
     /// `workload NAME [rate=RATE] [time=TIME] [clients=CLIENTS] …`
@@ -182,11 +180,12 @@ fn ask(experiment: &mut Experiment, server: NodeName, request: &Json) -> Result<
     body["msg_id"] = msg_id.into();
     // No check depends on the order of these calls, so they need no numbers.
     let begun = Moment { number: 0, at: experiment.cluster.now() };
+    let event = experiment.cluster.next_event();
     experiment.cluster.call(client, server, &body, None)?;
     let answer = await_answer(experiment, client, msg_id)?;
     let ended = Some(Moment { number: 0, at: experiment.cluster.now() });
     let outcome = CallOutcome::of_message(answer.clone());
-    let call = Call { ended, outcome, ..Call::of_message((client, server), request.clone(), begun) };
+    let call = Call { event, ended, outcome, ..Call::of_message((client, server), request.clone(), begun) };
     experiment.workloads.other_calls.push(call);
     Ok(answer)
 }
@@ -236,13 +235,19 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     let name = run.kind.name;
     // The first wrong answers were reported when they arrived.
     if run.wrong_count > 0 {
-        report.problems.insert(0, format!("{} wrong, the first as told above", counted_answers(run.wrong_count)));
+        report
+            .problems
+            .insert(0, format!("{} wrong, the first as told above", counted_answers(run.wrong_count)).into());
     }
     let is_excused = |server: &NodeName| is_hindered(experiment, &*run.workload, *server);
     if report.problems.is_empty() {
         let never = what_never_succeeded(&run.operations);
         let are_excused = run.clients.iter().all(|client| is_excused(&client.server));
-        if are_excused { &mut report.unknown } else { &mut report.problems }.extend(never);
+        if are_excused {
+            report.unknown.extend(never);
+        } else {
+            report.problems.extend(never.into_iter().map(Problem::from));
+        }
     }
     if report.problems.is_empty() {
         let silent = run.silent_servers().into_iter();
@@ -250,11 +255,14 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
         report.problems.extend(silent.map(|server| {
             let last = run.operations.iter().filter(|call| call.asked() == server).filter_map(Call::succeeded).max();
             let last = last.map(|last| format!("; its last answer came at {}", last.at)).unwrap_or_default();
-            format!("{server} answers no more, and no fault is left that explains it{last}")
+            let unanswered = run.operations.iter().rfind(|call| call.asked() == server).map(|call| call.event);
+            Problem::of(unanswered, format!("{server} answers no more, and no fault is left that explains it{last}"))
         }));
     }
     if !report.problems.is_empty() && run.clients.iter().any(|client| is_excused(&client.server)) {
-        report.problems.push("faults were still in force in the end: lift them before, and wait a little".to_owned());
+        report
+            .problems
+            .push("faults were still in force in the end: lift them before, and wait a little".to_owned().into());
     }
     experiment.workloads.other_calls.append(&mut run.operations);
     let verdict = match (report.problems.is_empty(), report.unknown.is_empty()) {
@@ -270,7 +278,7 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     experiment.workloads.finished = Some(finished);
     report.warnings.iter().try_for_each(|warning| experiment.warn(warning))?;
     if !report.problems.is_empty() {
-        experiment.report_finding_of(name, &in_lines(name, &report.problems))?;
+        experiment.report_finding_of(name, &in_lines(name, &report.problems), &report.problems)?;
     } else if !report.unknown.is_empty() {
         experiment.raise_verdict(Verdict::Undecided);
         report.unknown.iter().try_for_each(|unknown| experiment.warn(unknown))?;
@@ -290,7 +298,7 @@ pub fn judge_so_far(experiment: &mut Experiment) -> Result<(), RunError> {
     run.workload.note_others(&others);
     let (name, problems) = (run.kind.name, run.workload.check(&run.operations).problems);
     if !problems.is_empty() {
-        return experiment.report_finding_of(name, &in_lines(name, &problems));
+        return experiment.report_finding_of(name, &in_lines(name, &problems), &problems);
     }
     if run.operations.iter().any(|call| call.succeeded().is_some()) {
         experiment.reports.passed_checks.insert(name);
@@ -340,9 +348,10 @@ fn counted_answers(count: u64) -> String {
 }
 
 /// Returns the text of the finding for these problems, of which only the first are shown.
-fn in_lines(name: &str, problems: &[String]) -> String {
-    let shown = problems.iter().take(PROBLEMS_SHOWN).map(|problem| format!("\n  {}", problem.replace('\n', "\n  ")));
-    let more = problems.len().saturating_sub(PROBLEMS_SHOWN);
+fn in_lines(name: &str, problems: &[Problem]) -> String {
+    let shown =
+        problems.iter().take(Problem::MOST).map(|problem| format!("\n  {}", problem.text.replace('\n', "\n  ")));
+    let more = problems.len().saturating_sub(Problem::MOST);
     let more = if more > 0 { format!("\n  and {more} more") } else { String::new() };
     format!("{name} is not valid:{}{more}", shown.collect::<String>())
 }

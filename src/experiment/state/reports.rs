@@ -16,7 +16,7 @@ use crate::ledger::BlockRecord;
 use crate::ledger::chain::verify;
 use crate::network::FaultId;
 use crate::script::Phase;
-use crate::trace::ScriptEvent;
+use crate::trace::{Problem, ScriptEvent};
 use crate::wire::{Completion, printed};
 
 /// A command, by its line number and its text.
@@ -273,12 +273,20 @@ impl Experiment {
     /// Reports a finding of the current command: the run continues, and fails at its end. If the command must fail,
     /// this counts as its failure instead.
     pub fn report_finding(&mut self, text: &str) -> Result<(), RunError> {
-        let command = self.current().and_then(|(_, text)| text.split(' ').next()).unwrap_or_default().to_owned();
-        self.report_finding_of(&command, text)
+        self.report_finding_of(&self.current_name(), text, &[])
     }
 
-    /// [Reports](Self::report_finding) a finding under the name of a check that is not named like its command.
-    pub fn report_finding_of(&mut self, check: &str, text: &str) -> Result<(), RunError> {
+    /// [Reports](Self::report_finding) a finding that consists of one problem.
+    pub fn report_problem(&mut self, problem: Problem) -> Result<(), RunError> {
+        self.report_finding_of(&self.current_name(), &problem.text.clone(), &[problem])
+    }
+
+    fn current_name(&self) -> String {
+        self.current().and_then(|(_, text)| text.split(' ').next()).unwrap_or_default().to_owned()
+    }
+
+    /// [Reports](Self::report_finding) a finding under the name of a check, with the problems that its text describes.
+    pub fn report_finding_of(&mut self, check: &str, text: &str, problems: &[Problem]) -> Result<(), RunError> {
         if self.expects_failure() {
             return self.fail_as_expected(text);
         }
@@ -288,7 +296,11 @@ impl Experiment {
         let evidence = evidence.lines().map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned()).collect();
         let (check, first) = (check.to_owned(), first.to_owned());
         self.reports.findings.push(ScriptFinding { check, line, text: first, evidence });
-        self.cluster.record(ScriptEvent::Finding { line, text })
+        self.cluster.record(ScriptEvent::Finding {
+            line,
+            text,
+            problems: &problems[..problems.len().min(Problem::MOST)],
+        })
     }
 
     /// Reports a finding if the blockchain of a server is broken.

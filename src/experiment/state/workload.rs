@@ -12,7 +12,7 @@ use serde_json::Value as Json;
 use crate::base::{Dice, Draw, NodeName, Span, Time};
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::history::{Call, CallOutcome, Moment};
-use crate::trace::WorkloadTag;
+use crate::trace::{Problem, WorkloadTag};
 use crate::workload::{Figure, Workload, WorkloadKind, outcome_of};
 
 /// The most wrong answers of a workload that are reported. Further ones are only counted, because a faulty program
@@ -52,8 +52,8 @@ pub struct WorkloadRun {
     pub until: Time,
     /// The command that started the workload: its line number and its text.
     pub command: Option<(usize, String)>,
-    /// Descriptions of the first wrong answers, as far as they were not reported yet.
-    pub wrong_answers: Vec<String>,
+    /// The first wrong answers, as far as they were not reported yet.
+    pub wrong_answers: Vec<Problem>,
     /// The number of wrong answers.
     pub wrong_count: u64,
     /// The number of messages between servers before the workload began.
@@ -201,7 +201,8 @@ impl WorkloadRun {
         let outcome = outcome_of(&*self.workload, call.body(), answer.map(|(_, body)| body)).unwrap_or_else(|reason| {
             self.wrong_count += 1;
             if self.wrong_count <= WRONG_ANSWERS_SHOWN {
-                self.wrong_answers.push(format!("{} answers {} wrongly: {reason}", call.asked(), call.body()));
+                let text = format!("{} answers {} wrongly: {reason}", call.asked(), call.body());
+                self.wrong_answers.push(Problem::of([call.event], text));
             }
             CallOutcome::Unknown
         });
@@ -244,7 +245,11 @@ impl WorkloadRun {
         let (name, server) = (asking.name, asking.server);
         let mut body = request.clone();
         body["msg_id"] = msg_id.into();
-        self.operations.push(Call { is_last, ..Call::of_message((name, server), request, begun) });
+        self.operations.push(Call {
+            is_last,
+            event: cluster.next_event(),
+            ..Call::of_message((name, server), request, begun)
+        });
         let tag = WorkloadTag { is_last, ..self.tag.clone() };
         cluster.call(name, server, &body, Some(&tag))
     }

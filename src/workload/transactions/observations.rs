@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value as Json, json};
 
 use crate::history::{Call, CallOutcome, Moment};
+use crate::trace::Problem;
 use crate::workload::isolation::{Dependencies, IsolationLevel, Relation};
 use crate::workload::transactions::Values;
 use crate::workload::transactions::version_order::{OpenKey, Writer};
@@ -21,6 +22,8 @@ pub(super) struct Observations<'o> {
 struct Transaction {
     steps: Vec<Step>,
     fate: Fate,
+    /// The event of the trace in which the transaction began.
+    event: u64,
     begun: Moment,
     ended: Option<Moment>,
     text: String,
@@ -124,6 +127,7 @@ impl<'o> Observations<'o> {
                 Step { is_read, key: *key, values: values.collect() }
             });
             let transaction = Transaction {
+                event: operation.event,
                 steps: steps.collect(),
                 fate,
                 begun: operation.begun,
@@ -171,7 +175,7 @@ impl<'o> Observations<'o> {
 
     /// Adds the dependencies between transactions to those of real time, and reports what no order can explain.
     /// Returns the keys whose writes are in an order that nothing shows.
-    pub fn relate(&self, dependencies: &mut Dependencies, problems: &mut Vec<String>) -> Vec<OpenKey> {
+    pub fn relate(&self, dependencies: &mut Dependencies, problems: &mut Vec<Problem>) -> Vec<OpenKey> {
         let mut reads = Vec::new();
         for index in 0..self.transactions.len() {
             if self.transactions[index].fate == Fate::Committed {
@@ -218,12 +222,12 @@ impl<'o> Observations<'o> {
     /// Adds what a transaction read of others. Reports reads that no order of the transactions can explain: of values
     /// that nobody wrote, of those of aborted transactions (G1a), of intermediate values (G1b), of what the transaction
     /// writes only later (G1c), and reads that contradict the transaction's own steps.
-    fn check_reads(&self, reader: usize, reads: &mut Vec<ForeignRead>, problems: &mut Vec<String>) {
-        let Transaction { steps, text, .. } = &self.transactions[reader];
+    fn check_reads(&self, reader: usize, reads: &mut Vec<ForeignRead>, problems: &mut Vec<Problem>) {
+        let Transaction { steps, text, event, .. } = &self.transactions[reader];
         let mut told = BTreeSet::new();
         let mut tell = |problem: String| {
             if told.insert(problem.clone()) {
-                problems.push(problem);
+                problems.push(Problem::of([*event], problem));
             }
         };
         let mut known: BTreeMap<usize, KnownValue> = BTreeMap::new();
@@ -282,15 +286,17 @@ impl<'o> Observations<'o> {
 
     /// Reports dirty updates: writes that follow directly on one of an aborted transaction, and so build on a value that
     /// never existed.
-    fn check_dirty_updates(&self, reads: &[ForeignRead], problems: &mut Vec<String>) {
+    fn check_dirty_updates(&self, reads: &[ForeignRead], problems: &mut Vec<Problem>) {
         let mut told = BTreeSet::new();
         for read in reads {
             for pair in read.values.windows(2) {
                 let (Some(failed), Some(next)) = (self.writer(pair[0]), self.writer(pair[1])) else { continue };
                 let is_aborted = |index: usize| self.transactions[index].fate == Fate::Aborted;
                 if is_aborted(failed) && !is_aborted(next) && told.insert((read.key, failed)) {
+                    let events = [failed, next].map(|index| self.transactions[index].event);
                     let (failed, next, key) = (self.text(failed), self.text(next), &self.keys[read.key]);
-                    problems.push(format!("dirty update of key {key}: {next} follows on {failed}, which failed"));
+                    let text = format!("dirty update of key {key}: {next} follows on {failed}, which failed");
+                    problems.push(Problem::of(events, text));
                 }
             }
         }
@@ -298,7 +304,7 @@ impl<'o> Observations<'o> {
 
     /// Reports lost updates: transactions that read the same version and both replaced it. One of them did not see what
     /// the other wrote.
-    fn check_updates(&self, reads: &[ForeignRead], problems: &mut Vec<String>) {
+    fn check_updates(&self, reads: &[ForeignRead], problems: &mut Vec<Problem>) {
         let mut updates: BTreeMap<(&str, Version), Vec<usize>> = BTreeMap::new();
         for read in reads {
             if self.last_writes(read.reader).contains_key(&read.key) {
@@ -310,7 +316,8 @@ impl<'o> Observations<'o> {
         }
         for ((key, _), updates) in updates.into_iter().filter(|(_, updates)| updates.len() > 1) {
             let (one, other) = (self.text(updates[0]), self.text(updates[1]));
-            problems.push(format!("lost update of key {key}: {one} and {other} both replace what they read"));
+            let text = format!("lost update of key {key}: {one} and {other} both replace what they read");
+            problems.push(Problem::of(updates[..2].iter().map(|index| self.transactions[*index].event), text));
         }
     }
 
@@ -332,7 +339,7 @@ impl<'o> Observations<'o> {
         &self,
         reads: &[ForeignRead],
         has_effect: &[bool],
-        problems: &mut Vec<String>,
+        problems: &mut Vec<Problem>,
     ) -> (Vec<Succession>, Vec<OpenKey>) {
         let mut longest: Vec<&[usize]> = vec![&[]; self.keys.len()];
         for read in reads.iter().filter(|read| !read.values.is_empty()) {
@@ -346,7 +353,10 @@ impl<'o> Observations<'o> {
                 let list =
                     |values: &[usize]| json!(values.iter().map(|value| self.found[*value].value).collect::<Vec<_>>());
                 let (one, other, key) = (list(&read.values), list(longest[read.key]), &self.keys[read.key]);
-                problems.push(format!("key {key} is read as {one} and as {other}, of which neither begins the other"));
+                let text = format!("key {key} is read as {one} and as {other}, of which neither begins the other");
+                let is_longest = |other: &&ForeignRead| other.key == read.key && other.values == longest[read.key];
+                let readers = reads.iter().find(is_longest).into_iter().chain([read]);
+                problems.push(Problem::of(readers.map(|read| self.transactions[read.reader].event), text));
             }
         }
         let mut successions = Vec::new();
@@ -374,9 +384,10 @@ impl<'o> Observations<'o> {
                 {
                     let [before, value] = [before, value].map(|value| self.found[value].value);
                     let (text, key) = (&transaction.text, &self.keys[*key]);
-                    problems.push(format!(
+                    let text = format!(
                         "internal: {text} appends {before} to key {key}, which is read without it before {value}"
-                    ));
+                    );
+                    problems.push(Problem::of([transaction.event], text));
                 }
             }
         }

@@ -47,7 +47,7 @@ fn problems_of(values: Values, level: IsolationLevel, history: &[(Json, u64, u64
         call(txn, *begun, *ended, outcome)
     };
     let operations: Vec<_> = history.iter().map(operation).collect();
-    report_on(values, level, &operations).problems.join("; ")
+    report_on(values, level, &operations).problem_texts().join("; ")
 }
 
 /// Each anomaly is found at the weakest level that forbids it, and not at the next weaker one. Transactions overlap

@@ -24,13 +24,13 @@ pub(super) fn judge_history(experiment: &mut Experiment, evidence: &Evidence, gu
     let must_end = || experiment.cluster.must_end();
     let question = Question { guarantee, ..Question::default() };
     let judged = judge(&operations, &question, &Budget::until(&must_end));
-    let HistoryVerdict { verdict, text } = judged.expect("all of these are operations on keys");
-    RunVerdict { verdict: Some(verdict), text }
+    let HistoryVerdict { verdict, text, problems } = judged.expect("all of these are operations on keys");
+    RunVerdict { verdict: Some(verdict), text, problems }
 }
 
 pub(super) fn judge_clients(experiment: &mut Experiment, evidence: &Evidence) -> Result<RunVerdict, RunError> {
     experiment.reports.has_judged_answers = true;
-    let HistoryVerdict { verdict, text } = judge_sessions(&evidence.operations());
+    let HistoryVerdict { verdict, text, problems } = judge_sessions(&evidence.operations());
     // Undecided means here that no answer could be judged, so there is no verdict.
-    Ok(RunVerdict { verdict: Some(verdict).filter(|verdict| *verdict != Verdict::Undecided), text })
+    Ok(RunVerdict { verdict: Some(verdict).filter(|verdict| *verdict != Verdict::Undecided), text, problems })
 }

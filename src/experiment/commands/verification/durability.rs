@@ -9,6 +9,7 @@ use crate::experiment::inspection::{names, quoted};
 use crate::experiment::state::{Evidence, Experiment};
 use crate::history::Call;
 use crate::ledger::EntryRecord;
+use crate::trace::Problem;
 
 /// A write as clients and logs name it: its client, and the canonical text of the operation.
 type WriteName = (NodeName, String);
@@ -60,13 +61,15 @@ pub(super) fn judge_disks(experiment: &mut Experiment, evidence: &Evidence) -> R
     Ok(judge_writes(&acknowledged, &disks, config.members.len() / 2 + 1))
 }
 
-/// Returns how often each write was acknowledged, and when it was last.
-fn acknowledged_writes(calls: &[Call]) -> BTreeMap<WriteName, (u64, Time)> {
-    let mut writes: BTreeMap<_, (u64, Time)> = BTreeMap::new();
+/// How often a write was acknowledged; when that happened last, and the event in which that call began.
+type Acknowledgements = (u64, Time, u64);
+
+fn acknowledged_writes(calls: &[Call]) -> BTreeMap<WriteName, Acknowledgements> {
+    let mut writes: BTreeMap<_, Acknowledgements> = BTreeMap::new();
     for call in calls.iter().filter(|call| call.written().is_some()) {
         if let Some(answered) = call.succeeded() {
-            let (count, at) = writes.entry((call.client, call.operation().to_string())).or_default();
-            (*count, *at) = (*count + 1, answered.at);
+            let (count, at, event) = writes.entry((call.client, call.operation().to_string())).or_default();
+            (*count, *at, *event) = (*count + 1, answered.at, call.event);
         }
     }
     writes
@@ -88,9 +91,9 @@ fn count_writes(entries: Vec<EntryRecord>) -> BTreeMap<WriteName, u64> {
 }
 
 /// Judges whether each acknowledged write is on a majority of the disks, as often as it was acknowledged.
-fn judge_writes(acknowledged: &BTreeMap<WriteName, (u64, Time)>, disks: &[Disk], majority: usize) -> RunVerdict {
+fn judge_writes(acknowledged: &BTreeMap<WriteName, Acknowledgements>, disks: &[Disk], majority: usize) -> RunVerdict {
     let (mut missing, mut unclear) = (Vec::new(), Vec::new());
-    for (write @ (client, operation), (count, at)) in acknowledged {
+    for (write @ (client, operation), (count, at, event)) in acknowledged {
         let has_it = |disk: &&Disk| disk.writes.get(write).is_some_and(|found| found >= count);
         let (with, without): (Vec<_>, Vec<_>) = disks.iter().partition(has_it);
         if with.len() >= majority {
@@ -108,7 +111,7 @@ fn judge_writes(acknowledged: &BTreeMap<WriteName, (u64, Time)>, disks: &[Disk],
         if with.len() + damaged.len() >= majority {
             unclear.push(format!("{text}; the script has damaged the disk of {}", names(&servers(&damaged))));
         } else {
-            missing.push(text);
+            missing.push(Problem::of([*event], text));
         }
     }
     let count = counted(acknowledged.len() as u64, "acknowledged write");
@@ -116,6 +119,9 @@ fn judge_writes(acknowledged: &BTreeMap<WriteName, (u64, Time)>, disks: &[Disk],
     match (missing.is_empty(), unclear.is_empty()) {
         (true, true) => RunVerdict::holds(exercised),
         (true, false) => RunVerdict::undecided(format!("{exercised}\n{}", unclear.join("\n"))),
-        (false, _) => RunVerdict::violated(format!("{exercised}\n{}", missing.join("\n"))),
+        (false, _) => {
+            let text = missing.iter().fold(exercised, |text, problem| text + "\n" + &problem.text);
+            RunVerdict { problems: missing, ..RunVerdict::violated(text) }
+        }
     }
 }

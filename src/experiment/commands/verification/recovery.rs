@@ -15,6 +15,7 @@ use crate::fault::DiskFault;
 use crate::history::{Call, CallOutcome, Moment};
 use crate::protocol::Consistency;
 use crate::store::{Operation, Value};
+use crate::trace::Problem;
 use crate::wire::{Completion, ErrorCode, Stamp};
 
 /// Returns whether any server reports a digest of its state. Programs of the user's need not report one.
@@ -48,7 +49,7 @@ pub(super) fn judge_convergence(experiment: &mut Experiment, evidence: &Evidence
     if experiment.consistency() == Consistency::Eventual {
         for component in &components {
             if let Some(flaw) = older_value(experiment, component, &writes)? {
-                return Ok(RunVerdict::violated(flaw));
+                return Ok(RunVerdict::violated_by(flaw));
             }
         }
         // A user's own program may order writes by other rules.
@@ -65,13 +66,12 @@ pub(super) fn judge_convergence(experiment: &mut Experiment, evidence: &Evidence
     Ok(RunVerdict::holds(format!("{groups}, of {} servers", sizes.join(" and "))))
 }
 
-/// Returns a key whose value at a connected group of servers is older than a write that one of them has acknowledged,
-/// in words.
+/// Returns a key whose value at a connected group of servers is older than a write that one of them has acknowledged.
 fn older_value(
     experiment: &mut Experiment,
     component: &Component,
     writes: &[&Call],
-) -> Result<Option<String>, RunError> {
+) -> Result<Option<Problem>, RunError> {
     let servers = component.servers();
     // The servers of the group agree, so it is enough to read the store of one.
     let Some(&first) = servers.first() else { return Ok(None) };
@@ -103,12 +103,13 @@ fn older_value(
         };
         if !writes.iter().any(|write| may_be(&write)) {
             let found = found.map_or_else(|| "nothing".to_owned(), |value| quoted(&value.canonical().to_string()));
-            return Ok(Some(format!(
+            let text = format!(
                 "{first} has {found} under {}, and not what is newer: `{}`, acknowledged at {}",
                 quoted(&key),
                 quoted(&acknowledged.command()),
                 acknowledged.ended.expect("the write succeeded").at
-            )));
+            );
+            return Ok(Some(Problem::from(text).against([acknowledged.event])));
         }
     }
     Ok(None)

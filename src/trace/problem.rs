@@ -1,0 +1,99 @@
+//! The problems behind a finding, as data: which calls are wrong, and what shows it.
+//!
+//! A call is named by the number of the event in which it began. The saved trace has problems beside the text of their
+//! finding, so that `master show` can mark and draw them. They are in no hash and no transcript.
+
+use serde::{Deserialize, Serialize};
+
+use crate::base::NodeName;
+
+/// One thing that a check has found wrong.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Problem {
+    /// What is wrong, in one or more lines.
+    pub text: String,
+    /// The calls whose answers are wrong, or cannot all be right.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub wrong: Vec<u64>,
+    /// The calls that the wrong answers contradict, or whose effect is lost.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub witnesses: Vec<u64>,
+    /// What can be drawn of the problem.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub exhibit: Option<Exhibit>,
+}
+
+impl Problem {
+    /// The most problems of one finding that are shown and saved.
+    pub const MOST: usize = 10;
+
+    /// Returns a problem that consists in the answers to these calls.
+    pub fn of(wrong: impl IntoIterator<Item = u64>, text: String) -> Self {
+        Self { text, wrong: wrong.into_iter().collect(), ..Self::default() }
+    }
+
+    /// Adds calls that the wrong answers contradict.
+    #[must_use]
+    pub fn against(mut self, witnesses: impl IntoIterator<Item = u64>) -> Self {
+        self.witnesses.extend(witnesses);
+        self
+    }
+}
+
+/// A problem that names no call.
+impl From<String> for Problem {
+    fn from(text: String) -> Self {
+        Self { text, ..Self::default() }
+    }
+}
+
+/// The evidence of a problem, in a form that can be drawn.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum Exhibit {
+    /// An answer about one key that no order of the operations explains.
+    Register {
+        /// The last calls on the key up to that answer, in the order in which they began.
+        calls: Vec<u64>,
+        /// Those of `calls` that have taken effect in an order which explains all earlier answers, in that order.
+        order: Vec<u64>,
+        /// The values that the key can have held during the call.
+        possible: Vec<String>,
+    },
+    /// Elements of a set that servers lack in the end.
+    Elements {
+        /// The servers that answered a final read.
+        servers: Vec<NodeName>,
+        /// The first elements that some server lacks.
+        lost: Vec<LostElement>,
+        /// How many further elements some server lacks.
+        more: usize,
+    },
+    /// Transactions of which each must come before the next, and the last before the first.
+    Cycle {
+        /// Each call, with the reason why it comes before the next.
+        steps: Vec<(u64, String)>,
+    },
+    /// A claim of the script that does not hold.
+    Expectation {
+        /// The claim.
+        expected: String,
+        /// What was there instead.
+        found: String,
+    },
+    /// An exhibit of a later release.
+    #[serde(other)]
+    Unknown,
+}
+
+/// An element that was added, and that servers lack in the end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LostElement {
+    /// The element.
+    pub element: String,
+    /// The call that added the element.
+    pub added: u64,
+    /// The servers that lack the element.
+    pub lacking: Vec<NodeName>,
+}
