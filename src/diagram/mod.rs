@@ -19,6 +19,7 @@ mod page;
 mod picture;
 mod reading;
 mod states;
+mod timeline;
 mod unnumbered;
 
 pub use causes::{Past, past};
@@ -29,6 +30,7 @@ pub use page::page;
 pub use picture::{PICTURE_EVENTS, picture};
 pub use reading::read_diagram;
 pub use states::read_states;
+pub use timeline::{TimedOutcome, Timeline};
 
 use serde::Serialize;
 
