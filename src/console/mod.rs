@@ -8,6 +8,7 @@ mod input;
 mod prompt;
 mod record;
 mod terminal;
+mod width;
 
 pub use editor::{Typing, UnreadableLine};
 pub use input::{ConsoleInput, InputLines, OpenedInput};
@@ -18,3 +19,4 @@ pub use record::{
     show_command,
 };
 pub use terminal::{Printer, Terminal, redirect_output_to_terminal};
+pub use width::{terminal_width, width};

@@ -72,6 +72,8 @@ impl Run {
 pub fn master_in(folder: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_master"));
     command.current_dir(folder).env_remove("CI").env_remove("TF_BUILD");
+    // Behind a pipe, `master` would take the width of the terminal in which the tests run.
+    command.env("COLUMNS", "0");
     command
 }
 

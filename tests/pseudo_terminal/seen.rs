@@ -42,6 +42,8 @@ impl Seen {
         leader.env("XDG_STATE_HOME", state.path());
         // Tests look for what is written, unless they say that they want colours.
         leader.env("NO_COLOR", "1");
+        // A new terminal has no size, so nothing is wrapped unless a test sets a width.
+        leader.env_remove("COLUMNS");
         leader.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
         if let Some(folder) = command.get_current_dir() {
             leader.current_dir(folder);
