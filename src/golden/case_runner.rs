@@ -1,7 +1,6 @@
 //! Runs one case, and compares repeated runs with each other, and the run with its golden files.
 
 use std::num::NonZeroU32;
-use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 use std::process::ExitStatus;
 use std::sync::mpsc::{Sender, channel};
@@ -18,7 +17,8 @@ use crate::golden::folder::{LockedGolden, golden_files, interrupted};
 use crate::golden::header::GoldenKind;
 use crate::golden::mode::Mode;
 use crate::golden::outcome::{CaseOutcome, CaseStatus, Finding, FindingKind, GoldenFault};
-use crate::golden::run::{GoldenFiles, RunResult, RunStarter};
+use crate::golden::run::{GoldenFiles, RunResult, RunStarter, end_in_words};
+use crate::golden::run_page::{PageDrawer, time_of_line};
 use crate::golden::variation::variations;
 use crate::golden::wall_time::WallTime;
 
@@ -34,6 +34,8 @@ pub(super) struct CaseRunner<'a> {
     pub(super) temporary: &'a Path,
     /// The place for the records of runs that did not pass, if these are kept.
     pub(super) kept: Option<&'a KeptRecords>,
+    /// Draws the pages of runs that did not pass, if a report needs them.
+    pub(super) pages: Option<&'a PageDrawer>,
     /// The channel to the thread that reports.
     pub(super) progress: &'a Sender<Progress>,
 }
@@ -66,7 +68,11 @@ impl CaseRunner<'_> {
         };
         match self.run_and_compare(&mut outcome, position) {
             Ok(record) if outcome.status.needs_evidence() && !self.starter.processes.is_shutting_down() => {
-                outcome.evidence = RunEvidence::of(record.path(), &outcome.stderr, self.kept);
+                outcome.evidence.page =
+                    self.pages.map(|pages| pages.draw(self.starter, (position, case), record.path()));
+                // An interruption may have come during the drawing, and then no report would name a kept record.
+                let kept = self.kept.filter(|_| !self.starter.processes.is_shutting_down());
+                outcome.evidence.add_record(record.path(), &outcome.stderr, kept);
             }
             Ok(_) => {}
             Err(failure) => {
@@ -106,6 +112,7 @@ impl CaseRunner<'_> {
             CaseStatus::Passed => self.compare_files(outcome, &files)?,
             _ => self.add_differences(outcome, &files)?,
         }
+        outcome.evidence.moment = moment_of_difference(outcome, &files);
         Ok(first.record)
     }
 
@@ -302,12 +309,15 @@ fn problem_of_end(script: &Path, end: ExitStatus) -> Option<Finding> {
     }
 }
 
-/// Returns the end of a run as a predicate, as in "the run ended with the exit code 1".
-pub(super) fn end_in_words(end: ExitStatus) -> String {
-    match end.signal() {
-        Some(signal) => format!("was killed by signal {signal}"),
-        None => format!("ended with the exit code {}", end.code().unwrap_or_default()),
+/// Returns the virtual time at which the transcript of a run first differs from its golden file, in seconds.
+fn moment_of_difference(outcome: &CaseOutcome, files: &GoldenFiles) -> Option<String> {
+    // Printed lines have no times, and a run that failed has a moment that explains more.
+    if outcome.golden != GoldenKind::Transcript || outcome.status != CaseStatus::Differs {
+        return None;
     }
+    let finding = outcome.findings.iter().find(|finding| finding.path.ends_with(TRANSCRIPT))?;
+    let transcript = text(files.get(TRANSCRIPT)?).ok()?;
+    time_of_line(transcript, finding.what.difference()?.first_found_line()).map(str::to_owned)
 }
 
 /// Compares all golden files of a case with the output of its run. The finding about the transcript comes first.

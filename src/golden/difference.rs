@@ -129,6 +129,14 @@ impl TextDiff {
                 + hunk.lines.iter().take_while(|line| matches!(line.side, DiffSide::Both | DiffSide::Comment)).count()
         })
     }
+
+    /// Returns the number of the first line of the run that differs, or before which the golden file has more lines.
+    pub(super) fn first_found_line(&self) -> usize {
+        self.hunks.first().map_or(1, |hunk| {
+            let before = hunk.lines.iter().take_while(|line| matches!(line.side, DiffSide::Both | DiffSide::Comment));
+            hunk.found.0 + before.filter(|line| line.side == DiffSide::Both).count()
+        })
+    }
 }
 
 /// Writes the diff as `diff -u` does, without the names of files.
@@ -293,7 +301,7 @@ pub(super) fn visible(line: &str) -> String {
 }
 
 /// Returns a line without its line break, with invisible characters escaped.
-fn escaped(line: &str) -> String {
+pub(super) fn escaped(line: &str) -> String {
     let line = line.strip_suffix('\n').unwrap_or(line);
     let text = line.trim_end_matches(' ');
     let mut shown = String::new();

@@ -1,4 +1,5 @@
-//! What explains a case that did not pass, beside its output: the record of the run, and the end of the servers' logs.
+//! What explains a case that did not pass, beside its output: the record of the run, its page, and the end of the
+//! servers' logs.
 
 use std::path::Path;
 
@@ -9,6 +10,10 @@ use crate::console::{KeptRecords, server_logs, show_command};
 /// How much of the logs is shown: a report has many cases.
 const SERVERS_SHOWN: usize = 8;
 const LINES_SHOWN: usize = 10;
+/// How many runs get a page: the first ones in the order of the cases.
+pub(super) const MOST_PAGES: usize = 20;
+/// The size of all pages of runs together, in bytes.
+pub(super) const MOST_PAGE_BYTES: usize = 20_000_000;
 
 /// What explains a case that did not pass.
 #[derive(Clone, Debug, Default)]
@@ -17,23 +22,43 @@ pub struct RunEvidence {
     pub show: Option<String>,
     /// The last lines that servers wrote to their logs. Servers of splitbrain write none.
     pub logs: String,
+    /// The page of the run, if a report needs one.
+    pub page: Option<RunPage>,
+    /// The virtual time in seconds at which the transcript first differs, if the run passed otherwise.
+    pub moment: Option<String>,
 }
 
 impl RunEvidence {
     /// Reads the logs in the record of a run, and keeps the record. `stderr` is what the run said itself.
-    pub(super) fn of(record: &Path, stderr: &str, kept: Option<&KeptRecords>) -> Self {
-        let mut logs = ends_of_logs(record, stderr);
+    pub(super) fn add_record(&mut self, record: &Path, stderr: &str, kept: Option<&KeptRecords>) {
+        self.logs = ends_of_logs(record, stderr);
         let keep = |kept: &KeptRecords| kept.make_room_for(record).and_then(|()| kept.take(record));
-        let show = match kept.map(keep) {
+        self.show = match kept.map(keep) {
             Some(Ok(record)) => Some(show_command(&record)),
             Some(Err(error)) => {
-                logs.push_str(&format!("warning: {error}\n"));
+                self.logs.push_str(&format!("warning: {error}\n"));
                 None
             }
             None => None,
         };
-        Self { show, logs }
     }
+}
+
+/// The page of a run, or the reason why there is none.
+pub type RunPage = Result<String, MissingPage>;
+
+/// The reason why a run with a record has no page.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum MissingPage {
+    /// Too many earlier cases did not pass.
+    #[error("only the first {MOST_PAGES} runs get a page")]
+    TooMany,
+    /// The page does not fit beside those of earlier cases.
+    #[error("all pages together may have {} MB", MOST_PAGE_BYTES / 1_000_000)]
+    TooLarge,
+    /// `master show` failed.
+    #[error("`master show` {0}")]
+    NotDrawn(String),
 }
 
 /// Returns the last lines of each log. What a node wrote before it died is in `stderr` already.

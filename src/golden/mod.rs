@@ -31,6 +31,7 @@ mod mode;
 mod outcome;
 mod report;
 mod run;
+mod run_page;
 mod snapshots;
 mod suite;
 mod variation;
@@ -43,7 +44,10 @@ pub use evidence::RunEvidence;
 pub use header::GoldenKind;
 pub use mode::Mode;
 pub use outcome::UNANSWERED;
-pub use report::{ForeignFile, HumanReporter, JsonReporter, JunitReporter, Reporter, Reporters, WorkflowReporter};
+pub use report::{
+    HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, ReportError, Reporter, Reporters,
+    WorkflowReporter,
+};
 pub use snapshots::TakenSnapshots;
 pub use suite::{Suite, test};
 pub use whole_file::write_whole;

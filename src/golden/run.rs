@@ -9,7 +9,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::{ErrorKind, Read};
-use std::os::unix::process::CommandExt as _;
+use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -74,10 +74,30 @@ impl RunStarter {
         let record = tempfile::tempdir_in(snapshots.parent().expect("it is in the runner's folder"))
             .map_err(SystemError::while_trying(|| "make a folder for the record of a run".to_owned()))?;
         let start = now();
-        let mut child = self
-            .command(case, snapshots, record.path())
-            .spawn()
-            .map_err(SystemError::while_trying(|| format!("start {}", self.program.display())))?;
+        let name = format!("the run of {}", case.shown());
+        let (end, transcript, stderr) = self.run_to_end(self.command(case, snapshots, record.path()), &name)?;
+        let mut files = read_files(snapshots)?;
+        files.insert(TRANSCRIPT.to_owned(), transcript.whole());
+        let printed = read_printed(&printed_file(snapshots))?;
+        // A script with a mistake is not executed.
+        let outcome = fs::read(outcome_file(snapshots)).ok().and_then(|json| serde_json::from_slice(&json).ok());
+        Ok(RunResult { end, files, printed, outcome, stderr, record, wall_time: start.elapsed() })
+    }
+
+    /// Starts a process that ends with the runner's shutdown, and waits for its end. Returns the end, the standard
+    /// output and the standard error. `name` is for error messages.
+    ///
+    /// # Errors
+    /// The process cannot be started, or its output cannot be read.
+    pub(super) fn run_to_end(
+        &self,
+        mut command: Command,
+        name: &str,
+    ) -> Result<(ExitStatus, Capture, Capture), SystemError> {
+        // In a process group of its own a child gets no Ctrl-C from the terminal. The runner asks it to exit.
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
+        let mut child =
+            command.spawn().map_err(SystemError::while_trying(|| format!("start {}", self.program.display())))?;
         let process = Pid::from_raw(i32::try_from(child.id()).expect("a process id"));
         self.processes.add(process);
         let captured = capture(&mut child);
@@ -89,17 +109,11 @@ impl RunStarter {
         // reaped, another process may get its id.
         let exited = await_end(process);
         self.processes.remove(process);
-        let end = exited
-            .and_then(|()| child.wait())
-            .map_err(SystemError::while_trying(|| format!("wait for the run of {}", case.shown())))?;
-        let (transcript, stderr) =
+        let end =
+            exited.and_then(|()| child.wait()).map_err(SystemError::while_trying(|| format!("wait for {name}")))?;
+        let (stdout, stderr) =
             captured.map_err(SystemError::while_trying(|| "start a thread that reads what a run prints".to_owned()))?;
-        let mut files = read_files(snapshots)?;
-        files.insert(TRANSCRIPT.to_owned(), transcript.whole());
-        let printed = read_printed(&printed_file(snapshots))?;
-        // A script with a mistake is not executed.
-        let outcome = fs::read(outcome_file(snapshots)).ok().and_then(|json| serde_json::from_slice(&json).ok());
-        Ok(RunResult { end, files, printed, outcome, stderr, record, wall_time: start.elapsed() })
+        Ok((end, stdout, stderr))
     }
 
     fn command(&self, case: &Case, snapshots: &Path, record: &Path) -> Command {
@@ -117,9 +131,15 @@ impl RunStarter {
         CI_VARIABLES.iter().for_each(|name| {
             command.env_remove(name);
         });
-        // In a process group of its own a run gets no Ctrl-C from the terminal. The runner asks it to exit.
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
         command
+    }
+}
+
+/// Returns the end of a run as a predicate, as in "the run ended with the exit code 1".
+pub(super) fn end_in_words(end: ExitStatus) -> String {
+    match end.signal() {
+        Some(signal) => format!("was killed by signal {signal}"),
+        None => format!("ended with the exit code {}", end.code().unwrap_or_default()),
     }
 }
 

@@ -22,6 +22,7 @@ use crate::golden::mode::Mode;
 use crate::golden::outcome::CaseStatus;
 use crate::golden::report::Reporters;
 use crate::golden::run::{ChildProcesses, RunStarter, ShutdownStage};
+use crate::golden::run_page::PageDrawer;
 use crate::golden::wall_time::{EXIT_TIMEOUT, POLL_INTERVAL, WallTime, now};
 
 /// The scripts to test, and how.
@@ -109,7 +110,8 @@ pub fn test(suite: &Suite, interruption: &Interruption, reports: &mut Reporters)
     };
     let scripts: BTreeSet<_> = found.cases.iter().map(|case| &case.script).collect();
     let mut summary = Summary { scripts: scripts.len(), cases: found.cases.len(), ..Summary::default() };
-    run_all(suite, &found.cases, &starter, (temporary.path(), kept.as_ref()), |finished| {
+    let pages = reports.need_pages().then(PageDrawer::default);
+    run_all(suite, &found.cases, &starter, (temporary.path(), kept.as_ref(), pages.as_ref()), |finished| {
         let mut reporter =
             OrderedReporter { processes: &starter.processes, interruption, reports, summary: &mut summary };
         reporter.report(finished)
@@ -130,7 +132,7 @@ fn run_all(
     suite: &Suite,
     cases: &[Case],
     starter: &RunStarter,
-    (temporary, kept): (&Path, Option<&KeptRecords>),
+    (temporary, kept, pages): (&Path, Option<&KeptRecords>, Option<&PageDrawer>),
     report: impl FnOnce(&Receiver<Progress>) -> Result<(), SystemError>,
 ) -> Result<(), SystemError> {
     let &Suite { ref selection, mode, new_goldens, repeat, .. } = suite;
@@ -141,7 +143,8 @@ fn run_all(
             let (next, sender) = (&next, sender.clone());
             let run = move || {
                 let progress = &sender;
-                let runner = CaseRunner { selection, starter, mode, new_goldens, repeat, temporary, kept, progress };
+                let runner =
+                    CaseRunner { selection, starter, mode, new_goldens, repeat, temporary, kept, pages, progress };
                 run_cases(&runner, cases, next);
             };
             let started = std::thread::Builder::new().spawn_scoped(scope, run);

@@ -8,11 +8,11 @@ use std::process::ExitStatus;
 
 use crate::base::SystemError;
 use crate::golden::case::Case;
-use crate::golden::case_runner::{end_in_words, read, text};
+use crate::golden::case_runner::{read, text};
 use crate::golden::comparison::{compare, has_holes};
 use crate::golden::difference::TextDiff;
 use crate::golden::outcome::{Finding, FindingKind, RunVariation};
-use crate::golden::run::GoldenFiles;
+use crate::golden::run::{GoldenFiles, end_in_words};
 
 /// Returns the differences between the first run of a case and the one with this number. Each run has its end, and its
 /// files in the form in which golden files contain them.

@@ -4,10 +4,10 @@
 //! then renamed. If the path is a link, the file behind it is replaced, and the link stays. A device or named pipe is
 //! not replaced, but gets the text.
 //!
-//! Deliberately missing: a check whether the file may be replaced. Each caller knows what its own files look like.
+//! Writing does not check whether the file may be replaced. Each caller knows what its own files look like.
 
 use std::fs::{self, File, Metadata, Permissions};
-use std::io::{self, Write as _};
+use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 
@@ -21,6 +21,8 @@ use crate::base::SystemError;
 pub(super) const PARTIAL: &str = ".partial";
 /// The permissions of a new file, before the umask.
 const MODE: u32 = 0o666;
+/// How many bytes from the beginning of a file are searched for the mark of a report.
+const HEAD_BYTES: u64 = 200;
 
 /// Writes a file atomically. Its folder must exist.
 ///
@@ -29,7 +31,7 @@ const MODE: u32 = 0o666;
 pub fn write_whole(path: &Path, text: &str) -> Result<(), SystemError> {
     let write = || match fs::metadata(path) {
         Ok(found) if found.is_file() && !is_open_file(path) => replace(&fs::canonicalize(path)?, text, Some(&found)),
-        Ok(_) => pass_on(path, text),
+        Ok(_) => open_to_append(path)?.write_all(text.as_bytes()),
         // The path is a link to a file that does not exist yet. Writing through the link creates that file.
         Err(_) if fs::symlink_metadata(path).is_ok() => fs::write(path, text),
         Err(_) => replace(path, text, None),
@@ -51,6 +53,18 @@ pub fn expect_writable(path: &Path) -> Result<(), SystemError> {
         Err(_) => partial_beside(path).map(drop),
     };
     attempt().map_err(SystemError::while_trying(|| format!("write {}", path.display())))
+}
+
+/// Returns whether writing to this path loses nothing: it is absent, empty, a device or pipe, or an earlier report,
+/// which has `mark` among its first bytes.
+pub(super) fn may_be_replaced(path: &Path, mark: &str) -> bool {
+    if !fs::metadata(path).is_ok_and(|found| found.is_file()) {
+        return true;
+    }
+    let mut head = Vec::new();
+    // A file that cannot be read may be anything, so it is not replaced.
+    let read = File::open(path).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));
+    read.is_ok() && (head.is_empty() || String::from_utf8_lossy(&head).contains(mark))
 }
 
 /// Replaces the file at `path` atomically. The new file has the permissions of the old one.
@@ -87,19 +101,19 @@ fn is_open_file(path: &Path) -> bool {
     path.starts_with("/dev") || path.starts_with("/proc")
 }
 
-/// Appends text to a device, a pipe or an open file. Fails if nobody reads from the pipe, because waiting for a reader
-/// could not be interrupted.
-fn pass_on(path: &Path, text: &str) -> io::Result<()> {
+/// Opens a file, a device or a pipe for appending. An absent file is made. Fails if nobody reads from the pipe, because
+/// waiting for a reader could not be interrupted.
+pub(super) fn open_to_append(path: &Path) -> io::Result<File> {
     // With `O_NONBLOCK`, opening a pipe without a reader fails instead of waiting.
-    let opened = File::options().append(true).custom_flags(OFlag::O_NONBLOCK.bits()).open(path);
-    let mut file = opened.map_err(|error| match error.raw_os_error() {
+    let opened = File::options().append(true).create(true).custom_flags(OFlag::O_NONBLOCK.bits()).open(path);
+    let file = opened.map_err(|error| match error.raw_os_error() {
         Some(code) if code == Errno::ENXIO as i32 => io::Error::new(error.kind(), "no process reads from this pipe"),
         _ => error,
     })?;
     // Writing may wait for the reader again. Otherwise it would fail when the pipe is full.
     let flags = OFlag::from_bits_retain(fcntl(&file, FcntlArg::F_GETFL)?);
     fcntl(&file, FcntlArg::F_SETFL(flags - OFlag::O_NONBLOCK))?;
-    file.write_all(text.as_bytes())
+    Ok(file)
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ mod ending;
 mod folder;
 mod kinds;
 mod outcomes;
+mod pages;
 mod protocols;
 mod reports;
 mod selection;

@@ -216,6 +216,12 @@ pub struct TestArguments {
     /// The name of the suite in that report, where several jobs write one.
     #[arg(long, value_name = "NAME", requires = "junit")]
     pub suite: Option<String>,
+    /// Writes a page for the whole run into this folder, too, and a page for each run that failed.
+    #[arg(long, value_name = "DIR")]
+    pub html: Option<PathBuf>,
+    /// Appends a summary in Markdown to this file; with --format github, to $GITHUB_STEP_SUMMARY by itself.
+    #[arg(long, value_name = "FILE")]
+    pub summary: Option<PathBuf>,
     /// Whom the report is for: people, programs (one object a line), or people and GitHub Actions.
     #[arg(long, value_enum, default_value_t = Format::Human)]
     pub format: Format,

@@ -1,16 +1,16 @@
 //! `master test`: compares the transcripts of scripts with their goldens.
 
-use std::io;
+use std::io::{self, IsTerminal as _};
 use std::num::NonZeroUsize;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anstream::AutoStream;
 use clap::ColorChoice;
 use splitbrain::base::Verdict;
 use splitbrain::cluster::{Interruption, Orphans};
 use splitbrain::golden::{
-    self, DiscoveryError, ForeignFile, HumanReporter, JsonReporter, JunitReporter, Mode, Reporter, Reporters,
-    ScriptSelection, Suite, WorkflowReporter,
+    self, DiscoveryError, HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Mode,
+    ReportError, Reporter, Reporters, ScriptSelection, Suite, WorkflowReporter,
 };
 use splitbrain::protocol::Protocol;
 use splitbrain::trace::Sink;
@@ -19,10 +19,16 @@ use crate::arguments::{Format, TestArguments};
 use crate::common::{Failure, mode, tell};
 use crate::repeat::limit_options;
 
+/// The environment variable in which GitHub Actions names the file for the page of the job.
+const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
+
 /// Compares scripts with their goldens, or writes the goldens.
 pub fn test(arguments: &TestArguments) -> Result<Verdict, Failure> {
     let mode = mode(arguments.accept)?;
-    let mut reports = reports(arguments).map_err(|foreign| Failure::Mistake(format!("error: {foreign}")))?;
+    let mut reports = reports(arguments).map_err(|error| match error {
+        ReportError::ForeignFile { .. } => Failure::Mistake(format!("error: {error}")),
+        ReportError::Environment(error) => Failure::Environment(error),
+    })?;
     // These come first, so that a signal leaves neither a process nor a temporary folder behind.
     let _orphans = Orphans::adopt()?;
     let interruption = Interruption::listen()?;
@@ -56,20 +62,43 @@ fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
     }
 }
 
-fn reports(arguments: &TestArguments) -> Result<Reporters, ForeignFile> {
+fn reports(arguments: &TestArguments) -> Result<Reporters, ReportError> {
     let choice = match arguments.color {
         ColorChoice::Auto => AutoStream::choice(&io::stdout()),
         ColorChoice::Always => anstream::ColorChoice::AlwaysAnsi,
         ColorChoice::Never => anstream::ColorChoice::Never,
     };
     let out = Sink::new("standard output", AutoStream::new(io::stdout(), choice));
+    let width = if io::stdout().is_terminal() { textwrap::termwidth() } else { usize::MAX };
+    let human = Box::new(HumanReporter::new(out.clone()).with_width(width));
     let mut reports: Vec<Box<dyn Reporter>> = match arguments.format {
-        Format::Human => vec![Box::new(HumanReporter::new(out))],
+        Format::Human => vec![human],
         Format::Json => vec![Box::new(JsonReporter::new(out))],
-        Format::Github => vec![Box::new(HumanReporter::new(out.clone())), Box::new(WorkflowReporter::new(out))],
+        Format::Github => vec![human, Box::new(WorkflowReporter::new(out))],
     };
     if let Some(path) = &arguments.junit {
         reports.push(Box::new(JunitReporter::new(path.clone(), arguments.suite.as_deref())?));
     }
+    // The folder is made before the summary is opened, which may be in it.
+    if let Some(folder) = &arguments.html {
+        reports.push(Box::new(HtmlReporter::new(folder.clone(), arguments.shard)?));
+    }
+    if let Some(path) = &arguments.summary {
+        reports.push(Box::new(MarkdownReporter::new(path.clone(), arguments.shard)?));
+    }
+    match step_summary(arguments).map(|path| MarkdownReporter::new(path, arguments.shard)) {
+        Some(Ok(report)) => reports.push(Box::new(report)),
+        // A container may inherit the variable without the file, which is no reason to run no test.
+        Some(Err(error)) => tell(format_args!("warning: {STEP_SUMMARY}: {error}")),
+        None => {}
+    }
     Ok(Reporters::new(reports))
+}
+
+/// Returns the file for the page of a GitHub job, unless `--summary` names that file too.
+fn step_summary(arguments: &TestArguments) -> Option<PathBuf> {
+    let path = PathBuf::from(std::env::var_os(STEP_SUMMARY).filter(|path| !path.is_empty())?);
+    let resolved = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    let is_named = arguments.summary.as_deref().is_some_and(|named| resolved(named) == resolved(&path));
+    (matches!(arguments.format, Format::Github) && !is_named).then_some(path)
 }

@@ -1,26 +1,27 @@
 //! Writes the report for people: a line for each case, then details of every failure, then totals.
 
-use std::path::PathBuf;
-
 use anstyle::{AnsiColor, Style};
+use textwrap::core::display_width;
+use textwrap::{Options, WordSplitter};
 
-use crate::base::limits::UNREFERENCED_SHOWN;
-use crate::base::{SystemError, counted, shell_word};
+use crate::base::SystemError;
 use crate::golden::case::Case;
-use crate::golden::difference::{DiffSide, TextDiff, visible_text};
+use crate::golden::difference::DiffSide;
 use crate::golden::header::GoldenKind;
 use crate::golden::outcome::{CaseOutcome, CaseStatus, Finding, UNANSWERED};
 use crate::golden::report::Reporter;
-use crate::golden::suite::{SuiteEnd, Summary};
+use crate::golden::report::description::{
+    Detail, LEFT_OUT, UNREFERENCED, commands, details, left_out_scripts, totals, unreferenced_goldens,
+};
+use crate::golden::suite::Summary;
 use crate::golden::wall_time::in_seconds;
 use crate::trace::Sink;
 
 /// The width of the status column.
 const STATUS_WIDTH: usize = 9;
-/// The greatest width of the name column.
-const NAME_WIDTH: usize = 80;
-/// How many lines of standard error are shown, from its beginning and from its end.
-const STDERR_LINES_SHOWN: usize = 20;
+/// The greatest width of the name column, with which status and time fit into 80 columns. A longer name makes only its
+/// own line longer.
+const NAME_WIDTH: usize = 60;
 
 const BOLD: Style = Style::new().bold();
 const GOOD: Style = AnsiColor::Green.on_default();
@@ -31,6 +32,8 @@ const FAINT: Style = Style::new().dimmed();
 /// The report for people.
 pub struct HumanReporter {
     out: Sink,
+    /// The width at which sentences are wrapped, in columns.
+    width: usize,
     name_width: usize,
     /// Details of the failures, printed at the end.
     problems: Vec<String>,
@@ -41,7 +44,40 @@ impl HumanReporter {
     /// not wanted.
     #[must_use]
     pub fn new(out: Sink) -> Self {
-        Self { out, name_width: 0, problems: Vec::new() }
+        Self { out, width: usize::MAX, name_width: 0, problems: Vec::new() }
+    }
+
+    /// Wraps sentences between words for a terminal of this width. Commands and differences stay whole, so that they
+    /// can be copied and compared.
+    #[must_use]
+    pub fn with_width(self, width: usize) -> Self {
+        Self { width, ..self }
+    }
+
+    /// Returns the details of a failure.
+    fn problem(&self, outcome: &CaseOutcome) -> String {
+        let mut lines = vec![format!("{BOLD}{}: {}{BOLD:#}", outcome.status.words(), outcome.case.shown())];
+        let margin = format!("  {FAINT}|{FAINT:#} ");
+        for detail in details(outcome) {
+            match detail {
+                Detail::Output(output) => lines.extend(output.iter().map(|line| self.wrapped(&margin, line))),
+                Detail::Sentence(sentence) => lines.push(self.wrapped("  ", &sentence)),
+                Detail::Difference(rows) => lines.extend(rows.iter().map(|(side, row)| coloured(*side, row))),
+            }
+        }
+        let show = outcome.evidence.show.as_deref().map(|show| ("show", show));
+        lines.extend(commands(outcome).chain(show).map(|(label, command)| format!("  {label}: {command}")));
+        lines.join("\n")
+    }
+
+    /// Returns a text with `margin` before each of its lines. Paths are not divided.
+    fn wrapped(&self, margin: &str, text: &str) -> String {
+        let line = format!("{margin}{text}");
+        if display_width(&line) <= self.width {
+            return line;
+        }
+        let options = Options::new(self.width).break_words(false).word_splitter(WordSplitter::NoHyphenation);
+        textwrap::fill(text, options.initial_indent(margin).subsequent_indent(&format!("{margin}  ")))
     }
 }
 
@@ -84,22 +120,23 @@ impl Reporter for HumanReporter {
             self.out.line(format_args!("{:STATUS_WIDTH$} {} {}", "", what.sentence(), path.display()))?;
         }
         if !status.is_passed() {
-            self.problems.push(problem(outcome));
+            self.problems.push(self.problem(outcome));
         }
         self.out.flush()
     }
 
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
         for problem in &self.problems {
-            self.out.line(format_args!("\n{}", problem.trim_end()))?;
+            self.out.line(format_args!("\n{problem}"))?;
         }
-        if !summary.unreferenced.is_empty() {
-            self.out.line(format_args!("\n{}", unreferenced_goldens(&summary.unreferenced).trim_end()))?;
+        if let Some(lines) = unreferenced_goldens(&summary.unreferenced) {
+            self.out.line(format_args!("\n{BOLD}{UNREFERENCED}:{BOLD:#}\n  {}", lines.join("\n  ")))?;
         }
-        if !summary.left_out.is_empty() {
-            self.out.line(format_args!("\n{}", left_out_scripts(&summary.left_out)))?;
+        if let Some(scripts) = left_out_scripts(&summary.left_out) {
+            self.out.line(format_args!("\n{}", self.wrapped("", &format!("{BOLD}{LEFT_OUT}:{BOLD:#} {scripts}"))))?;
         }
-        self.out.line(format_args!("\n{}", total(summary)))?;
+        let totals = format!("{} ({})", totals(summary), in_seconds(summary.wall));
+        self.out.line(format_args!("\n{}", self.wrapped("", &totals)))?;
         self.out.flush()
     }
 }
@@ -118,100 +155,27 @@ fn style_of(status: CaseStatus) -> Style {
     }
 }
 
-/// Returns the details of a failure.
-fn problem(outcome: &CaseOutcome) -> String {
-    let CaseOutcome { case, status, findings, stderr, evidence, accept, repeat, .. } = outcome;
-    let mut text = format!("{BOLD}{}: {}{BOLD:#}\n", status.words(), case.shown());
-    for line in bounded(visible_text(stderr)).into_iter().chain(visible_text(&evidence.logs)) {
-        text.push_str(&format!("  {FAINT}|{FAINT:#} {line}\n"));
-    }
-    for Finding { path, what } in findings.iter().filter(|finding| !finding.what.is_change()) {
-        text.push_str(&format!("  {}: {}\n", path.display(), what.sentence()));
-        text.push_str(&what.difference().map(coloured).unwrap_or_default());
-    }
-    // The standard error of a run that did not pass mentions unanswered operations itself.
-    if let Some(unanswered) = outcome.unanswered().filter(|_| stderr.is_empty()) {
-        text.push_str(&format!("  {UNANSWERED}{unanswered}\n"));
-    }
-    if let Some(accept) = accept {
-        text.push_str(&format!("  accept: {accept}\n"));
-    }
-    text.push_str(&format!("  repeat: {repeat}\n"));
-    if let Some(show) = &evidence.show {
-        text.push_str(&format!("  show: {show}\n"));
-    }
-    text
-}
-
-/// Replaces the lines in the middle of a long text by their number.
-fn bounded(mut lines: Vec<String>) -> Vec<String> {
-    let more = lines.len().saturating_sub(2 * STDERR_LINES_SHOWN);
-    // Replacing a single line would save nothing.
-    if more > 1 {
-        lines.splice(STDERR_LINES_SHOWN..STDERR_LINES_SHOWN + more, [format!("… {more} more lines")]);
-    }
-    lines
-}
-
-fn coloured(difference: &TextDiff) -> String {
-    let coloured_row = |(side, row): (DiffSide, String)| {
-        let style = match side {
-            DiffSide::Both => Style::new(),
-            DiffSide::Golden => BAD,
-            DiffSide::Found => GOOD,
-            DiffSide::Comment | DiffSide::Remark => FAINT,
-        };
-        format!("  {style}{row}{style:#}\n")
+fn coloured(side: DiffSide, row: &str) -> String {
+    let style = match side {
+        DiffSide::Both => Style::new(),
+        DiffSide::Golden => BAD,
+        DiffSide::Found => GOOD,
+        DiffSide::Comment | DiffSide::Remark => FAINT,
     };
-    difference.rows().into_iter().map(coloured_row).collect()
+    format!("  {style}{row}{style:#}")
 }
 
-/// Lists the scripts that were not run because of their extensions.
-fn left_out_scripts(left_out: &[PathBuf]) -> String {
-    let shown: Vec<_> = left_out.iter().take(UNREFERENCED_SHOWN).map(|path| shell_word(path)).collect();
-    let more = match left_out.len() - shown.len() {
-        0 => String::new(),
-        more => format!(" and {more} more"),
-    };
-    format!(
-        "{BOLD}not run:{BOLD:#} {}{more}; scripts end in .txt, .yaml or .yml, and others are run if they are named or have a golden",
-        shown.join(" ")
-    )
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-/// Lists the golden files that no script makes, with the command that removes them.
-fn unreferenced_goldens(unreferenced: &[PathBuf]) -> String {
-    let mut text = format!("{BOLD}goldens that no script makes:{BOLD:#}\n");
-    let shown = &unreferenced[..unreferenced.len().min(UNREFERENCED_SHOWN)];
-    // The rest is a shell comment, so that the whole line can be copied as a command.
-    let (more, comment) = match unreferenced.len() - shown.len() {
-        0 => (String::new(), String::new()),
-        more => (format!("  … and {more} more\n"), format!(" # and {more} more")),
-    };
-    for path in shown {
-        text.push_str(&format!("  {}\n", path.display()));
+    #[test]
+    fn a_sentence_is_wrapped_between_words_and_a_path_stays_whole() {
+        let report = HumanReporter::new(Sink::new("nowhere", std::io::sink())).with_width(16);
+        assert_eq!(
+            report.wrapped("| ", "a/very-long-path.txt: golden and run differ"),
+            "| a/very-long-path.txt:\n|   golden and\n|   run differ"
+        );
+        assert_eq!(report.wrapped("| ", ""), "| ");
     }
-    let paths: Vec<_> = shown.iter().map(|path| shell_word(path)).collect();
-    text.push_str(&format!("{more}  remove: rm {}{comment}\n", paths.join(" ")));
-    text
-}
-
-/// Returns the totals: `37 scripts: 35 passed, 1 differs, 1 new`, or `37 scripts, 40 cases: …` if scripts are for
-/// several protocols.
-fn total(summary: &Summary) -> String {
-    let Summary { scripts, cases, counts, unreferenced, left_out: _, wall, end } = summary;
-    let mut parts: Vec<_> = counts.iter().map(|(status, count)| format!("{count} {}", status.words())).collect();
-    let finished: usize = counts.values().sum();
-    match end {
-        SuiteEnd::Interrupted => parts.push(format!("interrupted, {} not told of", cases - finished)),
-        SuiteEnd::Complete if parts.is_empty() => parts.push("nothing to do".to_owned()),
-        SuiteEnd::Complete => {}
-    }
-    match unreferenced.len() {
-        0 => {}
-        count => parts.push(format!("{} that no script makes", counted(count as u64, "golden"))),
-    }
-    let cases = if cases == scripts { String::new() } else { format!(", {cases} cases") };
-    let scripts = counted(*scripts as u64, "script");
-    format!("{scripts}{cases}: {} ({})", parts.join(", "), in_seconds(*wall))
 }

@@ -1,8 +1,6 @@
 //! Writes the report for CI systems: JUnit XML with one test for each case.
 
-use std::fs::{self, File};
-use std::io::Read as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 
@@ -10,22 +8,13 @@ use crate::base::{SystemError, Verdict};
 use crate::golden::case::Case;
 use crate::golden::cause::cause;
 use crate::golden::outcome::{CaseOutcome, Finding};
-use crate::golden::report::Reporter;
+use crate::golden::report::description::commands;
+use crate::golden::report::{ReportError, Reporter};
 use crate::golden::suite::Summary;
-use crate::golden::whole_file::{expect_writable, write_whole};
+use crate::golden::whole_file::{expect_writable, may_be_replaced, write_whole};
 
 /// The name of the report, and of its suite if the user names none.
 const NAME: &str = "splitbrain";
-/// How many bytes from the beginning of a file are searched for the mark of a report.
-const HEAD_BYTES: u64 = 200;
-
-/// The error of a report that would replace a file which is no report.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("--junit {}: this file is there, and is no report of `master test`; name another one, or remove it", path.display())]
-pub struct ForeignFile {
-    /// The path of that file.
-    pub path: PathBuf,
-}
 
 /// The JUnit report.
 pub struct JunitReporter {
@@ -39,9 +28,11 @@ impl JunitReporter {
     ///
     /// # Errors
     /// If the file exists, and is no report.
-    pub fn new(path: PathBuf, name: Option<&str>) -> Result<Self, ForeignFile> {
-        let suite = TestSuite::new(name.unwrap_or(NAME));
-        if may_be_replaced(&path) { Ok(Self { path, suite }) } else { Err(ForeignFile { path }) }
+    pub fn new(path: PathBuf, name: Option<&str>) -> Result<Self, ReportError> {
+        if !may_be_replaced(&path, &format!("<testsuites name=\"{NAME}\"")) {
+            return Err(ReportError::ForeignFile { option: "--junit", path });
+        }
+        Ok(Self { path, suite: TestSuite::new(name.unwrap_or(NAME)) })
     }
 }
 
@@ -90,18 +81,6 @@ impl Reporter for JunitReporter {
     }
 }
 
-/// Returns whether writing to this path loses nothing: it is absent, empty, an earlier report, or a device or pipe.
-fn may_be_replaced(path: &Path) -> bool {
-    if !fs::metadata(path).is_ok_and(|found| found.is_file()) {
-        return true;
-    }
-    let mut head = Vec::new();
-    // A file that cannot be read may be anything, so it is not replaced.
-    let read = File::open(path).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));
-    let is_report = || String::from_utf8_lossy(&head).contains(&format!("<testsuites name=\"{NAME}\""));
-    read.is_ok() && (head.is_empty() || is_report())
-}
-
 /// Returns the status of a test. A finding about the script is a failure, and anything else is an error.
 fn status_of(outcome: &CaseOutcome) -> TestCaseStatus {
     let kind = match outcome.status.verdict() {
@@ -119,8 +98,7 @@ fn status_of(outcome: &CaseOutcome) -> TestCaseStatus {
     let words = outcome.status.words();
     let message = cause(outcome).map_or_else(|| words.clone(), |cause| format!("{words}: {cause}"));
     text.extend(outcome.evidence.show.iter().map(|show| format!("show: {show}\n")));
-    text.extend(outcome.accept.iter().map(|accept| format!("accept: {accept}\n")));
-    text.push_str(&format!("repeat: {}\n", outcome.repeat));
+    text.extend(commands(outcome).map(|(label, command)| format!("{label}: {command}\n")));
     status.set_message(message).set_type(outcome.status.name()).set_description(text);
     status
 }

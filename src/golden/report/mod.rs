@@ -1,5 +1,7 @@
 //! Writes reports of outcomes, for people, programs and CI systems.
 
+use std::path::PathBuf;
+
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use crate::base::SystemError;
@@ -7,18 +9,28 @@ use crate::golden::case::Case;
 use crate::golden::outcome::CaseOutcome;
 use crate::golden::suite::Summary;
 
+mod description;
+mod html;
 mod human;
 mod json;
 mod junit;
+mod markdown;
 mod workflow;
 
+pub use html::HtmlReporter;
 pub use human::HumanReporter;
 pub use json::JsonReporter;
-pub use junit::{ForeignFile, JunitReporter};
+pub use junit::JunitReporter;
+pub use markdown::MarkdownReporter;
 pub use workflow::WorkflowReporter;
 
 /// A report on the cases of a suite.
 pub trait Reporter {
+    /// Returns whether the outcomes of runs that did not pass must have their pages, which take time to draw.
+    fn needs_pages(&self) -> bool {
+        false
+    }
+
     /// Begins the report. Called once, before the first case.
     ///
     /// # Errors
@@ -49,6 +61,22 @@ pub trait Reporter {
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError>;
 }
 
+/// The reason why a report cannot be begun.
+#[derive(Debug, thiserror::Error)]
+pub enum ReportError {
+    /// The report would replace a file that is no report.
+    #[error("{option} {}: this file is there, and is no report of `master test`; name another one, or remove it", path.display())]
+    ForeignFile {
+        /// The option that asks for the report.
+        option: &'static str,
+        /// The path of that file.
+        path: PathBuf,
+    },
+    /// A system call failed.
+    #[error(transparent)]
+    Environment(#[from] SystemError),
+}
+
 /// The template of the progress bar.
 const BAR: &str = "{bar:30} {pos}/{len} cases{msg}";
 
@@ -65,6 +93,10 @@ impl Reporters {
     #[must_use]
     pub fn new(reports: Vec<Box<dyn Reporter>>) -> Self {
         Self { reports, bar: ProgressBar::hidden(), failed: 0 }
+    }
+
+    pub(super) fn need_pages(&self) -> bool {
+        self.reports.iter().any(|report| report.needs_pages())
     }
 
     pub(super) fn begin(&mut self, cases: &[Case]) -> Result<(), SystemError> {

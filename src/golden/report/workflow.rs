@@ -12,6 +12,7 @@ use crate::golden::cause::explanation;
 use crate::golden::evidence::RunEvidence;
 use crate::golden::outcome::CaseOutcome;
 use crate::golden::report::Reporter;
+use crate::golden::report::description::commands;
 use crate::golden::suite::Summary;
 use crate::trace::Sink;
 
@@ -87,10 +88,9 @@ impl Checkout {
 
 /// Returns why a case did not pass, and the commands that show, accept and repeat it.
 fn message(outcome: &CaseOutcome) -> String {
-    let CaseOutcome { evidence: RunEvidence { show, logs }, accept, repeat, .. } = outcome;
-    let show: String = show.iter().map(|show| format!("show: {show}\n")).collect();
-    let accept: String = accept.iter().map(|accept| format!("accept: {accept}\n")).collect();
-    let commands = format!("{show}{accept}repeat: {repeat}");
+    let RunEvidence { show, logs, .. } = &outcome.evidence;
+    let commands = show.as_deref().map(|show| ("show", show)).into_iter().chain(commands(outcome));
+    let commands = commands.map(|(label, command)| format!("{label}: {command}")).collect::<Vec<_>>().join("\n");
     let room = MESSAGE_LENGTH.saturating_sub(commands.encode_utf16().count());
     format!("{}{commands}", shortened(explanation(outcome) + logs, room))
 }

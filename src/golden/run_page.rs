@@ -1,0 +1,95 @@
+//! Draws the page of a run that did not pass, by starting `master show RECORD --html FILE`.
+//!
+//! A page is drawn by the thread that ran the case, before the record is shortened, moved or removed. So pages do not
+//! depend on whether records are kept.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::sync::{Mutex, PoisonError};
+
+use crate::base::Verdict;
+use crate::golden::case::Case;
+use crate::golden::evidence::{MOST_PAGE_BYTES, MOST_PAGES, MissingPage, RunPage};
+use crate::golden::run::{RunStarter, end_in_words};
+
+/// Draws pages for the threads that run cases.
+#[derive(Debug, Default)]
+pub(super) struct PageDrawer {
+    /// The positions of the cases that have asked for a page.
+    positions: Mutex<BTreeSet<usize>>,
+}
+
+impl PageDrawer {
+    /// Draws the record of the case at `position`.
+    ///
+    /// Cases finish in any order, so a few more than [`MOST_PAGES`] may be drawn. The first ones always are, and the
+    /// report drops the others.
+    pub(super) fn draw(&self, starter: &RunStarter, (position, case): (usize, &Case), record: &Path) -> RunPage {
+        if self.add(position) >= MOST_PAGES {
+            return Err(MissingPage::TooMany);
+        }
+        // `master show` names a run by the path of its record, which is different each time.
+        let with_name = |text: &str| text.replace(&record.display().to_string(), &plain_name(case));
+        match show(starter, record) {
+            Ok(page) if page.len() > MOST_PAGE_BYTES => Err(MissingPage::TooLarge),
+            Ok(page) => Ok(with_name(&page)),
+            Err(reason) => Err(MissingPage::NotDrawn(with_name(&reason))),
+        }
+    }
+
+    /// Adds a position. Returns how many earlier cases are known to need a page.
+    fn add(&self, position: usize) -> usize {
+        let mut positions = self.positions.lock().unwrap_or_else(PoisonError::into_inner);
+        positions.insert(position);
+        positions.range(..position).count()
+    }
+}
+
+/// Returns the page of a record, or what went wrong as a predicate.
+fn show(starter: &RunStarter, record: &Path) -> Result<String, String> {
+    let file = record.with_extension("html");
+    let mut command = Command::new(&starter.program);
+    command.arg("show").arg(record).arg("--html").arg(&file);
+    // The record is replayed, so programs of the user's need as much time for a step as in the run.
+    let step_limit = starter.options.iter().filter(|option| option.starts_with("--step-limit "));
+    command.args(step_limit.flat_map(|option| option.split(' ')));
+    let (end, _, stderr) = starter.run_to_end(command, "`master show`").map_err(|error| format!("failed: {error}"))?;
+    let page = fs::read_to_string(&file);
+    // An error is ignored: the runner removes its whole folder at the end.
+    let _ = fs::remove_file(&file);
+    let verdict = end.code().and_then(Verdict::of_exit_code);
+    // After these ends the file may be incomplete.
+    let was_cut_short = matches!(verdict, None | Some(Verdict::Environment | Verdict::Interrupted));
+    page.ok().filter(|_| !was_cut_short).ok_or_else(|| {
+        let stderr = stderr.text();
+        let error = stderr.lines().find_map(|line| line.strip_prefix("error: "));
+        format!("{}{}", end_in_words(end), error.map(|error| format!(": {error}")).unwrap_or_default())
+    })
+}
+
+/// Returns the name of a case in characters that need no escape in HTML or JSON.
+fn plain_name(case: &Case) -> String {
+    let is_plain = |letter: char| letter.is_alphanumeric() || "/.-() ".contains(letter);
+    case.name.chars().map(|letter| if is_plain(letter) { letter } else { '_' }).collect()
+}
+
+/// Returns the virtual time of a line of a transcript, in seconds. `line` counts from 1. An answer or an effect has the
+/// time of the command above.
+pub(super) fn time_of_line(transcript: &str, line: usize) -> Option<&str> {
+    let is_time = |word: &&str| word.contains('.') && word.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
+    transcript.lines().take(line).filter_map(|line| line.split(' ').next().filter(is_time)).last()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_has_the_time_of_its_command() {
+        let transcript = "0.000000 put 1 a 1\n         | 2.5\n1.250000 wait 1s\n         = s0 a:1\n";
+        let times = [0, 1, 2, 3, 4, 9].map(|line| time_of_line(transcript, line).unwrap_or("none"));
+        assert_eq!(times, ["none", "0.000000", "0.000000", "1.250000", "1.250000", "1.250000"]);
+    }
+}
