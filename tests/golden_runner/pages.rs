@@ -192,3 +192,16 @@ fn an_interrupted_suite_reports_the_results_that_it_has() {
     );
     assert_in_order(&folder.read("summary.md"), &[verdict, "scripts/a.txt"]);
 }
+
+#[test]
+fn the_index_is_written_although_standard_output_was_closed_before_the_end() {
+    let waiting = WaitingScript::new("");
+    let folder = &waiting.folder;
+    let mut runner = folder.command(&["--html", "report"]).spawn().unwrap();
+    waiting.until_started();
+    // No case has ended yet, so the totals are the first line that cannot be written.
+    drop(runner.stdout.take());
+    assert!(Command::new("kill").args(["-s", "HUP", &runner.id().to_string()]).status().unwrap().success());
+    assert!(!runner.wait().unwrap().success());
+    assert!(folder.read("report/index.html").contains("✗ Interrupted after 0 of 1 case"));
+}

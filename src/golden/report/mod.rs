@@ -126,7 +126,9 @@ impl Reporters {
 
     pub(super) fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
         self.bar.finish_and_clear();
-        self.each(|report| report.end(summary))
+        // A closed standard output, as after `| head`, must not cost the reports in files.
+        let ends: Vec<_> = self.reports.iter_mut().map(|report| report.end(summary)).collect();
+        ends.into_iter().collect()
     }
 
     /// Calls `report` for each report. The progress bar is hidden meanwhile, because reports may go to the same
