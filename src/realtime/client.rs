@@ -50,6 +50,20 @@ pub struct ClientExit {
     pub unanswered: Vec<(Operation, bool)>,
 }
 
+/// What a client notices about the servers. A notice may repeat an earlier one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ServerNotice {
+    /// The server is connected.
+    Connected(NodeName),
+    /// The connection to the server was lost, or could not be opened.
+    Absent(NodeName),
+    /// The server claims to lead, in this term or ballot.
+    Leads(NodeName, u64),
+}
+
+/// Receives the notices of a client.
+pub(super) type ServerWatcher = Box<dyn Fn(ServerNotice)>;
+
 /// Runs a client on this thread until it is told to leave. `begun` gets the handle for its console when the client has
 /// started.
 ///
@@ -88,6 +102,15 @@ pub async fn run_here(
     Client::begin(options, remarks)?.run(commands).await
 }
 
+/// Runs a client as [`run_here`] does, and tells `watcher` what the client notices about the servers.
+pub(super) async fn run_watched(
+    options: NodeOptions,
+    (remarks, watcher): (RemarkPrinter, ServerWatcher),
+    commands: mpsc::Receiver<ClientCommand>,
+) -> Result<Verdict, FatalError> {
+    Client { watcher, ..Client::begin(options, remarks)? }.run(commands).await
+}
+
 /// Sends commands to a client, from any thread.
 #[derive(Clone, Debug)]
 pub struct ClientHandle(mpsc::Sender<ClientCommand>);
@@ -118,6 +141,7 @@ impl ClientHandle {
 struct Client {
     options: NodeOptions,
     remarks: RemarkPrinter,
+    watcher: ServerWatcher,
     session: u64,
     recorder: Option<Recorder>,
     clock: RealClock,
@@ -178,6 +202,7 @@ impl Client {
             last_invoked: 0,
             last_begun: 0,
             last_remark: Time(0),
+            watcher: Box::new(|_| {}),
             options,
             remarks,
         })
@@ -258,10 +283,14 @@ impl Client {
                 if self.attached == Some(server) {
                     (self.remarks)(&format!("lost {}: {why}", server.in_words()));
                 }
+                (self.watcher)(ServerNotice::Absent(server));
                 self.statuses.remove(&server);
                 self.expected.remove(&server);
             }
             PeerEvent::Unreachable(server) => {
+                if !self.statuses.contains_key(&server) {
+                    (self.watcher)(ServerNotice::Absent(server));
+                }
                 self.expected.remove(&server);
             }
         }
@@ -299,6 +328,10 @@ impl Client {
                 engine.take(AnyInput::Message { from: server, payload: &payload })?;
             }
             Ok(Frame::Status(status)) => {
+                (self.watcher)(ServerNotice::Connected(server));
+                if status.role == Some(ServerRole::Leader) {
+                    (self.watcher)(ServerNotice::Leads(server, status.term));
+                }
                 // Servers repeat an unchanged status only as a sign of life.
                 if self.statuses.insert(server, status) == Some(status) {
                     self.peers.expect_signs(server);

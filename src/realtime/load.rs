@@ -9,8 +9,10 @@ use tokio::sync::Barrier;
 use tokio::task::spawn_local;
 
 use crate::base::{Draw, NodeName, Span, Time};
-use crate::realtime::client::{ClientHandle, run_here};
+use crate::diagram::{TimedOutcome, Timeline};
+use crate::realtime::client::{ClientHandle, ServerWatcher, run_watched};
 use crate::realtime::engine::FatalError;
+use crate::realtime::load_timeline::LoadTimeline;
 use crate::realtime::options::{NodeOptions, RemarkPrinter};
 use crate::realtime::system::{self, RealClock, Signals};
 use crate::store::{Operation, Value};
@@ -73,6 +75,12 @@ pub struct LoadFigures {
     /// Whether a signal ended the load early.
     #[serde(skip)]
     pub was_interrupted: bool,
+    /// The operations over time, with the leaders and the absent servers as the first client noticed them.
+    #[serde(skip)]
+    pub timeline: Timeline,
+    /// The end of the timeline. It is later than the last answer if operations were left unanswered.
+    #[serde(skip)]
+    pub timeline_end: Time,
 }
 
 /// Percentiles of latencies, in microseconds.
@@ -138,6 +146,14 @@ struct LoadState {
     begun: u64,
     errors: u64,
     latencies: Histogram<u64>,
+    timeline: LoadTimeline,
+}
+
+impl LoadState {
+    /// Converts a time of the clock to one of the timeline, on which all before the first operation is at 0.
+    fn since_beginning(&self, time: Time) -> Time {
+        Time(self.began.map_or(0, |began| (time - began).0))
+    }
 }
 
 impl LoadRun {
@@ -145,23 +161,36 @@ impl LoadRun {
         let value = Value::text(&"x".repeat(load.value_bytes));
         let ready = Barrier::new(load.clients as usize);
         let latencies = Histogram::new_with_max(LONGEST_US, 3).expect("a range that can be held");
-        let state = LoadState { began: None, ended: Time(0), begun: 0, errors: 0, latencies };
+        let timeline = LoadTimeline::default();
+        let state = LoadState { began: None, ended: Time(0), begun: 0, errors: 0, latencies, timeline };
         Self { load, seed, value, ready, clock: RealClock::begin(), progress, state: state.into() }
     }
 
     /// Runs one client, until its part of the load is done or it fails.
     async fn client(self: Rc<Self>, client: NodeName) -> Result<(), FatalError> {
-        let Load { options, remarks, .. } = &self.load;
-        let options = NodeOptions { node: client, ..options.clone() };
-        // All clients print the same remarks, so those of the first are enough.
-        let remarks = if client.number.is_multiple_of(CLIENTS) { Rc::clone(remarks) } else { Rc::new(|_: &str| {}) };
+        let options = NodeOptions { node: client, ..self.load.options.clone() };
         let (handle, commands) = ClientHandle::new();
-        let mut session = spawn_local(run_here(options, remarks, commands));
+        let mut session = spawn_local(run_watched(options, self.listeners(client), commands));
         tokio::select! {
             biased;
             result = &mut session => result.expect("a client does not panic").map(|_| ()),
             () = self.work(client, &handle) => Ok(()),
         }
+    }
+
+    /// Returns what receives the remarks and the notices of a client.
+    fn listeners(self: &Rc<Self>, client: NodeName) -> (RemarkPrinter, ServerWatcher) {
+        // All clients are connected to all servers and notice the same, so the first is enough.
+        if !client.number.is_multiple_of(CLIENTS) {
+            return (Rc::new(|_| {}), Box::new(|_| {}));
+        }
+        let run = Rc::clone(self);
+        let watcher = move |notice| {
+            let mut state = run.state.borrow_mut();
+            let at = state.since_beginning(run.clock.now());
+            state.timeline.take_notice(at, notice);
+        };
+        (Rc::clone(&self.load.remarks), Box::new(watcher))
     }
 
     /// Runs the operations of one client, one after the other, until the load is over.
@@ -226,23 +255,28 @@ impl LoadRun {
             let mut state = self.state.borrow_mut();
             state.ended = now;
             state.latencies.saturating_record((now - begun).0);
-            state.errors += u64::from(is_error(completion));
+            let (at, outcome) = (state.since_beginning(now), outcome_of(completion));
+            state.errors += u64::from(outcome != TimedOutcome::Succeeded);
+            state.timeline.add_operation(at, now - begun, outcome);
             (state.latencies.len(), now - state.began.unwrap_or(now))
         };
         (self.progress)(count, elapsed);
     }
 
     fn figures(&self, was_interrupted: bool) -> LoadFigures {
-        let LoadState { began, ended, begun, errors, latencies } = &*self.state.borrow();
+        let state = self.state.borrow();
+        let LoadState { began, ended, begun, errors, latencies, timeline } = &*state;
         let (clients, operations) = (self.load.clients, latencies.len());
         let elapsed_us = began.map_or(0, |began| (*ended - began).0);
         let at = |quantile| latencies.value_at_quantile(quantile);
+        // Before the load has started, every client waits for the answer to its first operation.
+        let unanswered = if began.is_some() { begun - operations } else { clients.into() };
+        let timeline_end = state.since_beginning(if unanswered == 0 { *ended } else { self.clock.now() });
         LoadFigures {
             clients,
             operations,
             errors: *errors,
-            // Before the load has started, every client waits for the answer to its first operation.
-            unanswered: if began.is_some() { begun - operations } else { clients.into() },
+            unanswered,
             elapsed_us,
             operations_per_second: operations.saturating_mul(1_000_000) / elapsed_us.max(1),
             latency_us: LatencyPercentiles {
@@ -253,14 +287,17 @@ impl LoadRun {
                 max: latencies.max(),
             },
             was_interrupted,
+            timeline: timeline.until(timeline_end, unanswered),
+            timeline_end,
         }
     }
 }
 
-fn is_error(completion: Option<&Completion>) -> bool {
+fn outcome_of(completion: Option<&Completion>) -> TimedOutcome {
     match completion {
-        Some(Completion::Ok(_)) => false,
-        Some(Completion::Error(error)) => error.code != ErrorCode::KEY_DOES_NOT_EXIST,
-        None => true,
+        Some(Completion::Ok(_)) => TimedOutcome::Succeeded,
+        Some(Completion::Error(error)) if error.code == ErrorCode::KEY_DOES_NOT_EXIST => TimedOutcome::Succeeded,
+        Some(Completion::Error(error)) if error.code.is_definite() => TimedOutcome::Failed,
+        Some(Completion::Error(_)) | None => TimedOutcome::Unknown,
     }
 }

@@ -50,6 +50,7 @@ pub mod founding;
 mod frame;
 mod handshake;
 pub mod load;
+mod load_timeline;
 mod nomination;
 pub mod options;
 mod peers;

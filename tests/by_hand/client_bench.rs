@@ -1,5 +1,6 @@
 //! `client bench` counts every operation, and ends with the right exit code.
 
+use std::fs;
 use std::process::{Command, Output};
 
 use nix::sys::signal::Signal;
@@ -99,6 +100,52 @@ fn an_interrupted_load_prints_what_there_was() {
     let command = nobody.client_command(&["bench", "--clients", "2", "--format", "json"]);
     let report = interrupted(command, |load| load.wait_for_remark("waits: no server is there, at 127.0.0.1:"));
     assert_eq!(report["operations"], 0);
+}
+
+#[test]
+fn the_page_of_a_load_shows_the_lost_leader_and_the_next() {
+    let mut cluster = Cluster::of_three("raft");
+    let (before, file) = (cluster.equal_depth(), cluster.path("load.html"));
+    let arguments = ["bench", "--duration", "100s", "--clients", "4", "--format", "json", "--html"];
+    let command = cluster.client_command(&[&arguments[..], &[file.to_str().unwrap()]].concat());
+    let (mut old, mut new) = (0, 0);
+    let report = interrupted(command, |_| {
+        eventually("operations are decided", || cluster.depth(1) > before + 50);
+        old = cluster.leader();
+        cluster.kill(old);
+        new = cluster.leader();
+        let before = cluster.depth(new);
+        eventually("operations are decided again", || cluster.depth(new) > before + 200);
+    });
+    let page = fs::read_to_string(&file).unwrap();
+    let operations = format!("<dt>operations</dt><dd>{}</dd>", report["operations"]);
+    let marks = [format!("server {old} leads"), format!("server {old} not connected"), format!("server {new} leads")];
+    for text in marks.iter().map(String::as_str).chain([&operations, "interrupted"]) {
+        assert!(page.contains(text), "{text}");
+    }
+    assert!(!page.contains(&format!("server {new} not connected")));
+    // The next load replaces the page.
+    let output = bench(&cluster, &["--operations", "7", "--html", file.to_str().unwrap()]);
+    assert_eq!(output.status.code(), Some(0), "{output:?}");
+    let page = fs::read_to_string(&file).unwrap();
+    assert!(page.contains("<dt>operations</dt><dd>7</dd>") && page.contains("✓"));
+}
+
+#[test]
+fn a_page_that_has_no_place_is_refused_before_the_load() {
+    let cluster = Cluster::planned(Plan::by_port(PAXOS));
+    let notes = cluster.path("notes.html");
+    fs::write(&notes, "my notes on splitbrain").unwrap();
+    for (file, reason) in [
+        (notes.clone(), "no page of splitbrain"),
+        (cluster.path(""), "a folder"),
+        (cluster.path("missing/load.html"), "no folder"),
+    ] {
+        let output = bench(&cluster, &["--html", file.to_str().unwrap()]);
+        assert_eq!(output.status.code(), Some(2), "{output:?}");
+        assert!(String::from_utf8_lossy(&output.stderr).contains(reason), "{output:?}");
+    }
+    assert_eq!(fs::read_to_string(notes).unwrap(), "my notes on splitbrain");
 }
 
 #[test]

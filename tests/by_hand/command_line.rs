@@ -29,6 +29,15 @@ fn the_options_of_a_load() {
     insta::assert_snapshot!(help(env!("CARGO_BIN_EXE_client"), &["bench", "--help"]));
 }
 
+#[test]
+fn the_examples_of_a_client_fit_80_columns() {
+    for arguments in [&["--help"][..], &["bench", "--help"]] {
+        let help = help(env!("CARGO_BIN_EXE_client"), arguments);
+        let (_, examples) = help.split_once("Examples:").expect("there are examples");
+        assert!(examples.lines().all(|line| line.chars().count() <= 80), "{examples}");
+    }
+}
+
 /// How a command ended, and its output, with placeholders for ports and the folder.
 fn shown(cluster: &Cluster, what: &str, output: &Output) -> String {
     let mut said = format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));

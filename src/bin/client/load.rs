@@ -1,8 +1,10 @@
 //! `client bench`: puts load on a cluster, and prints its throughput and latencies.
 
 use std::io::{self, Write as _};
+use std::path::PathBuf;
 use std::rc::Rc;
 
+use clap::builder::{PathBufValueParser, TypedValueParser as _};
 use clap::{Args, ValueEnum};
 use indicatif::{ProgressBar, ProgressStyle};
 use splitbrain::base::{NodeName, Span, SystemError, Verdict, whole_number};
@@ -10,6 +12,14 @@ use splitbrain::realtime::console::ClusterArguments;
 use splitbrain::realtime::engine::FatalError;
 use splitbrain::realtime::load::{CLIENTS, LatencyPercentiles, Load, LoadEnd, LoadFigures, put_load as put};
 use splitbrain::realtime::options::NodeOptions;
+
+use crate::page;
+
+/// The end of `client bench --help`.
+pub const EXAMPLES: &str = "\
+Examples:
+  client bench --clients 64 --reads 90   64 clients that mostly read, for 10 s
+  client bench --html load.html          also a page: rate and latency over time";
 
 /// The longest value, in bytes. With its key it must fit into a frame.
 const VALUE_BYTES: u64 = 512 * 1024;
@@ -37,6 +47,9 @@ pub struct BenchArguments {
     /// How to print what came of it
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     format: Format,
+    /// Also write a page with rate and latency over time, leaders and lost servers
+    #[arg(long, value_name = "FILE", value_parser = PathBufValueParser::new().try_map(page::destination))]
+    html: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -60,6 +73,7 @@ pub fn put_load(arguments: &BenchArguments) -> Result<Verdict, FatalError> {
         reads_percent: arguments.reads,
         remarks: Rc::new(|text| eprintln!("{text}")),
     };
+    let setting = page::setting(&load);
     let bar = bar(end);
     let shown = bar.clone();
     let figures = put(load, move |count, elapsed| match end {
@@ -72,7 +86,12 @@ pub fn put_load(arguments: &BenchArguments) -> Result<Verdict, FatalError> {
         Format::Text => in_words(&figures),
         Format::Json => serde_json::to_string(&figures).expect("numbers are representable in JSON"),
     };
-    writeln!(io::stdout(), "{text}").map_err(SystemError::while_trying(|| "write to standard output".to_owned()))?;
+    // Each output is tried even if the other fails: a load cannot be repeated exactly.
+    let printed = writeln!(io::stdout(), "{text}");
+    if let Some(file) = &arguments.html {
+        page::write(file, &page::load_page(&figures, &setting))?;
+    }
+    printed.map_err(SystemError::while_trying(|| "write to standard output".to_owned()))?;
     Ok(match figures {
         LoadFigures { was_interrupted: true, .. } => Verdict::Interrupted,
         LoadFigures { errors: 0, unanswered: 0, .. } => Verdict::Passed,

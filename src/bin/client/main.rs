@@ -2,6 +2,7 @@
 //! client session that speaks the node protocol on standard input and output.
 
 mod load;
+mod page;
 
 use std::io::IsTerminal as _;
 use std::path::PathBuf;
@@ -48,18 +49,24 @@ const LONGEST_TIMEOUT: u64 = 1_000_000;
 #[derive(Subcommand)]
 enum Command {
     /// Puts load on a cluster: how many operations a second, and how long each takes
+    #[command(after_help = load::EXAMPLES)]
     Bench(load::BenchArguments),
 }
 
 const EXAMPLES: &str = "\
 Examples:
-  client 1                                   a client of three servers on this machine
-  printf 'put \"a\" 1\\nget \"a\"\\n' | client 1   prints `success` and `1`
-  client bench --clients 64 --duration 10s   load, and what came of it
+  client 1                               a client of three local servers
+  printf 'put a 1\\nget a\\n' | client 1   prints `success` and `1`
+  client bench --clients 64              load, and what came of it
 
-Exit codes: 0 it was told to leave, or its input has ended; 1 an operation of a load failed; 2 a mistake on the command line,
-or in a line of piped input; 3 a server sends it away; 4 its terminal or a file failed; 5 no answer within --timeout; 130
-interrupted.";
+Exit codes:
+  0    it was told to leave, or its input has ended
+  1    an operation of a load failed
+  2    a mistake on the command line, or in a line of piped input
+  3    a server sends it away
+  4    its terminal or a file failed
+  5    no answer within --timeout
+  130  interrupted";
 
 /// Prints what is wrong with the command line, and exits. Users may type commands of the console there, which clap
 /// takes for unknown subcommands.

@@ -1,0 +1,102 @@
+//! `client bench --html`: the page of a load, with its figures and its timeline.
+//!
+//! A file that is no page of splitbrain is never replaced.
+
+use std::fs::{self, File};
+use std::io::{self, Read as _};
+use std::path::{Path, PathBuf};
+
+use splitbrain::base::{SystemError, counted, decimal};
+use splitbrain::diagram::{document, escaped};
+use splitbrain::realtime::load::{LatencyPercentiles, Load, LoadFigures};
+use splitbrain::trace::WRITTEN_BY;
+
+const STYLE: &str = include_str!("../../diagram/page/load.css");
+/// The number of bytes within which a page names its generator.
+const FIRST_BYTES: u64 = 1_000;
+
+/// Returns the page of a load. `setting` describes the load.
+pub fn load_page(figures: &LoadFigures, setting: &str) -> String {
+    // A load that never began has no time to draw.
+    let chart = if figures.timeline_end.0 == 0 { String::new() } else { figures.timeline.chart(figures.timeline_end) };
+    let (verdict, table) = (verdict(figures), table(figures));
+    let body = format!(
+        "<header>\n<h1>client bench</h1>\n<p class=\"faint\">{}</p>\n{verdict}\n{table}</header>\n{chart}",
+        escaped(setting)
+    );
+    document(&format!("client bench: {setting}"), STYLE, &body)
+}
+
+/// Describes a load: `raft, 3 servers, 16 clients, 0 % reads, values of 64 bytes`.
+pub fn setting(load: &Load) -> String {
+    format!(
+        "{}, {}, {}, {} % reads, values of {}",
+        load.options.protocol.name,
+        counted(load.options.cluster.servers().count() as u64, "server"),
+        counted(load.clients.into(), "client"),
+        load.reads_percent,
+        counted(load.value_bytes as u64, "byte")
+    )
+}
+
+fn verdict(figures: &LoadFigures) -> String {
+    let LoadFigures { errors, unanswered, was_interrupted, .. } = *figures;
+    let counts = format!("{}, {unanswered} not answered", counted(errors, "error"));
+    let (class, text) = match (was_interrupted, errors, unanswered) {
+        (true, 0, _) => ("", format!("interrupted: {counts}")),
+        (true, _, _) => ("loss", format!("✗ interrupted: {counts}")),
+        (false, 0, 0) => ("good", "✓ all operations were answered, without errors".to_owned()),
+        (false, _, _) => ("loss", format!("✗ {counts}")),
+    };
+    format!("<p class=\"verdict {class}\">{text}</p>")
+}
+
+fn table(figures: &LoadFigures) -> String {
+    if figures.operations == 0 {
+        return "<p>No operation was answered.</p>\n".to_owned();
+    }
+    let LatencyPercentiles { p50, p90, p99, p999, max } = figures.latency_us;
+    let totals = [
+        ("operations/s", figures.operations_per_second.to_string()),
+        ("operations", figures.operations.to_string()),
+        ("time", format!("{} s", decimal(figures.elapsed_us / 1000, 3))),
+    ];
+    let latencies = [("median", p50), ("p90", p90), ("p99", p99), ("p99.9", p999), ("max", max)];
+    let latencies = latencies.map(|(name, microseconds)| (name, format!("{} ms", decimal(microseconds, 3))));
+    let cells =
+        totals.iter().chain(&latencies).map(|(name, value)| format!("<div><dt>{name}</dt><dd>{value}</dd></div>"));
+    format!("<dl>{}</dl>\n", cells.collect::<String>())
+}
+
+/// Checks the argument of `--html`, so that no load is run for a page that has no place.
+pub fn destination(file: PathBuf) -> io::Result<PathBuf> {
+    let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty());
+    if let Some(folder) = folder.filter(|folder| !folder.is_dir()) {
+        return Err(io::Error::other(format!("there is no folder {}", folder.display())));
+    }
+    if file.is_dir() {
+        return Err(io::Error::other("this is a folder; name a file in it"));
+    }
+    refuse_foreign(&file).map(|()| file)
+}
+
+/// Writes a page.
+pub fn write(file: &Path, page: &str) -> Result<(), SystemError> {
+    // Another program may have made the file during the load.
+    let written = refuse_foreign(file).and_then(|()| fs::write(file, page));
+    written.map_err(SystemError::while_trying(|| format!("write {}", file.display())))
+}
+
+/// Returns an error if a file has content, and is no page of splitbrain.
+fn refuse_foreign(file: &Path) -> io::Result<()> {
+    let mut beginning = Vec::new();
+    // Reading a pipe or a terminal would block, and writing to one replaces nothing.
+    if file.is_file() {
+        File::open(file)?.take(FIRST_BYTES).read_to_end(&mut beginning)?;
+    }
+    let generator = format!("<meta name=\"generator\" content=\"{WRITTEN_BY}\">");
+    if beginning.is_empty() || String::from_utf8_lossy(&beginning).contains(&generator) {
+        return Ok(());
+    }
+    Err(io::Error::other("the file is there, and no page of splitbrain; choose another name"))
+}
