@@ -1,63 +1,117 @@
-//! Prints two runs side by side, and marks the first line that differs.
+//! Shows two runs side by side, and marks the first line that differs.
 //!
-//! Up to that line, both runs have the same lines at the same times. After it, lines with the same node and text are
-//! aligned even if their times differ, because one difference shifts the times of most later events.
+//! `alignment.rs` pairs the lines of both runs. This file prints the pairs on a terminal, and `page.rs` makes a page of
+//! them.
 
-use similar::{Algorithm, DiffOp, capture_diff_slices};
+mod alignment;
+mod page;
+
+pub use page::comparison_page;
+
+use textwrap::core::display_width;
 
 use crate::diagram::Diagram;
 use crate::diagram::columns::{Line, TIME, Tone, View, clipped, lines, padded};
+use alignment::{Alignment, Likeness};
 
 /// The number of equal lines that are shown before the first difference.
 const BEFORE: usize = 8;
 /// The most lines of each run that are shown from the first difference on.
 const BEHIND: usize = 400;
+/// Below this width of a column most lines are clipped, and the ends of words would be missing all over.
+const NARROW_COLUMN: usize = 48;
 
 /// Returns the lines of two runs side by side. Each run comes with its title, and `paint` colours a text.
 #[must_use]
-pub fn side_by_side([one, other]: [(&Diagram, &str); 2], view: &View, paint: &dyn Fn(Tone, &str) -> String) -> String {
+pub fn side_by_side(runs: [(&Diagram, &str); 2], view: &View, paint: &dyn Fn(Tone, &str) -> String) -> String {
     let column = (view.width.saturating_sub(3)) / 2;
-    let (left, right) = (lines(one.0, view), lines(other.0, view));
-    let same = left.iter().zip(&right).take_while(|(left, right)| is_same(left, right)).count();
-    let mut out = format!("{} | {}\n", padded(&clipped(one.1, column), column), clipped(other.1, column));
-    if same == left.len() && same == right.len() {
-        return format!("{out}all {same} lines are the same\n");
+    let [left, right] = runs.map(|(diagram, _)| lines(diagram, view));
+    let Alignment { before, behind } = Alignment::new([&left, &right], BEHIND);
+    let [one, other] = runs.map(|(_, name)| title(name, column));
+    let mut out = format!("{} | {other}\n", padded(&one, column));
+    if behind.is_empty() {
+        return format!("{out}all {} lines are the same\n", before.len());
     }
-    let first = same.saturating_sub(BEFORE);
+    let first = before.len().saturating_sub(BEFORE);
     if first > 0 {
         out.push_str(&paint(Tone::Faint, &format!("the first {first} lines are the same\n")));
     }
-    let mut row = |mark: &str, left: Option<&Line>, right: Option<&Line>| {
-        let cell = |line: Option<&Line>| line.map_or(String::new(), |line| clipped(&in_one(line), column));
-        let tone = |line: Option<&Line>| line.map_or(Tone::Plain, |line| line.tone);
-        let left_text = paint(tone(left), &padded(&cell(left), column));
-        let text = format!("{left_text} {mark} {}", paint(tone(right), &cell(right)));
+    for (index, row) in before.iter().chain(&behind).enumerate().skip(first) {
+        let mark = match row.likeness {
+            // The texts of the first difference may be equal: then the times differ.
+            _ if index == before.len() => "▶",
+            Likeness::Equal | Likeness::Shifted => "|",
+            Likeness::Different => "≠",
+        };
+        let [left, right] = row.lines.map(|line| line.map_or(String::new(), |line| cell(line, column)));
+        let [left_tone, right_tone] = row.lines.map(|line| line.map_or(Tone::Plain, |line| line.tone));
+        let text = format!("{} {mark} {}", paint(left_tone, &padded(&left, column)), paint(right_tone, &right));
         out.push_str(text.trim_end());
         out.push('\n');
-    };
-    (first..same).for_each(|place| row("|", left.get(place), right.get(place)));
-    let end = |lines: &[Line]| lines.len().min(same + BEHIND);
-    let (left, right) = (&left[same..end(&left)], &right[same..end(&right)]);
-    // The time is no part of the keys, so that equal lines are aligned whatever their times.
-    let keys = |lines: &[Line]| lines.iter().map(|line| (line.node, line.text.clone())).collect::<Vec<_>>();
-    // Only the first row has `▶`. Its texts may be equal: then the times differ.
-    let mut first_mark = Some("▶");
-    for operation in capture_diff_slices(Algorithm::Myers, &keys(left), &keys(right)) {
-        let (_, old, new) = operation.as_tag_tuple();
-        let mark = if matches!(operation, DiffOp::Equal { .. }) { "|" } else { "≠" };
-        let (left, right) = (&left[old], &right[new]);
-        for place in 0..left.len().max(right.len()) {
-            row(first_mark.take().unwrap_or(mark), left.get(place), right.get(place));
-        }
     }
     out
 }
 
-fn is_same(one: &Line, other: &Line) -> bool {
-    (one.moment.at, one.node, &one.text) == (other.moment.at, other.node, &other.text)
+/// Returns the name of a run for the head of its column.
+fn title(name: &str, column: usize) -> String {
+    if column >= NARROW_COLUMN || display_width(name) <= column {
+        return clipped(name, column);
+    }
+    // The seed or the protocol that tells two runs apart is at the end of their names.
+    let mut ends = name.match_indices(['/', ' ']).map(|(index, _)| &name[index..]);
+    ends.find(|end| display_width(end) < column).map_or_else(|| clipped(name, column), |end| format!("…{end}"))
 }
 
-fn in_one(line: &Line) -> String {
+/// Returns a line with its time and node, as far as it fits into a column.
+fn cell(line: &Line, column: usize) -> String {
     let node = line.node.map_or("──".to_owned(), |node| node.to_string());
-    format!("{}{node} {}", padded(&line.moment.at.to_string(), TIME), line.text)
+    let head = format!("{}{node} ", padded(&line.moment.at.to_string(), TIME));
+    let text = format!("{head}{}", line.text);
+    if column >= NARROW_COLUMN || display_width(&text) <= column {
+        return clipped(&text, column);
+    }
+    // A first word that is too long is still clipped within, or nothing would be left.
+    let beginnings = line.text.match_indices(' ').map(|(index, _)| &text[..head.len() + index]);
+    let longest = beginnings.take_while(|beginning| display_width(beginning) < column).last();
+    longest.map_or_else(|| clipped(&text, column), |beginning| format!("{beginning}…"))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::base::Time;
+    use crate::diagram::read_diagram;
+    use crate::trace::TRACE_VERSION;
+
+    /// The time, the kind and the text of an event.
+    pub(super) type Event<'a> = (u64, &'a str, &'a str);
+
+    /// Returns the diagram of a trace with these events.
+    pub(super) fn run(events: &[Event<'_>]) -> Diagram {
+        let mut trace = format!("{}\n", json!({"format": "splitbrain trace", "version": TRACE_VERSION}));
+        for (event, (at, kind, text)) in events.iter().chain([&(0, "end", "")]).enumerate() {
+            let line =
+                json!({"event": event, "at": at, "kind": kind, "node": "s1", "text": text, "output": text, "code": 0});
+            trace += &format!("{line}\n");
+        }
+        read_diagram(trace.as_bytes()).unwrap()
+    }
+
+    pub(super) fn whole_view() -> View {
+        View { width: 80, nodes: [].into(), types: Vec::new(), from: Time(0), to: Time(u64::MAX), past: None }
+    }
+
+    #[test]
+    fn narrow_columns_are_clipped_between_words() {
+        let one = run(&[(0, "command", "cluster servers=5 protocol=raft")]);
+        let other = run(&[(0, "command", "a-word-that-is-longer-than-its-column")]);
+        let runs = [(&one, "a.txt raft"), (&other, "scripts/consensus/quorum-loss.txt multi-paxos")];
+        assert_eq!(
+            side_by_side(runs, &whole_view(), &|_, text| text.to_owned()),
+            "a.txt raft                             | …/quorum-loss.txt multi-paxos\n\
+             0.000000  ── cluster servers=5…        ▶ 0.000000  ── a-word-that-is-longer-th…\n"
+        );
+    }
 }

@@ -24,7 +24,7 @@ mod unnumbered;
 
 pub use causes::{Past, past};
 pub use columns::{Tone, View, columns, message_types};
-pub use comparison::side_by_side;
+pub use comparison::{comparison_page, side_by_side};
 pub use html::{document, escaped};
 pub use page::page;
 pub use picture::{PICTURE_EVENTS, picture};
