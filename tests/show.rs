@@ -11,7 +11,7 @@ use crate::binary::golden;
 
 /// Returns what `master` prints with these arguments.
 fn said(words: &[&str]) -> String {
-    golden(&Command::new(env!("CARGO_BIN_EXE_master")).args(words).output().expect("the master"))
+    golden(&Command::new(env!("CARGO_BIN_EXE_master")).args(words).env("COLUMNS", "0").output().expect("the master"))
 }
 
 /// Returns how `master show` shows this script.
@@ -19,7 +19,7 @@ fn shown(script: &str, options: &[&str]) -> String {
     let folder = tempfile::tempdir().expect("a folder");
     fs::write(folder.path().join("run.txt"), script).expect("a file");
     let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
-    let output = master.args(["show", "run.txt"]).args(options).current_dir(folder.path()).output();
+    let output = master.args(["show", "run.txt"]).args(options).env("COLUMNS", "0").current_dir(folder.path()).output();
     golden(&output.expect("the master"))
 }
 

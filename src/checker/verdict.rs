@@ -366,7 +366,7 @@ fn explain(
     let Some(command) = &broken.command else { return text.into() };
     let show = shown_by.unwrap_or("master show SCRIPT");
     text.push_str(&format!("\n  what led to it: {show} --why '{}'", command.text));
-    Problem { text, ..register_problem((operations, broken), possible, model, budget) }
+    Problem { text, ..register_problem((operations, broken), &possible, model, budget) }
 }
 
 /// Returns the problem, without a text, of the call at index `broken`, whose answer is the first that nothing explains.
@@ -381,14 +381,14 @@ pub fn impossible_answer(calls: &[Call], broken: usize, budget: &Budget<'_>) -> 
     let operations: Vec<_> = operations.iter().collect();
     let broken = operations.iter().find(|operation| operation.begun == calls[broken].begun.number);
     let broken = *broken.expect("an answered call is an operation");
-    register_problem((&operations, broken), possible_values(&operations, broken, model, budget), model, budget)
+    register_problem((&operations, broken), &possible_values(&operations, broken, model, budget), model, budget)
 }
 
 /// Returns what can be drawn of an impossible answer: the last operations up to it, the write that it contradicts, the
 /// write of the value that it claims, and an order that explains all earlier answers.
 fn register_problem(
     (operations, broken): (&[&CheckedOperation], &CheckedOperation),
-    possible: Vec<String>,
+    possible: &[String],
     model: ModelName,
     budget: &Budget<'_>,
 ) -> Problem {
@@ -414,6 +414,8 @@ fn register_problem(
     calls.sort_unstable();
     calls.dedup();
     let order = events_of(order).into_iter().filter(|event| calls.contains(event)).collect();
+    // A script marks a value that is no text with `=`. Answers, beside which these values stand, have no such mark.
+    let possible = possible.iter().map(|value| value.trim_start_matches('=').to_owned()).collect();
     let exhibit = Some(Exhibit::Register { calls, order, possible });
     Problem { text: String::new(), wrong: events_of([broken]), witnesses: events_of(witness), exhibit }
 }

@@ -15,12 +15,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::base::NodeName;
 use crate::diagram::columns::body_in_words;
-use crate::diagram::{Cause, Diagram, DrawnOperation, Fate};
+use crate::diagram::{Cause, Diagram, DrawnMessage, DrawnOperation, Fate, TimePoint};
 use crate::trace::is_heartbeat;
 
 /// The past of an answer, as indices into the diagram.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Past {
+    /// The operation that was answered.
+    pub operation: usize,
     /// The steps that may have caused the answer.
     pub steps: BTreeSet<usize>,
     /// The lost messages about the operation's key that these nodes sent or should have received.
@@ -30,11 +32,14 @@ pub struct Past {
 /// The greatest number of lost messages in the past of an answer. The latest are kept.
 const LOST: usize = 5;
 
-/// Returns the past of the answer to an operation: at most `limit` steps, of which the latest are found first. It is
-/// empty if the operation has not ended.
+/// The greatest number of steps in the past of an answer. The latest are kept.
+const STEPS: usize = 30;
+
+/// Returns the past of the answer to the operation with this index. It is empty if the operation has not ended.
 #[must_use]
-pub fn past(diagram: &Diagram, operation: &DrawnOperation, limit: usize) -> Past {
-    let Some(ended) = operation.ended else { return Past::default() };
+pub fn past(diagram: &Diagram, index: usize) -> Past {
+    let operation = &diagram.operations[index];
+    let Some(ended) = operation.ended else { return Past { operation: index, ..Past::default() } };
     // The key is the second word: `get x`, or `read key=x` in a workload. Of a command at a node it is the last one, as in
     // `exec redis-cli get x`.
     let is_command = operation.text.starts_with("exec ");
@@ -66,7 +71,7 @@ pub fn past(diagram: &Diagram, operation: &DrawnOperation, limit: usize) -> Past
         before(place).find(writes_key)
     };
     let mut steps = BTreeSet::new();
-    follow(&mut steps, last.into_iter().collect(), limit, |place| [cause(place), writer(place)]);
+    follow(&mut steps, last.into_iter().collect(), |place| [cause(place), writer(place)]);
     let is_heartbeat = |place: &usize| match diagram.steps[*place].cause {
         Some(Cause::Message(message)) => is_heartbeat(&diagram.messages[message].kind),
         Some(Cause::Step(_) | Cause::Operation(_)) | None => false,
@@ -78,33 +83,55 @@ pub fn past(diagram: &Diagram, operation: &DrawnOperation, limit: usize) -> Past
         other.filter(|other| diagram.steps[*other].moment >= operation.begun)
     };
     let nearest = steps.clone();
-    follow(&mut steps, nearest, limit, |place| [cause(place), previous(place)]);
+    follow(&mut steps, nearest, |place| [cause(place), previous(place)]);
     let nodes: BTreeSet<_> = steps.iter().map(|place| diagram.steps[*place].node).collect();
-    let is_about_key = |message: &str| message.split([' ', ',', '"', ':']).any(|word| word == key);
     let lost = diagram.messages.iter().enumerate().filter(|(_, message)| {
         let is_lost = matches!(message.fate, Fate::Lost(_))
             && message.sent <= ended
             && (nodes.contains(&message.to) || nodes.contains(&message.from));
         // A packet that opens a connection has no data, and so no key.
-        is_lost && (is_command || is_about_key(&body_in_words(&message.kind, &message.body)))
+        is_lost && (is_command || carries(message, &[key]))
     });
     let lost: Vec<_> = lost.map(|(place, _)| place).collect();
-    Past { steps, lost: lost[lost.len().saturating_sub(LOST)..].iter().copied().collect() }
+    Past { operation: index, steps, lost: lost[lost.len().saturating_sub(LOST)..].iter().copied().collect() }
+}
+
+/// Returns the first lost messages that carried what an operation has written, and were sent up to `until`.
+pub(super) fn lost_effects(diagram: &Diagram, operation: &DrawnOperation, until: TimePoint) -> Vec<usize> {
+    // The values follow the name of the operation. Of a compare-and-set only the new value need be sent on.
+    let fields = operation.text.split(' ').skip(1).filter(|field| !field.starts_with("from="));
+    let values = fields.flat_map(|field| words(field.split_once('=').map_or(field, |(_, value)| value)));
+    let values: Vec<_> = values.collect();
+    let first = diagram.messages.partition_point(|message| message.sent < operation.begun);
+    let later = (first..diagram.messages.len()).take_while(|index| diagram.messages[*index].sent <= until);
+    let is_lost = |index: &usize| {
+        let message = &diagram.messages[*index];
+        matches!(message.fate, Fate::Lost(_)) && !values.is_empty() && carries(message, &values)
+    };
+    later.filter(is_lost).take(LOST).collect()
+}
+
+/// Returns whether each of these values is a word among the values of a message.
+fn carries(message: &DrawnMessage, values: &[&str]) -> bool {
+    // Most messages are ruled out before they are parsed.
+    values.iter().all(|value| message.body.contains(value)) && {
+        let body = body_in_words("", &message.body);
+        values.iter().all(|value| words(&body).any(|word| word == *value))
+    }
+}
+
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split([' ', ',', '"', ':', '[', ']']).filter(|word| !word.is_empty())
 }
 
 /// Adds the steps in `open` to `found`, and follows their causes backwards. The latest step comes first, so that the
-/// steps nearest to the answer are found before `found` has `limit` steps. Steps that are in `found` already are
+/// steps nearest to the answer are found before `found` has [`STEPS`] steps. Steps that are in `found` already are
 /// followed again, because `causes` may differ from that of an earlier call.
-fn follow(
-    found: &mut BTreeSet<usize>,
-    mut open: BTreeSet<usize>,
-    limit: usize,
-    causes: impl Fn(usize) -> [Option<usize>; 2],
-) {
+fn follow(found: &mut BTreeSet<usize>, mut open: BTreeSet<usize>, causes: impl Fn(usize) -> [Option<usize>; 2]) {
     let mut seen = BTreeSet::new();
     while let Some(place) = open.pop_last() {
         if !found.contains(&place) {
-            if found.len() >= limit {
+            if found.len() >= STEPS {
                 break;
             }
             found.insert(place);

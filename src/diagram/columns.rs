@@ -7,7 +7,9 @@ use std::collections::BTreeSet;
 use serde_json::Value as Json;
 
 use crate::base::{NodeName, Time, counted};
-use crate::diagram::{Cause, Diagram, DrawnMessage, Fate, NoteKind, Past, Step, StepKind, TimePoint};
+use crate::diagram::{
+    Cause, Diagram, DrawnMessage, Fate, Judgement, NoteKind, Past, Step, StepKind, TimePoint, TimedOutcome,
+};
 use crate::trace::is_heartbeat;
 use crate::wire::{StateChange, printed};
 
@@ -16,10 +18,15 @@ const LEAST_COLUMN: usize = 18;
 /// The width of the times, with the space after them.
 pub(super) const TIME: usize = 10;
 
+/// The most rows into which a command, or a line of output or of a finding, is wrapped.
+const NOTE_ROWS: usize = 4;
 /// The most lines that are shown of what a node writes to its log in one step. Only the last ones are shown.
 const LOG_LINES: usize = 3;
 /// The most lines that are shown of the past of an answer. Only the last ones are shown.
 const PAST_LINES: usize = 36;
+/// The most lines that are printed on a terminal, and how many of a longer diagram are.
+const TERMINAL_LINES: usize = 500;
+const EXCERPT_LINES: usize = 60;
 
 /// The part of a diagram that is shown.
 #[derive(Clone, Debug)]
@@ -63,7 +70,7 @@ pub enum Tone {
     Message(usize),
     /// Changes in a node, and successful operations.
     Change,
-    /// Losses, faults, deaths, warnings, and operations that may have failed.
+    /// Losses, faults, deaths, warnings, and wrong answers.
     Loss,
     /// All other text.
     Plain,
@@ -78,9 +85,18 @@ pub(super) struct Line {
     pub tone: Tone,
 }
 
+/// How much of a long diagram is printed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DiagramLength {
+    /// All lines.
+    Whole,
+    /// For a terminal without a pager: the lines up to the moment at which the run went wrong, or else the first ones.
+    Screens,
+}
+
 /// Returns the diagram as text. `paint` colours a text.
 #[must_use]
-pub fn columns(diagram: &Diagram, view: &View, paint: &dyn Fn(Tone, &str) -> String) -> String {
+pub fn columns(diagram: &Diagram, view: &View, length: DiagramLength, paint: &dyn Fn(Tone, &str) -> String) -> String {
     let nodes: Vec<_> = diagram.nodes.iter().copied().filter(|node| view.shows_node(*node)).collect();
     let column = view.width.saturating_sub(TIME) / nodes.len().max(1);
     let is_list = column < LEAST_COLUMN;
@@ -98,14 +114,22 @@ pub fn columns(diagram: &Diagram, view: &View, paint: &dyn Fn(Tone, &str) -> Str
         let text = format!("{} further back left out\n", counted(far as u64, "line"));
         out.push_str(&paint(Tone::Faint, &text));
     }
+    let count = lines.len();
+    if length == DiagramLength::Screens && count > TERMINAL_LINES {
+        let wrong = diagram.findings.first().map(|finding| finding.wrong_moment(diagram));
+        let end = lines.partition_point(|line| Some(line.moment) <= wrong).max(EXCERPT_LINES);
+        lines = lines.drain(end - EXCERPT_LINES..end).collect();
+    }
+    let is_excerpt = lines.len() < count;
     for Line { moment, node, text, tone } in lines {
         // Several lines at one instant have the time only once.
         let time = if last.replace(moment.at) == Some(moment.at) { String::new() } else { moment.at.to_string() };
         out.push_str(&paint(Tone::Faint, &padded(&time, TIME)));
         let line = match node {
             None => {
-                let text = clipped(&text, view.width.saturating_sub(TIME + 3));
-                paint(tone, &format!("── {text}"))
+                // Commands and findings are wrapped, because their ends matter as much as their beginnings.
+                let rows = wrapped(&text, view.width.saturating_sub(TIME + 3), NOTE_ROWS);
+                paint(tone, &format!("── {}", rows.join(&format!("\n{}", padded("", TIME + 3)))))
             }
             Some(node) if is_list => {
                 let room = view.width.saturating_sub(TIME + name_width);
@@ -118,6 +142,10 @@ pub fn columns(diagram: &Diagram, view: &View, paint: &dyn Fn(Tone, &str) -> Str
         };
         out.push_str(line.trim_end());
         out.push('\n');
+    }
+    if is_excerpt {
+        let text = format!("{EXCERPT_LINES} of {count} lines: `| less` shows all, --html FILE a page\n");
+        out.push_str(&paint(Tone::Faint, &text));
     }
     let hidden = diagram.messages.iter().filter(|message| is_heartbeat(&message.kind)).count() as u64;
     if hidden > 0 && view.types.is_empty() && view.past.is_none() {
@@ -178,8 +206,12 @@ fn operation_lines(diagram: &Diagram) -> Vec<Line> {
         let (node, text) = (Some(operation.client), visible(&operation.text));
         lines.push(Line { moment: operation.begun, node, text: text.clone(), tone: Tone::Command });
         if let Some(moment) = operation.ended {
-            let tone = if operation.has_succeeded { Tone::Change } else { Tone::Loss };
-            lines.push(Line { moment, node, text: format!("{text}: {}", visible(&operation.answer)), tone });
+            let (mark, tone) = match (operation.judgement, operation.outcome) {
+                (Judgement::Wrong, _) => (Judgement::Wrong.mark(), Tone::Loss),
+                (_, TimedOutcome::Succeeded) => ("", Tone::Change),
+                (_, TimedOutcome::Failed | TimedOutcome::Unknown) => ("", Tone::Plain),
+            };
+            lines.push(Line { moment, node, text: format!("{mark}{text}: {}", visible(&operation.answer)), tone });
         }
     }
     lines
@@ -196,7 +228,7 @@ fn step_lines(diagram: &Diagram, view: &View) -> Vec<Line> {
         let (left_out, shown) = log.split_at(left_out);
         let left_out = (!left_out.is_empty()).then(|| format!("| {} before", counted(left_out.len() as u64, "line")));
         let log = left_out.into_iter().chain(shown.iter().map(|line| format!("| {}", visible(line))));
-        let changes = changes_in_words(&step.changes).into_iter().map(|text| (text, Tone::Change));
+        let changes = changes_in_words(diagram, &step.changes).into_iter().map(|text| (text, Tone::Change));
         let texts = input.into_iter().chain(changes).chain(log.map(|text| (text, Tone::Plain)));
         texts.map(|(text, tone)| Line { moment: step.moment, node: Some(step.node), text, tone }).collect::<Vec<_>>()
     });
@@ -262,7 +294,7 @@ fn lines_of_past(diagram: &Diagram, past: &Past) -> Vec<Line> {
             None if diagram.has_packets && matches!(step.what, StepKind::Timer(_)) => {}
             Some(Cause::Step(_)) | None => step_in_words(step).into_iter().for_each(|(text, tone)| add(text, tone)),
         }
-        changes_in_words(&step.changes).into_iter().for_each(|text| add(text, Tone::Change));
+        changes_in_words(diagram, &step.changes).into_iter().for_each(|text| add(text, Tone::Change));
     }
     for place in &past.lost {
         let message = &diagram.messages[*place];
@@ -314,9 +346,9 @@ fn step_in_words(step: &Step) -> Option<(String, Tone)> {
 
 /// Returns a text for each kind of change in a node: `leader term=2`, `= a:1`.
 #[must_use]
-pub fn changes_in_words(changes: &StateChange) -> Vec<String> {
+pub fn changes_in_words(diagram: &Diagram, changes: &StateChange) -> Vec<String> {
     let role = changes.role.map(|role| role.to_string());
-    let numbers = [("term", changes.term), ("waiting", changes.queued)];
+    let numbers = [(diagram.word_for_term(), changes.term), ("waiting", changes.queued)];
     let numbers = numbers.iter().filter_map(|(name, number)| Some(format!("{name}={}", (*number)?)));
     let status: Vec<_> = role.into_iter().chain(numbers).collect();
     let store = changes.store.iter().map(|(key, value)| {
@@ -327,7 +359,7 @@ pub fn changes_in_words(changes: &StateChange) -> Vec<String> {
 }
 
 /// The fields of messages that only number, address or verify the others. They are not shown.
-const BOOKKEEPING: [&str; 16] = [
+pub(super) const BOOKKEEPING: [&str; 16] = [
     "type",
     "msg_id",
     "in_reply_to",
@@ -355,7 +387,15 @@ pub fn body_in_words(kind: &str, body: &str) -> String {
             Json::Array(items) => items.iter().for_each(|item| add(words, item)),
             Json::Object(fields) => {
                 let fields = fields.iter().filter(|(name, _)| !BOOKKEEPING.contains(&name.as_str()));
-                fields.for_each(|(_, value)| add(words, value));
+                for (name, value) in fields {
+                    // A name that is a node or a number is data itself, as in a topology.
+                    if name.parse::<u64>().is_ok()
+                        || name.contains(|letter: char| letter.is_ascii_digit()) && name.parse::<NodeName>().is_ok()
+                    {
+                        words.push(format!("{name}:"));
+                    }
+                    add(words, value);
+                }
             }
             Json::String(text) => words.push(text.clone()),
             Json::Bool(_) | Json::Number(_) => words.push(value.to_string()),
@@ -391,7 +431,19 @@ pub(super) fn padded(text: &str, width: usize) -> String {
     format!("{text}{}", " ".repeat(missing))
 }
 
-/// Returns the beginning of a text that fits into a width, with `…` if the rest is cut off.
+/// Returns a text in at most `most` rows of a width, broken between words.
+pub(super) fn wrapped(text: &str, width: usize, most: usize) -> Vec<String> {
+    let options = textwrap::Options::new(width.max(1)).word_splitter(textwrap::WordSplitter::NoHyphenation);
+    let mut rows: Vec<_> = textwrap::wrap(text, options).into_iter().map(String::from).collect();
+    if rows.len() > most {
+        rows[most - 1] = clipped(&format!("{} {} …", rows[most - 1], rows[most]), width);
+        rows.truncate(most);
+    }
+    rows
+}
+
+/// Returns the beginning of a text that fits into a width, with `…` if the rest is cut off. The cut is between words,
+/// unless that leaves less than half: a part of a number would be read as another number.
 pub(super) fn clipped(text: &str, width: usize) -> String {
     if textwrap::core::display_width(text) <= width {
         return text.to_owned();
@@ -401,6 +453,9 @@ pub(super) fn clipped(text: &str, width: usize) -> String {
     for letter in text.chars() {
         used += textwrap::core::display_width(letter.encode_utf8(&mut [0; 4]));
         if used > width {
+            if let Some(blank) = clipped.rfind(' ').filter(|blank| letter != ' ' && *blank >= clipped.len() / 2) {
+                clipped.truncate(blank + 1);
+            }
             break;
         }
         clipped.push(letter);

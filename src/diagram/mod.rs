@@ -1,11 +1,13 @@
 //! The space-time diagram of a run: a line for each node, and the messages between nodes.
 //!
-//! `reading.rs` reads the diagram from a saved trace, and `states.rs` adds what servers held. `columns.rs` prints it on
-//! a terminal, `comparison.rs` prints two runs side by side, `page.rs` makes a page for browsers, and `picture.rs` a
-//! picture. `causes.rs` finds the steps that led to an answer.
+//! `reading.rs` reads the diagram from a saved trace, with the durations of faults (`faults.rs`) and the verdict
+//! (`findings.rs`); `states.rs` adds what servers held. `causes.rs` finds the steps that led to an answer, and the lost
+//! messages that would have changed it. `columns.rs` prints a diagram on a terminal, `page.rs` makes a page for
+//! browsers, `picture.rs` a picture, and `comparison.rs` shows two runs side by side. `timeline.rs` draws rate and
+//! latency, and `html.rs` has the frame of all pages.
 //!
 //! Invariants:
-//! 1. Steps, messages, operations, notes and states are each in the order of their events.
+//! 1. Steps, messages, operations, notes, faults, findings and states are each in the order of their events.
 //! 2. No message ends before it was sent.
 //!
 //! Deliberately missing: access to a run. A diagram has only what is in the trace, or follows from replaying it.
@@ -13,6 +15,8 @@
 mod causes;
 mod columns;
 mod comparison;
+mod faults;
+mod findings;
 mod html;
 mod packets;
 mod page;
@@ -23,11 +27,13 @@ mod timeline;
 mod unnumbered;
 
 pub use causes::{Past, past};
-pub use columns::{Tone, View, columns, message_types};
+pub use columns::{DiagramLength, Tone, View, columns, message_types, visible};
 pub use comparison::{comparison_page, side_by_side};
+pub use faults::DrawnFault;
+pub use findings::{DrawnFinding, Judgement};
 pub use html::{document, escaped};
 pub use page::page;
-pub use picture::{PICTURE_EVENTS, picture};
+pub use picture::{PICTURE_HEIGHT, picture};
 pub use reading::read_diagram;
 pub use states::read_states;
 pub use timeline::{TimedOutcome, Timeline};
@@ -50,12 +56,20 @@ pub struct Diagram {
     pub operations: Vec<DrawnOperation>,
     /// Events that concern all nodes, such as the commands of the script.
     pub notes: Vec<Note>,
+    /// The faults of links and nodes.
+    pub faults: Vec<DrawnFault>,
+    /// The checks that failed.
+    pub findings: Vec<DrawnFinding>,
     /// What servers held after each change. Empty unless [`read_states`] was called.
     pub states: Vec<State>,
     /// Whether nodes have sent packets in virtual time.
     pub has_packets: bool,
     /// Whether a server runs a program of the user's.
     pub has_own_program: bool,
+    /// Whether servers run Multi-Paxos, whose terms are the numbers of ballots.
+    pub has_ballots: bool,
+    /// Whether the trace has all events of the run.
+    pub is_whole: bool,
     /// The time of the last event.
     pub end: Time,
     /// The reason why the diagram is incomplete, if it is.
@@ -67,6 +81,12 @@ impl Diagram {
     #[must_use]
     pub fn runs_only_protocols(&self) -> bool {
         !self.has_own_program
+    }
+
+    /// Returns what the servers call their terms.
+    #[must_use]
+    pub fn word_for_term(&self) -> &'static str {
+        if self.has_ballots { "ballot" } else { "term" }
     }
 }
 
@@ -193,10 +213,14 @@ pub struct DrawnOperation {
     pub begun: TimePoint,
     /// When the operation ended: the client got an answer, or gave up. `None` if that never happened.
     pub ended: Option<TimePoint>,
-    /// The result: a value, `success` or the name of an error. For a workload, the answer with its fields.
+    /// The result: a value, `success`, the name of an error, or `no answer`. For a workload, the answer with its fields.
     pub answer: String,
-    /// Whether the operation certainly succeeded.
-    pub has_succeeded: bool,
+    /// The result in few words: of the answer to a request only its values, `ok`, or the name of its error.
+    pub brief_answer: String,
+    /// Whether the answer is a success or an error, or there is none.
+    pub outcome: TimedOutcome,
+    /// Whether checks found the answer right or wrong.
+    pub judgement: Judgement,
 }
 
 /// An event that concerns all nodes.

@@ -1,73 +1,168 @@
-//! A diagram as one HTML page: the data as JSON, and the files in `page/`, which show them.
+//! A diagram as one HTML page: its verdict, its data as deflated JSON, and the files in `page/`, which show them.
 //!
-//! The data refer to nodes, types, messages, steps and operations by their indices. Times are in microseconds, and -1
-//! stands for no value:
+//! The data refer to nodes, types, messages, steps and operations by their indices, except that problems name
+//! operations by the events in which they began. Times are in microseconds, and -1 stands for no value:
 //!
 //! | field | rows |
 //! |---|---|
-//! | `title`, `end`, `missing` | the name of the run, the time of its last event, why the diagram is incomplete |
+//! | `end`, `missing` | the time of the last event, why the diagram is incomplete |
+//! | `term`, `bookkeeping` | the word for a term, the fields of messages that arrows do not show |
 //! | `nodes` | name, kind: `server`, `client`, `service` |
 //! | `types` | the types of messages |
 //! | `messages` | from, to, type, body, time and event of send and of end, fate, reason, marks, sending step |
 //! | `steps` | event, time, node, kind, text, kind of the cause, index of the cause, changes, log |
-//! | `operations` | client, text, time and event of begin and of end, answer, 1 if it succeeded |
+//! | `operations` | client, text, time and event of begin and of end, answer, 1 if its outcome is known, judgement, brief answer |
 //! | `notes` | event, time, kind, text |
 //! | `states` | event, node, the parts that changed: `chain`, `log`, `queue`, `store` |
+//! | `faults` | time and event of begin and of end, kind, text, node, pairs of senders and recipients |
+//! | `findings` | objects with `event`, `line`, `text`, `headline`, `problems`, and the `main` problem and `operation` to look at first |
+//! | `pasts` | for each operation that is explained: the `steps` that led to its answer, and `lost` messages |
+//! | `losses` | for each operation whose effect is missed: the lost messages that carried it |
+//! | `view` | what is shown at first: `nodes`, `types`, `from`, `to`, and the operation of `why` |
 //!
 //! Fates are 0 arrived, 1 lost, 2 open. Marks are a sum of 1 held, 2 duplicated, 4 copy, 8 reordered, 16 let through.
 //! Kinds of causes are 0 none, 1 message, 2 step, 3 operation. Kinds of notes are 0 command, 1 output, 2 partition, 3
-//! warning, 4 finding.
+//! warning, 4 finding. Judgements are 0 none, 1 right, 2 wrong.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value as Json, json};
 
-use crate::base::NodeName;
-use crate::diagram::columns::message_types;
-use crate::diagram::html::document;
-use crate::diagram::{Cause, Diagram, Fate, NoteKind, StepKind};
-use crate::wire::StateChange;
+use crate::base::{NodeName, Time};
+use crate::diagram::causes::{lost_effects, past};
+use crate::diagram::columns::{BOOKKEEPING, View, message_types};
+use crate::diagram::html::{document, escaped};
+use crate::diagram::{Cause, Diagram, DrawnFinding, Fate, NoteKind, StepKind, TimePoint, TimedOutcome, Timeline};
+use crate::trace::Exhibit;
+use crate::wire::{ServerRole, StateChange};
 
 const PAGE: &str = include_str!("page/page.html");
 const STYLE: &str = include_str!("page/style.css");
-const SCRIPT: &str = include_str!("page/view.js");
+/// The parts of the script, in reading order.
+const SCRIPT: &str = concat!(
+    include_str!("page/data.js"),
+    include_str!("page/states.js"),
+    include_str!("page/scale.js"),
+    include_str!("page/drawing.js"),
+    include_str!("page/faults.js"),
+    include_str!("page/text.js"),
+    include_str!("page/verdict.js"),
+    include_str!("page/controls.js"),
+);
 /// The most bytes of data in one element. The time that a browser takes for one text grows with the square of its
-/// length.
-const PIECE_BYTES: usize = 64 * 1024;
+/// length. A multiple of three, so that only the last piece has padding in base64.
+const PIECE_BYTES: usize = 48 * 1024;
+/// How hard the data are compressed, from 1 to 10. Higher levels take longer, and save a few percent.
+const COMPRESSION: u8 = 4;
+/// The most findings whose causes are looked for. Each takes a pass over the run.
+const EXPLAINED_FINDINGS: usize = 10;
+/// The fewest operations whose rate and latency are drawn.
+const TIMED_OPERATIONS: usize = 20;
 
-/// Returns the page. It needs no other files, and no network.
+/// Returns the page, which opens with the part that `view` selects. It needs no other files, and no network.
 #[must_use]
-pub fn page(diagram: &Diagram, title: &str) -> String {
-    let data = elements(&data(diagram, title));
-    document(title, STYLE, &format!("{PAGE}<script>{SCRIPT}</script>\n{data}"))
+pub fn page(diagram: &Diagram, title: &str, view: &View) -> String {
+    let verdict = diagram.verdict();
+    // The verdict is in the markup, so that previews and readers without scripts have it too.
+    let link = match diagram.findings.first().map(|finding| finding.wrong_moment(diagram)) {
+        Some(TimePoint { event, at }) => format!(" class=\"failed\" href=\"#t={at}&amp;event={event}\""),
+        None => String::new(),
+    };
+    let head = format!("<h1>{}</h1><a id=\"verdict\"{link}>{}</a>", escaped(title), escaped(&verdict));
+    let (before, rest) = PAGE.split_once("<!--head-->").expect("the page has a place for its head");
+    let (between, after) = rest.split_once("<!--timeline-->").expect("the page has a place for the timeline");
+    let (timeline, data) = (timeline(diagram), elements(&data(diagram, view)));
+    let body = format!("{before}{head}{between}{timeline}{after}<script>{SCRIPT}</script>\n{data}");
+    document(&format!("{title}: {verdict}"), STYLE, &body)
 }
 
-/// Splits the data into elements. The script of the page joins their texts again.
-fn elements(mut data: &str) -> String {
-    let mut elements = String::with_capacity(data.len() + data.len() / 512);
-    while !data.is_empty() {
-        let is_end = |end: &usize| data.is_char_boundary(*end);
-        let end = (1..=PIECE_BYTES.min(data.len())).rev().find(is_end).expect("a character is shorter than a piece");
-        elements.push_str("<script type=\"application/json\" class=\"run\">");
-        elements.push_str(&data[..end]);
-        elements.push_str("</script>\n");
-        data = &data[end..];
+/// Returns the chart of rate and latency, or nothing if the run has few operations.
+fn timeline(diagram: &Diagram) -> String {
+    if diagram.operations.len() < TIMED_OPERATIONS {
+        return String::new();
     }
-    elements
+    let mut timeline = Timeline::default();
+    for operation in &diagram.operations {
+        let ended = operation.ended.map_or(diagram.end, |ended| ended.at);
+        timeline.add_operation(ended, ended - operation.begun.at, operation.outcome);
+    }
+    for fault in &diagram.faults {
+        timeline.add_fault(fault.begun.at, fault.ended.map_or(diagram.end, |ended| ended.at), &fault.text);
+    }
+    for step in diagram.steps.iter().filter(|step| step.changes.role == Some(ServerRole::Leader)) {
+        timeline.add_leader(step.moment.at, &format!("{} leads", step.node));
+    }
+    diagram.findings.iter().for_each(|finding| timeline.add_finding(finding.wrong_moment(diagram).at));
+    timeline.chart(diagram.end)
+}
+
+/// Deflates the data, and splits them into elements. The script of the page joins them again. No text of the user's
+/// can end an element, because base64 has no `<`.
+fn elements(data: &str) -> String {
+    let deflated = miniz_oxide::deflate::compress_to_vec_zlib(data.as_bytes(), COMPRESSION);
+    let element =
+        |piece| format!("<script type=\"text/plain\" class=\"run\">{}</script>\n", BASE64_STANDARD.encode(piece));
+    deflated.chunks(PIECE_BYTES).map(element).collect()
+}
+
+/// Returns the fields of the data that explain findings, and the answer that `view` asks about. `sent` has the indices
+/// of the messages that the page has.
+fn explanations(diagram: &Diagram, view: &View, sent: &[usize]) -> Json {
+    let on_page = |index: &usize| sent.binary_search(index).ok();
+    let mut explained: BTreeSet<_> = view.past.iter().map(|past| past.operation).collect();
+    let mut losses: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
+    for finding in diagram.findings.iter().take(EXPLAINED_FINDINGS) {
+        explained.extend(finding.operation(diagram));
+        for problem in &finding.problems {
+            let wrong = problem.wrong.iter().filter_map(|event| diagram.operation_of(*event));
+            let answered = wrong.filter_map(|index| diagram.operations[index].ended).max();
+            let (mut missed, mut until) = (problem.witnesses.clone(), answered.unwrap_or(finding.moment));
+            if let Some(Exhibit::Elements { lost, .. }) = &problem.exhibit {
+                missed.extend(lost.iter().map(|element| element.added));
+                until = finding.moment;
+            }
+            for index in missed.into_iter().filter_map(|event| diagram.operation_of(event)) {
+                let lost = lost_effects(diagram, &diagram.operations[index], until);
+                losses.insert(index, lost.iter().filter_map(on_page).collect());
+            }
+        }
+    }
+    let past_of = |index: usize| {
+        let past = past(diagram, index);
+        (index, json!({"steps": past.steps, "lost": past.lost.iter().filter_map(on_page).collect::<Vec<_>>()}))
+    };
+    let finding = |finding: &DrawnFinding| {
+        let DrawnFinding { moment, line, text, problems } = finding;
+        let (headline, operation) = (finding.headline(diagram), finding.operation(diagram));
+        json!({"event": moment.event, "line": line, "text": text, "problems": problems, "main": finding.main_problem(), "headline": headline, "operation": operation})
+    };
+    let to = Some(view.to).filter(|to| *to != Time(u64::MAX));
+    let why = view.past.as_ref().map(|past| past.operation);
+    json!({
+        "findings": diagram.findings.iter().map(finding).collect::<Vec<_>>(),
+        "pasts": explained.into_iter().map(past_of).collect::<BTreeMap<_, _>>(),
+        "losses": losses,
+        "view": {"nodes": view.nodes, "types": view.types, "from": view.from, "to": to, "why": why},
+    })
 }
 
 /// Returns the data of the page as JSON, which the header of this file describes.
-#[must_use]
-pub fn data(diagram: &Diagram, title: &str) -> String {
+fn data(diagram: &Diagram, view: &View) -> String {
     let places: BTreeMap<NodeName, usize> = diagram.nodes.iter().copied().zip(0..).collect();
     let types = message_types(diagram);
     let type_places: BTreeMap<&str, usize> = types.iter().copied().zip(0..).collect();
     // The page leaves out messages that were never sent. Steps refer to the other ones by their indices in this list.
     let is_sent = |place: &usize| diagram.messages[*place].fate.is_shown();
     let sent: Vec<_> = (0..diagram.messages.len()).filter(is_sent).collect();
-    let head = json!({"title": title, "end": diagram.end, "missing": diagram.missing, "types": types});
-    let mut data = head.to_string().trim_end_matches('}').to_owned();
+    let mut head = explanations(diagram, view, &sent);
+    (head["end"], head["missing"], head["types"]) = (json!(diagram.end), json!(diagram.missing), json!(types));
+    (head["term"], head["bookkeeping"]) = (json!(diagram.word_for_term()), json!(BOOKKEEPING));
+    // The tables are written as text, and follow within the same object.
+    let mut data = head.to_string();
+    data.pop();
     data += &table("nodes", &diagram.nodes, |node| {
         let kind = if node.is_server() {
             "server"
@@ -94,7 +189,7 @@ pub fn data(diagram: &Diagram, title: &str) -> String {
             other => unreachable!("the page has no sign for `{other}`"),
         };
         let marks = message.marks.iter().fold(0, |marks, mark| marks | bit(mark));
-        let ended = message.ended.map_or((-1, -1), |ended| (number(ended.at.0), number(ended.event)));
+        let ended = time_and_event(message.ended);
         [
             fields(&(places[&message.from], places[&message.to], type_places[&*message.kind], &message.body)),
             fields(&(message.sent.at, message.sent.event, ended.0, ended.1)),
@@ -127,11 +222,16 @@ pub fn data(diagram: &Diagram, title: &str) -> String {
         ]
     });
     data += &table("operations", &diagram.operations, |operation| {
-        let ended = operation.ended.map_or((-1, -1), |ended| (number(ended.at.0), number(ended.event)));
+        let ended = time_and_event(operation.ended);
         [
             fields(&(places[&operation.client], &operation.text, operation.begun.at, operation.begun.event)),
             fields(&ended),
-            fields(&(&operation.answer, u8::from(operation.has_succeeded))),
+            fields(&(
+                &operation.answer,
+                u8::from(operation.outcome != TimedOutcome::Unknown),
+                operation.judgement as u8,
+                &operation.brief_answer,
+            )),
         ]
     });
     data += &table("notes", &diagram.notes, |note| {
@@ -145,9 +245,18 @@ pub fn data(diagram: &Diagram, title: &str) -> String {
         [fields(&(note.moment.event, note.moment.at, kind, &note.text))]
     });
     data += &table("states", &diagram.states, |state| [fields(&(state.event, places[&state.node], &state.parts))]);
-    data.push('}');
-    // Without `<`, no text of the user's can end the element.
-    data.replace('<', "\\u003c")
+    data += &table("faults", &diagram.faults, |fault| {
+        [
+            fields(&time_and_event(Some(fault.begun))),
+            fields(&time_and_event(fault.ended)),
+            fields(&(&fault.kind, &fault.text, fault.node, &fault.links)),
+        ]
+    });
+    data + "}"
+}
+
+fn time_and_event(moment: Option<TimePoint>) -> (i64, i64) {
+    moment.map_or((-1, -1), |moment| (number(moment.at.0), number(moment.event)))
 }
 
 fn number(number: u64) -> i64 {

@@ -1,219 +1,212 @@
-//! A diagram as a picture in SVG, for papers and web pages: a vertical line for each node, with time downwards.
+//! A diagram as a picture in SVG, for papers, web pages and chats: a vertical line for each node, with time downwards.
 //!
-//! Each event has a row of its own at its node, below its cause and below all events of earlier times. So the picture
-//! shows the order of events, but no durations.
+//! The picture explains itself: it has a ground, a title, the verdict, the commands of the script, and the faults. Each
+//! event has a row of its own at its node, below its cause and below all events of earlier times. So the picture shows
+//! the order of events, but no durations.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod layout;
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
 
 use crate::base::{NodeName, Time};
-use crate::diagram::columns::{View, body_in_words, changes_in_words, visible};
-use crate::diagram::{Diagram, DrawnMessage, Fate, StepKind, TimePoint};
+use crate::diagram::columns::{View, body_in_words, clipped, wrapped};
+use crate::diagram::html::escaped;
+use crate::diagram::{Diagram, DrawnFault, DrawnMessage, Fate, TimePoint};
+use layout::{Layout, ROW, TEXT_LINE};
 
-/// The most events of a picture.
-pub const PICTURE_EVENTS: usize = 2_000;
+/// The greatest height of a picture, in pixels. Nobody finds anything in a higher one, and viewers fail to draw it.
+pub const PICTURE_HEIGHT: usize = 10_000;
 
 /// The left margin, which has the times. This and the next three lengths are in pixels.
 const MARGIN: usize = 70;
 /// The width of a node's column.
 const COLUMN: usize = 190;
-/// The height of a row, which has space for two labels.
-const ROW: usize = 32;
-/// The height of the head, which has the names of the nodes.
-const HEAD: usize = 34;
-/// The most characters of a text that are shown.
-const LETTERS: usize = 24;
+/// The least width of a picture, which its verdict needs.
+const LEAST_WIDTH: usize = 560;
+/// The width of a character, on average.
+const LETTER: usize = 7;
+/// The most characters of a text at a node or an arrow.
+const LETTERS: usize = 26;
+/// The most rows of the verdict.
+const VERDICT_ROWS: usize = 4;
 
-const STYLE: &str = "text{font:12px system-ui,sans-serif;fill:#222;stroke:#fff;stroke-width:4px;paint-order:stroke}.t{fill:#888;font-size:10px}.n{font-weight:600;text-anchor:middle}\
-                     .m{text-anchor:middle;font-size:11px}.c{fill:#1a7f37}.x{fill:#c62828}.o{font-weight:600}\
-                     line{stroke:#999}.a{stroke:#3367b0}.l{stroke:#c62828;stroke-dasharray:4 3}.r{stroke:#bbb;stroke-dasharray:1 4}\
-                     circle{fill:#3367b0}path{stroke:#c62828;stroke-width:2}\
-                     @media(prefers-color-scheme:dark){text{fill:#ddd;stroke:#0d1117}.c{fill:#57ab5a}.x{fill:#f47067}.a{stroke:#6cb6ff}circle{fill:#6cb6ff}}";
-
-/// A text beside the line of a node, with its class in [`STYLE`].
-type Label = (String, &'static str);
-
-/// An event at a node: its row, and the labels beside it.
-struct Dot {
-    row: usize,
-    labels: Vec<Label>,
-}
+const STYLE: &str = include_str!("page/picture.css");
 
 /// Draws a diagram.
 ///
 /// # Errors
-/// If there are more than [`PICTURE_EVENTS`] events. The error is their number.
-pub fn picture(diagram: &Diagram, view: &View) -> Result<String, usize> {
-    let nodes: Vec<_> = diagram.nodes.iter().copied().filter(|node| view.shows_node(*node)).collect();
-    let messages: Vec<_> = diagram.messages.iter().filter(|message| is_drawn(message, view)).collect();
-    let dots = dots(diagram, view, &messages);
-    if dots.len() > PICTURE_EVENTS {
-        return Err(dots.len());
+/// If the picture would be higher than [`PICTURE_HEIGHT`]. The error is that height.
+pub fn picture(diagram: &Diagram, title: &str, view: &View) -> Result<String, usize> {
+    let layout = Layout::of(diagram, view);
+    // A label of the last node needs a whole column on its right.
+    let width = (MARGIN + COLUMN * layout.nodes.len() + COLUMN / 2).max(LEAST_WIDTH);
+    let verdict = wrapped(&diagram.verdict(), width / (LETTER + 1), VERDICT_ROWS);
+    let top = (verdict.len() + 3) * (TEXT_LINE + 3);
+    let height = top + layout.height + ROW;
+    if height > PICTURE_HEIGHT {
+        return Err(height);
     }
-    let x = |node: NodeName| MARGIN + COLUMN / 2 + COLUMN * nodes.iter().position(|shown| *shown == node).unwrap_or(0);
-    let y = |row: usize| HEAD + ROW * row + ROW / 2;
-    let rows = dots.values().map(|dot| dot.row + dot.labels.len().div_ceil(2).max(1)).max().unwrap_or_default();
-    let (width, height) = (MARGIN + COLUMN * nodes.len(), y(rows));
-    let mut svg = format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {width} {height}\" width=\"{width}\" height=\"{height}\">\n\
-         <!-- drawn by splitbrain -->\n\
-         <style>{STYLE}</style>\n\
-         <defs><marker id=\"h\" markerWidth=\"8\" markerHeight=\"8\" refX=\"7\" refY=\"4\" orient=\"auto\">\
-         <path d=\"M0 1L7 4L0 7\" style=\"fill:none;stroke:#3367b0;stroke-width:1\"/></marker></defs>\n"
-    );
-    let mut add = |text: String| svg.push_str(&text);
-    for node in &nodes {
-        add(format!(
-            "<text class=\"n\" x=\"{0}\" y=\"18\">{1}</text><line x1=\"{0}\" y1=\"26\" x2=\"{0}\" y2=\"{height}\"/>\n",
-            x(*node),
-            node
-        ));
+    let mut canvas = Canvas { layout: &layout, width, top, shapes: String::new(), texts: String::new(), taken: Vec::new() };
+    canvas.text("o", (10, TEXT_LINE + 3), &clipped(title, width / (LETTER + 1)));
+    for (row, text) in verdict.iter().enumerate() {
+        canvas.text(if diagram.findings.is_empty() { "v c" } else { "v x" }, (10, (row + 2) * (TEXT_LINE + 3)), text);
     }
-    let mut last = None;
-    for ((moment, _), dot) in &dots {
-        if last.replace(moment.at) != Some(moment.at) {
-            add(format!("<text class=\"t\" x=\"4\" y=\"{}\">{}</text>\n", y(dot.row) + 4, short_time(moment.at)));
-        }
-    }
-    let mut texts = Vec::new();
-    let mut said = BTreeSet::new();
-    for message in messages {
-        let begin = &dots[&(message.sent, message.from)];
-        let (x1, y1, x2) = (x(message.from), y(begin.row), x(message.to));
-        let text = escaped(&clipped(&body_in_words(&message.kind, &message.body)));
-        // A message to several nodes has its text only at the first of its lines.
-        let is_new = said.insert((message.sent, message.from, text.clone(), message.fate == Fate::Arrived));
-        match (&message.fate, message.ended) {
-            (Fate::Arrived, Some(ended)) => {
-                let y2 = y(dots[&(ended, message.to)].row);
-                add(format!(
-                    "<line class=\"a\" x1=\"{x1}\" y1=\"{y1}\" x2=\"{x2}\" y2=\"{y2}\" marker-end=\"url(#h)\"/>"
-                ));
-                // The text is near the sender, where fewer lines cross.
-                let part = (COLUMN / 2).min(x1.abs_diff(x2) / 2);
-                let x = if x2 > x1 { x1 + part } else { x1 - part };
-                let y = y1 + (y2 - y1) * part / x1.abs_diff(x2).max(1);
-                texts.extend(is_new.then(|| format!("<text class=\"m\" x=\"{x}\" y=\"{}\">{text}</text>", y - 4)));
-            }
-            // The line of a message that did not arrive ends between the two nodes.
-            (fate, _) => {
-                let x2 = (x1 * 2 + x2 * 3) / 5;
-                let y2 = y1 + ROW / 2;
-                add(format!("<line class=\"l\" x1=\"{x1}\" y1=\"{y1}\" x2=\"{x2}\" y2=\"{y2}\"/>"));
-                let (word, cross) = match fate {
-                    Fate::Lost(reason) => {
-                        (reason.as_str(), format!("<path d=\"M{} {}l8 8m0-8l-8 8\"/>", x2 - 4, y2 - 4))
-                    }
-                    Fate::Arrived | Fate::Open | Fate::Unsent | Fate::Silent => ("on its way", String::new()),
-                };
-                let x = usize::midpoint(x1, x2);
-                add(cross);
-                let text = format!("<text class=\"m x\" x=\"{x}\" y=\"{}\">{text} ({word})</text>", y2 + 14);
-                texts.extend(is_new.then_some(text));
-            }
-        }
-    }
-    for ((_, node), dot) in &dots {
-        add(format!("<circle cx=\"{}\" cy=\"{}\" r=\"3\"/>", x(*node), y(dot.row)));
-        for (place, (text, class)) in dot.labels.iter().enumerate() {
-            let (x, y) = (x(*node) + 8, y(dot.row) + 4 + place * 15);
-            let text = escaped(&clipped(text));
-            texts.push(format!("<text class=\"{class}\" x=\"{x}\" y=\"{y}\">{text}</text>"));
-        }
-    }
+    diagram.faults.iter().for_each(|fault| canvas.fault(fault));
+    canvas.nodes(height);
+    canvas.events();
+    canvas.messages();
+    let Canvas { shapes, texts, .. } = canvas;
     // Texts come last, so that they are above all lines.
-    texts.into_iter().for_each(|text| add(format!("\n{text}")));
-    add("\n</svg>\n".to_owned());
-    Ok(svg)
+    Ok(format!(
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {width} {height}\" width=\"{width}\" height=\"{height}\">\n\
+         <!-- drawn by splitbrain -->\n<title>{}</title>\n<style>\n{STYLE}</style>\n\
+         <defs><marker id=\"h\" markerWidth=\"8\" markerHeight=\"8\" refX=\"7\" refY=\"4\" orient=\"auto\">\
+         <path class=\"a\" d=\"M0 1L7 4L0 7\"/></marker>\
+         <pattern id=\"f\" width=\"8\" height=\"8\" patternUnits=\"userSpaceOnUse\"><path class=\"f\" d=\"M0 8L8 0\"/></pattern></defs>\n\
+         <rect class=\"g\" width=\"{width}\" height=\"{height}\"/>\n{shapes}{texts}</svg>\n",
+        escaped(&format!("{title}: {}", diagram.verdict()))
+    ))
 }
 
-fn is_drawn(message: &DrawnMessage, view: &View) -> bool {
-    let is_time = |moment: TimePoint| (view.from..=view.to).contains(&moment.at);
-    let is_within = is_time(message.sent) && message.ended.is_none_or(is_time);
-    view.shows_type(&message.kind)
-        && is_within
-        && message.fate.is_shown()
-        && view.shows_node(message.from)
-        && view.shows_node(message.to)
+/// The elements of a picture so far.
+struct Canvas<'l> {
+    layout: &'l Layout<'l>,
+    width: usize,
+    /// The height of the head: title, verdict and names of nodes.
+    top: usize,
+    shapes: String,
+    texts: String,
+    /// The left end, the right end and the baseline of each text at a node or an arrow.
+    taken: Vec<(usize, usize, usize)>,
 }
 
-/// Returns the events that are drawn, by time and node.
-fn dots(diagram: &Diagram, view: &View, messages: &[&DrawnMessage]) -> BTreeMap<(TimePoint, NodeName), Dot> {
-    let mut labels: BTreeMap<(TimePoint, NodeName), Vec<Label>> = BTreeMap::new();
-    for message in messages {
-        labels.entry((message.sent, message.from)).or_default();
-        if let Some(ended) = message.ended.filter(|_| message.fate == Fate::Arrived) {
-            labels.entry((ended, message.to)).or_default();
+impl Canvas<'_> {
+    fn x(&self, node: NodeName) -> usize {
+        MARGIN + COLUMN / 2 + COLUMN * self.layout.nodes.iter().position(|shown| *shown == node).unwrap_or(0)
+    }
+
+    fn y(&self, moment: TimePoint, node: NodeName) -> usize {
+        self.top + self.layout.dots[&(moment, Some(node))].top + TEXT_LINE
+    }
+
+    fn shape(&mut self, shape: std::fmt::Arguments<'_>) {
+        writeln!(self.shapes, "{shape}").expect("a string takes any text");
+    }
+
+    fn text(&mut self, class: &str, (x, y): (usize, usize), text: &str) {
+        let text = escaped(text);
+        writeln!(self.texts, "<text class=\"{class}\" x=\"{x}\" y=\"{y}\">{text}</text>")
+            .expect("a string takes any text");
+    }
+
+    fn nodes(&mut self, height: usize) {
+        for &node in &self.layout.nodes {
+            let (x, y) = (self.x(node), self.top - 6);
+            self.text("n", (x, y - 4), &node.to_string());
+            self.shape(format_args!("<line x1=\"{x}\" y1=\"{y}\" x2=\"{x}\" y2=\"{height}\"/>"));
         }
     }
-    let is_shown = |moment: TimePoint, node| (view.from..=view.to).contains(&moment.at) && view.shows_node(node);
-    for step in diagram.steps.iter().filter(|step| is_shown(step.moment, step.node)) {
-        let event = match &step.what {
-            StepKind::Died(how) => Some((how.clone(), "x")),
-            StepKind::Paused => Some(("paused".to_owned(), "x")),
-            StepKind::Resumed => Some(("resumed".to_owned(), "c")),
-            StepKind::Fault(fault) => Some((fault.clone(), "x")),
-            StepKind::Started(program) if program.starts_with("again") => Some(("starts again".to_owned(), "c")),
-            StepKind::Started(_) | StepKind::Init | StepKind::Message | StepKind::Timer(_) | StepKind::Control(_) => {
-                None
+
+    /// Hatches the lines of the nodes that a fault touches, and the space between neighbours whose link has it.
+    fn fault(&mut self, fault: &DrawnFault) {
+        let Some((from, to)) = self.layout.rows_of(fault) else { return };
+        let has_link = |one: &NodeName, other: &NodeName| {
+            fault.links.0.iter().any(|(senders, recipients)| senders.contains(one) && recipients.contains(other))
+        };
+        let nodes = &self.layout.nodes;
+        let lines = nodes.iter().filter(|node| fault.touches(**node)).map(|node| (self.x(*node) - 8, 16));
+        let links = nodes.windows(2).filter(|pair| has_link(&pair[0], &pair[1]) || has_link(&pair[1], &pair[0]));
+        let grounds: Vec<_> = lines.chain(links.map(|pair| (self.x(pair[0]) + 8, COLUMN - 16))).collect();
+        let (y, height, text) = (self.top + from, to - from, escaped(&fault.text));
+        for (x, width) in grounds {
+            let place = format!("x=\"{x}\" y=\"{y}\" width=\"{width}\" height=\"{height}\"");
+            self.shape(format_args!("<rect {place} fill=\"url(#f)\"><title>{text}</title></rect>"));
+        }
+    }
+
+    fn messages(&mut self) {
+        let mut labelled = BTreeSet::new();
+        // Texts of messages that did not arrive get their places first.
+        let (arrived, others): (Vec<_>, Vec<_>) = self.layout.messages.iter().partition(|one| one.fate == Fate::Arrived);
+        for message in others.into_iter().chain(arrived) {
+            let (class, places, remark) = match (&message.fate, message.ended) {
+                (Fate::Arrived, Some(ended)) => ("m", self.arrow(message, ended), message.marks.first().copied()),
+                (Fate::Lost(reason), _) => ("m x", self.broken_arrow(message), Some(reason.as_str())),
+                _ => ("m x", self.broken_arrow(message), Some("on its way")),
+            };
+            let remark = remark.map(|remark| format!(" ({remark})")).unwrap_or_default();
+            let text = clipped(&body_in_words(&message.kind, &message.body), LETTERS) + &remark;
+            // A message to several nodes has its text only at one of its lines.
+            let name = (message.sent, message.from, text.clone());
+            if !labelled.contains(&name) && self.label(class, &places, &text) {
+                labelled.insert(name);
             }
-        };
-        let changes = changes_in_words(&step.changes).into_iter().filter(|_| step.what != StepKind::Init);
-        for label in event.into_iter().chain(changes.map(|text| (text, "c"))) {
-            labels.entry((step.moment, step.node)).or_default().push(label);
         }
     }
-    for operation in diagram.operations.iter().filter(|_| view.types.is_empty()) {
-        // The trace has separate events for an operation and for its messages. At one instant they share a dot: the
-        // begin that of the client's first message, and the end that of the last message to the client.
-        let sent = |message: &&&DrawnMessage| {
-            message.from == operation.client && message.sent >= operation.begun && message.sent.at == operation.begun.at
+
+    /// Writes a centred text at the first of these places where it covers no other. Returns whether there is one.
+    fn label(&mut self, class: &str, places: &[(usize, usize)], text: &str) -> bool {
+        let half = text.chars().count() * (LETTER - 1) / 2;
+        let is_free = |(x, y): &&(usize, usize)| {
+            let is_apart = |(left, right, line): &(usize, usize, usize)| {
+                x + half < *left || *x > right + half || line.abs_diff(*y) >= TEXT_LINE - 4
+            };
+            self.taken.iter().all(is_apart)
         };
-        let begun = messages.iter().find(sent).map_or(operation.begun, |message| message.sent);
-        let ended = operation.ended.map(|ended| {
-            let heard =
-                messages.iter().filter(|message| message.to == operation.client).filter_map(|message| message.ended);
-            heard.filter(|heard| *heard <= ended && heard.at == ended.at).max().unwrap_or(ended)
+        let Some(&(x, y)) = places.iter().find(is_free) else { return false };
+        self.taken.push((x.saturating_sub(half), x + half, y));
+        self.text(class, (x, y), text);
+        true
+    }
+
+    /// Draws a message that arrived. Returns places for its text: between the lines of nodes, from the sender on.
+    fn arrow(&mut self, message: &DrawnMessage, ended: TimePoint) -> Vec<(usize, usize)> {
+        let (x1, y1) = (self.x(message.from), self.y(message.sent, message.from));
+        let (x2, y2) = (self.x(message.to), self.y(ended, message.to));
+        self.shape(format_args!("<line class=\"a\" x1=\"{x1}\" y1=\"{y1}\" x2=\"{x2}\" y2=\"{y2}\" marker-end=\"url(#h)\"/>"));
+        let length = x1.abs_diff(x2).max(1);
+        let places = (COLUMN / 2..length.max(COLUMN)).step_by(COLUMN).flat_map(|part| {
+            let (x, y) = (if x2 < x1 { x1 - part } else { x1 + part }, y1 + y2.saturating_sub(y1) * part.min(length) / length);
+            [(x, y - 4), (x, y + TEXT_LINE - 3)]
         });
-        let answer = if operation.has_succeeded { "c" } else { "x" };
-        let texts = [(Some(begun), visible(&operation.text), "o"), (ended, visible(&operation.answer), answer)];
-        for (moment, text, class) in texts {
-            if let Some(moment) = moment.filter(|moment| is_shown(*moment, operation.client)) {
-                labels.entry((moment, operation.client)).or_default().push((text, class));
+        places.collect()
+    }
+
+    /// Draws a message that did not arrive, which ends between the two nodes. Returns places for its text.
+    fn broken_arrow(&mut self, message: &DrawnMessage) -> Vec<(usize, usize)> {
+        let (x1, y1) = (self.x(message.from), self.y(message.sent, message.from));
+        let (x2, y2) = ((x1 * 2 + self.x(message.to) * 3) / 5, y1 + ROW / 2);
+        self.shape(format_args!("<line class=\"l\" x1=\"{x1}\" y1=\"{y1}\" x2=\"{x2}\" y2=\"{y2}\"/>"));
+        if matches!(message.fate, Fate::Lost(_)) {
+            self.shape(format_args!("<path d=\"M{} {}l8 8m0-8l-8 8\"/>", x2 - 4, y2 - 4));
+        }
+        self.taken.push((x2 - 4, x2 + 4, y2 + 4));
+        vec![(x2, y2 + TEXT_LINE + 1), (x2, y2 + 2 * TEXT_LINE), (x2, y2 - TEXT_LINE / 2)]
+    }
+
+    /// Draws the events of nodes and the lines of the script, with their times.
+    fn events(&mut self) {
+        let mut last = None;
+        for (&(moment, node), dot) in &self.layout.dots {
+            let y = self.top + dot.top + TEXT_LINE;
+            if last.replace(moment.at) != Some(moment.at) {
+                self.text("t", (4, y + 4), &short_time(moment.at));
+            }
+            let (x, letters) = match node {
+                Some(node) => (self.x(node), LETTERS),
+                None => (MARGIN - 8, (self.width - MARGIN) / LETTER),
+            };
+            if node.is_some() {
+                self.shape(format_args!("<circle cx=\"{x}\" cy=\"{y}\" r=\"3\"/>"));
+            }
+            for (row, (text, class)) in dot.labels.iter().enumerate() {
+                let (text, y) = (clipped(text, letters), y + 4 + row * TEXT_LINE);
+                self.taken.push((x, x + 8 + text.chars().count() * LETTER, y));
+                self.text(class, (x + 8, y), &text);
             }
         }
     }
-    with_rows(labels, messages)
-}
-
-/// Gives each event a row: below all events of earlier times, below earlier events of its node, and below the sends of
-/// the messages that arrive in it.
-fn with_rows(
-    labels: BTreeMap<(TimePoint, NodeName), Vec<Label>>,
-    messages: &[&DrawnMessage],
-) -> BTreeMap<(TimePoint, NodeName), Dot> {
-    let mut sent: BTreeMap<(TimePoint, NodeName), Vec<(TimePoint, NodeName)>> = BTreeMap::new();
-    for message in messages {
-        if let Some(ended) = message.ended {
-            sent.entry((ended, message.to)).or_default().push((message.sent, message.from));
-        }
-    }
-    let mut dots: BTreeMap<(TimePoint, NodeName), Dot> = BTreeMap::new();
-    let mut free: BTreeMap<NodeName, usize> = BTreeMap::new();
-    // `first` is the first row for events at the time `now`, and `next` the row below all events so far.
-    let (mut first, mut next, mut now) = (0, 0, Time(0));
-    for ((moment, node), labels) in labels {
-        if moment.at > now {
-            (first, now) = (next, moment.at);
-        }
-        let causes = sent.get(&(moment, node)).into_iter().flatten();
-        let below = causes.filter_map(|cause| dots.get(cause)).map(|dot| dot.row + 1).max().unwrap_or_default();
-        let row = first.max(below).max(free.get(&node).copied().unwrap_or_default());
-        let end = row + labels.len().div_ceil(2).max(1);
-        free.insert(node, end);
-        next = next.max(end);
-        dots.insert((moment, node), Dot { row, labels });
-    }
-    dots
 }
 
 /// Returns a time in seconds without trailing zeros: `0.001s`.
@@ -221,15 +214,4 @@ fn short_time(time: Time) -> String {
     let text = time.to_string();
     let text = text.trim_end_matches('0');
     format!("{}s", text.trim_end_matches('.'))
-}
-
-fn clipped(text: &str) -> String {
-    match text.char_indices().nth(LETTERS) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text.to_owned(),
-    }
-}
-
-fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }

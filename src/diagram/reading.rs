@@ -12,14 +12,23 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
 use crate::base::{NodeName, Time};
+use crate::diagram::faults::LinkFaultReader;
 use crate::diagram::packets::{WITHOUT_DATA, shown_body};
 use crate::diagram::unnumbered::UnnumberedMessages;
-use crate::diagram::{Cause, Diagram, DrawnMessage, DrawnOperation, Fate, Note, NoteKind, Step, StepKind, TimePoint};
+use crate::diagram::{
+    Cause, Diagram, DrawnFinding, DrawnMessage, DrawnOperation, Fate, Judgement, Note, NoteKind, Step, StepKind,
+    TimePoint, TimedOutcome,
+};
+use crate::history::error_code;
+use crate::protocol::multi_paxos;
 use crate::store;
-use crate::trace::{SavedTrace, TraceError};
+use crate::trace::{Exhibit, Problem, SavedLinkFaults, SavedTrace, TraceError};
 use crate::wire::control::InvokeOk;
 use crate::wire::envelope::{CLOCK, Done, LineFromNode, LineToNode, MASTER, SetTimer, kind_of};
-use crate::wire::{Completion, ErrorBody, StateChange, printed};
+use crate::wire::{Completion, ErrorBody, ErrorCode, StateChange, printed};
+
+/// The result of an operation that was not answered.
+const NO_ANSWER: &str = "no answer";
 
 /// Reads the diagram of a run from its trace.
 ///
@@ -84,6 +93,12 @@ struct Line<'a> {
     number: u64,
     code: Option<i32>,
     output: Option<String>,
+    #[serde(borrow)]
+    workload: Option<&'a RawValue>,
+    script_line: Option<usize>,
+    #[serde(default)]
+    problems: Vec<Problem>,
+    in_force: Option<Vec<SavedLinkFaults>>,
 }
 
 /// The diagram as far as the trace was read, and what is needed to join later lines with it.
@@ -103,13 +118,25 @@ struct Reader {
     operations: BTreeMap<NodeName, usize>,
     /// The indices of the commands of `exec`, by their numbers.
     commands: BTreeMap<u64, usize>,
-    /// The indices of the operations of clients that the master is itself, by client and `msg_id`.
-    requests: BTreeMap<(NodeName, u64), usize>,
+    /// The `msg_id` and the index of the last operation of each client that the master is itself.
+    requests: BTreeMap<NodeName, (u64, usize)>,
+    link_faults: LinkFaultReader,
+    /// Whether the command that is being executed is an expectation, and has had no finding.
+    is_as_expected: bool,
+    /// The indices of the operations that this command has begun.
+    begun_by_command: Vec<usize>,
 }
 
 impl Reader {
     fn read(&mut self, line: &Line<'_>) -> serde_json::Result<()> {
+        if let Some(faults) = &line.in_force {
+            self.link_faults.announce(faults.clone());
+            return Ok(());
+        }
         let moment = TimePoint { event: line.event, at: line.at };
+        if line.event > 0 {
+            self.link_faults.reach(moment);
+        }
         self.diagram.end = self.diagram.end.max(line.at);
         // The disk of a node may be ready for a delayed message before this event.
         self.send_delayed(moment);
@@ -117,6 +144,7 @@ impl Reader {
             ("step", Some(node)) => self.step(moment, node, line)?,
             ("started", Some(node)) => {
                 self.diagram.has_own_program |= line.run.is_some();
+                self.diagram.has_ballots |= line.protocol.as_deref() == Some(multi_paxos::PROTOCOL.name);
                 let again = line.incarnation.filter(|incarnation| *incarnation > 0).map(|_| "again".to_owned());
                 let program = line.run.as_ref().map(|words| words.join(" ")).or_else(|| line.protocol.clone());
                 let text = again.into_iter().chain(program).collect::<Vec<_>>().join(" ");
@@ -131,27 +159,28 @@ impl Reader {
             }
             ("invoked", Some(client)) => {
                 let text = line.operation.as_ref().map(ToString::to_string).unwrap_or_default();
-                self.begin_operation(moment, client, text);
-                self.operations.insert(client, self.diagram.operations.len() - 1);
+                let index = self.begin_operation(moment, client, text);
+                self.operations.insert(client, index);
             }
             ("completed", Some(client)) => self.complete(moment, client, line)?,
             ("exec", Some(node)) => {
                 let text = line.text.clone().unwrap_or_default();
-                self.begin_operation(moment, node, format!("exec {text}"));
-                self.commands.insert(line.number, self.diagram.operations.len() - 1);
+                let index = self.begin_operation(moment, node, format!("exec {text}"));
+                self.commands.insert(line.number, index);
             }
-            ("exited", Some(_)) => self.end_command(moment, line),
+            ("exited", Some(_)) => self.end_exec(moment, line),
             ("sent" | "received", _) => self.read_outside(moment, line)?,
             ("delayed" | "held" | "released" | "duplicated" | "reordered" | "let_through" | "lost", _) => {
                 self.affect(moment, line);
             }
-            ("command", _) => self.note(moment, NoteKind::Command, line),
+            ("command", _) => self.begin_command(moment, line),
+            ("settled", _) => self.end_command(),
             ("printed" | "snapshot", _) => self.note(moment, NoteKind::Output, line),
             ("partitioned", _) => self.note(moment, NoteKind::Partition, line),
             ("warning", _) => self.note(moment, NoteKind::Warning, line),
             ("finding" | "stopped", _) => {
                 self.has_ended |= line.kind == "stopped";
-                self.note(moment, NoteKind::Finding, line);
+                self.add_finding(moment, line);
             }
             ("omitted", _) => {
                 let count = line.lines.unwrap_or_default();
@@ -164,7 +193,7 @@ impl Reader {
     }
 
     /// Records the end of a command of `exec`.
-    fn end_command(&mut self, moment: TimePoint, line: &Line<'_>) {
+    fn end_exec(&mut self, moment: TimePoint, line: &Line<'_>) {
         let Some(index) = self.commands.remove(&line.number) else { return };
         let operation = &mut self.diagram.operations[index];
         let output = line.output.as_deref().unwrap_or_default().trim_end();
@@ -173,9 +202,14 @@ impl Reader {
             Some(code) => Some(format!("exit code {code}")),
             None => Some("ended without an exit code".to_owned()),
         };
-        operation.has_succeeded = how.is_none();
+        operation.outcome = match line.code {
+            Some(0) => TimedOutcome::Succeeded,
+            Some(_) => TimedOutcome::Failed,
+            None => TimedOutcome::Unknown,
+        };
         let output = (!output.is_empty() || how.is_none()).then(|| printed::on_one_line(output).into_owned());
         operation.answer = how.into_iter().chain(output).collect::<Vec<_>>().join(", ");
+        operation.brief_answer.clone_from(&operation.answer);
         operation.ended = Some(moment);
     }
 
@@ -191,6 +225,9 @@ impl Reader {
             }
         }
         self.diagram.nodes = self.nodes.into_iter().collect();
+        self.diagram.is_whole = self.diagram.missing.is_none();
+        self.diagram.faults = self.link_faults.with_faults_of_nodes(&self.diagram);
+        self.diagram.judge_operations();
         self.diagram
     }
 
@@ -198,6 +235,47 @@ impl Reader {
         let text = line.text.clone().unwrap_or_default();
         let text = line.name.as_ref().map_or(text.clone(), |name| format!("{name}: {text}"));
         self.diagram.notes.push(Note { moment, kind, text });
+    }
+}
+
+/// Commands of the script, and their findings.
+impl Reader {
+    fn begin_command(&mut self, moment: TimePoint, line: &Line<'_>) {
+        let name = line.text.as_deref().and_then(|text| text.split(' ').next());
+        self.is_as_expected = matches!(name, Some("expect" | "must" | "!"));
+        self.begun_by_command.clear();
+        self.note(moment, NoteKind::Command, line);
+    }
+
+    fn end_command(&mut self) {
+        if let Some(index) = self.deciding_operation().filter(|_| self.is_as_expected) {
+            self.diagram.operations[index].judgement = Judgement::Right;
+        }
+        self.begun_by_command.clear();
+    }
+
+    /// Returns the operation whose result has decided the current command: the last one that the command began. If the
+    /// command has asked several clients, that is certain only of an operation that did not succeed.
+    fn deciding_operation(&self) -> Option<usize> {
+        let index = *self.begun_by_command.last()?;
+        let last = &self.diagram.operations[index];
+        let is_of_one = self.begun_by_command.iter().all(|other| self.diagram.operations[*other].client == last.client);
+        (is_of_one || last.outcome != TimedOutcome::Succeeded).then_some(index)
+    }
+
+    fn add_finding(&mut self, moment: TimePoint, line: &Line<'_>) {
+        self.note(moment, NoteKind::Finding, line);
+        self.is_as_expected = false;
+        let text = line.text.clone().unwrap_or_default();
+        let mut problems = if line.problems.is_empty() { vec![text.clone().into()] } else { line.problems.clone() };
+        // Checks of answers name their calls themselves. Any other finding is about the command that reports it.
+        let is_expectation = matches!(problems[0].exhibit, Some(Exhibit::Expectation { .. }));
+        if line.kind == "finding" && (line.problems.is_empty() || is_expectation) {
+            let operation = self.deciding_operation().map(|index| &self.diagram.operations[index]);
+            problems[0].wrong.extend(operation.map(|operation| operation.begun.event));
+        }
+        self.begun_by_command.clear();
+        self.diagram.findings.push(DrawnFinding { moment, line: line.script_line, text, problems });
     }
 }
 
@@ -403,19 +481,29 @@ impl Reader {
                 && from.service().is_none()
                 && let Some(id) = fields("msg_id")?
             {
-                self.begin_operation(moment, from, request_in_words(kind, body.get())?);
-                self.requests.insert((from, id), self.diagram.operations.len() - 1);
+                let index = self.begin_operation(moment, from, request_in_words(kind, body.get())?);
+                // A workload makes its requests beside the commands of the script.
+                if line.workload.is_some() {
+                    self.begun_by_command.pop();
+                }
+                // The trace has no timeouts of requests. A client that asks again has given up.
+                if let Some((_, earlier)) = self.requests.insert(from, (id, index)) {
+                    self.diagram.operations[earlier].ended = Some(moment);
+                }
             }
             return Ok(());
         }
         let message = self.find(line.message, (from, to), (kind, body.get()));
         self.arrive(moment, message);
-        let answered = fields("in_reply_to")?.and_then(|id| self.requests.remove(&(to, id)));
-        if let Some(operation) = answered {
+        let answered = fields("in_reply_to")?;
+        if let Some(&(_, operation)) = self.requests.get(&to).filter(|(id, _)| Some(*id) == answered) {
+            self.requests.remove(&to);
             let operation = &mut self.diagram.operations[operation];
             operation.ended = Some(moment);
             operation.answer = request_in_words(kind, body.get())?;
-            operation.has_succeeded = kind != "error";
+            operation.brief_answer = answer_in_brief(kind, body.get())?;
+            let code = fields("code")?.and_then(|code| u32::try_from(code).ok()).map(ErrorCode);
+            operation.outcome = if kind == "error" { outcome_of_error(code) } else { TimedOutcome::Succeeded };
         }
         Ok(())
     }
@@ -433,10 +521,23 @@ fn new_message(sent: TimePoint, (from, to): (NodeName, NodeName), (kind, body): 
 
 /// Operations.
 impl Reader {
-    fn begin_operation(&mut self, begun: TimePoint, client: NodeName, text: String) {
+    /// Adds an operation, and returns its index.
+    fn begin_operation(&mut self, begun: TimePoint, client: NodeName, text: String) -> usize {
         self.nodes.insert(client);
-        let (answer, ended, has_succeeded) = (String::new(), None, false);
-        self.diagram.operations.push(DrawnOperation { client, text, begun, ended, answer, has_succeeded });
+        let (answer, outcome, judgement) = (NO_ANSWER.to_owned(), TimedOutcome::Unknown, Judgement::Unjudged);
+        let index = self.diagram.operations.len();
+        self.diagram.operations.push(DrawnOperation {
+            client,
+            text,
+            begun,
+            ended: None,
+            brief_answer: answer.clone(),
+            answer,
+            outcome,
+            judgement,
+        });
+        self.begun_by_command.push(index);
+        index
     }
 
     fn complete(&mut self, moment: TimePoint, client: NodeName, line: &Line<'_>) -> serde_json::Result<()> {
@@ -444,9 +545,11 @@ impl Reader {
         let operation = &mut self.diagram.operations[number];
         operation.ended = Some(moment);
         let completion = if kind_of(answer.get())? == "error" {
-            Completion::Error(serde_json::from_str::<ErrorBody>(answer.get())?)
+            let error = serde_json::from_str::<ErrorBody>(answer.get())?;
+            operation.outcome = outcome_of_error(Some(error.code));
+            Completion::Error(error)
         } else {
-            operation.has_succeeded = true;
+            operation.outcome = TimedOutcome::Succeeded;
             Completion::Ok(serde_json::from_str::<InvokeOk>(answer.get())?)
         };
         operation.answer = match &completion {
@@ -456,13 +559,35 @@ impl Reader {
             Completion::Ok(_) => "success".to_owned(),
             Completion::Error(error) => error.code.err_name(),
         };
+        operation.brief_answer.clone_from(&operation.answer);
         Ok(())
     }
 }
 
-/// Returns a body as `read key=1`, without the fields that only match answers to requests.
+fn outcome_of_error(code: Option<ErrorCode>) -> TimedOutcome {
+    if code.is_some_and(ErrorCode::is_definite) { TimedOutcome::Failed } else { TimedOutcome::Unknown }
+}
+
+/// Returns a body as `read key=1`.
 fn request_in_words(kind: &str, body: &str) -> serde_json::Result<String> {
-    let Json::Object(fields) = serde_json::from_str(body)? else { return Ok(kind.to_owned()) };
-    let fields = fields.iter().filter(|(name, _)| !["type", "msg_id", "in_reply_to"].contains(&name.as_str()));
-    Ok(fields.fold(kind.to_owned(), |text, (name, value)| format!("{text} {name}={value}")))
+    Ok(content_of(body)?.iter().fold(kind.to_owned(), |text, (name, value)| format!("{text} {name}={value}")))
+}
+
+/// Returns an answer as `ok`, as its only value, or as `error 20 (KEY_DOES_NOT_EXIST)`.
+fn answer_in_brief(kind: &str, body: &str) -> serde_json::Result<String> {
+    let content = content_of(body)?;
+    let code = error_code(&Json::Object(content.clone())).filter(|_| kind == "error");
+    Ok(match (code, &content.values().collect::<Vec<_>>()[..]) {
+        (Some(code), _) => format!("error {} ({})", code.0, code.name()),
+        (None, []) if kind.ends_with("_ok") => "ok".to_owned(),
+        (None, [value]) if kind.ends_with("_ok") => value.to_string(),
+        (None, _) => request_in_words(kind, body)?,
+    })
+}
+
+/// Returns the fields of a body, without those that only match answers to requests.
+fn content_of(body: &str) -> serde_json::Result<serde_json::Map<String, Json>> {
+    let Json::Object(mut fields) = serde_json::from_str(body)? else { return Ok(serde_json::Map::new()) };
+    fields.retain(|name, _| !["type", "msg_id", "in_reply_to"].contains(&name.as_str()));
+    Ok(fields)
 }

@@ -412,12 +412,12 @@ pub struct ShowArguments {
     #[arg(value_name = "SCRIPT|DIR")]
     pub source: PathBuf,
     /// A second one: both runs are shown side by side, with the first event that differs.
-    #[arg(value_name = "OTHER", conflicts_with_all = ["html", "svg", "around", "why"])]
+    #[arg(value_name = "OTHER", conflicts_with_all = ["svg", "around", "why"])]
     pub other: Option<PathBuf>,
-    /// Writes a page for browsers that shows the run, and what servers held at any moment.
+    /// Writes a page for browsers: the verdict, the run, and what servers held at any moment; or two runs side by side.
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,
-    /// Writes a picture in SVG, of at most 2,000 events.
+    /// Writes a picture in SVG, of a short run or a part of one.
     #[arg(long, value_name = "FILE")]
     pub svg: Option<PathBuf>,
     /// Shows only these nodes, with commas between them.
@@ -444,6 +444,9 @@ pub struct ShowArguments {
     /// What servers run; wins over the script's. Two, with a comma, are two runs side by side.
     #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = Protocol::names())]
     pub protocol: Vec<String>,
+    /// Runs the script with a known bug, as `master explore --plant` does.
+    #[arg(long, value_name = "NAME", conflicts_with = "protocol", hide_possible_values = true, value_parser = PossibleValuesParser::new(BUGS.iter().map(|bug| bug.name)))]
+    pub plant: Option<String>,
     #[command(flatten)]
     pub limits: WallLimits,
 }

@@ -6,16 +6,18 @@ use std::path::{Path, PathBuf};
 
 use anstyle::{AnsiColor, Style};
 use splitbrain::base::{NodeName, SystemError, Time, Verdict};
-use splitbrain::cluster::{Interruption, Orphans, TimeMode};
-use splitbrain::console::TRACE;
+use splitbrain::cluster::{Interruption, Orphans, Spawner, TimeMode};
 use splitbrain::console::colour::has_colours;
+use splitbrain::console::{TRACE, width};
 use splitbrain::diagram::{
-    Diagram, DrawnOperation, PICTURE_EVENTS, Tone, View, columns, message_types, page, past, picture, read_diagram,
-    read_states, side_by_side,
+    Diagram, DiagramLength, DrawnOperation, Judgement, PICTURE_HEIGHT, Tone, View, columns, comparison_page,
+    message_types, page, past, picture, read_diagram, read_states, side_by_side, visible,
 };
 use splitbrain::experiment::{OnFinding, OutputForm, RunOptions, SnapshotOutput, check, own_program, run_script};
+use splitbrain::explore::planted::PlantedBug;
 use splitbrain::protocol::Protocol;
-use splitbrain::trace::{Sink, TraceLines};
+use splitbrain::trace::{Memory, Sink, TraceLines};
+use textwrap::WordSplitter::NoHyphenation;
 
 use crate::arguments::ShowArguments;
 use crate::common::{
@@ -23,9 +25,7 @@ use crate::common::{
     warn_of,
 };
 
-/// The number of steps that are shown of those that led to an answer.
-const CAUSES: usize = 30;
-/// The width of lines in a file or a pipe, in characters.
+/// The width of lines that no terminal shows, in characters.
 const WIDTH: usize = 120;
 
 /// A run that the user has chosen.
@@ -41,6 +41,8 @@ struct DrawnRun {
     trace: PathBuf,
     diagram: Diagram,
     verdict: Verdict,
+    /// What the run would have written to standard error, if that was kept back from a pager's screen.
+    errors: String,
 }
 
 /// Draws a run, or two side by side.
@@ -64,7 +66,11 @@ pub fn show(arguments: &ShowArguments) -> Result<Verdict, Failure> {
         [run] => show_one(run, arguments, paint, (folder.path(), &interruption)),
         [one, other] => {
             let view = view(arguments, &[&one.diagram, &other.diagram])?;
-            print_for_reader(side_by_side([(&one.diagram, &one.name), (&other.diagram, &other.name)], &view, paint))?;
+            let runs = [(&one.diagram, &*one.name), (&other.diagram, &*other.name)];
+            match &arguments.html {
+                Some(file) => write(file, &comparison_page(runs, &view))?,
+                None => print_for_reader(side_by_side(runs, &view, paint) + &one.errors + &other.errors)?,
+            }
             Ok(one.verdict.max(other.verdict))
         }
         _ => unreachable!("one run or two are chosen"),
@@ -77,26 +83,51 @@ fn show_one(
     paint: &dyn Fn(Tone, &str) -> String,
     (folder, interruption): (&Path, &Interruption),
 ) -> Result<Verdict, Failure> {
-    let DrawnRun { name, trace, diagram, verdict } = run;
+    let DrawnRun { name, trace, diagram, verdict, errors } = run;
     let view = view(arguments, &[diagram])?;
     if let Some(file) = &arguments.svg {
-        let picture = picture(diagram, &view).map_err(|events| {
-            let hint = "show less of it with --from and --to, --node or --type, or all with --html";
+        let picture = picture(diagram, name, &view).map_err(|height| {
+            let hint = "--html FILE shows all; --why, --around, --from and --to, --node or --type a part";
             Failure::Mistake(format!(
-                "error: a picture has at most {PICTURE_EVENTS} events, and there are {events}; {hint}"
+                "error: the picture would be {height} pixels high, and the limit is {PICTURE_HEIGHT}; {hint}"
             ))
         })?;
         write(file, &picture)?;
     }
     if let Some(file) = &arguments.html {
         // Only the page shows states. To find them, the whole trace has to be replayed.
-        add_states(diagram, trace, (arguments, folder), interruption)?;
-        write(file, &page(diagram, name))?;
+        // Programs that talk TCP have none to show.
+        if !diagram.has_packets {
+            add_states(diagram, trace, (arguments, folder), interruption)?;
+        }
+        write(file, &page(diagram, name, &view))?;
     }
     if arguments.svg.is_none() && arguments.html.is_none() {
-        print_for_reader(columns(diagram, &view, paint))?;
+        print_for_reader(as_text(diagram, &view, paint) + errors)?;
     }
     Ok(*verdict)
+}
+
+/// Returns a run as text. The verdict of a failed run stands where its reader looks first: at the end on a terminal, and
+/// at the beginning in a pager or a file.
+fn as_text(diagram: &Diagram, view: &View, paint: &dyn Fn(Tone, &str) -> String) -> String {
+    let is_terminal = io::stdout().is_terminal();
+    let length = if is_terminal { DiagramLength::Screens } else { DiagramLength::Whole };
+    let columns = columns(diagram, view, length, paint);
+    let wrap = |text: &str| textwrap::fill(text, textwrap::Options::new(view.width).word_splitter(NoHyphenation));
+    if let Some(past) = &view.past {
+        let DrawnOperation { client, text, answer, judgement, .. } = &diagram.operations[past.operation];
+        let mark = if *judgement == Judgement::Wrong { judgement.mark() } else { "" };
+        return format!("{}\n{columns}", wrap(&visible(&format!("{mark}{client} {text}: {answer}"))));
+    }
+    let Some(finding) = diagram.findings.first() else { return columns };
+    let operation = finding.operation(diagram).map(|index| &diagram.operations[index]);
+    let why =
+        operation.and_then(|one| Some(shlex::try_quote(&format!("{} {}", one.client, one.text)).ok()?.into_owned()));
+    let why = why.map(|why| format!("; what led to it: --why {}", visible(&why))).unwrap_or_default();
+    let verdict = paint(Tone::Loss, &wrap(&diagram.verdict()));
+    let verdict = format!("{verdict}\n{}\n", wrap(&format!("at {}{why}", finding.wrong_moment(diagram).at)));
+    if is_terminal { columns + &verdict } else { verdict + &columns }
 }
 
 /// Returns one run; or two, if there are two scripts, seeds or protocols.
@@ -108,7 +139,6 @@ fn chosen_runs(arguments: &ShowArguments) -> Result<Vec<ChosenRun<'_>>, Failure>
         return Err(Failure::Mistake("error: two runs at most are shown side by side".to_owned()));
     }
     let for_one = [
-        ("--html", arguments.html.is_some()),
         ("--svg", arguments.svg.is_some()),
         ("--around", arguments.around.is_some()),
         ("--why", arguments.why.is_some()),
@@ -116,11 +146,12 @@ fn chosen_runs(arguments: &ShowArguments) -> Result<Vec<ChosenRun<'_>>, Failure>
     if let Some((option, _)) = for_one.iter().find(|(_, is_given)| *is_given && count == 2) {
         return Err(Failure::Mistake(format!("error: {option} is for one run, and two are chosen")));
     }
+    let planted = planted_bug(arguments).map(|bug| &bug.protocol);
     // An option that is given once is used for both runs.
     let run = |place: usize| ChosenRun {
         source: sources[place.min(sources.len() - 1)],
         seed: seed.get(place).or(seed.last()).copied(),
-        protocol: protocol.get(place).or(protocol.last()).and_then(|name| Protocol::named(name)),
+        protocol: protocol.get(place).or(protocol.last()).and_then(|name| Protocol::named(name)).or(planted),
     };
     Ok((0..count).map(run).collect())
 }
@@ -132,20 +163,26 @@ fn draw(
     folder: &Path,
     interruption: &Interruption,
 ) -> Result<DrawnRun, Failure> {
+    // Standard error would write over the screen of a pager.
+    let is_paged = arguments.html.is_none() && arguments.svg.is_none() && !io::stdout().is_terminal();
+    let errors = (is_paged && io::stderr().is_terminal()).then(Memory::default);
     let (trace, verdict) = match saved_trace(run.source) {
         Some(trace) => (trace, Verdict::Passed),
         None => {
             fs::create_dir(folder).map_err(SystemError::while_trying(|| format!("make {}", folder.display())))?;
             let trace = folder.join(TRACE);
-            let verdict = record(run, arguments, (&trace, folder), interruption)?;
+            let verdict = record(run, (arguments, errors.clone()), (&trace, folder), interruption)?;
             (trace, verdict)
         }
     };
     let diagram = read_diagram(open_trace(&trace)?)
         .map_err(|error| Failure::Mistake(format!("error: {}: {error}", trace.display())))?;
-    let choices = [run.seed.map(|seed| format!(" seed {seed}")), run.protocol.map(|one| format!(" {}", one.name))];
+    let servers = arguments.plant.as_deref().or(run.protocol.map(|protocol| protocol.name));
+    let choices = [run.seed.map(|seed| format!(" seed {seed}")), servers.map(|name| format!(" {name}"))];
     let name = format!("{}{}", run.source.display(), choices.into_iter().flatten().collect::<String>());
-    Ok(DrawnRun { name, trace, diagram, verdict })
+    // The diagram has warnings and findings already, but not all details of a run that could not continue.
+    let errors = errors.filter(|_| verdict > Verdict::Failed).map(|errors| errors.text()).unwrap_or_default();
+    Ok(DrawnRun { name, trace, diagram, verdict, errors })
 }
 
 /// Returns the trace of a recorded run, or `None` if the path is a script.
@@ -158,10 +195,10 @@ fn saved_trace(path: &Path) -> Option<PathBuf> {
     first_line.contains("\"splitbrain trace\"").then(|| path.to_owned())
 }
 
-/// Runs a script, and writes its trace.
+/// Runs a script, and writes its trace. Warnings and errors go to `errors`, or else to standard error.
 fn record(
     run: &ChosenRun<'_>,
-    arguments: &ShowArguments,
+    (arguments, errors): (&ShowArguments, Option<Memory>),
     (trace, folder): (&Path, &Path),
     interruption: &Interruption,
 ) -> Result<Verdict, Failure> {
@@ -170,6 +207,11 @@ fn record(
     warn_of(&script);
     // Nodes in memory are faster, and behave like processes. Only programs of the user's need processes.
     let in_process = own_program(&script.statements).is_none();
+    if !in_process && arguments.plant.is_some() {
+        return Err(Failure::Mistake(
+            "error: --plant is for the included servers, and the script has `run`".to_owned(),
+        ));
+    }
     let nodes = folder.join("nodes");
     let file = File::create(trace).map_err(SystemError::while_trying(|| format!("write {}", trace.display())))?;
     let lines = TraceLines::new(Sink::new("a file", BufWriter::new(file)))?;
@@ -179,13 +221,34 @@ fn record(
         form: OutputForm::Plain,
         snapshots: SnapshotOutput::Separate,
         on_finding: OnFinding::Continue,
-        spawner: spawner(in_process, nodes, &arguments.limits, (TimeMode::Auto, interruption)),
+        spawner: nodes_of(arguments, in_process, nodes, interruption),
         interruption: interruption.clone(),
         out: Sink::new("nowhere", io::sink()),
-        err: Sink::new("standard error", splitbrain::console::colour::standard_error()),
+        err: match errors {
+            Some(errors) => Sink::new("memory", errors),
+            None => Sink::new("standard error", splitbrain::console::colour::standard_error()),
+        },
     };
     let _limit = arguments.limits.limit(interruption)?;
     Ok(run_script(&script, options, [lines]).verdict)
+}
+
+/// Returns what starts the nodes of a run, with the planted bug if there is one.
+fn nodes_of(
+    arguments: &ShowArguments,
+    in_process: bool,
+    folder: PathBuf,
+    interruption: &Interruption,
+) -> Box<dyn Spawner> {
+    let right = spawner(in_process, folder, &arguments.limits, (TimeMode::Auto, interruption));
+    match planted_bug(arguments) {
+        Some(bug) if in_process => bug.nodes(right),
+        Some(_) | None => right,
+    }
+}
+
+fn planted_bug(arguments: &ShowArguments) -> Option<&'static PlantedBug> {
+    arguments.plant.as_deref().and_then(PlantedBug::named)
 }
 
 /// Adds the state of the servers at each step, by replaying the trace.
@@ -197,7 +260,7 @@ fn add_states(
 ) -> Result<(), Failure> {
     let in_process = diagram.runs_only_protocols();
     let nodes = folder.join("replayed");
-    let mut spawner = spawner(in_process, nodes, &arguments.limits, (TimeMode::Auto, interruption));
+    let mut spawner = nodes_of(arguments, in_process, nodes, interruption);
     let (states, stop) = read_states(open_trace(trace)?, &mut *spawner, interruption);
     diagram.states = states;
     if let Some(stop) = stop {
@@ -225,9 +288,8 @@ fn write(file: &Path, text: &str) -> Result<(), Failure> {
 
 fn view(arguments: &ShowArguments, diagrams: &[&Diagram]) -> Result<View, Failure> {
     let [diagram, ..] = diagrams else { unreachable!("at least one run is shown") };
-    let width = if io::stdout().is_terminal() { textwrap::termwidth() } else { WIDTH };
     let mut view = View {
-        width,
+        width: width().unwrap_or(WIDTH),
         nodes: arguments.node.iter().copied().collect(),
         types: arguments.message_type.clone(),
         from: Time(0) + arguments.from.unwrap_or_default(),
@@ -247,25 +309,24 @@ fn view(arguments: &ShowArguments, diagrams: &[&Diagram]) -> Result<View, Failur
         return Err(Failure::Mistake(text));
     }
     if let Some(text) = &arguments.around {
-        let operation = find_operation(diagram, text, "--around")?;
+        let operation = &diagram.operations[find_operation(diagram, text, "--around")?];
         view.from = operation.begun.at;
         view.to = operation.ended.map_or(diagram.end, |ended| ended.at);
     }
     if let Some(text) = &arguments.why {
-        let operation = find_operation(diagram, text, "--why")?;
-        let past = past(diagram, operation, CAUSES);
+        let past = past(diagram, find_operation(diagram, text, "--why")?);
         let nodes = past.steps.iter().map(|step| diagram.steps[*step].node);
         // Other nodes had no influence on the answer, and need no columns.
-        view.nodes = nodes.chain([operation.client]).collect();
+        view.nodes = nodes.chain([diagram.operations[past.operation].client]).collect();
         view.past = Some(past);
-        print_for_reader(format!("{} {}: {}\n", operation.client, operation.text, operation.answer))?;
     }
     Ok(view)
 }
 
-/// Returns the last operation that is written as `text`: `get c1 x`, or `get x`. For a request of a workload the values
-/// are enough, as in the workload's report: `cas 0 1` finds `cas from=0 key=5 to=1`.
-fn find_operation<'d>(diagram: &'d Diagram, text: &str, option: &str) -> Result<&'d DrawnOperation, Failure> {
+/// Returns the index of the operation that is written as `text`: `get c1 x`, or `get x`. For a request of a workload the
+/// values are enough, as in the workload's report: `cas 0 1` finds `cas from=0 key=5 to=1`. Of several it is the first
+/// whose answer is wrong, or else the last.
+fn find_operation(diagram: &Diagram, text: &str, option: &str) -> Result<usize, Failure> {
     let words = |text: &str| text.replace(['\'', '"'], "").split_whitespace().map(str::to_owned).collect::<Vec<_>>();
     let wanted = words(text);
     // The client may be missing, or come second as in a script, or first as in a diagram.
@@ -284,10 +345,12 @@ fn find_operation<'d>(diagram: &'d Diagram, text: &str, option: &str) -> Result<
         let mut values = found.iter().map(|word| word.split_once('=').map_or(word.as_str(), |(_, value)| value));
         has_names && wanted.iter().all(|word| values.any(|value| value == word))
     };
-    let last = |is_it: &dyn Fn(&Vec<String>) -> bool| {
-        diagram.operations.iter().rev().find(|operation| ways(operation).iter().any(is_it))
+    let find = |is_it: &dyn Fn(&Vec<String>) -> bool| {
+        let is_meant = |operation: &DrawnOperation| ways(operation).iter().any(is_it);
+        let is_wrong = |operation: &DrawnOperation| operation.judgement == Judgement::Wrong && is_meant(operation);
+        diagram.operations.iter().position(is_wrong).or_else(|| diagram.operations.iter().rposition(is_meant))
     };
-    last(&is_written_so).or_else(|| last(&has_values)).ok_or_else(|| {
+    find(&is_written_so).or_else(|| find(&has_values)).ok_or_else(|| {
         let known = diagram.operations.iter().take(10).map(|one| format!("\n  {} {}", one.client, one.text));
         Failure::Mistake(format!("error: {option}: no client did `{text}`; there are:{}", known.collect::<String>()))
     })

@@ -17,8 +17,8 @@ pub use servers::{Bug, planted};
 
 use std::sync::LazyLock;
 
-use crate::base::NodeKind;
-use crate::cluster::Spawner;
+use crate::base::{NodeKind, NodeName, SystemError};
+use crate::cluster::{Host, NodeFiles, NodeStart, ServerProgram, Spawner};
 use crate::explore::planted::clients::{FollowsOldAnswers, RenumbersRetries, WritesWithoutClock};
 use crate::explore::planted::disks::{KeepsTornRecords, SyncsLate};
 use crate::explore::planted::network::{KeepsCut, MisnamesSenders};
@@ -53,6 +53,28 @@ impl PlantedBug {
     #[must_use]
     pub fn named(name: &str) -> Option<&'static Self> {
         BUGS.iter().find(|bug| bug.name == name)
+    }
+
+    /// Returns nodes that have the bug, whichever protocol they are started with. A trace names only the correct
+    /// protocol, so its replay needs such nodes. `right` must start nodes in the master's memory.
+    #[must_use]
+    pub fn nodes(&'static self, right: Box<dyn Spawner>) -> Box<dyn Spawner> {
+        Box::new(PlantedNodes { program: ServerProgram::Protocol(&self.protocol), nodes: (self.wrap)(right) })
+    }
+}
+
+struct PlantedNodes {
+    program: ServerProgram,
+    nodes: Box<dyn Spawner>,
+}
+
+impl Spawner for PlantedNodes {
+    fn files(&mut self, name: NodeName) -> NodeFiles {
+        self.nodes.files(name)
+    }
+
+    fn spawn(&mut self, node: NodeStart<'_>) -> Result<Box<dyn Host>, SystemError> {
+        self.nodes.spawn(NodeStart { program: &self.program, ..node })
     }
 }
 

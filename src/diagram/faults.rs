@@ -1,0 +1,167 @@
+//! Finds for how long each fault of a run is in force.
+//!
+//! The trace lists the faults of links whenever they change. Those of nodes follow from their events, by the rules in
+//! `docs/faults.md`.
+
+use std::collections::BTreeMap;
+
+use crate::base::{NodeName, Offset};
+use crate::diagram::{Diagram, NoteKind, Step, StepKind, TimePoint};
+use crate::trace::{LinkSet, SavedLinkFaults};
+
+/// A fault, for as long as it is in force.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DrawnFault {
+    /// The first event under the fault.
+    pub begun: TimePoint,
+    /// The first event after the fault; `None` if the fault lasts to the end of the run.
+    pub ended: Option<TimePoint>,
+    /// The kind: that of [`LinkFaults`](crate::trace::LinkFaults), or `dead`, `pause`, `disk` or `clock`.
+    pub kind: String,
+    /// The command that ordered the fault, or what is wrong with the node.
+    pub text: String,
+    /// The links that have the fault. Empty for the fault of a node.
+    pub links: LinkSet,
+    /// The node that has the fault.
+    pub node: Option<NodeName>,
+}
+
+impl DrawnFault {
+    /// Returns whether the fault is one of this node, or of a link of it.
+    #[must_use]
+    pub fn touches(&self, node: NodeName) -> bool {
+        let has_node = |(senders, recipients): &(Vec<_>, Vec<_>)| senders.contains(&node) || recipients.contains(&node);
+        self.node == Some(node) || self.links.0.iter().any(has_node)
+    }
+}
+
+/// The faults of links, as far as the trace was read.
+#[derive(Default)]
+pub(super) struct LinkFaultReader {
+    faults: Vec<DrawnFault>,
+    /// The faults in force, each with its index in `faults`.
+    in_force: Vec<(SavedLinkFaults, usize)>,
+    /// The faults that are in force from the next event on.
+    announced: Option<Vec<SavedLinkFaults>>,
+}
+
+impl LinkFaultReader {
+    /// Takes a line of the kind `faults`.
+    pub fn announce(&mut self, faults: Vec<SavedLinkFaults>) {
+        self.announced = Some(faults);
+    }
+
+    /// Takes the position of the next event.
+    pub fn reach(&mut self, moment: TimePoint) {
+        let Some(mut announced) = self.announced.take() else { return };
+        for (_, index) in self.in_force.extract_if(.., |(faults, _)| !announced.contains(faults)) {
+            self.faults[index].ended = Some(moment);
+        }
+        announced.retain(|faults| self.in_force.iter().all(|(known, _)| known != faults));
+        for saved in announced {
+            let (kind, text, links) = (saved.faults.fault.clone(), saved.text.clone(), saved.faults.links.clone());
+            self.in_force.push((saved, self.faults.len()));
+            self.faults.push(DrawnFault { begun: moment, ended: None, kind, text, links, node: None });
+        }
+    }
+
+    /// Returns all faults of links and nodes, in the order in which they began.
+    pub fn with_faults_of_nodes(self, diagram: &Diagram) -> Vec<DrawnFault> {
+        let mut faults = if self.faults.is_empty() { partitions_in_notes(diagram) } else { self.faults };
+        // `deliver` exempts messages from faults, and is none itself.
+        faults.retain(|fault| fault.kind != "deliver");
+        let mut of_nodes = NodeFaults::default();
+        diagram.steps.iter().for_each(|step| of_nodes.read(step));
+        faults.extend(of_nodes.faults);
+        faults.sort_by_key(|fault| fault.begun);
+        faults
+    }
+}
+
+/// Returns the partitions of a trace of an older release, which lists no faults of links.
+fn partitions_in_notes(diagram: &Diagram) -> Vec<DrawnFault> {
+    let mut faults: Vec<DrawnFault> = Vec::new();
+    for note in &diagram.notes {
+        let is_healed = note.kind == NoteKind::Command && ["heal", "network reset"].contains(&&*note.text);
+        if let Some(last) = faults.last_mut().filter(|_| is_healed || note.kind == NoteKind::Partition) {
+            last.ended.get_or_insert(note.moment);
+        }
+        if note.kind == NoteKind::Partition {
+            let names = |side: &str| side.split([' ', ',']).filter_map(|name| name.parse().ok()).collect();
+            let sides: Vec<Vec<NodeName>> = note.text.split('|').map(names).collect();
+            let others = |side: &Vec<_>| sides.iter().filter(|other| *other != side).flatten().copied().collect();
+            let links = LinkSet(sides.iter().map(|side| (side.clone(), others(side))).collect());
+            let (kind, text) = ("cut".to_owned(), format!("partition {}", note.text));
+            faults.push(DrawnFault { begun: note.moment, ended: None, kind, text, links, node: None });
+        }
+    }
+    faults
+}
+
+/// The faults of nodes, as far as their steps were read.
+#[derive(Default)]
+struct NodeFaults {
+    faults: Vec<DrawnFault>,
+    /// The index in `faults` of each fault in force, by its node and its first words, such as `disk slow`.
+    in_force: BTreeMap<(NodeName, String), usize>,
+    /// The sum of the jumps of each clock, in microseconds.
+    jumps: BTreeMap<NodeName, i128>,
+}
+
+impl NodeFaults {
+    fn read(&mut self, step: &Step) {
+        match &step.what {
+            StepKind::Died(how) => {
+                self.end(step, "pause");
+                if how == "crashed" {
+                    self.end(step, "disk torn");
+                }
+                self.begin(step, "dead", &format!("is dead ({how})"));
+            }
+            StepKind::Started(_) => self.end(step, "dead"),
+            StepKind::Paused => self.begin(step, "pause", "is paused"),
+            StepKind::Resumed => self.end(step, "pause"),
+            StepKind::Fault(text) => self.read_disk_or_clock(step, text),
+            StepKind::Init | StepKind::Message | StepKind::Timer(_) | StepKind::Control(_) => {}
+        }
+    }
+
+    fn read_disk_or_clock(&mut self, step: &Step, text: &str) {
+        match text.split(' ').collect::<Vec<_>>()[..] {
+            ["disk", "heal"] => self.end(step, "disk"),
+            ["clock", "rate", "1"] => self.end(step, "clock rate"),
+            // Both are done at once, and their events are marked at the node.
+            ["disk", "flip" | "wipe", ..] => {}
+            ["clock", "jump", offset] => {
+                let sum = self.jumps.entry(step.node).or_default();
+                *sum += offset.parse().map_or(0, |offset| match offset {
+                    Offset::Ahead(span) => i128::from(span.0),
+                    Offset::Back(span) => -i128::from(span.0),
+                });
+                if *sum == 0 { self.end(step, "clock jump") } else { self.begin(step, "clock jump", text) }
+            }
+            [part, fault, ..] => self.begin(step, &format!("{part} {fault}"), text),
+            _ => {}
+        }
+    }
+
+    /// Begins a fault, which replaces one of the same name.
+    fn begin(&mut self, step: &Step, name: &str, text: &str) {
+        self.end(step, name);
+        self.in_force.insert((step.node, name.to_owned()), self.faults.len());
+        let (kind, text) = (name.split(' ').next().unwrap_or(name).to_owned(), format!("{} {text}", step.node));
+        let (links, node) = (LinkSet::default(), Some(step.node));
+        self.faults.push(DrawnFault { begun: step.moment, ended: None, kind, text, links, node });
+    }
+
+    /// Ends the faults of the step's node whose names begin with `name`.
+    fn end(&mut self, step: &Step, name: &str) {
+        self.in_force.retain(|(node, in_force), index| {
+            let is_over = *node == step.node && in_force.starts_with(name);
+            if is_over {
+                self.faults[*index].ended = Some(step.moment);
+            }
+            !is_over
+        });
+    }
+}

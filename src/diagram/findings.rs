@@ -1,0 +1,150 @@
+//! The verdict of a run: its findings, the operation that each is about, and one sentence for each.
+
+use crate::base::counted;
+use crate::diagram::columns::visible;
+use crate::diagram::{Diagram, DrawnOperation, TimePoint, TimedOutcome};
+use crate::trace::{Exhibit, Problem};
+
+/// A check that failed, or the reason why the run could not continue.
+#[derive(Clone, Debug)]
+pub struct DrawnFinding {
+    /// When the finding was reported. The wrong answer may have come much earlier.
+    pub moment: TimePoint,
+    /// The line of the script; `None` if the run was stopped.
+    pub line: Option<usize>,
+    /// The finding as it was printed.
+    pub text: String,
+    /// The problems, at least one. A finding of a trace that has none is its own problem.
+    pub problems: Vec<Problem>,
+}
+
+impl DrawnFinding {
+    /// Returns the index of the operation to look at first: the one with the wrong answer, or the one whose effect is
+    /// lost. `None` if the finding names none, or the record leaves it out.
+    #[must_use]
+    pub fn operation(&self, diagram: &Diagram) -> Option<usize> {
+        let problem = &self.problems[self.main_problem()];
+        let lost = match &problem.exhibit {
+            Some(Exhibit::Elements { lost, .. }) => lost.first().map(|element| element.added),
+            _ => None,
+        };
+        // The answer that comes last is the one that closes a cycle.
+        let wrong = problem.wrong.iter().filter_map(|event| diagram.operation_of(*event));
+        let last_wrong = wrong.max_by_key(|index| diagram.operations[*index].ended);
+        let named = |events: &[u64]| events.iter().find_map(|event| diagram.operation_of(*event));
+        named(lost.as_slice()).or(last_wrong).or_else(|| named(&problem.witnesses))
+    }
+
+    /// Returns the moment at which the run went wrong, as far as the finding shows it.
+    #[must_use]
+    pub fn wrong_moment(&self, diagram: &Diagram) -> TimePoint {
+        let operation = self.operation(diagram).map(|index| &diagram.operations[index]);
+        operation.map_or(self.moment, |operation| operation.ended.unwrap_or(operation.begun))
+    }
+
+    /// Returns what is wrong, in one sentence.
+    #[must_use]
+    pub fn headline(&self, diagram: &Diagram) -> String {
+        let problem = &self.problems[self.main_problem()];
+        let mut lines = problem.text.lines().map(str::trim);
+        let first = lines.next().unwrap_or_default();
+        let operation = self.operation(diagram).map(|index| &diagram.operations[index]);
+        visible(&match (&problem.exhibit, operation) {
+            (Some(Exhibit::Register { possible, .. }), Some(operation)) if !possible.is_empty() => {
+                format!("not linearizable: {}, but the key held {}", operation.in_words(), possible.join(" or "))
+            }
+            (Some(Exhibit::Register { .. }), Some(operation)) => format!("not linearizable: {}", operation.in_words()),
+            (Some(Exhibit::Elements { lost, more, .. }), _) if !lost.is_empty() => {
+                let lacking: Vec<_> = lost[0].lacking.iter().map(ToString::to_string).collect();
+                let count = counted((lost.len() + more) as u64, "element");
+                format!("{count} missing in the end, first {} at {}", lost[0].element, lacking.join(", "))
+            }
+            (Some(Exhibit::Cycle { steps }), _) => {
+                let (anomaly, count) = (first.split(':').next().unwrap_or(first), steps.len());
+                format!("{anomaly}: a cycle of {count} transactions, each of which must come before the next")
+            }
+            // A line that ends with a colon only announces the next one.
+            _ if first.ends_with(':') => format!("{first} {}", lines.next().unwrap_or_default()),
+            _ => first.to_owned(),
+        })
+    }
+
+    /// Returns the index of the problem that is shown first: one that can be drawn, or else one that names a call.
+    #[must_use]
+    pub fn main_problem(&self) -> usize {
+        let names_call = |problem: &Problem| !problem.wrong.is_empty() || !problem.witnesses.is_empty();
+        let drawn = self.problems.iter().position(|problem| problem.exhibit.is_some());
+        drawn.or_else(|| self.problems.iter().position(names_call)).unwrap_or(0)
+    }
+}
+
+/// What the checks of a run say about the answer to an operation. An error may be right, and a value wrong.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Judgement {
+    /// No finding and no expectation names the operation.
+    #[default]
+    Unjudged,
+    /// The script expected the answer, or an order of the operations explains it.
+    Right,
+    /// A finding refuses the answer.
+    Wrong,
+}
+
+impl Judgement {
+    /// Returns the mark before the text of an operation: `✓ `, `✗ ` or nothing.
+    #[must_use]
+    pub fn mark(self) -> &'static str {
+        match self {
+            Self::Unjudged => "",
+            Self::Right => "✓ ",
+            Self::Wrong => "✗ ",
+        }
+    }
+}
+
+impl DrawnOperation {
+    /// Returns the client, the operation and its answer: `c2 get color → ERR_KEY`.
+    #[must_use]
+    pub fn in_words(&self) -> String {
+        format!("{} {} → {}", self.client, self.text, self.brief_answer)
+    }
+}
+
+impl Diagram {
+    /// Returns the index of the operation that began in this event.
+    #[must_use]
+    pub fn operation_of(&self, event: u64) -> Option<usize> {
+        self.operations.binary_search_by_key(&event, |operation| operation.begun.event).ok()
+    }
+
+    /// Returns the verdict in one sentence, with `✗` or `✓` before it. A trace does not say whether golden files were
+    /// compared, so the sentence of a run without findings claims no more than that.
+    #[must_use]
+    pub fn verdict(&self) -> String {
+        match self.findings.first() {
+            Some(finding) => format!("✗ {}", finding.headline(self)),
+            None if !self.is_whole => "? no check failed in the part of the run that was kept".to_owned(),
+            None => "✓ no check failed".to_owned(),
+        }
+    }
+
+    /// Marks the operations that findings name.
+    pub(super) fn judge_operations(&mut self) {
+        let mut judged = Vec::new();
+        for problem in self.findings.iter().flat_map(|finding| &finding.problems) {
+            if let Some(Exhibit::Register { order, .. }) = &problem.exhibit {
+                judged.extend(order.iter().map(|event| (*event, Judgement::Right)));
+            }
+            judged.extend(problem.wrong.iter().map(|event| (*event, Judgement::Wrong)));
+        }
+        for (event, judgement) in judged {
+            if let Some(operation) = self.operation_of(event).map(|index| &mut self.operations[index]) {
+                // An order may have a write without an answer, and there is nothing right about that.
+                let has_answer = operation.outcome != TimedOutcome::Unknown;
+                if has_answer || judgement == Judgement::Wrong {
+                    operation.judgement = operation.judgement.max(judgement);
+                }
+            }
+        }
+    }
+}

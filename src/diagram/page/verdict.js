@@ -1,0 +1,175 @@
+
+// ---- The verdict ------------------------------------------------------------------------------------------------------------
+// The evidence of each finding: a figure, and links to what may have caused it. Problems name operations by the events in
+// which they began; a record that leaves out events may lack some of them.
+
+// The most findings and warnings that are listed, and the most faults that are named as causes.
+const MOST_FINDINGS = 30, MOST_CAUSES = 6;
+
+function operationOf(event) {
+  const place = firstAtLeast(run.begun, event);
+  return run.begun[place] === event ? place : undefined;
+}
+const operationsOf = (events = []) => events.flatMap((event) => operationOf(event) ?? []);
+const endOf = (place) => (run.done[place] < 0 ? run.begun[place] : run.done[place]);
+
+// Chooses the operation that a finding is about, or else the finding itself, and brings it into sight.
+function goToFinding(finding) {
+  const place = finding.operation;
+  if (place === null) choose(itemOf(finding.event, A_NOTE, firstAtLeast(run.noteEvent, finding.event)));
+  else choose(operationItem(place), endOf(place));
+  frame(place === null ? finding.event : run.begun[place], view.cursor.event);
+}
+
+// A link to an operation, with its judgement. `key` is left out of the text, if it is given.
+function operationLink(place, key) {
+  const judgement = run.operations[place][JUDGEMENT];
+  const text = `${MARKS_OF[judgement]}${nameOf(run.operations[place][CLIENT])} ${operationInShort(place, key)}`;
+  const onclick = () => { choose(operationItem(place), endOf(place)); frame(run.begun[place], endOf(place)); revealDiagram(); };
+  return make("button", { type: "button", class: `link text ${CLASSES_OF[judgement]}`, title: text, onclick }, text);
+}
+
+const messageLink = (place) => link(messageItem(place), visibleText(sentence(messageItem(place))));
+
+// The operations on one key as bars in the order of their events. Numbers on the bars are an order in which the operations
+// can have taken effect; the wrong answer has no place in any.
+function registerFigure({ calls, order, possible }, problem) {
+  const places = operationsOf(calls), [wrong] = operationsOf(problem.wrong);
+  if (wrong === undefined) return [];
+  const isOpen = (place) => !run.operations[place][IS_KNOWN] || run.done[place] > run.done[wrong];
+  const events = places.flatMap((place) => (isOpen(place) ? [run.begun[place]] : [run.begun[place], run.done[place]]));
+  events.sort((one, other) => one - other);
+  const percent = (event) => (100 * firstAtLeast(events, event)) / (events.length - 0.5);
+  const points = new Map();
+  operationsOf(order).reduce((earliest, place, rank) => {
+    points.set(place, [rank + 1, Math.max(earliest, percent(run.begun[place])) + 40 / events.length]);
+    return Math.max(earliest, percent(run.begun[place]));
+  }, 0);
+  const key = /\bkey=(\S+)/.exec(run.operations[wrong][OPERATION])?.[1];
+  const rows = places.flatMap((place) => {
+    const [left, right] = [percent(run.begun[place]), isOpen(place) ? 100 : percent(run.done[place])];
+    const bar = make("i", { class: `${CLASSES_OF[run.operations[place][JUDGEMENT]]} ${isOpen(place) ? "open" : ""}` });
+    Object.assign(bar.style, { left: `${left}%`, width: `${right - left}%` });
+    const track = make("div", { class: "track" }, bar);
+    if (points.has(place)) track.appendChild(make("b", {}, points.get(place)[0])).style.left = `${points.get(place)[1]}%`;
+    return [operationLink(place, key), track];
+  });
+  const held = possible.length === 0 ? [] : [make("p", { class: "text" }, "Possible was: ", make("b", { class: "good" }, visibleText(possible.join(", "))))];
+  const caption = `The last operations on ${key === undefined ? "the key" : `key ${key}`}. Numbers: an order that explains all earlier answers.`;
+  return [make("p", { class: "faint text" }, visibleText(caption)), make("div", { class: "register" }, ...rows), ...held];
+}
+
+// Who lacks which element, with the addition of each and the first message with it that was lost.
+function elementsFigure({ servers, lost, more }) {
+  const row = ({ element, added, lacking }) => {
+    const place = operationOf(added), [message] = run.losses[place] ?? [];
+    const cell = (server) => make("td", { class: lacking.includes(server) ? "wrong" : "right" }, lacking.includes(server) ? "✗" : "✓");
+    const name = place === undefined ? element : link(operationItem(place), element);
+    const loss = message === undefined ? "" : link(messageItem(message), `${nameOf(run.from[message])} → ${nameOf(run.to[message])}`);
+    return make("tr", {}, make("th", {}, name), ...servers.map(cell), make("td", {}, loss));
+  };
+  const head = make("tr", {}, ...["element", ...servers, "first lost"].map((text) => make("th", {}, text)));
+  const rest = more > 0 ? [make("p", { class: "faint" }, `and ${counted(more, "element")} more`)] : [];
+  return [make("div", { class: "grid" }, make("table", {}, head, ...lost.map(row))), ...rest];
+}
+
+function cycleFigure({ steps }) {
+  const row = ([event, reason], rank) => {
+    const place = operationOf(event), isLast = rank === steps.length - 1;
+    const time = place === undefined ? "" : `at ${seconds(run.timeOf[event])}; `;
+    const why = isLast ? `↰ ${time}${reason.replace("next", "first")}` : `↓ ${time}${reason}`;
+    return make("li", {}, place === undefined ? "not in the record" : operationLink(place), make("p", { class: "faint" }, why));
+  };
+  return [make("ol", { class: "cycle" }, ...steps.map(row))];
+}
+
+function expectationFigure({ expected, found }, problem) {
+  const row = (name, kind, text) => [make("dt", { class: kind }, name), make("dd", { class: "text" }, visibleText(text))];
+  const state = problem.text.split("\n").slice(1).map((line) => line.slice(2)).join("\n");
+  const table = make("dl", { class: "expectation" }, ...row("expected", "good", expected), ...row("✗ found", "loss", found));
+  return state === "" ? [table] : [table, textBlock(state)];
+}
+
+const FIGURES = { register: registerFigure, elements: elementsFigure, cycle: cycleFigure, expectation: expectationFigure };
+
+// Which servers claim to lead at an event.
+function leadersAt(event) {
+  return run.servers.flatMap((node) => {
+    const { role, term, life } = run.histories[node], claim = latest(role, event);
+    const hasDied = life.events.some((other, place) => other > claim?.event && other <= event && life.values[place].what === "died");
+    if (claim?.value !== "leader" || hasDied) return [];
+    const number = latest(term, event)?.value;
+    return [`${nameOf(node)}${number === undefined ? "" : ` (${run.term} ${number})`}`];
+  });
+}
+
+// What may have caused a problem: who gave the answer, which operation it misses, what was lost, and the faults of that time.
+function causesOf(problem, finding) {
+  const wrong = operationsOf(problem.wrong), rows = [];
+  const elements = problem.exhibit?.kind === "elements" ? [problem.exhibit.lost[0].added] : [];
+  const missed = operationsOf([...(problem.witnesses ?? []), ...elements]);
+  const row = (name, ...items) => { if (items.length > 0) rows.push(make("dt", {}, name), make("dd", {}, ...items)); };
+  const kind = problem.exhibit?.kind;
+  if (kind === undefined || kind === "expectation") row("wrong", ...wrong.map((place) => operationLink(place)));
+  if (kind !== "elements" && kind !== "cycle") row("answered by", ...wrong.flatMap((place) => answerOf(place) ?? []).map(messageLink));
+  row(kind === "elements" || wrong.length === 0 ? "written by" : "misses", ...missed.map((place) => operationLink(place)));
+  let lost = missed.flatMap((place) => run.losses[place] ?? []);
+  if (lost.length === 0 && missed.length === 0) lost = wrong.flatMap((place) => run.pasts[place]?.lost ?? []);
+  row("lost", ...[...new Set(lost)].map(messageLink));
+  // The steps that led to the answer may have had a message that the network held back, copied or reordered.
+  const received = wrong.flatMap((place) => run.pasts[place]?.steps ?? []).map((step) => causeOf(stepItem(step)));
+  const unusual = received.filter((item) => kindOf(item) === A_MESSAGE).map(placeOf).filter((place) => run.marks[place] !== 0);
+  unusual.slice(-MOST_CAUSES).forEach((place) => row(MARK_NAMES.find((_, bit) => run.marks[place] & (1 << bit)), messageLink(place)));
+  const named = [...wrong, ...missed];
+  const last = wrong.length > 0 ? Math.max(...wrong.map(endOf)) : finding.event;
+  const first = Math.min(last - 1, ...named.map((place) => run.begun[place]));
+  const faultLink = (place) => link(faultItem(place), visibleText(sentence(faultItem(place))));
+  const during = faultsBetween(first, last), before = faultsBetween(0, first).filter((place) => !during.includes(place));
+  row("faults then", ...during.slice(0, MOST_CAUSES).map(faultLink));
+  row("faults before", ...before.slice(-MOST_CAUSES / 2).map(faultLink));
+  const leaders = leadersAt(last);
+  if (leaders.length > 0) row(leaders.length > 1 ? "both lead" : "leader", leaders.join(", "));
+  if (kind === "elements") row("final read", ...wrong.map((place) => operationLink(place)));
+  return make("dl", { class: "causes" }, ...rows);
+}
+
+function showProblem(problem, finding) {
+  const figure = FIGURES[problem.exhibit?.kind]?.(problem.exhibit, problem) ?? [];
+  // The heading of a finding has its first line already.
+  const isTold = figure.length === 0 && finding.problems.length === 1 && problem.text === finding.headline;
+  return [...(figure.length > 0 || isTold ? figure : [textBlock(problem.text)]), causesOf(problem, finding)];
+}
+
+// A part that is made when it is opened: a run may have many findings, and each problem visits all faults.
+function folded(summary, content) {
+  const element = make("details", {}, make("summary", { class: "text" }, summary));
+  element.addEventListener("toggle", () => element.append(...content()), { once: true });
+  return element;
+}
+
+function showFinding(finding) {
+  const main = finding.problems[finding.main];
+  const others = finding.problems.filter((problem) => problem !== main);
+  const parts = others.map((problem) => folded(visibleText(problem.text.split("\n")[0]), () => showProblem(problem, finding)));
+  const text = finding.text === main.text ? [] : [folded("The finding as it was printed", () => [textBlock(finding.text)])];
+  return [...showProblem(main, finding), ...parts, ...text];
+}
+
+function showEvidence() {
+  const [first, ...others] = run.findings, section = byId("evidence");
+  const where = ({ line }) => (line === null ? "The run could not continue" : `Line ${line} of the script fails`);
+  if (first) section.append(make("h2", {}, where(first)), ...showFinding(first));
+  for (const finding of others.slice(0, MOST_FINDINGS)) {
+    const go = make("button", { type: "button", class: "link", onclick: () => goToFinding(finding) }, where(finding));
+    section.append(folded(visibleText(`✗ ${finding.headline}`), () => [go, ...showFinding(finding)]));
+  }
+  if (others.length > MOST_FINDINGS) section.append(make("p", { class: "faint" }, `and ${counted(others.length - MOST_FINDINGS, "finding")} more`));
+  const warnings = run.notes.flatMap(([event, , kind], place) => (kind === WARNING ? [itemOf(event, A_NOTE, place)] : []));
+  const warning = (item) => make("p", {}, link(item, visibleText(sentence(item))));
+  if (warnings.length > 0) {
+    // A check that is undecided gives a warning, so warnings are the verdict of a run without findings.
+    section.appendChild(folded(counted(warnings.length, "warning"), () => warnings.slice(0, MOST_FINDINGS).map(warning))).open = !first;
+  }
+  section.hidden = section.childElementCount === 0;
+  if (first) byId("verdict").addEventListener("click", (event) => { event.preventDefault(); goToFinding(first); revealDiagram(); });
+}
