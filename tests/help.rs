@@ -13,6 +13,34 @@ fn help(arguments: &[&str]) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
+/// Returns the help of a program, and that of all its subcommands.
+fn help_with_subcommands(program: &str, words: &[&str]) -> Vec<String> {
+    let help =
+        |option| String::from_utf8(Command::new(program).args(words).arg(option).output().unwrap().stdout).unwrap();
+    let mut texts = vec![help("-h"), help("--help")];
+    let listed = texts[0].lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
+    let names = listed.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+    let names = names.filter(|name| !["", "help"].contains(name));
+    let more: Vec<_> = names.flat_map(|name| help_with_subcommands(program, &[words, &[name]].concat())).collect();
+    texts.extend(more);
+    texts
+}
+
+#[test]
+fn all_help_fits_80_columns() {
+    let programs = [env!("CARGO_BIN_EXE_master"), env!("CARGO_BIN_EXE_server"), env!("CARGO_BIN_EXE_client")];
+    let mut texts = programs.map(|program| help_with_subcommands(program, &[])).concat();
+    assert!(texts.iter().any(|text| text.contains("Usage: master maelstrom test")));
+    texts.extend(["commands", "yaml", "test"].map(|topic| help(&["help", topic])));
+    texts.extend(TABLE.commands().map(|command| help(&["help", "commands", command.name])));
+    // The path of a script is one word, which stays whole.
+    let is_path = |line: &str| line.trim_start_matches("see:").trim().starts_with("scripts/");
+    for text in texts {
+        assert!(!text.is_empty());
+        assert_eq!(text.lines().find(|line| line.chars().count() > 80 && !is_path(line)), None, "{text}");
+    }
+}
+
 #[test]
 fn the_options() {
     insta::assert_snapshot!(help(&["help"]));

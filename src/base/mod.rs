@@ -31,6 +31,8 @@ pub mod text;
 pub mod time;
 #[doc(hidden)]
 pub mod verdict;
+#[doc(hidden)]
+pub mod wrap;
 
 #[doc(hidden)]
 pub use clock_rate::ClockRate;

@@ -42,8 +42,8 @@ pub use comparison::{Comparison, ProtocolResult, check_comparable, protocols_to_
 pub use execution::WaitEnd;
 pub use output::{PlainOutput, SnapshotOutput, Warnings, shows_warnings_twice};
 pub use reference::{
-    in_columns, nearest_command, overview, reference, reference_at_prompt, reference_of, reference_of_topic,
-    reference_of_yaml,
+    HELP_WIDTH, in_columns, nearest_command, overview, reference, reference_at_prompt, reference_of,
+    reference_of_topic, reference_of_yaml,
 };
 pub use run::{OnFinding, OutputForm, RunOptions, Runner, ScriptOutcome, run_script};
 pub use state::{ScriptFinding, UnansweredOperations};

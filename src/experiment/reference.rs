@@ -1,19 +1,20 @@
 //! Writes the reference of commands, for `master help` and the manual, from the command table.
 
+use crate::base::wrap::{wrapped, wrapped_line};
 use crate::experiment::commands::TABLE;
 use crate::protocol::{PROTOCOLS, Protocol};
 use crate::script::{CommandInfo, Phase, SKELETON, Topic, hint_in_yaml, nearest};
 use crate::wire::{Request, Response};
 
-/// The width of a line of help, in characters: that of a terminal.
-const WIDTH: usize = 80;
+/// The width of a line of help, in characters: that of a small terminal. Help is the same on every terminal.
+pub const HELP_WIDTH: usize = 80;
 
 /// Returns the list of all commands for `master help commands`, each with its usage and a sentence.
 #[must_use]
 pub fn reference() -> String {
     commands_with_notes(
         "`master help commands NAME`",
-        "In YAML: `master help yaml`, `master help commands NAME`, and `master fmt --to yaml SCRIPT` for a script that is there.\n",
+        "In YAML: `master help yaml`, `master help commands NAME`, and `master fmt --to yaml SCRIPT` for a script that is there.",
     )
 }
 
@@ -27,29 +28,35 @@ pub fn reference_at_prompt() -> String {
 /// Returns the list of all commands, with notes on the syntax that they share. `explains` names the command that
 /// explains a single one, and `in_yaml` is the note on YAML.
 fn commands_with_notes(explains: &str, in_yaml: &str) -> String {
-    let mut text = format!("Commands of a script, one a line. {explains} says more about one.\n");
+    let mut text = paragraph(&format!("Commands of a script, one a line. {explains} says more about one."), "");
     for command in TABLE.commands() {
-        text.push_str(&format!("\n  {}\n      {}\n", command.usage(), command.summary));
+        text.push_str(&format!("\n{}\n", wrapped(&format!("  {}", command.usage()), HELP_WIDTH)));
+        text.push_str(&paragraph(command.summary, "      "));
         if !command.aliases.is_empty() {
-            text.push_str(&format!("      also: {}\n", command.aliases.join(", ")));
+            text.push_str(&paragraph(&format!("also: {}", command.aliases.join(", ")), "      "));
         }
     }
-    text.push_str(
-        "\nA number names the node that joined under it; s1 and c1 name server 1 and client 1. After\n\
-         `cluster` a number is the server or client that is asked for, and a server where it may be either.\n\
-         SERVERS and NODES, and the ends of links, may be several (s1,s3), or known only when the command comes: all,\n\
-         majority, minority, random, and where somebody leads leader, followers. `s1: printStore` is typed at the\n\
-         console of s1: `printStore s1`. There keys and values may be literals of Python: `c1: put 'a' {'x': 1}`.\n\
-         `name(a, b)` is `name a b`. `#` and `//` begin a comment. Durations: 50ms, 2s, 1.5s, 10us, 1min.\n",
-    );
-    text.push_str(in_yaml);
-    text.push_str("TYPE is a message's:\n");
-    let indented = textwrap::Options::new(WIDTH).initial_indent("  ").subsequent_indent("      ");
+    text.push('\n');
+    text.push_str(&paragraph(format!("{SYNTAX} {in_yaml}").trim_end(), ""));
+    text.push_str("\nTYPE is a message's:\n");
     for (who, types) in message_types() {
-        text.push_str(&textwrap::fill(&format!("{who}: {}", types.join(", ")), &indented));
+        text.push_str(&wrapped_line(&format!("  {who}: {}", types.join(", ")), HELP_WIDTH, "      "));
         text.push('\n');
     }
     text
+}
+
+const SYNTAX: &str = "\
+    A number names the node that joined under it; s1 and c1 name server 1 and client 1. After `cluster` a number is the \
+    server or client that is asked for, and a server where it may be either. SERVERS and NODES, and the ends of links, \
+    may be several (s1,s3), or known only when the command comes: all, majority, minority, random, and where somebody \
+    leads leader, followers. `s1: printStore` is typed at the console of s1: `printStore s1`. There keys and values may \
+    be literals of Python: `c1: put 'a' {'x': 1}`. `name(a, b)` is `name a b`. `#` and `//` begin a comment. Durations: \
+    50ms, 2s, 1.5s, 10us, 1min.";
+
+/// Returns a text in lines that begin with `margin`, and end with a line break.
+fn paragraph(text: &str, margin: &str) -> String {
+    wrapped_line(&format!("{margin}{text}"), HELP_WIDTH, margin) + "\n"
 }
 
 /// Returns an overview of the prompt that fits one screen: the topics, each with the names of its commands.
@@ -65,7 +72,7 @@ const OVERVIEW_END: &str = "\
 help TOPIC     explains the commands of one line above: `help network`
 help NAME      explains one command: `help put`; `help commands` lists all
 verbose on     shows all that each command does, until `verbose off`
-exit, Ctrl-D   leaves; Ctrl-C drops the line, or an open block, or ends the run
+exit, Ctrl-D   leaves; Ctrl-C ends a command, or drops a line or a block
 
 To begin:      cluster servers=3 clients=1
                put c1 color blue";
@@ -88,7 +95,7 @@ pub fn in_columns(rows: &[(&str, &str)]) -> String {
     let width = rows.iter().map(|(first, _)| first.len()).max().unwrap_or(0);
     let row = |(first, second): &(&str, &str)| {
         let (first, blank) = (format!("{first:width$}  "), " ".repeat(width + 2));
-        textwrap::fill(second, textwrap::Options::new(WIDTH).initial_indent(&first).subsequent_indent(&blank))
+        textwrap::fill(second, textwrap::Options::new(HELP_WIDTH).initial_indent(&first).subsequent_indent(&blank))
     };
     rows.iter().map(row).collect::<Vec<_>>().join("\n")
 }
@@ -100,27 +107,30 @@ pub fn reference_of_yaml() -> String {
 }
 
 const YAML_BEFORE: &str = "\
-A script in YAML is told by its first line, which is `---`, `{` or one of three keys, or by its name (.yaml):
+A script in YAML is told by its first line, which is `---`, `{` or one of three
+keys, or by its name (.yaml):
 ";
 
 const YAML_BEHIND: &str = "
-All keys may be left out. `protocol` and `seed` stand in `cluster`, or among the first steps. `network` has commands
-about links, carried out before the steps. A step is one command:
+All keys may be left out. `protocol` and `seed` stand in `cluster`, or among the
+first steps. `network` has commands about links, carried out before the steps.
+A step is one command:
 
-- heal                                            the name alone
-- cut: s1 -> s3                                   what follows it in a line, as a text
-- put: [c1, color, blue]                          the same as a list
-- put: {client: c1, key: color, value: blue}      the same by name: `master help commands put`
-- crash: [s1, s2]                                 several nodes (s1,s2 in lines)
-- partition: [[s1, s2], [s3]]                     groups of nodes (s1 s2 | s3)
-- async: {name: a, do: {put: [c1, x, 1]}}         a command that holds another one; so does `when`
-- fails: {put: [c1, x, 1]}                        a command that must fail (! put c1 x 1)
-- par: [{put: [c1, x, 1]}, {put: [c2, y, 2]}]     steps that start at one instant
-- at: {console: s1, line: print bc}               a line at a console (s1: print bc)
+- heal                                        the name alone
+- cut: s1 -> s3                               what follows it in a line
+- put: [c1, color, blue]                      as a list
+- put: {client: c1, key: color, value: blue}  by name: `master help put`
+- crash: [s1, s2]                             several nodes (s1,s2 in lines)
+- partition: [[s1, s2], [s3]]                 groups of nodes (s1 s2 | s3)
+- async: {name: a, do: {put: [c1, x, 1]}}     holds a command; so does `when`
+- fails: {put: [c1, x, 1]}                    must fail (! put c1 x 1)
+- par: [{put: [c1, x, 1]}, {get: [c2, y]}]    steps that start at one instant
+- at: {console: s1, line: print bc}           at a console (s1: print bc)
 
-A scalar is a text as it stands. `null`, and texts with brackets, quotes, `: ` or ` #` in them, stand in quotes; keys
-and values have no blanks, but at a console. `master fmt --to yaml SCRIPT` writes lines in YAML, `--to lines` YAML in
-lines; docs/scripts.md says more.
+A scalar is a text as it stands. `null`, and texts with brackets, quotes, `: `
+or ` #` in them, stand in quotes; keys and values have no blanks, but at a
+console. `master fmt --to yaml SCRIPT` writes lines in YAML, `--to lines` YAML
+in lines; docs/scripts.md says more.
 ";
 
 /// Returns the types of messages, grouped by their senders and recipients.
@@ -160,9 +170,9 @@ pub fn nearest_command(name: &str) -> Option<&'static str> {
 
 /// Returns the full help of a command.
 fn describe(command: &CommandInfo) -> String {
-    let mut text = format!("{}\n\n{}\n", command.usage(), textwrap::fill(command.summary, WIDTH));
+    let mut text = format!("{}\n\n{}", command.usage(), paragraph(command.summary, ""));
     if !command.details.is_empty() {
-        text.push_str(&format!("{}\n", textwrap::fill(command.details, WIDTH)));
+        text.push_str(&paragraph(command.details, ""));
     }
     let width = command.glossary.iter().map(|(word, _)| word.len()).max().unwrap_or(0);
     for (word, meaning) in &command.glossary {
@@ -173,7 +183,7 @@ fn describe(command: &CommandInfo) -> String {
     }
     text.push_str(&format!("\nexample: {}\n", command.example));
     let in_yaml = hint_in_yaml(command).replace("usage: ", "in YAML: ").replace("\nexample: ", "\n         ");
-    text.push_str(&format!("{in_yaml}\n"));
+    text.extend(in_yaml.lines().map(|line| wrapped_line(line, HELP_WIDTH, "           ") + "\n"));
     for (script, label) in command.scripts.iter().zip(["see:    "].into_iter().chain(std::iter::repeat("        "))) {
         text.push_str(&format!("{label} scripts/{script}.txt\n"));
     }
@@ -190,7 +200,7 @@ fn describe(command: &CommandInfo) -> String {
         let own = if own.is_empty() { String::new() } else { format!(", {also} {}", own.join(", ")) };
         text.push_str(&format!("\nAt the console of a {}{own}: {}\n", console.of, console.example));
     }
-    text
+    wrapped(&text, HELP_WIDTH)
 }
 
 #[cfg(test)]
@@ -201,7 +211,7 @@ mod tests {
     fn help_at_the_prompt_fits_a_small_terminal() {
         let topics = Topic::ALL.map(|topic| reference_of_topic(topic.name()).unwrap());
         for text in topics.into_iter().chain([overview()]) {
-            assert!(text.lines().all(|line| line.chars().count() <= WIDTH), "{text}");
+            assert!(text.lines().all(|line| line.chars().count() <= HELP_WIDTH), "{text}");
             // A small terminal has 24 lines, and the next prompt takes one.
             assert!(text.lines().count() < 24, "{text}");
         }

@@ -9,6 +9,7 @@ use clap_complete::Shell;
 use splitbrain::base::{NodeName, Shard, Span, SystemError, decimal, limits, parse_decimal, whole_number};
 use splitbrain::checker::{Guarantee, ModelName};
 use splitbrain::cluster::{Interruption, TimeMode, WallLimit};
+use splitbrain::experiment::HELP_WIDTH;
 use splitbrain::explore::SeedRange;
 use splitbrain::explore::planted::BUGS;
 use splitbrain::gateway::GATEWAYS;
@@ -20,7 +21,8 @@ use splitbrain::workload::{ConsistencyModel, MODELS, Topology, WORKLOADS};
 /// Runs a distributed program as real processes on a network, a clock and a disk that a short script controls. The same
 /// script prints the same bytes every time.
 #[derive(Parser)]
-#[command(name = "master", version, args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
+#[command(name = "master", version, term_width = HELP_WIDTH)]
+#[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
 #[command(after_help = "Examples:
   master scripts/gossip/heal.txt        what the script prints
   master -v scripts/gossip/heal.txt     everything that happens, with its time
@@ -33,10 +35,11 @@ Exit codes:
   1    an expectation, a golden or a check failed
   2    a mistake in the script, or in how it was used; nothing was started
   3    a node died unasked, or broke the protocol
-  4    the machine underneath failed: a file, a process, a closed standard output
-  5    no verdict: a limit was reached, or with --strict an operation was not answered
+  4    the machine failed: a file, a process, a closed standard output
+  5    no verdict: a limit was reached, or with --strict an answer is missing
   130  interrupted
-The record of a run that failed stays for a while, and the last line shows it; --out keeps it always (docs/record.md).")]
+The record of a run that failed stays for a while, and the last line shows it;
+--out keeps it always (docs/record.md).")]
 pub struct MasterArguments {
     #[command(subcommand)]
     pub command: Option<MasterCommand>,
@@ -74,7 +77,9 @@ pub enum MasterCommand {
         /// The name of a command of scripts; at a console some have two words.
         name: Vec<String>,
     },
-    /// Prints the completions of a shell: `master completions bash > ~/.local/share/bash-completion/completions/master`.
+    /// Prints the completions of a shell.
+    #[command(after_help = "Example:
+  master completions bash > ~/.local/share/bash-completion/completions/master")]
     Completions {
         /// The shell.
         shell: Shell,
@@ -177,11 +182,11 @@ pub struct FormatArguments {
 
 #[derive(Args)]
 #[command(after_help = "Examples:
-  master test                                    every script against its golden
-  master test scripts/gossip --filter heal       those whose path has `heal` in it
-  master test scripts/gossip/heal.txt --accept   write its golden, and read it before you keep it
+  master test                                   every script against its golden
+  master test scripts/gossip --filter heal      those with `heal` in their path
+  master test scripts/gossip/heal.txt --accept  write its golden; then read it
 
-docs/golden-tests.md says more: goldens with holes, CI, the fields of --format json.")]
+docs/golden-tests.md says more: goldens with holes, CI, the fields of JSON.")]
 pub struct TestArguments {
     /// Scripts, and folders of scripts; nothing is all scripts.
     pub paths: Vec<PathBuf>,
@@ -241,9 +246,9 @@ pub enum Format {
 
 #[derive(Args)]
 #[command(after_help = "Examples:
-  master compare scripts/consensus/chained.txt                    every protocol of its kind
-  master compare SCRIPT --protocols multi-paxos,gossip            these, in this order
-  master compare SCRIPT --in-process --format json                for programs
+  master compare scripts/consensus/chained.txt       every protocol of its kind
+  master compare SCRIPT --protocols raft,gossip      these, in this order
+  master compare SCRIPT --in-process --format json   for programs
 
 docs/comparing.md says what each figure means, and the fields of --format json.")]
 pub struct CompareArguments {
@@ -271,13 +276,16 @@ pub struct CompareArguments {
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
 #[command(after_help = "Examples:
   master explore --protocol raft --seeds 1..20000
-  master explore --run 'python3 kv.py' --servers 3 --workload lin-kv --seeds 1..50
-  master explore --plant raft-forgets-votes                       a bug that has to be found
+  master explore --run 'python3 kv.py' --workload lin-kv --seeds 1..50
+  master explore --script mine.txt            faults for a script of yours
+  master explore --plant raft-forgets-votes   a bug that has to be found
   master explore --seeds 1..9999 --shard 2/3 --format json > results/2.json
-  master explore merge results                                    one result of all shards
+  master explore merge results                one result of all shards
 
-docs/exploring.md says what a schedule is, and how it is made short; docs/campaigns.md how many machines share a search. Exit
-codes: 0 nothing found, 1 found, 5 no schedule was tried.")]
+docs/exploring.md says what a schedule is, and how it is made short;
+docs/campaigns.md how many machines share a search.
+
+Exit codes: 0 nothing found, 1 found, 5 no schedule was tried.")]
 pub struct ExploreArguments {
     #[command(subcommand)]
     pub command: Option<ExploreCommand>,
@@ -308,8 +316,8 @@ pub struct ExploreArguments {
     /// The numbers of schedules, both included; a single number is that one schedule. Each names its schedule on every machine.
     #[arg(long, value_name = "FIRST..LAST", default_value = "1..1000", value_parser = seeds)]
     pub seeds: SeedRange,
-    /// Plants a known bug into the cluster, to see it found.
-    #[arg(long, value_name = "NAME", conflicts_with = "protocol", value_parser = PossibleValuesParser::new(BUGS.iter().map(|bug| bug.name)))]
+    /// Plants a known bug into the cluster, to see it found; without a name, lists the bugs.
+    #[arg(long, value_name = "NAME", hide_possible_values = true, conflicts_with = "protocol", value_parser = PossibleValuesParser::new(BUGS.iter().map(|bug| bug.name)))]
     pub plant: Option<String>,
     /// How many schedules have to fail until the search ends.
     #[arg(long, value_name = "N", default_value = "1", allow_negative_numbers = true, value_parser = whole_number::<NonZeroUsize>(1..=u64::MAX))]
@@ -470,8 +478,11 @@ pub struct CheckArguments {
 
 #[derive(Args)]
 #[command(after_help = "Examples:
-  master history DIR --key a > a.edn       then `lein run --model cas-register a.edn`, in Knossos
-  master history DIR --for elle > all.edn  then `elle-cli --model rw-register all.edn`")]
+  master history DIR --key a > a.edn
+  lein run --model cas-register a.edn        in Knossos
+
+  master history DIR --for elle > all.edn
+  elle-cli --model rw-register all.edn")]
 pub struct HistoryArguments {
     /// The folder of a record (see --out), or a history.jsonl.
     pub record: PathBuf,
@@ -491,7 +502,7 @@ pub enum HistoryChecker {
 
 #[derive(Subcommand)]
 pub enum MaelstromCommand {
-    /// Runs a workload against a program, and prints the verdict, its figures, and the same run as a script.
+    /// Runs a workload against a program, and prints its figures, the same run as a script, and the verdict.
     Test(MaelstromArguments),
 }
 
@@ -499,7 +510,8 @@ pub enum MaelstromCommand {
 #[derive(Args)]
 #[command(after_help = "Examples:
   master maelstrom test -w echo --bin ./echo.py --time-limit 5
-  master maelstrom test -w broadcast --bin ./broadcast.py --node-count 5 --time-limit 20 --rate 10 --nemesis partition")]
+  master maelstrom test -w broadcast --bin ./broadcast.py --node-count 5 \\
+    --time-limit 20 --rate 10 --nemesis partition")]
 pub struct MaelstromArguments {
     /// What clients ask, and what must hold.
     #[arg(long, short, value_name = "NAME", default_value = "lin-kv", value_parser = workloads())]
