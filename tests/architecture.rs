@@ -85,6 +85,7 @@ const ENTRANCES: &[(&str, &[&str])] = &[
         &[
             "cluster/hosts/interruption.rs",
             "cluster/hosts/pipes.rs",
+            "cluster/hosts/waits.rs",
             "golden/wall_time.rs",
             "node/removal.rs",
             "supervisor/watch.rs",
@@ -98,6 +99,7 @@ const ENTRANCES: &[(&str, &[&str])] = &[
             "cluster/hosts/interruption.rs",
             "cluster/hosts/pipes.rs",
             "cluster/hosts/process.rs",
+            "cluster/hosts/waits.rs",
             "cluster/hosts/wall_clock.rs",
             "cluster/hosts/wall_limit.rs",
             "cluster/hosts/watchdog.rs",

@@ -18,6 +18,9 @@ pub enum RunError {
     /// The run was interrupted by SIGINT, SIGTERM or SIGHUP.
     #[error("interrupted: every node was ended")]
     Interrupted,
+    /// Ctrl-C has ended a command of the prompt. The run can go on.
+    #[error("interrupted: the command was ended")]
+    Cancelled,
 }
 
 impl From<NodeFailure> for RunError {
@@ -34,7 +37,7 @@ impl RunError {
             Self::Node(_) => Verdict::NodeFault,
             Self::System(_) => Verdict::Environment,
             Self::Limit(_) => Verdict::Undecided,
-            Self::Interrupted => Verdict::Interrupted,
+            Self::Interrupted | Self::Cancelled => Verdict::Interrupted,
         }
     }
 }

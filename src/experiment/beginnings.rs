@@ -26,9 +26,15 @@ pub fn await_beginnings(experiment: &mut Experiment, limit: Option<Span>) -> Res
     let limit = limit.unwrap_or(usual);
     let deadline = experiment.cluster.now() + limit;
     let mut hidden = BTreeMap::new();
+    let mut awaited = None;
     loop {
         let until = report_hidden_servers(experiment, &mut hidden)?.map_or(deadline, |next| next.min(deadline));
         let Some(&node) = experiment.cluster.unready_nodes().first() else { return Ok(()) };
+        if awaited.as_ref().is_none_or(|(known, _)| *known != node) {
+            let what = if experiment.cluster.readiness(node).is_some() { "be ready" } else { "answer `init`" };
+            let waits = experiment.cluster.interruption().waits();
+            awaited = Some((node, waits.begin(|| format!("{node} to {what}; the limit is {limit}"))));
+        }
         if advance(experiment, until)? {
             continue;
         }

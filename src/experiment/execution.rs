@@ -34,6 +34,7 @@ pub fn advance(experiment: &mut Experiment, until: Time) -> Result<bool, RunErro
     if react(experiment)? {
         return Ok(true);
     }
+    check_not_cancelled(&experiment.cluster, until)?;
     let workload = experiment.workloads.running.as_ref().and_then(WorkloadRun::next_due);
     let due = workload.into_iter().chain(experiment.node_commands.next_deadline()).min();
     let happened = match due.filter(|due| *due <= until) {
@@ -47,6 +48,17 @@ pub fn advance(experiment: &mut Experiment, until: Time) -> Result<bool, RunErro
         None => experiment.cluster.run_next_event(until)?,
     };
     Ok(react(experiment)? || happened)
+}
+
+/// Ends a cancelled command when time is about to pass. No node has an input ahead then, and the cluster is as a `wait`
+/// until this instant would leave it.
+fn check_not_cancelled(cluster: &SimulatedCluster, until: Time) -> Result<(), RunError> {
+    let is_between_instants = || until > cluster.now() && !cluster.has_events_until(cluster.now());
+    let cancellation = cluster.interruption().cancellation();
+    if cancellation.is_requested() && is_between_instants() && cancellation.notice() {
+        return Err(RunError::Cancelled);
+    }
+    Ok(())
 }
 
 /// Calls `wait`, and lets several nodes work at the same time meanwhile. They get inputs before it is their turn, so

@@ -44,6 +44,18 @@ pub enum OnFinding {
     SkipRest,
 }
 
+/// How a command of the prompt has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CommandProgress {
+    /// It has done all of its work.
+    Finished,
+    /// Ctrl-C has ended it.
+    Cancelled {
+        /// The virtual time that has passed in the command.
+        after: Span,
+    },
+}
+
 /// The options of a run.
 pub struct RunOptions {
     /// The seed of the command line. It takes precedence over the seed of the script.
@@ -173,6 +185,34 @@ impl Runner {
         self.run_followed_by(statement, None)
     }
 
+    /// Executes a command as [`run`](Self::run) does, and lets Ctrl-C end it if it waits. Operations and workloads that it
+    /// has begun go on. Commands that start nodes cannot be cancelled: later commands rely on these nodes.
+    ///
+    /// # Errors
+    /// If the run cannot continue.
+    pub fn run_until_cancelled(&mut self, statement: &Statement) -> Result<CommandProgress, RunError> {
+        let (interruption, begin) = (self.cluster().interruption().clone(), self.cluster().now());
+        interruption.waits().renew_patience();
+        if statement.and_nested().all(takes_time) {
+            interruption.cancellation().allow();
+        }
+        let result = self.run(statement);
+        if !interruption.cancellation().forbid() {
+            return result.map(|()| CommandProgress::Finished);
+        }
+        // A check that Ctrl-C has ended returns no error: it is undecided.
+        if !matches!(result, Err(RunError::Cancelled)) {
+            result?;
+        }
+        let experiment = &mut self.experiment;
+        experiment.set_current(Some((statement.place.line, statement.canonical())));
+        settle(experiment)?;
+        let now = experiment.cluster.now();
+        experiment.warn(&format!("ended by Ctrl-C at {now} s; the cluster stays"))?;
+        experiment.cluster.record(ScriptEvent::Settled)?;
+        Ok(CommandProgress::Cancelled { after: now - begin })
+    }
+
     /// Executes a command, and then everything that is due at the same instant. `next` is the following command, if it
     /// is known: consecutive `async` commands may be settled together.
     fn run_followed_by(&mut self, statement: &Statement, next: Option<&Statement>) -> Result<(), RunError> {
@@ -193,6 +233,14 @@ impl Runner {
         } else {
             self.experiment.begin_command(statement)?;
         }
+        let _wait = self.cluster().interruption().begin_wait(|| {
+            format!(
+                "`{}` ({}:{})",
+                Quoted::new(statement.canonical().as_bytes()),
+                self.script_name,
+                statement.place.line
+            )
+        });
         self.warn_of_absent_majority(statement)?;
         // Servers that talk TCP or UDP do not report their roles, so the leader is determined anew for each command
         // that needs it.
@@ -259,10 +307,7 @@ impl Runner {
     /// Warns if no majority of the members has joined when time first passes, because nothing can be decided until
     /// then.
     fn warn_of_absent_majority(&mut self, statement: &Statement) -> Result<(), RunError> {
-        let lets_time_pass = statement.and_nested().any(|statement| match statement.command.phase {
-            Phase::Operation | Phase::TakesTime | Phase::BlockEnd => true,
-            Phase::Setting | Phase::ClusterSetup | Phase::Step | Phase::Block | Phase::End => false,
-        });
+        let lets_time_pass = statement.and_nested().any(takes_time);
         if !lets_time_pass || std::mem::replace(&mut self.has_checked_majority, true) {
             return Ok(());
         }
@@ -286,6 +331,12 @@ impl Runner {
     /// If the run cannot continue, or if a user's program had died unnoticed or did not exit as it should.
     pub fn end(&mut self) -> Result<(), RunError> {
         let experiment = &mut self.experiment;
+        let _wait = experiment.cluster.interruption().begin_wait(|| match &experiment.workloads.running {
+            Some(run) => {
+                format!("the workload {}: requests until {} s, final requests, check", run.kind.name, run.until)
+            }
+            None => "the last operations and the nodes to end".to_owned(),
+        });
         experiment.set_current(None);
         experiment.begin()?;
         if experiment.block.is_some() {
@@ -341,7 +392,7 @@ impl Runner {
         let reason = match error {
             // The full message contains paths, which differ between machines. It is printed on standard error only.
             RunError::System(_) => "the environment failed".to_owned(),
-            RunError::Node(_) | RunError::Limit(_) | RunError::Interrupted => error.to_string(),
+            RunError::Node(_) | RunError::Limit(_) | RunError::Interrupted | RunError::Cancelled => error.to_string(),
         };
         let text = reason.lines().next().unwrap_or_default();
         self.experiment.cluster.record(Event::Stopped { text })
@@ -351,7 +402,7 @@ impl Runner {
     #[must_use]
     pub fn explain(&self, error: &RunError) -> String {
         let flood = match error {
-            RunError::Limit(_) | RunError::Interrupted => self.experiment.cluster.flood(),
+            RunError::Limit(_) | RunError::Interrupted | RunError::Cancelled => self.experiment.cluster.flood(),
             RunError::Node(_) | RunError::System(_) => None,
         };
         let flood = flood.map_or_else(String::new, |flood| format!("\n  {flood}"));
@@ -449,6 +500,14 @@ impl Runner {
     #[must_use]
     pub fn verdict(&self) -> Verdict {
         self.experiment.reports.verdict
+    }
+}
+
+/// Returns whether a command lets time pass for another reason than the start of a node.
+fn takes_time(statement: &Statement) -> bool {
+    match statement.command.phase {
+        Phase::Operation | Phase::TakesTime | Phase::BlockEnd => true,
+        Phase::Setting | Phase::ClusterSetup | Phase::Step | Phase::Block | Phase::End => false,
     }
 }
 

@@ -2,20 +2,27 @@
 //!
 //! A thread waits for the signal, and then ends every node. The main thread may be blocked on a node at that time. It
 //! reads the end of that node's pipe, finds that the run is interrupted, and ends the run as usual.
+//!
+//! At the prompt SIGINT may end a single command instead: see [`Cancellation`].
 
 use std::collections::BTreeSet;
+use std::fmt;
 use std::fs;
+use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread::sleep;
 use std::time::Duration;
 
+use signal_hook::consts::SIGINT;
 use signal_hook::iterator::Signals;
 
 use crate::base::{SystemError, Verdict};
+use crate::cluster::hosts::cancellation::Cancellation;
 use crate::cluster::hosts::node_process::NodeProcess;
 use crate::cluster::hosts::removal::Removal;
+use crate::cluster::hosts::waits::{OngoingWait, Waits};
 use crate::cluster::run_error::{LimitReached, RunError};
 use crate::node::signals::{end_if_interrupted, ending_signals, note_signal};
 
@@ -28,11 +35,33 @@ const SAME_SIGNAL: Duration = Duration::from_millis(100);
 pub struct Interruption {
     /// Whether a signal has come.
     happened: Arc<AtomicBool>,
+    /// The limit of wall time of the run, in seconds, or 0.
+    limit: Arc<AtomicU64>,
     /// The limit of wall time that the run has reached, in seconds, or 0.
     reached_limit: Arc<AtomicU64>,
     nodes: Arc<Mutex<BTreeSet<NodeProcess>>>,
     /// The folder to remove when the master ends.
     temporary: Arc<Mutex<Option<PathBuf>>>,
+    cancellation: Cancellation,
+    waits: Waits,
+    listener: Arc<OnceLock<SignalListener>>,
+}
+
+/// What a signal ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SignalEffect {
+    /// The current command. The cluster stays.
+    EndsCommand,
+    /// The run, with all nodes.
+    EndsRun,
+}
+
+struct SignalListener(Box<dyn Fn(SignalEffect) + Send + Sync>);
+
+impl fmt::Debug for SignalListener {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("SignalListener")
+    }
 }
 
 impl Interruption {
@@ -48,11 +77,20 @@ impl Interruption {
         let wait = move || {
             loop {
                 let Some(signal) = signals.wait().next() else { continue };
+                if signal == SIGINT {
+                    return_before_echo();
+                }
+                if signal == SIGINT && shared.cancellation.is_allowed() {
+                    shared.tell_listener(SignalEffect::EndsCommand);
+                    shared.cancellation.request();
+                    continue;
+                }
                 note_signal(signal);
                 if shared.happened.swap(true, Ordering::AcqRel) {
                     shared.exit(Verdict::Interrupted);
                 }
                 shared.end_all();
+                shared.tell_listener(SignalEffect::EndsRun);
                 sleep(SAME_SIGNAL);
                 signals.pending().for_each(drop);
             }
@@ -61,6 +99,42 @@ impl Interruption {
             .spawn(wait)
             .map_err(SystemError::while_trying(|| "start the thread that waits for signals".to_owned()))?;
         Ok(interruption)
+    }
+
+    /// Lets the thread that waits for signals call `listener` at each. Only the first listener is kept.
+    pub fn on_signal(&self, listener: impl Fn(SignalEffect) + Send + Sync + 'static) {
+        self.listener.get_or_init(|| SignalListener(Box::new(listener)));
+        // The signal may have come before there was a listener.
+        if self.happened() {
+            self.tell_listener(SignalEffect::EndsRun);
+        }
+    }
+
+    fn tell_listener(&self, effect: SignalEffect) {
+        if let Some(SignalListener(listener)) = self.listener.get() {
+            listener(effect);
+        }
+    }
+
+    /// Returns whether the current command may be cancelled, or is.
+    #[must_use]
+    pub fn cancellation(&self) -> &Cancellation {
+        &self.cancellation
+    }
+
+    /// Returns the waits of the run.
+    #[must_use]
+    pub fn waits(&self) -> &Waits {
+        &self.waits
+    }
+
+    /// Begins a wait that has no limit of its own. Its notice says what ends it.
+    pub fn begin_wait(&self, awaited: impl FnOnce() -> String) -> OngoingWait {
+        self.waits.begin(|| match self.limit.load(Ordering::Acquire) {
+            _ if self.cancellation.is_allowed() => format!("{}; Ctrl-C ends the command", awaited()),
+            0 => format!("{}; Ctrl-C ends the run", awaited()),
+            seconds => format!("{}; the limit is {seconds} s (--wall-limit)", awaited()),
+        })
     }
 
     /// Returns whether a signal has interrupted the run.
@@ -79,8 +153,13 @@ impl Interruption {
         }
     }
 
-    /// Notes that the run has reached its limit of so many seconds, so that it ends at its next step. 0 takes that
-    /// back.
+    /// Notes that a run with a limit of so many seconds begins. An earlier run may have reached its own.
+    pub(super) fn note_limit(&self, seconds: u64) {
+        self.limit.store(seconds, Ordering::Release);
+        self.reached_limit.store(0, Ordering::Release);
+    }
+
+    /// Notes that the run has reached its limit of so many seconds, so that it ends at its next step.
     pub(super) fn note_reached_limit(&self, seconds: u64) {
         self.reached_limit.store(seconds, Ordering::Release);
     }
@@ -133,6 +212,14 @@ impl Interruption {
 
     fn nodes(&self) -> MutexGuard<'_, BTreeSet<NodeProcess>> {
         self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Moves the cursor before the `^C` that a terminal has echoed, so that the next message is not glued to it.
+fn return_before_echo() {
+    if io::stderr().is_terminal() {
+        // The main thread may hold the lock of standard error. An error means that the terminal is gone.
+        let _ = rustix::io::write(io::stderr(), b"\r");
     }
 }
 

@@ -114,7 +114,7 @@ impl Launcher {
         let process = started.handle.id();
         let process = if has_guard { NodeProcess::Guard(process) } else { NodeProcess::Node(process) };
         let (watchdog, interruption) = (Rc::clone(&self.watchdog), self.interruption.clone());
-        NodePipes::new(started, process, self.log.clone(), watchdog, interruption)
+        NodePipes::new(started, (self.name, process), self.log.clone(), watchdog, interruption)
     }
 
     /// Returns the command line of the supervisor, without what is to run there.

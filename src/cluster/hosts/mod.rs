@@ -15,10 +15,12 @@
 //! - `pipes.rs` exchanges lines with a process, and `node_line.rs` parses them. The master trusts no line of a node.
 //! - `idle.rs` keeps processes for the next run. `processors.rs` chooses the processors on which they work.
 //! - `watchdog.rs` ends a step that takes too long, `wall_limit.rs` a run that does, and `interruption.rs` one that
-//!   gets a signal. `removal.rs` removes the temporary folder even if the master is killed.
+//!   gets a signal. `cancellation.rs` ends one command of the prompt, and `waits.rs` tells the user what takes long.
+//!   `removal.rs` removes the temporary folder even if the master is killed.
 //!
 //! Deliberately missing: the event queue and the links between nodes. A host knows no other node.
 
+mod cancellation;
 mod fork_server;
 mod idle;
 mod interruption;
@@ -36,12 +38,14 @@ mod removal;
 mod shims;
 mod starting;
 mod timekeeping;
+mod waits;
 mod wall_clock;
 mod wall_clock_host;
 mod wall_limit;
 mod watchdog;
 
-pub use interruption::Interruption;
+pub use cancellation::Cancellation;
+pub use interruption::{Interruption, SignalEffect};
 pub use memory::InMemory;
 #[cfg(test)]
 pub use memory::MemoryHost;
@@ -53,6 +57,7 @@ pub use pipes::last_lines;
 pub use process::Processes;
 pub use removal::Removal;
 pub use timekeeping::TimeMode;
+pub use waits::{OngoingWait, Waits};
 pub use wall_clock::WallClock;
 pub use wall_limit::WallLimit;
 

@@ -19,7 +19,7 @@ use nix::sched::{sched_getaffinity, sched_setaffinity};
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 
-use crate::base::{SystemError, limits};
+use crate::base::{NodeName, SystemError, limits};
 use crate::cluster::hosts::fork_server::{PipedProcess, ProcessHandle};
 use crate::cluster::hosts::interruption::Interruption;
 use crate::cluster::hosts::node_process::NodeProcess;
@@ -47,6 +47,7 @@ const LONGEST_POLL: Duration = Duration::from_millis(10);
 
 /// A node's process and its pipes.
 pub struct NodePipes {
+    name: NodeName,
     handle: ProcessHandle,
     /// The process, for signals.
     pub process: NodeProcess,
@@ -76,7 +77,7 @@ impl NodePipes {
     /// The pipe to the node cannot be made non-blocking.
     pub fn new(
         PipedProcess { handle, input, output }: PipedProcess,
-        process: NodeProcess,
+        (name, process): (NodeName, NodeProcess),
         stderr: PathBuf,
         watchdog: Rc<Watchdog>,
         interruption: Interruption,
@@ -84,6 +85,7 @@ impl NodePipes {
         interruption.add(process);
         let changed = fcntl(&input, FcntlArg::F_SETFL(OFlag::O_NONBLOCK));
         let pipes = Self {
+            name,
             handle,
             process,
             input: Some(input),
@@ -250,7 +252,7 @@ impl NodePipes {
     /// # Errors
     /// The node is dead, or has closed its input.
     pub fn send_rest(&mut self, rest: &[u8]) -> Result<(), ProtocolError> {
-        self.watchdog.begin(self.process);
+        self.watchdog.begin(self.name, self.process);
         self.write(rest)
     }
 

@@ -187,7 +187,7 @@ impl Processes {
 
     fn watchdog(&mut self) -> Result<Rc<Watchdog>, SystemError> {
         if self.watchdog.is_none() {
-            self.watchdog = Some(Rc::new(Watchdog::start(self.step_limit)?));
+            self.watchdog = Some(Rc::new(Watchdog::start(self.step_limit, self.interruption.waits().clone())?));
         }
         Ok(Rc::clone(self.watchdog.as_ref().expect("started above")))
     }
@@ -342,7 +342,7 @@ impl Processes {
         let log = self.folder_of(name).join("log");
         let started = PipedProcess::from(child);
         let process = NodeProcess::Guard(started.handle.id());
-        let pipes = NodePipes::new(started, process, log, self.watchdog()?, self.interruption.clone())?;
+        let pipes = NodePipes::new(started, (name, process), log, self.watchdog()?, self.interruption.clone())?;
         let signs = if name.is_server() { program.signs.clone() } else { ReadinessSigns::default() };
         let hosts = self.hosts.path.clone();
         Ok(Box::new(NetworkedHost::new(pipes, network, self.executable.clone(), (signs, log_start), hosts)))

@@ -33,8 +33,7 @@ impl WallLimit {
     pub fn start(seconds: u64, interruption: &Interruption) -> Result<Self, SystemError> {
         let (lift, lifted) = channel();
         let shared = interruption.clone();
-        // An earlier run with this interruption may have reached its limit.
-        shared.note_reached_limit(0);
+        shared.note_limit(seconds);
         let watch = move || {
             let is_over = |span| lifted.recv_timeout(span) == Err(RecvTimeoutError::Timeout);
             if !is_over(Duration::from_secs(seconds)) {

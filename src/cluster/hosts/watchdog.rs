@@ -1,8 +1,8 @@
 //! The watchdog: a thread that kills a node which does not finish its step in time.
 //!
-//! The watchdog wakes up at regular ticks. A node that is in the same step for [`TICKS`] ticks in a row has reached the
-//! limit, and is killed. The master, blocked on the pipe of that node, then reads the end of the pipe. Counting ticks
-//! spares the master a look at the clock in each step.
+//! The watchdog wakes up at regular ticks. A node that is in the same step for all ticks of the limit is killed. The
+//! master, blocked on the pipe of that node, then reads the end of the pipe. Counting ticks spares the master a look at
+//! the clock in each step.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
@@ -10,22 +10,35 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use crate::base::SystemError;
+use crate::base::{NodeName, SystemError};
 use crate::cluster::hosts::node_process::NodeProcess;
+use crate::cluster::hosts::waits::Waits;
 
-/// The number of ticks in the limit of a step.
+/// The least number of ticks in the limit of a step.
 const TICKS: u32 = 20;
+/// The longest tick. With a longer one the user would hear late of a node that hangs.
+const LONGEST_TICK: Duration = Duration::from_secs(1);
 
 /// The state that the master and the watchdog share.
 #[derive(Debug, Default)]
 struct WatchState {
     /// A counter that grows at the beginning and at the end of each step, so it is odd during a step.
     phase: AtomicU64,
-    /// The node that works. The watchdog reads this only before it kills, so the master practically never waits for the
+    /// The node that works. The watchdog reads this only in long steps, so the master practically never waits for the
     /// lock.
-    process: Mutex<Option<NodeProcess>>,
+    node: Mutex<Option<(NodeName, NodeProcess)>>,
     /// The node that the watchdog has killed last.
     killed: Mutex<Option<NodeProcess>>,
+}
+
+/// The step that the watchdog saw at its last tick.
+#[derive(Default)]
+struct SeenStep {
+    phase: u64,
+    /// The time since the tick at which the step was first seen.
+    lasted: Duration,
+    /// Whether the user knows that the run waits for this step.
+    is_told: bool,
 }
 
 /// The watchdog of one cluster. Dropping it ends the thread.
@@ -37,19 +50,21 @@ pub struct Watchdog {
 }
 
 impl Watchdog {
-    /// Starts the thread. A step may take `limit` of wall time.
+    /// Starts the thread. A step may take `limit` of wall time, and a long one is told to `waits`.
     ///
     /// # Errors
     /// No thread can be started.
-    pub fn start(limit: Duration) -> Result<Self, SystemError> {
+    pub fn start(limit: Duration, waits: Waits) -> Result<Self, SystemError> {
         let watched = Arc::new(WatchState::default());
         let (stop, stopped) = channel();
         let shared = Arc::clone(&watched);
-        let tick = limit / TICKS;
+        let tick = LONGEST_TICK.min(limit / TICKS);
         let watch = move || {
-            let mut seen = (0, 0);
+            let mut seen = SeenStep::default();
             while stopped.recv_timeout(tick) == Err(RecvTimeoutError::Timeout) {
-                seen = shared.tick(seen);
+                if shared.tick(&mut seen, tick) {
+                    shared.handle_long_step(&mut seen, (tick, limit), &waits);
+                }
             }
         };
         let thread = std::thread::Builder::new().spawn(watch);
@@ -64,8 +79,8 @@ impl Watchdog {
     }
 
     /// Notes that a node begins a step.
-    pub fn begin(&self, process: NodeProcess) {
-        set(&self.watched.process, Some(process));
+    pub fn begin(&self, name: NodeName, process: NodeProcess) {
+        set(&self.watched.node, Some((name, process)));
         self.watched.phase.fetch_add(1, Ordering::Release);
     }
 
@@ -93,22 +108,29 @@ fn set<T>(shared: &Mutex<T>, value: T) {
 }
 
 impl WatchState {
-    /// Carries out one tick. `seen` is the phase of the last tick, and the number of ticks since that phase was first
-    /// seen. Returns the same for this tick.
-    fn tick(&self, seen: (u64, u32)) -> (u64, u32) {
+    /// Counts a tick. Returns whether a node is in the same step as at the last one.
+    fn tick(&self, seen: &mut SeenStep, tick: Duration) -> bool {
         let phase = self.phase.load(Ordering::Acquire);
-        let is_step = phase % 2 == 1;
-        if !is_step || phase != seen.0 {
-            return (phase, 0);
+        let is_same_step = phase % 2 == 1 && phase == seen.phase;
+        if is_same_step {
+            seen.lasted += tick;
+        } else {
+            *seen = SeenStep { phase, ..SeenStep::default() };
         }
-        if seen.1 + 1 == TICKS {
-            let process = get(&self.process);
-            set(&self.killed, process);
-            if let Some(process) = process {
-                process.end();
-            }
+        is_same_step
+    }
+
+    /// Kills the node at the tick that reaches the limit. Before that, tells the user of the step.
+    fn handle_long_step(&self, seen: &mut SeenStep, (tick, limit): (Duration, Duration), waits: &Waits) {
+        let Some((name, process)) = get(&self.node) else { return };
+        if seen.lasted < limit {
+            let awaited = || format!("{name} to finish a step; the limit is {} s (--step-limit)", limit.as_secs());
+            // The step began up to a tick before it was first seen.
+            seen.is_told = seen.is_told || waits.tell_if_long(seen.lasted + tick, awaited);
+        } else if seen.lasted - tick < limit {
+            set(&self.killed, Some(process));
+            process.end();
         }
-        (phase, seen.1 + 1)
     }
 }
 

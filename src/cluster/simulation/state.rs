@@ -171,10 +171,16 @@ impl SimulatedCluster {
         !self.exits.is_empty() || self.has_completions() || self.watches.has_triggered()
     }
 
-    /// Returns whether the run was interrupted, or has reached its limit of wall time.
+    /// Returns whether the run was interrupted or has reached its limit of wall time, or the command is cancelled.
     #[must_use]
     pub fn must_end(&self) -> bool {
-        self.interruption.early_end().is_some()
+        self.interruption.early_end().is_some() || self.interruption.cancellation().notice()
+    }
+
+    /// Returns what ends the run or a command early.
+    #[must_use]
+    pub fn interruption(&self) -> &Interruption {
+        &self.interruption
     }
 
     /// Returns the seed of all random draws.

@@ -51,6 +51,9 @@ impl SimulatedCluster {
             if let Some(reason) = self.interruption.early_end() {
                 return Err(reason);
             }
+            if self.interruption.cancellation().notice() {
+                return Err(RunError::Cancelled);
+            }
             if run.wait(&mut self.nodes, until) {
                 return Ok(false);
             }
