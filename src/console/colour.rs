@@ -5,12 +5,15 @@
 //! terminals the usual variables apply: NO_COLOR, CLICOLOR, TERM. All colours are readable on a light and on a dark
 //! background, so none is yellow, white or blue.
 
-use std::io::{self, Write};
+use std::io::{self, IsTerminal as _, Write};
 
 use anstream::stream::RawStream;
 use anstream::{AutoStream, ColorChoice};
 use anstyle::{AnsiColor, Style};
 
+use crate::base::wrap::wrapped_line;
+use crate::console::prose::{InPlaceOfProgress, fitted};
+use crate::console::width::terminal_width;
 use crate::trace::Sink;
 
 /// Errors and failures.
@@ -105,22 +108,46 @@ pub fn answer_line(line: &str) -> String {
     if is_good { painted(GOOD, line) } else { line.to_owned() }
 }
 
-/// Returns standard error, with colours if it shows them.
+/// Returns standard error. On a terminal its lines are fitted to the width, and have colours if it shows them.
 #[must_use]
 pub fn standard_error() -> Box<dyn Write> {
     let stream = io::stderr();
-    if has_colours(&stream) { Box::new(ColouredLines::new(stream, message_line)) } else { Box::new(stream) }
+    if stream.is_terminal() { Box::new(ColouredLines::new(InPlaceOfProgress, message)) } else { Box::new(stream) }
+}
+
+/// Returns a message as standard error shows it.
+pub(super) fn message(text: &str) -> String {
+    let text = fitted(text, &io::stderr());
+    if has_colours(&io::stderr()) { text.split('\n').map(message_line).collect::<Vec<_>>().join("\n") } else { text }
+}
+
+/// Prints a mistake on the command line as other errors are, or the help that was asked for, and exits.
+pub fn exit_with(error: &clap::Error) -> ! {
+    if !error.use_stderr() {
+        error.exit();
+    }
+    // An error means that nobody reads standard error.
+    let _ = writeln!(standard_error(), "{}", error.render().to_string().trim_end());
+    std::process::exit(error.exit_code())
 }
 
 /// Returns a sink that writes a transcript to `out`, with colours if `out` shows them.
 #[must_use]
 pub fn transcript_sink(out: &Sink) -> Sink {
-    match out.shows_colours() {
-        true => {
-            let coloured = ColouredLines::new(out.clone(), transcript_line);
-            Sink::new("standard output", coloured).on_terminal(out.is_terminal())
-        }
-        false => out.clone(),
+    let shown: fn(&str) -> String = match (out.shows_colours(), out.is_terminal()) {
+        (true, _) => |line| transcript_line(&fitted_warning(line)),
+        (false, true) => fitted_warning,
+        (false, false) => return out.clone(),
+    };
+    Sink::new("standard output", ColouredLines::new(out.clone(), shown)).on_terminal(out.is_terminal())
+}
+
+/// Fits a line of a transcript to the terminal if it is a warning or a finding, which standard error does not show then.
+fn fitted_warning(line: &str) -> String {
+    let warning = line.trim_start().strip_prefix("! ").filter(|_| line.starts_with(' '));
+    match warning.and_then(|text| Some((text.trim_start(), terminal_width(&io::stdout())?))) {
+        Some((text, width)) => wrapped_line(line, width, &" ".repeat(line.len() - text.len() + 2)),
+        None => line.to_owned(),
     }
 }
 
@@ -149,7 +176,7 @@ impl<W: Write> Write for ColouredLines<W> {
         while let Some(end) = memchr::memchr(b'\n', &self.begun) {
             let line: Vec<_> = self.begun.drain(..=end).collect();
             match str::from_utf8(&line[..end]) {
-                Ok(line) => writeln!(self.stream, "{}", (self.colour)(line))?,
+                Ok(line) => self.stream.write_all(((self.colour)(line) + "\n").as_bytes())?,
                 // A line that is not UTF-8 is written as it is.
                 Err(_) => self.stream.write_all(&line)?,
             }

@@ -1,4 +1,4 @@
-//! The prompt of `master`, and the folder in which a run is recorded.
+//! The prompt of `master`, output on terminals, and the folder in which a run is recorded.
 //!
 //! The consoles of servers and clients in real time are in [`crate::realtime::console`].
 
@@ -6,6 +6,7 @@ pub mod colour;
 mod editor;
 mod input;
 mod prompt;
+mod prose;
 mod record;
 mod terminal;
 mod width;
@@ -14,6 +15,7 @@ pub use editor::{Typing, UnreadableLine};
 pub use input::{ConsoleInput, InputLines, OpenedInput};
 pub use prompt::prompt;
 pub(crate) use prompt::{complete_with, help_topic};
+pub use prose::{erase_progress, fitted, show_progress};
 pub use record::{
     BadLimit, HISTORY, KeptRecord, KeptRecords, RecordDestination, RecordError, RunRecord, TRACE, server_logs,
     show_command,

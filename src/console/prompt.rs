@@ -3,30 +3,29 @@
 //! 1. A line with a mistake is explained, and not run.
 //! 2. Each command is answered in a line or two, or with its whole transcript after `verbose on`.
 //! 3. Standard output gets only what commands print, or the transcript. The prompt and the answers go to the terminal.
-//! 4. The run ends with `exit`, at the end of the input, at a signal, and at ^C on an empty line or while a command
-//!    runs. ^C on any other line drops that line. ^C on an empty line in a block drops the block, of which nothing has
-//!    been carried out: a block runs when its end is typed.
+//! 4. The run ends with `exit`, at the end of the input, at a signal, and at ^C on an empty line. ^C on any other line
+//!    drops that line. ^C on an empty line in a block drops the block, of which nothing has been carried out: a block
+//!    runs when its end is typed.
+//! 5. ^C while a command waits ends that command, and a second ^C the run. The script then has a `wait` for the time
+//!    that has passed. Behind any other command it has a comment that it does not repeat the run.
 
 use std::cell::Cell;
 use std::io::{self, Write};
 use std::ops::ControlFlow;
 use std::rc::Rc;
 use std::sync::mpsc::{self, Receiver, Sender};
-use std::thread;
-
-use signal_hook::iterator::Signals;
 
 use crate::base::input_text::typed;
 use crate::base::{SystemError, Verdict};
-use crate::cluster::{Quoted, RunError};
-use crate::console::colour::{answer_line, has_colours, transcript_sink};
+use crate::cluster::{Interruption, Quoted, RunError, SignalEffect};
+use crate::console::colour::{answer_line, has_colours, standard_error, transcript_sink};
 use crate::console::editor::{OpenLines, Typing};
 use crate::console::input::{ConsoleInput, InputLines, OpenedInput};
+use crate::console::prose::fitted;
 use crate::experiment::{
-    Command, CommandSummary, OutputForm, RunOptions, Runner, Statement, TABLE, Transcript, nearest_command, overview,
-    reference_at_prompt, reference_of, reference_of_topic, shows_warnings_twice,
+    Command, CommandProgress, CommandSummary, OutputForm, RunOptions, Runner, Statement, TABLE, Transcript,
+    nearest_command, overview, reference_at_prompt, reference_of, reference_of_topic, shows_warnings_twice,
 };
-use crate::node::signals::{ending_signals, note_signal};
 use crate::script::{Diagnostic, DiagnosticReport, LineCompletion, LineParser, Source, UsedKeys};
 use crate::trace::{Observer, Sink};
 
@@ -56,12 +55,13 @@ pub fn prompt<R: Observer + 'static>(
 ) -> Result<Verdict, SystemError> {
     let typing = Typing::new(PROMPT);
     let OpenedInput { lines, printer: _, terminal } = InputLines::open(&typing, "master")?;
+    let interruption = options.interruption.clone();
     let mut session = Session::begin(options, typing, script);
     for reader in readers {
         session.runner.add_observer(reader);
     }
     session.say(GREETING)?;
-    let end = session.attend(&TypedLines::begin(lines)?);
+    let end = session.attend(&TypedLines::begin(lines, &interruption)?);
     terminal.restore();
     match end {
         Ok(verdict) => session.leave(verdict),
@@ -83,10 +83,10 @@ struct TypedLines {
 }
 
 impl TypedLines {
-    fn begin(lines: InputLines) -> Result<Self, SystemError> {
+    fn begin(lines: InputLines, interruption: &Interruption) -> Result<Self, SystemError> {
         let (typed, received) = mpsc::channel();
         let (next, is_wanted) = mpsc::channel();
-        end_at_signals(typed.clone())?;
+        react_to_signals(interruption, typed.clone());
         lines.on_a_thread(move |input| {
             let has_more = matches!(input, ConsoleInput::Line { .. } | ConsoleInput::BlockDropped);
             let goes_on = typed.send(Awaited::Input(input)).is_ok() && has_more && is_wanted.recv().is_ok();
@@ -96,19 +96,16 @@ impl TypedLines {
     }
 }
 
-/// Starts a thread that ends the prompt at a signal.
-fn end_at_signals(typed: Sender<Awaited>) -> Result<(), SystemError> {
-    let attempt = || SystemError::while_trying(|| "wait for signals".to_owned());
-    let mut signals = Signals::new(ending_signals()).map_err(attempt())?;
-    let wait = move || {
-        let _ = signals.forever().all(|signal| {
-            // The signal is stored first: the process ends by the stored one, however soon the prompt reacts.
-            note_signal(signal);
-            typed.send(Awaited::Signal).is_ok()
-        });
-    };
-    thread::Builder::new().name("signals".to_owned()).spawn(wait).map_err(attempt())?;
-    Ok(())
+/// Ends the prompt at a signal that ends the run.
+fn react_to_signals(interruption: &Interruption, typed: Sender<Awaited>) {
+    // Errors mean that the terminal or the prompt is gone.
+    interruption.on_signal(move |effect| match effect {
+        // The command does not end while a node hangs, so the user has to know the other way out.
+        SignalEffect::EndsCommand => {
+            _ = writeln!(standard_error(), "note: ending the command; Ctrl-C again ends the run");
+        }
+        SignalEffect::EndsRun => _ = typed.send(Awaited::Signal),
+    });
 }
 
 /// A part of the output that is written only while the chosen form is `form`.
@@ -152,8 +149,19 @@ struct Session {
     form: Rc<Cell<OutputForm>>,
     summary: CommandSummary,
     script: Sink,
+    /// The line of the command that runs. It is written to the script afterwards, because Ctrl-C changes it.
+    running: Option<String>,
     terminal: Sink,
     err: Sink,
+}
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        // After an error or a panic, the script needs the command that has led to it. Another error cannot be told here.
+        if let Some(line) = self.running.take() {
+            let _ = self.keep(line);
+        }
+    }
 }
 
 impl Session {
@@ -161,7 +169,9 @@ impl Session {
         let form = Rc::new(Cell::new(options.form));
         let out = |form_of_part| {
             let part = OutputInForm { form: form_of_part, chosen: form.clone(), out: options.out.clone() };
-            Sink::new("standard output", part).with_colours(options.out.shows_colours())
+            Sink::new("standard output", part)
+                .on_terminal(options.out.is_terminal())
+                .with_colours(options.out.shows_colours())
         };
         let transcript = Transcript::new(transcript_sink(&out(OutputForm::Transcript)), options.snapshots);
         let (plain, err) = (out(OutputForm::Plain), options.err.clone());
@@ -190,6 +200,7 @@ impl Session {
             form,
             summary,
             script,
+            running: None,
             terminal: Sink::new("the terminal", io::stdout()),
             err,
         };
@@ -259,11 +270,7 @@ impl Session {
                     self.block.get_or_insert_with(block).statements.push(statement);
                     return Ok(self.keep(line)?);
                 }
-                let mut statements = self.end_block()?;
-                statements.push(statement);
-                self.keep(line)?;
-                self.runner.prepare(&statements);
-                statements.iter().try_for_each(|statement| self.runner.run(statement))?;
+                self.carry_out(line, statement)?;
                 self.answer()
             }
             Err(mistakes) => {
@@ -271,6 +278,27 @@ impl Session {
                 self.refuse(line, mistakes)
             }
         }
+    }
+
+    /// Runs the command of a line, behind those of the block that it ends, and writes the line to the script.
+    fn carry_out(&mut self, line: &str, statement: Statement) -> Result<(), RunError> {
+        let mut statements = self.end_block()?;
+        statements.push(statement);
+        self.running = Some(line.to_owned());
+        self.runner.prepare(&statements);
+        let (last, block) = statements.split_last().expect("added above");
+        block.iter().try_for_each(|statement| self.runner.run(statement))?;
+        let progress = self.runner.run_until_cancelled(last)?;
+        self.running = None;
+        Ok(match progress {
+            CommandProgress::Finished => self.keep(line),
+            CommandProgress::Cancelled { after } if last.command.name == "wait" => {
+                self.keep(format_args!("wait {after}  # Ctrl-C ended `{}`", last.canonical()))
+            }
+            CommandProgress::Cancelled { after } => {
+                self.keep(format_args!("{line}  # Ctrl-C ended this after {after}: the script does not repeat the run"))
+            }
+        }?)
     }
 
     /// Closes the open block, if there is one: writes its lines to the script, and returns its commands.
@@ -347,7 +375,7 @@ impl Session {
 
     /// Prints a text on the terminal.
     fn say(&self, text: &str) -> Result<(), SystemError> {
-        self.terminal.line(text)?;
+        self.terminal.line(fitted(text, &io::stdout()))?;
         self.terminal.flush()
     }
 

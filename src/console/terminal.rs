@@ -24,7 +24,7 @@ use nix::unistd::dup2_stdout;
 use rustyline::ExternalPrinter;
 
 use crate::base::{SystemError, limits};
-use crate::console::colour::{has_colours, message_line};
+use crate::console::colour::message;
 use crate::wire::printed;
 
 /// The time that the line editor may take to change the mode of the terminal, once it has started.
@@ -205,12 +205,10 @@ impl Printer {
 
     fn print(&self, stream: Stream, text: &str) -> io::Result<()> {
         // Parts of the text may come from other nodes, so control characters are escaped.
-        let lines = text.split('\n').map(printed::on_one_line);
+        let text = text.split('\n').map(printed::on_one_line).collect::<Vec<_>>().join("\n");
         let text = &match stream {
-            Stream::Err if has_colours(&io::stderr()) => {
-                lines.map(|line| message_line(&line)).collect::<Vec<_>>().join("\n")
-            }
-            Stream::Out | Stream::Err => lines.collect::<Vec<_>>().join("\n"),
+            Stream::Err => message(&text),
+            Stream::Out => text,
         };
         let last_line = self.screen.hold();
         // The lock is held until the line is written, so the prompt cannot appear in between. If the channel is full,

@@ -10,6 +10,8 @@ use std::process::ExitCode;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory as _, Parser, Subcommand};
 use splitbrain::base::{NodeName, Span, whole_number};
+use splitbrain::console::colour::exit_with;
+use splitbrain::experiment::HELP_WIDTH;
 use splitbrain::node;
 use splitbrain::protocol::PROTOCOLS;
 use splitbrain::realtime::console::{self, ClusterArguments, DebugArguments};
@@ -23,7 +25,7 @@ use splitbrain::realtime::options::NodeOptions;
 ///
 /// Without an id it speaks the node protocol on standard input and output, as a host of it expects (docs/node-protocol.md).
 #[derive(Parser)]
-#[command(name = "client", version, after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
+#[command(name = "client", version, term_width = HELP_WIDTH, after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
 struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
@@ -53,12 +55,12 @@ enum Command {
 
 const EXAMPLES: &str = "\
 Examples:
-  client 1                                   a client of three servers on this machine
+  client 1                                   a client of three servers here
   printf 'put \"a\" 1\\nget \"a\"\\n' | client 1   prints `success` and `1`
   client bench --clients 64 --duration 10s   load, and what came of it
 
-Exit codes: 0 it was told to leave, or its input has ended; 1 an operation of a load failed; 2 a mistake on the command line,
-or in a line of piped input; 3 a server sends it away; 4 its terminal or a file failed; 5 no answer within --timeout; 130
+Exit codes: 0 it was told to leave, or its input has ended; 1 an operation of a load failed; 2 a mistake on the command line, \
+or in a line of piped input; 3 a server sends it away; 4 its terminal or a file failed; 5 no answer within --timeout; 130 \
 interrupted.";
 
 /// Prints what is wrong with the command line, and exits. Users may type commands of the console there, which clap
@@ -69,7 +71,7 @@ fn refuse_arguments(error: &clap::Error) -> ! {
             let text = format!("`{typed}` is typed at the client's console, or piped: echo \"{typed} ...\" | client 1");
             Arguments::command().error(ErrorKind::ArgumentConflict, text).exit()
         }
-        _ => error.exit(),
+        _ => exit_with(error),
     }
 }
 

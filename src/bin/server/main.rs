@@ -8,6 +8,8 @@ use std::process::ExitCode;
 use clap::error::ErrorKind;
 use clap::{CommandFactory as _, Parser};
 use splitbrain::base::{NodeName, Verdict};
+use splitbrain::console::colour::exit_with;
+use splitbrain::experiment::HELP_WIDTH;
 use splitbrain::node;
 use splitbrain::protocol::{PROTOCOLS, Protocol};
 use splitbrain::realtime::console::{self, ClusterArguments, DebugArguments};
@@ -24,7 +26,7 @@ use splitbrain::wire::control::{PreVoteMode, ProtocolOptions, ReadMode};
 ///
 /// Without an id it speaks the node protocol on standard input and output, as a host of it expects (docs/node-protocol.md).
 #[derive(Parser)]
-#[command(name = "server", version, after_help = EXAMPLES)]
+#[command(name = "server", version, term_width = HELP_WIDTH, after_help = EXAMPLES)]
 struct Arguments {
     /// Which server this is
     #[arg(value_name = "ID", value_parser = console::server_number)]
@@ -58,15 +60,15 @@ struct Arguments {
 
 const EXAMPLES: &str = "\
 Examples:
-  server 1                                   one of three servers on this machine, at port 8001
-  server 2 --servers 5 --protocol raft       one of five, with Raft
-  server 1 --cluster lab.txt --delay 2s      one of those in a file, slow enough to watch
+  server 1                                one of three here, at port 8001
+  server 2 --servers 5 --protocol raft    one of five, with Raft
+  server 1 --cluster lab.txt --delay 2s   one of those in a file, slowed down
 
-Exit codes: 0 it was told to leave; 2 a mistake on the command line, or in a line of piped input; 4 its disk, its port or its
-terminal failed; 130 interrupted.";
+Exit codes: 0 it was told to leave; 2 a mistake on the command line, or in a line of piped input; 4 its disk, its port or \
+its terminal failed; 130 interrupted.";
 
 fn main() -> ExitCode {
-    let arguments = Arguments::parse();
+    let arguments = Arguments::try_parse().unwrap_or_else(|error| exit_with(&error));
     match arguments.id {
         Some(id) => console::exit(serve(id, arguments)),
         None if std::io::stdin().is_terminal() => {

@@ -27,6 +27,7 @@ use std::ops::ControlFlow;
 use std::process::ExitCode;
 
 use crate::base::{SystemError, Verdict};
+use crate::console::colour::standard_error;
 use crate::node::signals;
 use crate::realtime::engine::FatalError;
 use crate::realtime::options::NodeOptions;
@@ -132,7 +133,8 @@ impl Console {
 #[must_use]
 pub fn exit(result: Result<Verdict, FatalError>) -> ExitCode {
     let verdict = result.unwrap_or_else(|error| {
-        eprintln!("error: {error}");
+        // An error means that nobody reads standard error.
+        let _ = writeln!(standard_error(), "error: {error}");
         error.verdict()
     });
     signals::exit_code(verdict)
