@@ -497,6 +497,25 @@ fn a_script_that_judges_nothing_is_a_warning() {
     assert!(judged.starts_with("exit code: 0\n") && !judged.contains("warning"), "{judged}");
 }
 
+/// The file has an ending that `master test` does not look for. Merged results save and name it too.
+#[test]
+fn the_finding_of_a_planted_bug_names_the_command_that_shows_it() {
+    const PATH: &str = "scripts/found/gossip-never-stabilizes-1.planted";
+    let folder = tempfile::tempdir().expect("a folder");
+    let explore = |arguments: &[&str]| Run::start_in(folder.path(), &[&["explore"], arguments].concat(), "").end();
+    let search = ["--plant", "gossip-never-stabilizes", "--seeds", "1..2"];
+    for (file, shard) in [("1.json", "1/2"), ("2.json", "2/2")] {
+        let result = explore(&[&search[..], &["--shard", shard, "--format", "json"]].concat());
+        fs::write(folder.path().join(file), result.stdout).expect("our folder");
+    }
+    for arguments in [&search[..], &["merge", "."]] {
+        fs::remove_file(folder.path().join(PATH)).expect("the script was saved");
+        let said = golden(&explore(arguments));
+        let last = format!("\nsaved: {PATH}\nshow: master show --plant gossip-never-stabilizes {PATH}\n");
+        assert!(said.starts_with("exit code: 1\n") && said.contains(&last), "{said}");
+    }
+}
+
 #[test]
 fn what_cannot_be_explored() {
     let said = [
@@ -508,6 +527,8 @@ fn what_cannot_be_explored() {
         ["merge", "no"],
         ["--guided", "merge"],
         ["--out", "README.md"],
+        ["--shard", "0/3"],
+        ["mine.txt", "--guided"],
     ]
     .map(|[option, value]| golden(&Run::start(&["explore", option, value], "").end()));
     insta::assert_snapshot!(said.join("\n"));

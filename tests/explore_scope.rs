@@ -377,7 +377,10 @@ fn planted_bugs_are_found_with_scripts_that_fail_only_with_them() {
 
 #[test]
 fn a_finding_is_the_same_on_any_number_of_threads() {
-    let with = |jobs| explored(&format!("--plant gossip-never-stabilizes --scope --format json --jobs {jobs}"));
+    let folder = tempfile::tempdir().unwrap();
+    let out = folder.path().display();
+    let with =
+        |jobs| explored(&format!("--plant gossip-never-stabilizes --scope --format json --jobs {jobs} --out {out}"));
     let alone = with(1);
     assert!(alone.starts_with("exit code: 1") && alone.contains(r#""result":"fails""#), "{alone}");
     assert_eq!(alone, with(3));

@@ -19,6 +19,7 @@
 //! | `bad_scripts`, `bad_yaml` | messages about mistakes, which start nothing |
 //! | `failed_expectations`, `unanswered` | expectations that do not hold, and operations without an answer |
 //! | `golden_files`, `golden_runner` | golden files of snapshots; `master test` |
+//! | `terminal` | messages and progress fit a terminal; long waits are told; Ctrl-C ends a command of the prompt |
 //! | `record`, `replay`, `compare` | the record of a run, its replay, and protocols side by side |
 //! | `check`, `verify` | each check passes correct histories and clusters, and finds a planted bug |
 //! | `explore` | the search for schedules that fail, and short scripts for them |
@@ -54,6 +55,7 @@ mod fmt;
 mod help;
 mod piped_scripts;
 mod prompt;
+mod terminal;
 
 mod bad_scripts;
 mod bad_yaml;

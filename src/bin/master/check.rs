@@ -6,13 +6,12 @@ use std::path::{Path, PathBuf};
 
 use splitbrain::base::Verdict;
 use splitbrain::checker::{Budget, Guarantee, HistoryVerdict, ModelName, Question, judge, verdict_word};
-use splitbrain::cluster::Interruption;
 use splitbrain::console::{HISTORY, TRACE};
 use splitbrain::history::{HistoryError, SavedHistory, on_keys};
 use splitbrain::workload::{ConsistencyModel, MODELS, workloads_of};
 
 use crate::arguments::CheckArguments;
-use crate::common::{Failure, is_standard_input, print_for_reader, tell};
+use crate::common::{Failure, is_standard_input, listen, print_for_reader, prose, tell};
 
 /// The names of histories in a folder: those of a record, of Maelstrom and of Jepsen.
 const HISTORIES: [&str; 4] = [HISTORY, "history.edn", "history.txt", "jepsen.log"];
@@ -36,7 +35,7 @@ enum Promise {
 
 /// Judges each history, and prints the verdicts with their reasons. Returns the worst verdict.
 pub fn check(arguments: &CheckArguments) -> Result<Verdict, Failure> {
-    let interruption = Interruption::listen()?;
+    let interruption = listen()?;
     let is_over = || interruption.early_end().is_some();
     let options = CheckOptions::of(arguments, &is_over);
     let mut worst = Verdict::Passed;
@@ -44,16 +43,20 @@ pub fn check(arguments: &CheckArguments) -> Result<Verdict, Failure> {
         let path = history_in(path);
         let name = path.display();
         let limit = arguments.limits.limit(&interruption)?;
-        let judged = read(&path).and_then(|bytes| options.judge(&path, &String::from_utf8_lossy(&bytes)));
+        let reading = interruption.waits().begin(|| format!("the end of the history {name}; there is no limit"));
+        let bytes = read(&path);
+        drop(reading);
+        let checking = interruption.begin_wait(|| format!("the check of {name}"));
+        let judged = bytes.and_then(|bytes| options.judge(&path, &String::from_utf8_lossy(&bytes)));
         // The time limit is for one history. The next one gets a limit of its own.
-        drop(limit);
+        drop((checking, limit));
         if interruption.happened() {
             return Ok(Verdict::Interrupted);
         }
         match judged {
             Ok(parts) => {
                 for HistoryVerdict { verdict, text } in parts {
-                    print_for_reader(format!("{name}: {}: {text}\n", verdict_word(verdict)))?;
+                    print_for_reader(prose(&format!("{name}: {}: {text}\n", verdict_word(verdict))))?;
                     worst = worst.max(verdict);
                 }
             }

@@ -1,15 +1,16 @@
 //! Functions that several subcommands share: they read scripts, report errors, print, and start nodes.
 
 use std::fs;
-use std::io::{self, BufRead, BufReader, Read, Write as _};
+use std::io::{self, BufRead, BufReader, IsTerminal as _, Read, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::CommandFactory as _;
 use splitbrain::base::input_text::without_mark;
 use splitbrain::base::{SystemError, Verdict, limits};
-use splitbrain::cluster::{InMemory, Interruption, Processes, Removal, Spawner, TimeMode};
+use splitbrain::cluster::{InMemory, Interruption, Processes, Removal, Spawner, TimeMode, Waits};
 use splitbrain::console::colour::standard_error;
+use splitbrain::console::fitted;
 use splitbrain::experiment::{Script, Statement, TABLE};
 use splitbrain::golden::Mode;
 use splitbrain::script::{self, Diagnostic, DiagnosticReport, Notation, Source, nearest};
@@ -75,6 +76,11 @@ pub fn read_source(
         let is_whole = extent == Extent::Whole || can_be_read_again(path);
         if is_whole { read_to_end(input.take(bound)) } else { read_to_exit(input.take(bound), notation) }
     };
+    let waits = Waits::default();
+    if !can_be_read_again(path) {
+        announce(&waits)?;
+    }
+    let _wait = waits.begin(|| format!("the end of the script from {name}; there is no limit"));
     let result = match path.filter(|path| !is_standard_input(Some(path))) {
         Some(path) if !path.exists() => return Err(missing(&name)),
         Some(path) => fs::File::open(path).and_then(|file| read(&mut BufReader::new(file))),
@@ -147,6 +153,23 @@ pub fn run_statement(command: &str) -> String {
 /// Prints a line on standard error. A closed standard error is ignored.
 pub fn tell(text: impl std::fmt::Display) {
     let _ = writeln!(standard_error(), "{text}");
+}
+
+/// Listens for signals, and tells the user of long waits.
+pub fn listen() -> Result<Interruption, SystemError> {
+    let interruption = Interruption::listen()?;
+    announce(interruption.waits())?;
+    Ok(interruption)
+}
+
+/// Tells the user of long waits, if standard error is a terminal. A file must not depend on the speed of the machine.
+pub fn announce(waits: &Waits) -> Result<(), SystemError> {
+    if io::stderr().is_terminal() { waits.announce(|line| tell(line)) } else { Ok(()) }
+}
+
+/// Breaks a report between words, if standard output is a terminal.
+pub fn prose(text: &str) -> String {
+    fitted(text, &io::stdout())
 }
 
 /// Prints a text on standard output.

@@ -13,7 +13,7 @@ use splitbrain::script::{DiagnosticReport, Source};
 use splitbrain::trace::{Memory, Sink, Statistics};
 
 use crate::arguments::{CompareArguments, ReportFormat};
-use crate::common::{Extent, Failure, parse, print, read_source, remove_at_exit, spawner, tell, warn_of};
+use crate::common::{Extent, Failure, listen, parse, print, read_source, remove_at_exit, spawner, tell, warn_of};
 use crate::repeat::repeat_under_line;
 
 /// Compares protocols. Before the first run it checks that the script can run under each of them.
@@ -71,7 +71,7 @@ fn carry_out_under(
 ) -> Result<Comparison, SystemError> {
     let _orphans = if arguments.in_process { None } else { Some(Orphans::adopt()?) };
     // The signal handlers come before the first temporary folder, so that a signal does not leave one behind.
-    let interruption = Interruption::listen()?;
+    let interruption = listen()?;
     let mut comparison = Comparison::default();
     for protocol in protocols {
         let result = carry_out_once(arguments, script, (protocol, &interruption))?;

@@ -18,8 +18,8 @@ use splitbrain::protocol::{Protocol, raft};
 use tempfile::TempDir;
 
 use crate::arguments::{ExploreArguments, ExploreCommand, FaultsOf, WallLimits};
-use crate::common::{Extent, Failure, processes, read_source, remove_at_exit, run_statement, tell};
-use crate::findings::{check_out, file_word, print_report, save_found, verdict_of};
+use crate::common::{Extent, Failure, announce, processes, read_source, remove_at_exit, run_statement, tell};
+use crate::findings::{check_out, file_name, print_report, save_found, verdict_of};
 use crate::merge::merge_results;
 use crate::search_progress::SearchProgress;
 
@@ -40,6 +40,10 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, Failure> {
     let has_program = arguments.run.is_some() || arguments.script.is_some();
     let orphans = has_program.then(Orphans::adopt).transpose()?;
     let interruption = Interruption::listen()?;
+    // Schedules in memory never wait, and would pay for the notices in each command.
+    if has_program {
+        announce(interruption.waits())?;
+    }
     let _limit = arguments.wall_limit.map(|seconds| WallLimit::start(seconds, &interruption)).transpose()?;
     let folder = tempfile::tempdir().map_err(SystemError::while_trying(|| "make a temporary folder".to_owned()))?;
     let removal = remove_at_exit(folder.path(), &interruption);
@@ -173,7 +177,7 @@ impl Explored<'_> {
             keep: &|found| self.keep(found, arguments, &progress, interruption),
             is_over: &|| interruption.early_end().is_some(),
         });
-        progress.end();
+        drop(progress);
         let found = found.into_iter().collect::<Result<_, _>>()?;
         let part =
             SearchedPart { release: SearchedPart::release(), search: search_line(arguments, self), seeds, findings };
@@ -248,7 +252,7 @@ impl Explored<'_> {
                 tell(format_args!("warning: the script of seed {seed} is only printed: {error}"));
                 None
             }
-            saved => saved?,
+            saved => Some(saved?),
         };
         Ok(ReportedSchedule { saved, ..found })
     }
@@ -274,15 +278,13 @@ impl Explored<'_> {
         Ok(())
     }
 
-    /// Saves a script that fails, and returns its path. Scripts for planted bugs are not saved, because without the bug
-    /// they pass.
-    fn save(&self, folder: &Path, found: &ReportedSchedule) -> Result<Option<PathBuf>, Failure> {
+    /// Saves a script that fails, and returns its path.
+    fn save(&self, folder: &Path, found: &ReportedSchedule) -> Result<PathBuf, Failure> {
         let name = match self {
-            Self::Protocol { servers, .. } if servers.bug.is_some() => return Ok(None),
-            Self::Protocol { servers, .. } => format!("{}-{}", servers.protocol.name, file_word(&found.kind)),
-            Self::Program { schedule, .. } => schedule.name().to_owned(),
+            Self::Protocol { servers, .. } => file_name(*servers, found, found.seed),
+            Self::Program { schedule, .. } => format!("{}-{}.txt", schedule.name(), found.seed),
         };
-        save_found(folder, &format!("{name}-{}", found.seed), found).map(Some)
+        save_found(folder, Path::new(&name), found)
     }
 }
 

@@ -15,8 +15,9 @@ use splitbrain::explore::{
 use splitbrain::protocol::{Protocol, raft};
 
 use crate::arguments::{ExploreArguments, ReportFormat};
-use crate::common::{Failure, print, tell};
-use crate::findings::{check_out, file_word, save_found, text_of_finding};
+use crate::common::{Failure, print, prose, tell};
+use crate::findings::{check_out, file_name, save_found, text_of_finding};
+use crate::search_progress::ProgressLine;
 
 /// Searches a scope, and prints what is known of it then.
 pub fn explore_scope(scope: Scope, arguments: &ExploreArguments) -> Result<Verdict, Failure> {
@@ -29,18 +30,23 @@ pub fn explore_scope(scope: Scope, arguments: &ExploreArguments) -> Result<Verdi
     let view = StateView::of_included(servers);
     let subject = ScopeSubject { servers, view, invariants: &[], interruption: &interruption, at_end: &|_| {} };
     let jobs = arguments.jobs.or_else(|| available_parallelism().ok()).map_or(1, NonZeroUsize::get);
-    let report =
-        |ScopeProgress { schedules, states, .. }| tell(format_args!("so far: {states} states, {schedules} schedules"));
+    let progress = ProgressLine::begin();
+    let report = |ScopeProgress { schedules, states, .. }| {
+        progress.update(|_| vec![format!("so far: {states} states"), format!("{schedules} schedules")]);
+    };
     // The flaw contains the message of a server that panics, so nothing has to be printed at the panic.
     std::panic::set_hook(Box::new(|_| {}));
     let outcome = search_scope(&ScopeSearch { scope, subject, jobs, report: &report });
-    drop(std::panic::take_hook());
+    drop((std::panic::take_hook(), progress));
     let found = match &outcome.end {
         ScopeEnd::Fails(found) => Some(saved(found, servers, &arguments.out)?),
         ScopeEnd::Holds | ScopeEnd::Incomplete(_) => None,
     };
     print(match arguments.format {
-        ReportFormat::Human => found.as_ref().map(text_of_finding).unwrap_or_default() + &outcome.summary(),
+        ReportFormat::Human => {
+            let finding = found.as_ref().map(|found| text_of_finding("", found, arguments.plant.as_deref()));
+            finding.unwrap_or_default() + &prose(&outcome.summary())
+        }
         ReportFormat::Json => json_of(&outcome, found.as_ref()),
     })?;
     Ok(match outcome.verdict() {
@@ -49,15 +55,12 @@ pub fn explore_scope(scope: Scope, arguments: &ExploreArguments) -> Result<Verdi
     })
 }
 
-/// Saves a script that fails. Scripts for planted bugs are not saved, because without the bug they pass.
+/// Saves a script that fails.
 fn saved(found: &FailingSchedule, servers: ServersUnderTest, folder: &Path) -> Result<ReportedSchedule, Failure> {
     let mut found = ReportedSchedule::new(found.clone(), None);
-    if servers.bug.is_none() {
-        let name = format!("{}-{}-scope", servers.protocol.name, file_word(&found.kind));
-        match save_found(folder, &name, &found) {
-            Err(Failure::Environment(error)) => tell(format_args!("warning: the script is only printed: {error}")),
-            path => found.saved = Some(path?),
-        }
+    match save_found(folder, Path::new(&file_name(servers, &found, "scope")), &found) {
+        Err(Failure::Environment(error)) => tell(format_args!("warning: the script is only printed: {error}")),
+        path => found.saved = Some(path?),
     }
     Ok(found)
 }

@@ -1,14 +1,15 @@
 //! Prints the findings of `master explore`, and saves them as scripts.
 
+use std::fmt::Display;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use splitbrain::base::{SystemError, Verdict, shell_word};
-use splitbrain::explore::{ReportedSchedule, SearchReport};
+use splitbrain::explore::{ReportedSchedule, SearchReport, ServersUnderTest};
 
 use crate::arguments::ReportFormat;
-use crate::common::{Failure, print};
+use crate::common::{Failure, print, prose};
 
 /// Prints the result of a search.
 pub fn print_report(report: &SearchReport, format: ReportFormat) -> Result<Verdict, Failure> {
@@ -28,6 +29,9 @@ pub fn verdict_of(report: &SearchReport) -> Verdict {
 }
 
 fn text_of(report: &SearchReport) -> String {
+    // Merged results have no command line but the one in the report.
+    let plant = report.search.strip_prefix("master explore --plant ").and_then(|rest| rest.split(' ').next());
+    let text_of_flaw = |found: &ReportedSchedule| text_of_finding(&format!("seed {}: ", found.seed), found, plant);
     let mut text: String = report.found.iter().map(text_of_flaw).collect();
     if !report.found_later.is_empty() {
         text.push_str("Shards that went on have found more:\n\n");
@@ -42,12 +46,10 @@ fn text_of(report: &SearchReport) -> String {
     text + &format!("schedules: {schedules}{of_all}, found: {found}, states: {states}\ndigest: {}\n", report.digest())
 }
 
-fn text_of_flaw(found: &ReportedSchedule) -> String {
-    format!("seed {}: {}", found.seed, text_of_finding(found))
-}
-
-/// Returns what is wrong, the script that shows it, and the commands that repeat it.
-pub fn text_of_finding(ReportedSchedule { text, script, repeated, saved, .. }: &ReportedSchedule) -> String {
+/// Returns what is wrong behind `label`, the script that shows it, and the commands that repeat it. `plant` is the name of
+/// the planted bug, if there is one.
+pub fn text_of_finding(label: &str, found: &ReportedSchedule, plant: Option<&str>) -> String {
+    let ReportedSchedule { text, script, repeated, saved, .. } = found;
     let repeated = repeated.map(|count| format!("It has failed in {count}: its program runs by the wall clock.\n"));
     let repeated = repeated.unwrap_or_default();
     let kills_program = script.contains("\nrun ") && script.contains("\nkill ");
@@ -56,16 +58,30 @@ pub fn text_of_finding(ReportedSchedule { text, script, repeated, saved, .. }: &
     } else {
         ""
     };
-    let Some(path) = saved.as_deref().map(shell_word) else {
-        return format!("{text}\n\n{script}\n{repeated}{hint}");
+    let body = |text: &str| {
+        format!("{}\n\n{script}\n{}", prose(&format!("{label}{text}")), prose(&format!("{repeated}{hint}")))
+    };
+    let Some(path) = saved.as_deref().map(shell_word) else { return body(text) };
+    let (repeat, show) = match plant {
+        // `master` runs the correct servers, which pass the script.
+        Some(bug) => (String::new(), format!("master show --plant {bug} {path}")),
+        None => (format!("repeat: master -v {path}\n"), format!("master show {path}")),
     };
     // The evidence of an impossible answer names the command that shows what led to it.
-    let text = text.replace("master show SCRIPT", &format!("master show {path}"));
-    format!("{text}\n\n{script}\n{repeated}{hint}saved: {path}\nrepeat: master -v {path}\nshow: master show {path}\n\n")
+    format!("{}saved: {path}\n{repeat}show: {show}\n\n", body(&text.replace("master show SCRIPT", &show)))
+}
+
+/// Returns the name of the file for a finding in included servers. `origin` is the seed, or another word for the search.
+pub fn file_name(servers: ServersUnderTest, found: &ReportedSchedule, origin: impl Display) -> String {
+    match servers.bug {
+        // Without the bug the script passes, so it gets an ending that `master test` does not look for.
+        Some(bug) => format!("{}-{origin}.planted", bug.name),
+        None => format!("{}-{}-{origin}.txt", servers.protocol.name, file_word(&found.kind)),
+    }
 }
 
 /// Returns the first words of a text in a form that is safe for a file name.
-pub fn file_word(text: &str) -> String {
+fn file_word(text: &str) -> String {
     let words = text.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
     words.take(8).collect::<Vec<_>>().join("-").to_lowercase()
 }
@@ -81,7 +97,7 @@ pub fn check_out(folder: &Path) -> Result<(), Failure> {
 
 /// Saves a script that fails, and returns its path. The first line describes the failure, and how often it occurs if
 /// not always.
-pub fn save_found(folder: &Path, name: &str, found: &ReportedSchedule) -> Result<PathBuf, Failure> {
+pub fn save_found(folder: &Path, name: &Path, found: &ReportedSchedule) -> Result<PathBuf, Failure> {
     let ReportedSchedule { text: flaw, repeated, script, .. } = found;
     // A text such as `broadcast is not valid:` has its reason in the second line.
     let is_long = flaw.lines().next().is_some_and(|first| first.ends_with(':'));
@@ -92,10 +108,12 @@ pub fn save_found(folder: &Path, name: &str, found: &ReportedSchedule) -> Result
 
 /// Writes a text to a new file in a folder, and returns its path. If a file with the same text exists, that one is
 /// used.
-fn save_new(folder: &Path, name: &str, text: &str) -> Result<PathBuf, Failure> {
+fn save_new(folder: &Path, name: &Path, text: &str) -> Result<PathBuf, Failure> {
+    let (stem, ending) =
+        (name.file_stem().unwrap_or_default().display(), name.extension().unwrap_or_default().display());
     let path_of = |number: u32| match number {
-        1 => folder.join(format!("{name}.txt")),
-        _ => folder.join(format!("{name}-{number}.txt")),
+        1 => folder.join(name),
+        _ => folder.join(format!("{stem}-{number}.{ending}")),
     };
     fs::create_dir_all(folder).map_err(SystemError::while_trying(|| format!("make {}", folder.display())))?;
     for number in 1.. {

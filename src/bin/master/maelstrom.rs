@@ -14,7 +14,7 @@ use crate::arguments::{LatencyDistribution, MaelstromArguments};
 use crate::common::{Failure, print, run_statement, tell};
 use crate::run_written;
 
-/// Runs tests until one does not pass, and prints the script of the last one.
+/// Runs tests until one does not pass, and prints the script of the last one, and then the verdict.
 pub fn maelstrom(arguments: &MaelstromArguments) -> Result<Verdict, Failure> {
     let MaelstromArguments { seed: first, test_count, .. } = *arguments;
     let last = first.saturating_add(test_count - 1).min(limits::GREATEST_SEED);
@@ -25,11 +25,20 @@ pub fn maelstrom(arguments: &MaelstromArguments) -> Result<Verdict, Failure> {
         let script = script_of(arguments, seed)?;
         let verdict = run_test(arguments, &script)?;
         if verdict != Verdict::Passed || seed == last {
-            print(format!("\nThe same run as a script:\n\n{script}"))?;
+            // The verdict is a comment, so that all lines behind the heading can be saved as a script.
+            print(format!("\nThe same run as a script:\n\n{script}\n# verdict: {}\n", in_words(verdict)))?;
             return Ok(verdict);
         }
     }
     unreachable!("there is at least one test")
+}
+
+fn in_words(verdict: Verdict) -> &'static str {
+    match verdict {
+        Verdict::Passed | Verdict::Failed | Verdict::Undecided | Verdict::Interrupted => verdict.name(),
+        Verdict::NodeFault => "failed, a node died or broke the protocol",
+        Verdict::Environment | Verdict::Mistake => "none, the test could not be carried out",
+    }
 }
 
 fn run_test(arguments: &MaelstromArguments, script: &str) -> Result<Verdict, Failure> {

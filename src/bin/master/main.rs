@@ -31,9 +31,9 @@ use std::process::ExitCode;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory as _, Parser as _};
 use mimalloc::MiMalloc;
-use splitbrain::base::{SystemError, Verdict};
+use splitbrain::base::{SystemError, Verdict, shell_word};
 use splitbrain::cluster::{Interruption, Orphans};
-use splitbrain::console::colour::{has_colours, standard_error, transcript_sink};
+use splitbrain::console::colour::{exit_with, has_colours, standard_error, transcript_sink};
 use splitbrain::console::{RecordDestination, RecordError, RunRecord, prompt, redirect_output_to_terminal};
 use splitbrain::experiment::{
     OnFinding, OutputForm, PlainOutput, RunOptions, ScriptOutcome, SnapshotOutput, check, own_program, run_script,
@@ -47,8 +47,8 @@ use splitbrain::trace::{ConnectionCounts, Observer, PacketCapture, PacketLog, Si
 use answers::broken_promise;
 use arguments::{MaelstromCommand, MasterArguments, MasterCommand, RunArguments, ShownPackets};
 use common::{
-    Extent, Failure, is_foreign, is_standard_input, mode, name_of, parse, read_source, remove_at_exit, spawner, tell,
-    warn_of,
+    Extent, Failure, is_foreign, is_standard_input, listen, mode, name_of, parse, read_source, remove_at_exit, spawner,
+    tell, warn_of,
 };
 use repeat::{can_be_read_again, record_line, repeat_line};
 
@@ -93,27 +93,35 @@ fn main() -> ExitCode {
     signals::exit_code(verdict)
 }
 
-/// Prints what is wrong with the command line, and exits. With `master *.txt` the shell passes several scripts, and
-/// clap takes the second one for an unknown subcommand.
+/// Prints what is wrong with the command line, and exits.
 fn refuse_arguments(error: &clap::Error) -> ! {
+    let Some(advice) = advice_on_script(error) else { exit_with(error) };
+    tell(format_args!("error: {advice}"));
+    std::process::exit(i32::from(Verdict::Mistake.exit_code()))
+}
+
+/// Explains a script that clap takes for an unknown subcommand: the second one of `master *.txt`, or that of
+/// `master explore SCRIPT`.
+fn advice_on_script(error: &clap::Error) -> Option<String> {
     const SCRIPT: &str = "[SCRIPT]";
+    let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else { return None };
+    if std::env::args_os().nth(1).is_some_and(|command| command == "explore") {
+        let path = Path::new(word);
+        return (path.extension().is_some() || path.is_file())
+            .then(|| format!("a script to explore follows an option: `master explore --script {}`", shell_word(path)));
+    }
     let follows_script = match error.get(ContextKind::PriorArg) {
         Some(ContextValue::String(prior)) => prior == SCRIPT,
         Some(ContextValue::Strings(prior)) => prior.iter().any(|prior| prior == SCRIPT),
         _ => false,
     };
-    if let (ErrorKind::ArgumentConflict, Some(ContextValue::String(second))) =
-        (error.kind(), error.get(ContextKind::InvalidSubcommand))
-        && follows_script
-        && !MasterArguments::command().get_subcommands().any(|known| known.get_name() == second)
-    {
-        tell(format_args!(
-            "error: master runs one script, and `{second}` is a second one; run each by itself, or all below a folder with \
+    let is_subcommand = MasterArguments::command().get_subcommands().any(|known| known.get_name() == word);
+    (error.kind() == ErrorKind::ArgumentConflict && follows_script && !is_subcommand).then(|| {
+        format!(
+            "master runs one script, and `{word}` is a second one; run each by itself, or all below a folder with \
              `master test`"
-        ));
-        std::process::exit(i32::from(Verdict::Mistake.exit_code()));
-    }
-    error.exit()
+        )
+    })
 }
 
 /// Runs a script, or the prompt if standard input is a terminal and there is no script.
@@ -294,7 +302,7 @@ fn recorded(
     }
     let orphans = if arguments.in_process { None } else { Some(Orphans::adopt()?) };
     // The signal handlers come before the temporary folder, so that a signal does not leave it behind.
-    let interruption = Interruption::listen()?;
+    let interruption = listen()?;
     let record = RunRecord::begin(&destination(arguments, source)).map_err(|error| match error {
         RecordError::Environment(error) => Failure::Environment(error),
         RecordError::NotEmpty { .. }

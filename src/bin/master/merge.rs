@@ -1,7 +1,7 @@
 //! `master explore merge`: merges the results of all shards of a search.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde_json::Deserializer;
 use serde_json::value::RawValue;
@@ -24,8 +24,7 @@ pub fn merge_results(arguments: &MergeArguments) -> Result<Verdict, Failure> {
     let mistake = |error| Failure::Mistake(format!("error: {}: {error}", folder.display()));
     let mut report = merge(&files).map_err(mistake)?;
     for found in report.found.iter_mut().chain(&mut report.found_later) {
-        // Scripts for planted bugs have no path, because they are never saved.
-        let name = found.saved.as_ref().and_then(|path| path.file_stem()?.to_str().map(str::to_owned));
+        let name = found.saved.as_ref().and_then(|path| path.file_name().map(PathBuf::from));
         if let Some(name) = name {
             found.saved = Some(save_found(&arguments.out, &name, found)?);
         }

@@ -4,13 +4,13 @@ use std::fmt::Display;
 use std::io::BufRead;
 
 use splitbrain::base::{SystemError, Verdict};
-use splitbrain::cluster::{self, Interruption, Orphans, ReplayStop, TimeMode, TraceReplay};
+use splitbrain::cluster::{self, Orphans, ReplayStop, TimeMode, TraceReplay};
 use splitbrain::console::TRACE;
 use splitbrain::realtime::recording::{self, RecordingEnd, RecordingReplay, ReplayMismatch};
 use splitbrain::trace::Ending;
 
 use crate::arguments::ReplayArguments;
-use crate::common::{Failure, open_trace, print, remove_at_exit, spawner, tell};
+use crate::common::{Failure, listen, open_trace, print, prose, remove_at_exit, spawner, tell};
 
 /// Replays a recording, or the trace in a file or in the folder of a record. Prints whether the nodes behaved as
 /// before.
@@ -33,7 +33,7 @@ fn replay_trace<T: BufRead>(
     arguments: &ReplayArguments,
 ) -> Result<Verdict, Failure> {
     let _orphans = if arguments.in_process { None } else { Some(Orphans::adopt()?) };
-    let interruption = Interruption::listen()?;
+    let interruption = listen()?;
     let _limit = arguments.limits.limit(&interruption)?;
     let replay = |time: TimeMode| {
         let nodes = tempfile::tempdir().map_err(SystemError::while_trying(|| "make a temporary folder".to_owned()))?;
@@ -68,7 +68,7 @@ fn replay_trace<T: BufRead>(
                     ("\nthe trace has no end: what came after is not there".to_owned(), Verdict::Undecided)
                 }
             };
-            print(format!("{name}: {steps} of {nodes}, the same again{end}\n"))?;
+            print(prose(&format!("{name}: {steps} of {nodes}, the same again{end}\n")))?;
             Ok(verdict)
         }
         Err(stop) => {
@@ -98,6 +98,6 @@ fn replay_recording(name: &impl Display, file: impl BufRead) -> Result<Verdict, 
         RecordingEnd::Panicked => "\nthe node's own code fails at the last input".to_owned(),
     };
     let node = node.in_words();
-    print(format!("{name}: {inputs} inputs and {outputs} outputs of {node}, the same again{how}\n"))?;
+    print(prose(&format!("{name}: {inputs} inputs and {outputs} outputs of {node}, the same again{how}\n")))?;
     Ok(if end == RecordingEnd::Panicked { Verdict::NodeFault } else { Verdict::Passed })
 }

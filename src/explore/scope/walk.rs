@@ -21,7 +21,7 @@ const MOST_TRANSITIONS: usize = 300;
 /// How many schedules are collected before they are executed.
 const BATCH: usize = 256;
 /// After how many states the progress is reported.
-const STATES_BETWEEN_REPORTS: u64 = 1_000_000;
+const STATES_BETWEEN_REPORTS: u64 = 1_000;
 
 /// The options of the search of a scope.
 #[derive(Clone, Copy)]

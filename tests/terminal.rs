@@ -1,0 +1,201 @@
+//! Tests what `master` shows on a terminal that has a width: messages, progress, long waits, and Ctrl-C at the prompt.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use crate::binary::{Run, master_in};
+use crate::maelstrom::is_there;
+use crate::pseudo_terminal::seen::Seen;
+
+const CTRL_C: &str = "\u{3}";
+/// Moves the cursor to the beginning of its line, and erases the line.
+const ERASE: &str = "\r\u{1b}[K";
+
+/// Starts a line of the shell on a terminal with so many columns. `$0` is `master`.
+fn on_a_terminal(columns: usize, folder: &Path, line: &str) -> Seen {
+    let mut shell = Command::new("sh");
+    shell.args(["-c", &format!("stty cols {columns} rows 24; {line}"), env!("CARGO_BIN_EXE_master")]);
+    Seen::start("xterm", shell.current_dir(folder).env("TMPDIR", folder))
+}
+
+/// Returns all that a line of the shell shows.
+fn shown(columns: usize, folder: &Path, line: &str) -> String {
+    let mut seen = on_a_terminal(columns, folder, &format!("{line}; echo THE-END"));
+    seen.wait_for("THE-END");
+    seen.text.split("THE-END").next().unwrap_or_default().replace("\r\n", "\n")
+}
+
+fn folder_with(files: &[(&str, &str)]) -> TempDir {
+    let folder = tempfile::tempdir().expect("a folder");
+    for (name, text) in files {
+        fs::write(folder.path().join(name), text).expect("our folder");
+    }
+    folder
+}
+
+/// Types a line at the prompt, and waits for a part of its answer.
+fn enter(seen: &mut Seen, line: &str, answer: &str) {
+    seen.wait_for("> ");
+    seen.press(&format!("{line}\r"));
+    seen.wait_for(answer);
+}
+
+#[test]
+fn messages_are_broken_between_words_on_a_terminal_and_nowhere_else() {
+    const COLUMNS: usize = 50;
+    let script = "cluster servers=3 clients=1 protocol=raft\npartition s1 | s2 | s3\nput c1 a 1\nstabilize\n";
+    let folder = folder_with(&[("fails.txt", script), ("mistake.txt", "cluster servers=1\nwait 1h\n")]);
+    for arguments in ["--out record --force --trace-hash fails.txt", "mistake.txt", "explore --shard 0/3"] {
+        let seen = shown(COLUMNS, folder.path(), &format!("$0 {arguments}; $0 {arguments} 2> file"));
+        // A note on a slow run is shown on the terminal only.
+        if seen.contains("note: waiting") {
+            continue;
+        }
+        let written = fs::read_to_string(folder.path().join("file")).expect("a file");
+        let (commands, prose): (Vec<_>, Vec<_>) = seen.lines().partition(|line| line.starts_with("repeat: "));
+        assert!(prose.iter().all(|line| line.chars().count() <= COLUMNS), "{seen}");
+        assert!(commands.iter().all(|command| written.lines().any(|line| line == *command)), "{seen}");
+        assert!(written.lines().count() < seen.lines().count(), "{written}");
+        let words = |text: &'_ str| text.split_whitespace().filter(|word| *word != "|").collect::<Vec<_>>().join(" ");
+        assert_eq!(words(&seen), words(&written));
+    }
+}
+
+#[test]
+fn a_transcript_keeps_its_lines_except_for_warnings() {
+    let value = "long".repeat(12);
+    let script = format!("cluster servers=1 clients=1\nput c1 a {value}\nkill s1\nkill s1\n");
+    let seen = shown(30, folder_with(&[("a.txt", &script)]).path(), "$0 -v --in-process a.txt");
+    assert!(seen.contains(&format!(" put c1 a {value}\n")), "{seen}");
+    assert!(seen.contains("         ! server 1 is already\n             dead\n"), "{seen}");
+}
+
+#[test]
+fn progress_stays_in_one_line_and_is_erased_before_the_report() {
+    const COLUMNS: usize = 44;
+    for (arguments, progress, report) in [
+        ("--seeds 1..100000000", "schedules, found: 0", "messages "),
+        ("--scope servers=5,operations=4,faults=4", "so far: ", "scope "),
+    ] {
+        let folder = folder_with(&[]);
+        let mut seen = on_a_terminal(COLUMNS, folder.path(), &format!("exec $0 explore --jobs 1 {arguments}"));
+        seen.wait_for(progress);
+        seen.signal("INT");
+        seen.wait_for(&format!("{ERASE}{report}"));
+        seen.assert_left(130);
+        let (updates, _) = seen.text.rsplit_once(ERASE).expect("waited for");
+        assert!(updates.split(ERASE).all(|line| line.len() < COLUMNS && !line.contains('\n')), "{updates:?}");
+    }
+}
+
+#[test]
+fn the_last_line_of_a_test_for_maelstrom_is_its_verdict() {
+    if !is_there("python3") {
+        return;
+    }
+    let program = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/maelstrom/workloads.py");
+    for (bug, verdict) in [("", "passed"), ("trims", "failed")] {
+        let folder = folder_with(&[]);
+        let test =
+            format!("$0 maelstrom test -w echo --time-limit 2 --node-count 1 --bin python3 '{program}' echo {bug}");
+        let seen = shown(80, folder.path(), &test);
+        assert!(seen.ends_with(&format!("\n# verdict: {verdict}\n")), "{seen}");
+        assert_eq!(seen.contains("\nshow: master show "), verdict == "failed", "{seen}");
+        // All lines behind the heading are still a script.
+        let (_, script) = seen.split_once("as a script:\n").expect("the heading");
+        assert_eq!(Run::start(&[], script).end().status.success(), verdict == "passed");
+    }
+}
+
+#[test]
+fn a_long_wait_says_what_it_waits_for() {
+    let folder = folder_with(&[
+        ("hangs.txt", "run \"sleep 1000\"\njoinServer s1\n"),
+        ("deaf.txt", "run \"sleep 1000\"\nnodes 1\n"),
+        ("long.txt", "cluster servers=3 protocol=raft\nwait 10000min\n"),
+    ]);
+    let waits = [
+        ("exec $0 --step-limit 900 hangs.txt", "s1 to finish a step; the limit is 900 s (--step-limit)"),
+        ("exec $0 --time wall deaf.txt", "n0 to answer `init`; the limit is 60s"),
+        (
+            "exec $0 --in-process --wall-limit 900 long.txt",
+            "`wait 600000s` (long.txt:2); the limit is 900 s (--wall-limit)",
+        ),
+        ("mkfifo pipe; exec $0 <> pipe", "the end of the script from standard input; there is no limit"),
+    ];
+    // All wait at the same time.
+    for (mut seen, awaited) in waits.map(|(line, awaited)| (on_a_terminal(100, folder.path(), line), awaited)) {
+        seen.wait_for(&format!("note: waiting for {awaited}\r\n"));
+        seen.press(CTRL_C);
+        seen.assert_left(130);
+    }
+}
+
+/// The recorded script waits for as long as the command did, and so repeats the run.
+#[test]
+fn ctrl_c_ends_a_wait_and_the_cluster_stays() {
+    let folder = folder_with(&[]);
+    let mut seen = on_a_terminal(80, folder.path(), "exec $0 --out typed");
+    enter(&mut seen, "cluster servers=3 clients=1 protocol=raft", "started");
+    enter(&mut seen, "put c1 a 1", "success");
+    enter(&mut seen, "wait 10000min", "note: waiting for ");
+    seen.press(CTRL_C);
+    seen.wait_for("the cluster stays");
+    enter(&mut seen, "kill s1", "killed s1");
+    enter(&mut seen, "restart s1", "restarted s1");
+    enter(&mut seen, "get c1 a", "a:1\r\n");
+    enter(&mut seen, "exit", "");
+    seen.assert_left(0);
+    let repeated = master_in(folder.path()).args(["-v", "--in-process", "typed/script.txt"]).output().expect("master");
+    let typed = fs::read_to_string(folder.path().join("typed/transcript.txt")).expect("a transcript");
+    let without_wait = |text: &str| -> Vec<String> {
+        text.lines().filter(|line| !line.contains(" wait ") && !line.contains("Ctrl-C")).map(str::to_owned).collect()
+    };
+    assert_eq!(without_wait(&String::from_utf8_lossy(&repeated.stdout)), without_wait(&typed));
+}
+
+#[test]
+fn after_ctrl_c_in_another_command_the_script_says_that_it_does_not_repeat_the_run() {
+    let folder = folder_with(&[]);
+    let mut seen = on_a_terminal(80, folder.path(), "exec $0 --out typed");
+    enter(&mut seen, "cluster servers=3 clients=1 protocol=raft", "started");
+    enter(&mut seen, "workload lin-kv time=10000min", "ok\r\n");
+    enter(&mut seen, "require ok > 1", "note: waiting for ");
+    seen.press(CTRL_C);
+    seen.wait_for("the cluster stays");
+    enter(&mut seen, "put c1 a 1", "success");
+    seen.wait_for("> ");
+    seen.signal("TERM");
+    assert_eq!(seen.end().code(), Some(130));
+    let script = fs::read_to_string(folder.path().join("typed/script.txt")).expect("a script");
+    assert!(script.contains("\nrequire ok > 1  # Ctrl-C ended this after "), "{script}");
+    assert!(script.ends_with(": the script does not repeat the run\nput c1 a 1\n"), "{script}");
+}
+
+#[test]
+fn a_second_ctrl_c_ends_the_run_with_a_node_that_hangs() {
+    const HANGS_BEHIND_INIT: &str = r#"read line
+echo '{"src":"s1","dest":"master","body":{"type":"init_ok","in_reply_to":1,"lockstep":1}}'
+echo '{"src":"s1","dest":"clock","body":{"type":"done","step":1}}'
+echo $$ > "$1"
+exec sleep 1000
+"#;
+    let folder = folder_with(&[("node.sh", HANGS_BEHIND_INIT)]);
+    let [node, process] = ["node.sh", "process"].map(|name| folder.path().join(name));
+    let mut seen = on_a_terminal(200, folder.path(), "exec $0 --out typed");
+    enter(&mut seen, &format!("run \"sh {} {}\"", node.display(), process.display()), "ok\r\n");
+    enter(&mut seen, "cluster servers=1 clients=1", "started");
+    enter(&mut seen, "put c1 a 1", "note: waiting for s1 to finish a step");
+    seen.press(CTRL_C);
+    seen.wait_for("Ctrl-C again ends the run");
+    seen.press(CTRL_C);
+    seen.wait_for("error: interrupted: every node was ended");
+    seen.assert_left(130);
+    let process = fs::read_to_string(process).expect("the node has written it");
+    assert!(!Path::new("/proc").join(process.trim()).exists(), "the node is left");
+    let script = fs::read_to_string(folder.path().join("typed/script.txt")).expect("a script");
+    assert!(script.ends_with("\nput c1 a 1\n"), "{script}");
+}
