@@ -11,6 +11,8 @@ use std::process::ExitCode;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory as _, Parser, Subcommand};
 use splitbrain::base::{NodeName, Span, whole_number};
+use splitbrain::console::colour::exit_with;
+use splitbrain::experiment::HELP_WIDTH;
 use splitbrain::node;
 use splitbrain::protocol::PROTOCOLS;
 use splitbrain::realtime::console::{self, ClusterArguments, DebugArguments};
@@ -24,7 +26,7 @@ use splitbrain::realtime::options::NodeOptions;
 ///
 /// Without an id it speaks the node protocol on standard input and output, as a host of it expects (docs/node-protocol.md).
 #[derive(Parser)]
-#[command(name = "client", version, after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
+#[command(name = "client", version, term_width = HELP_WIDTH, after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
 struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
@@ -76,7 +78,7 @@ fn refuse_arguments(error: &clap::Error) -> ! {
             let text = format!("`{typed}` is typed at the client's console, or piped: echo \"{typed} ...\" | client 1");
             Arguments::command().error(ErrorKind::ArgumentConflict, text).exit()
         }
-        _ => error.exit(),
+        _ => exit_with(error),
     }
 }
 
