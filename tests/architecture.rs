@@ -34,7 +34,7 @@ const MODULES: &[Module] = &[
     module("script", 1, &[]),
     module("gateway", 1, &[]),
     module("history", 1, &["trace"]),
-    module("checker", 1, &["history"]),
+    module("checker", 1, &["history", "trace"]),
     module("workload", 1, &["checker", "history", "trace"]),
     module("node", 2, &[]),
     module("supervisor", 2, &["node"]),

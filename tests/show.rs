@@ -4,10 +4,11 @@ use std::fs;
 use std::process::Command;
 
 use serde_json::Value as Json;
-use splitbrain::diagram::{Fate, read_diagram};
+use splitbrain::diagram::{Diagram, Fate, NoteKind, read_diagram};
 use splitbrain::trace::is_heartbeat;
 
-use crate::binary::golden;
+use crate::binary::{Run, golden};
+use crate::maelstrom::is_there;
 
 /// Returns what `master` prints with these arguments.
 fn said(words: &[&str]) -> String {
@@ -81,6 +82,128 @@ fn a_record_is_shown_as_its_run() {
     let run = Command::new(env!("CARGO_BIN_EXE_master")).args([script, "--out"]).arg(&record).output().unwrap();
     assert!(run.status.success());
     assert_eq!(said(&["show", record.to_str().unwrap()]), said(&["show", script]));
+}
+
+/// Returns the picture of a script.
+fn picture(script: &str, options: &[&str]) -> String {
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("run.svg");
+    let said = shown(script, &[options, &["--svg", file.to_str().expect("UTF-8")]].concat());
+    fs::read_to_string(file).unwrap_or(said)
+}
+
+const STALE_READ: &str = "cluster servers=2 clients=2\nput c1 color green\nput c1 size 3\nstabilize\ncut s1 -> s2\n\
+    put c1 color <red>\nexpect get c2 color == <red>\n";
+
+#[test]
+fn a_failed_run_begins_with_its_verdict() {
+    insta::assert_snapshot!(shown(STALE_READ, &["--from", "5ms"]));
+}
+
+#[test]
+fn a_picture_of_the_past_of_an_answer_has_the_verdict_and_the_fault_and_nothing_else() {
+    let picture = picture(STALE_READ, &["--why", "get c2 color"]);
+    let texts = picture.lines().filter_map(|line| line.strip_suffix("</text>")?.split_once('>')).map(|(_, text)| text);
+    insta::assert_snapshot!(texts.collect::<Vec<_>>().join("\n"));
+    assert!(
+        picture.contains("<rect class=\"g\" ") && picture.contains("<title>cut s1 -&gt; s2</title></rect>"),
+        "{picture}"
+    );
+}
+
+#[test]
+fn a_picture_that_is_too_high_is_refused() {
+    let script = "cluster servers=3 protocol=raft\nworkload lin-kv rate=50 time=3s\n";
+    let refused = picture(script, &[]);
+    assert!(
+        refused.starts_with("exit code: 2\n") && refused.contains("pixels high") && refused.contains("--html"),
+        "{refused}"
+    );
+    assert!(picture(script, &["--from", "1s", "--to", "1200ms"]).starts_with("<svg "));
+}
+
+/// The witnesses of planted bugs have findings of every check of `verify`.
+#[test]
+fn planted_bugs_are_shown() {
+    let mut scripts: Vec<_> = fs::read_dir("tests/planted").unwrap().map(|entry| entry.unwrap().path()).collect();
+    scripts.sort();
+    let verdicts = scripts.iter().map(|script| {
+        let bug = script.file_stem().unwrap().to_str().unwrap();
+        let said = said(&["show", script.to_str().unwrap(), "--plant", bug]);
+        format!("{bug}: {}", said.lines().take(3).filter(|line| *line != "stdout:").collect::<Vec<_>>().join(", "))
+    });
+    insta::assert_snapshot!(verdicts.collect::<Vec<_>>().join("\n"));
+}
+
+/// Returns the diagram of a script.
+fn diagram_of(script: &str) -> Diagram {
+    let folder = tempfile::tempdir().expect("a folder");
+    let record = folder.path().join("record");
+    Run::start(&["--out", record.to_str().expect("UTF-8")], script).end();
+    read_diagram(&fs::read(record.join("trace.jsonl")).expect("a trace")[..]).expect("a trace")
+}
+
+#[test]
+fn faults_last_until_they_are_lifted_or_used_up() {
+    let commands = [
+        "cut s1 -> s2",
+        "partition s1 | s2 s3",
+        "partition s1 s2 | s3",
+        "heal",
+        "drop next 1 write s1 -> s2",
+        "put c1 a 1",
+        "delay s1,s2,s3 s1,s2,s3 5ms",
+        "loss s3 -> s1 10%",
+        "heal",
+        "network reset",
+        "pause s2",
+        "kill s2",
+        "restart s2",
+        "disk s1 slow 1ms",
+        "disk s1 torn",
+        "crash s1",
+        "restart s1",
+        "disk s1 heal",
+        "clock s3 rate 2",
+        "clock s3 rate 1",
+        "clock s3 jump +1s",
+        "clock s3 jump -1s",
+        "when c1 sends write to *: isolate s3",
+        "put c1 a 2",
+    ];
+    let diagram = diagram_of(&format!("cluster servers=3 clients=1\n{}\n", commands.join("\nwait 1s\n")));
+    let command_before =
+        |moment| diagram.notes.iter().rfind(|note| note.kind == NoteKind::Command && note.moment <= moment);
+    let lines = diagram.faults.iter().map(|fault| {
+        let end = fault.ended.and_then(command_before).map_or("the end", |note| &note.text);
+        let links = serde_json::to_string(&fault.links).unwrap().replace('"', "");
+        format!("{} {} `{}` {links}, until {end}", fault.begun.at, fault.kind, fault.text)
+    });
+    insta::assert_snapshot!(lines.collect::<Vec<_>>().join("\n"));
+}
+
+/// Every check of a workload names the calls that it refuses, and the diagram finds each of them.
+#[test]
+fn the_problems_of_workloads_name_their_operations() {
+    if !is_there("python3") {
+        return;
+    }
+    let verdicts = [
+        ("echo", "trims"), ("unique-ids", "same-ids"), ("broadcast", "never-retries"), ("g-counter", "never-retries"),
+        ("lin-kv", "reads-locally"), ("txn-list-append", "answers-locally"), ("kafka", "skips"), ("kafka", "ends-early"),
+    ]
+    .map(|(workload, bug)| {
+        let diagram = diagram_of(&format!(
+            "run \"python3 tests/maelstrom/workloads.py {workload} {bug}\"\nnodes 3\nworkload {workload} rate=20 time=3s\n\
+             wait 1s\nisolate n2\nwait 500ms\nheal\n"
+        ));
+        let finding = diagram.findings.first().unwrap_or_else(|| panic!("{workload} passes with {bug}"));
+        let mut named = finding.problems.iter().flat_map(|problem| problem.wrong.iter().chain(&problem.witnesses));
+        assert!(named.all(|event| diagram.operation_of(*event).is_some()), "{finding:?}");
+        let operation = &diagram.operations[finding.operation(&diagram).expect("an operation")];
+        format!("{}\n  {}{}", diagram.verdict(), operation.judgement.mark(), operation.in_words())
+    });
+    insta::assert_snapshot!(verdicts.join("\n"));
 }
 
 /// The picture in the README is what the command draws.

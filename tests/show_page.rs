@@ -1,8 +1,9 @@
-//! Tests the page of `master show --html` in a browser: it shows what the trace contains, and reacts to keys and the
-//! mouse. Without a Chromium on this machine nothing is tested.
+//! Tests the pages of `master show --html` in a browser: they lead to what went wrong, show what the trace contains, and
+//! react to keys and the mouse. Without a Chromium on this machine nothing is tested, and each test says so.
 
 use std::env;
 use std::fs;
+use std::io::{self, Write as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
@@ -13,14 +14,15 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::binary::{Run, kill};
+use crate::binary::{Run, kill, master_in};
+use crate::maelstrom::is_there;
 
 /// A script with losses, a restart, and a value that would be executed if the page did not escape it.
 const SCRIPT: &str = "cluster servers=3 clients=2 protocol=raft\nloss * * 10%\nput c1 a 1\nprintStore s1\n\
     put c2 x </script><script>alert(1)</script>\nput c2 r a\u{202e}b\nkill s2\nput c1 a 2\nwait 1s\nprintStore s3\nrestart s2\n\
     printStore s2\nwait 2s\nget c2 a\nprintStore s2\n";
-/// The script that operates the page.
-const DRIVER: &str = include_str!("show_page/drive.js");
+/// The functions with which the other scripts in `show_page/` operate a page.
+const HANDS: &str = include_str!("show_page/hands.js");
 /// A script that records every error. A browser without a window paints no frames, so `requestAnimationFrame` would
 /// never call back.
 const ERRORS: &str = "window.errors = [];\n\
@@ -33,10 +35,7 @@ const BOUND: Duration = Duration::from_secs(90);
 
 #[test]
 fn the_page_shows_what_the_trace_says() {
-    let Some(browser) = browser() else {
-        eprintln!("there is no chromium on PATH: the page is not tested");
-        return;
-    };
+    let Some(browser) = browser() else { return };
     let folder = tempfile::tempdir().expect("a folder");
     let path = |name: &str| folder.path().join(name).to_str().expect("a path in UTF-8").to_owned();
     let recorded = Run::start(&["--out", &path("record")], SCRIPT).end();
@@ -47,11 +46,10 @@ fn the_page_shows_what_the_trace_says() {
     let trace: Vec<Value> = trace.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();
     let stores = printed_stores(&trace);
 
-    let page = fs::read_to_string(path("run.html")).expect("a page");
-    fs::write(path("driven.html"), driven(&page, &stores)).expect("our own folder");
-    let seen = see(&browser, folder.path(), &path("driven.html"));
+    let moments: Vec<_> = stores.iter().map(|store| (&store.address, &store.server)).collect();
+    let driver = format!("const moments = {};\n{}", json!(moments), include_str!("show_page/explore.js"));
+    let seen = see(&browser, folder.path(), &driver);
 
-    assert_eq!(seen["errors"], json!([]), "{seen:#}");
     let end = trace.last().expect("an end");
     let answers = trace.iter().filter(|line| line["kind"] == "completed").count();
     let summary = seen["summary"].as_str().expect("a text");
@@ -67,13 +65,116 @@ fn the_page_shows_what_the_trace_says() {
     assert!(found.contains("</script><script>alert(1)</script>"), "{found}");
 }
 
+/// Returns what a driver sees on the page of a script, or `None` without a browser.
+fn seen_of(script: &str, options: &[&str], driver: &str) -> Option<Value> {
+    let browser = browser()?;
+    let folder = tempfile::tempdir().expect("a folder");
+    fs::write(folder.path().join("run.txt"), script).expect("our own folder");
+    fs::write(folder.path().join("workloads.py"), include_str!("maelstrom/workloads.py")).expect("our own folder");
+    let mut master = master_in(folder.path());
+    master.current_dir(folder.path()).args(["show", "run.txt", "--html", "run.html"]).args(options);
+    let shown = master.output().expect("the master");
+    assert!(String::from_utf8_lossy(&shown.stderr).contains("written: run.html"), "{shown:?}");
+    Some(see(&browser, folder.path(), driver))
+}
+
+/// Returns what the page of a failed run shows at first, and after a click on each link of its evidence.
+fn first_sight(script: &str, options: &[&str]) -> Option<String> {
+    let seen = seen_of(script, options, include_str!("show_page/first_sight.js"))?;
+    Some(seen["lines"].as_str().expect("a text").replace('\u{a0}', " "))
+}
+
+#[test]
+fn a_failed_expectation_is_one_click_from_the_lost_write() {
+    let script = "cluster servers=2 clients=2\nput c1 color green\nstabilize\ncut s1 -> s2\nput c1 color <b>red\n\
+        expect get c1 color == <b>red\nexpect get c2 color == <b>red\n";
+    first_sight(script, &[]).inspect(|seen| insta::assert_snapshot!(seen));
+}
+
+#[test]
+fn a_stale_read_is_drawn_among_the_operations_on_its_key() {
+    let script = include_str!("planted/raft-reads-by-old-heartbeats.txt");
+    first_sight(script, &["--plant", "raft-reads-by-old-heartbeats"]).inspect(|seen| insta::assert_snapshot!(seen));
+}
+
+const LOST_ELEMENTS: &str = "run \"python3 workloads.py broadcast never-retries\"\nnodes 3\n\
+    workload broadcast rate=40 time=4s\nwait 500ms\nisolate n2\nwait 150ms\nheal\n";
+
+#[test]
+fn lost_elements_are_a_grid_with_the_messages_that_carried_them() {
+    if is_there("python3") {
+        first_sight(LOST_ELEMENTS, &[]).inspect(|seen| insta::assert_snapshot!(seen));
+    }
+}
+
+#[test]
+fn transactions_without_an_order_are_a_cycle() {
+    let script = "run \"python3 workloads.py txn-rw-register answers-locally\"\nnodes 2\nworkload txn-rw-register rate=10 time=1s\n";
+    if is_there("python3") {
+        first_sight(script, &[]).inspect(|seen| insta::assert_snapshot!(seen));
+    }
+}
+
+/// The run has the elements 6 and 60 to 69, and messages with the number 6.
+#[test]
+fn a_number_is_found_where_it_is_a_value() {
+    let driver = "drive(async (seen) => { seen.found = await matchesOf('pass_on 6'); });";
+    let Some(seen) = is_there("python3").then(|| seen_of(LOST_ELEMENTS, &[], driver)).flatten() else { return };
+    let found = seen["found"].as_array().expect("a list");
+    assert!(found.len() >= 2, "{seen:#}");
+    assert!(found.iter().all(|text| text.as_str().is_some_and(|text| text.ends_with(" pass_on 6 6"))), "{seen:#}");
+}
+
+#[test]
+fn the_page_opens_with_the_part_that_the_options_choose() {
+    let script = "cluster servers=2 clients=2\nput c1 a 1\nwait 1s\nput c2 b 2\nwait 1s\nget c1 b\n";
+    let driver = "drive((seen) => Object.assign(seen, { range: text('#range'), chosen: text('#event h3'), \
+        hidden: all('#types input, #nodes input').filter((box) => !box.checked).map((box) => box.parentNode.textContent.trim()) }));";
+    let Some(part) = seen_of(script, &["--around", "put c2 b", "--node", "s2,c2", "--type", "write"], driver) else {
+        return;
+    };
+    assert_eq!(part["hidden"], json!(["read 1", "read_ok 1", "write_ok 2", "s1 server", "c1 client"]));
+    assert!(
+        part["range"].as_str().is_some_and(|range| range.starts_with("1.002") && range.ends_with(": 1 message")),
+        "{part}"
+    );
+    let why = seen_of(script, &["--why", "get c1 b"], driver).expect("there is a browser");
+    assert_eq!(why["chosen"], "c1 get b → 2");
+}
+
+#[test]
+fn the_page_says_how_many_nodes_are_out_of_sight() {
+    let driver = "drive(async (seen) => { seen.before = text('#more'); element('#more').click(); await settle(); seen.after = text('#more'); });";
+    let Some(fitting) = seen_of("cluster servers=20 clients=5\n", &[], driver) else { return };
+    assert_eq!(fitting["before"], "");
+    let many = seen_of("cluster servers=40 clients=5\n", &[], driver).expect("there is a browser");
+    assert!(
+        many["before"].as_str().is_some_and(|text| text.starts_with('↓') && text.ends_with(" nodes below")),
+        "{many}"
+    );
+    assert!(
+        many["after"].as_str().is_some_and(|text| text.starts_with('↑') && text.ends_with(" nodes above")),
+        "{many}"
+    );
+}
+
+#[test]
+fn two_runs_open_with_their_first_difference_in_the_middle() {
+    let script = "protocol raft\ncluster servers=3 clients=1\nnominate s1\nput c1 a 1\nput c1 a 2\nput c1 a 3\nloss * * 30%\n\
+        put c1 a 4\nput c1 a 5\nput c1 a 6\nput c1 a 7\n";
+    let driver = "addEventListener('load', () => setTimeout(() => dispatchEvent(new Event('drawn')), 400));\n\
+        drive((seen) => { seen.place = element('#first').getBoundingClientRect().top / innerHeight; });";
+    let Some(seen) = seen_of(script, &["--seed", "1,2"], driver) else { return };
+    assert!(seen["place"].as_f64().is_some_and(|place| (0.35..0.65).contains(&place)), "{seen}");
+}
+
 fn assert_keys_and_mouse(seen: &Value) {
     // `0.331 s to 1.2 s: 40 messages`
     let range = |key: &str| {
         let text = seen["ranges"][key].as_str().unwrap_or_else(|| panic!("no {key}: {seen:#}"));
         let times = text.split_once(':').and_then(|(times, _)| times.split_once(" to "));
         let (from, to) = times.unwrap_or_else(|| panic!("{text} is no range"));
-        let seconds = |time: &str| time.trim_end_matches(" s").parse::<f64>().expect("seconds");
+        let seconds = |time: &str| time.trim_end_matches("\u{a0}s").parse::<f64>().expect("seconds");
         (seconds(from), seconds(to))
     };
     let (all, nearer, later) = (range("0"), range("+"), range("ArrowRight"));
@@ -83,6 +184,7 @@ fn assert_keys_and_mouse(seen: &Value) {
     assert!(begin.0 <= all.0 && begin.1 < all.1, "Home shows the beginning: {seen:#}");
     assert!(end.0 > all.0 && end.1 >= all.1, "End shows the end: {seen:#}");
     assert!(wheel.1 - wheel.0 < all.1 - all.0, "the wheel zooms: {seen:#}");
+    assert!(range("overview").0 > range("zoomed").1, "the frame of the overview is dragged: {seen:#}");
     assert_eq!(seen["clicked"], seen["hovered"], "a click chooses what the mouse points at");
     assert!(seen["address"].as_str().is_some_and(|address| address.starts_with("#t=")), "{seen:#}");
     for what in ["isNothingChosen", "isNextAnother", "isPreviousFirst"] {
@@ -116,16 +218,15 @@ fn printed_stores(trace: &[Value]) -> Vec<PrintedStore> {
     stores
 }
 
-/// Returns the page with the script that operates it.
-fn driven(page: &str, stores: &[PrintedStore]) -> String {
-    let moments: Vec<_> = stores.iter().map(|store| (&store.address, &store.server)).collect();
+/// Opens `run.html` of a folder in a browser, with a script that operates it. Returns what that script has recorded,
+/// which must be no error.
+fn see(browser: &Path, folder: &Path, driver: &str) -> Value {
+    let page = fs::read_to_string(folder.join("run.html")).expect("a page");
     let page = page.replacen("<style>", &format!("<script>{ERRORS}</script><style>"), 1);
     let (before, after) = page.rsplit_once("</body>").expect("a page has a body");
-    format!("{before}<script>window.moments = {};\n{DRIVER}</script></body>{after}", json!(moments))
-}
-
-/// Opens a page in a browser, and returns what the script in it has recorded.
-fn see(browser: &Path, folder: &Path, page: &str) -> Value {
+    let page = folder.join("driven.html");
+    fs::write(&page, format!("{before}<script>{{\n{HANDS}\n{driver}\n}}</script></body>{after}"))
+        .expect("our own folder");
     let mut command = Command::new(browser);
     command.args([
         "--headless",
@@ -138,7 +239,9 @@ fn see(browser: &Path, folder: &Path, page: &str) -> Value {
     command.args(["--virtual-time-budget=60000", "--dump-dom"]);
     let is_root = fs::metadata(folder).expect("our own folder").uid() == 0;
     command.args(is_root.then_some("--no-sandbox"));
-    command.arg(format!("--user-data-dir={}", folder.join("browser").display())).arg(format!("file://{page}"));
+    command
+        .arg(format!("--user-data-dir={}", folder.join("browser").display()))
+        .arg(format!("file://{}", page.display()));
     let child = command.process_group(0).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
     let child = child.expect("the browser starts");
     let group = i32::try_from(child.id()).expect("a process id");
@@ -153,12 +256,20 @@ fn see(browser: &Path, folder: &Path, page: &str) -> Value {
     let result = text.split_once("<pre id=\"result\">").and_then(|(_, rest)| rest.split_once("</pre>"));
     let (result, _) = result.unwrap_or_else(|| panic!("no result: {}", String::from_utf8_lossy(&output.stderr)));
     let result = result.replace("&lt;", "<").replace("&gt;", ">").replace("&nbsp;", "\u{a0}").replace("&amp;", "&");
-    serde_json::from_str(&result).expect("the driver writes JSON")
+    let seen: Value = serde_json::from_str(&result).expect("the driver writes JSON");
+    assert_eq!(seen["errors"], json!([]), "{seen:#}");
+    seen
 }
 
-/// Finds a Chromium on `PATH`.
+/// Finds a Chromium on `PATH`, or says that there is none.
 fn browser() -> Option<PathBuf> {
     let folders: Vec<_> = env::split_paths(&env::var_os("PATH")?).collect();
     let names = ["chromium", "chromium-browser", "google-chrome"];
-    names.iter().flat_map(|name| folders.iter().map(move |folder| folder.join(name))).find(|file| file.is_file())
+    let mut files = names.iter().flat_map(|name| folders.iter().map(move |folder| folder.join(name)));
+    let browser = files.find(|file| file.is_file());
+    if browser.is_none() {
+        // The test harness hides what `eprintln!` writes in a test that passes.
+        let _ = writeln!(io::stderr(), "skipped: there is no chromium on PATH, so a page is not tested");
+    }
+    browser
 }

@@ -199,3 +199,21 @@ exec sleep 1000
     let script = fs::read_to_string(folder.path().join("typed/script.txt")).expect("a script");
     assert!(script.ends_with("\nput c1 a 1\n"), "{script}");
 }
+
+#[test]
+fn a_long_run_is_shown_up_to_its_wrong_answer_and_whole_behind_a_pipe() {
+    let script = format!(
+        "cluster servers=2 clients=2\n{}cut s1 s2\nput c1 a 2\nexpect get c2 a == 2\nwait 1s\n",
+        "put c1 a 1\n".repeat(100)
+    );
+    let folder = folder_with(&[("long.txt", &script)]);
+    let verdict = ["✗ expected get c2 a == 2; found 1 (at 0.204000)", "what led to it: --why 'c2 get a'"];
+    let excerpt = shown(80, folder.path(), "NO_COLOR=1 $0 show long.txt");
+    let lines: Vec<_> = excerpt.lines().collect();
+    assert!(lines.len() < 70 && lines.ends_with(&verdict) && excerpt.contains("✗ get a: 1"), "{excerpt}");
+    // Nothing is written past the pager, whose first lines are the verdict.
+    let paged = shown(80, folder.path(), "$0 show long.txt | cat");
+    let lines: Vec<_> = paged.lines().collect();
+    assert!(lines.len() > 500 && lines.starts_with(&verdict), "{paged}");
+    assert!(lines.iter().all(|line| line.chars().count() <= 80), "{paged}");
+}

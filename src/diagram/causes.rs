@@ -14,7 +14,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::base::NodeName;
-use crate::diagram::columns::body_in_words;
+use crate::diagram::words::body_in_words;
 use crate::diagram::{Cause, Diagram, DrawnMessage, DrawnOperation, Fate, TimePoint};
 use crate::trace::is_heartbeat;
 

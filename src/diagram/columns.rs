@@ -4,14 +4,12 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value as Json;
-
 use crate::base::{NodeName, Time, counted};
+use crate::diagram::words::{body_in_words, changes_in_words, clipped, in_rows, padded, visible};
 use crate::diagram::{
     Cause, Diagram, DrawnMessage, Fate, Judgement, NoteKind, Past, Step, StepKind, TimePoint, TimedOutcome,
 };
 use crate::trace::is_heartbeat;
-use crate::wire::{StateChange, printed};
 
 /// The least width of a column, in characters.
 const LEAST_COLUMN: usize = 18;
@@ -128,7 +126,7 @@ pub fn columns(diagram: &Diagram, view: &View, length: DiagramLength, paint: &dy
         let line = match node {
             None => {
                 // Commands and findings are wrapped, because their ends matter as much as their beginnings.
-                let rows = wrapped(&text, view.width.saturating_sub(TIME + 3), NOTE_ROWS);
+                let rows = in_rows(&text, view.width.saturating_sub(TIME + 3), NOTE_ROWS);
                 paint(tone, &format!("── {}", rows.join(&format!("\n{}", padded("", TIME + 3)))))
             }
             Some(node) if is_list => {
@@ -228,7 +226,8 @@ fn step_lines(diagram: &Diagram, view: &View) -> Vec<Line> {
         let (left_out, shown) = log.split_at(left_out);
         let left_out = (!left_out.is_empty()).then(|| format!("| {} before", counted(left_out.len() as u64, "line")));
         let log = left_out.into_iter().chain(shown.iter().map(|line| format!("| {}", visible(line))));
-        let changes = changes_in_words(diagram, &step.changes).into_iter().map(|text| (text, Tone::Change));
+        let changes =
+            changes_in_words(&step.changes, diagram.word_for_term()).into_iter().map(|text| (text, Tone::Change));
         let texts = input.into_iter().chain(changes).chain(log.map(|text| (text, Tone::Plain)));
         texts.map(|(text, tone)| Line { moment: step.moment, node: Some(step.node), text, tone }).collect::<Vec<_>>()
     });
@@ -294,7 +293,7 @@ fn lines_of_past(diagram: &Diagram, past: &Past) -> Vec<Line> {
             None if diagram.has_packets && matches!(step.what, StepKind::Timer(_)) => {}
             Some(Cause::Step(_)) | None => step_in_words(step).into_iter().for_each(|(text, tone)| add(text, tone)),
         }
-        changes_in_words(diagram, &step.changes).into_iter().for_each(|text| add(text, Tone::Change));
+        changes_in_words(&step.changes, diagram.word_for_term()).into_iter().for_each(|text| add(text, Tone::Change));
     }
     for place in &past.lost {
         let message = &diagram.messages[*place];
@@ -342,124 +341,4 @@ fn step_in_words(step: &Step) -> Option<(String, Tone)> {
         }
         StepKind::Control(_) | StepKind::Init | StepKind::Message => None,
     }
-}
-
-/// Returns a text for each kind of change in a node: `leader term=2`, `= a:1`.
-#[must_use]
-pub fn changes_in_words(diagram: &Diagram, changes: &StateChange) -> Vec<String> {
-    let role = changes.role.map(|role| role.to_string());
-    let numbers = [(diagram.word_for_term(), changes.term), ("waiting", changes.queued)];
-    let numbers = numbers.iter().filter_map(|(name, number)| Some(format!("{name}={}", (*number)?)));
-    let status: Vec<_> = role.into_iter().chain(numbers).collect();
-    let store = changes.store.iter().map(|(key, value)| {
-        let entry = printed::on_one_line(&format!("{key}:{value}")).into_owned();
-        format!("= {}", visible(&entry))
-    });
-    (!status.is_empty()).then(|| status.join(" ")).into_iter().chain(store).collect()
-}
-
-/// The fields of messages that only number, address or verify the others. They are not shown.
-pub(super) const BOOKKEEPING: [&str; 16] = [
-    "type",
-    "msg_id",
-    "in_reply_to",
-    "session",
-    "sequence",
-    "incarnation",
-    "clock",
-    "stamp",
-    "request",
-    "client",
-    "nonce",
-    "previous",
-    "hash",
-    "round",
-    "more",
-    "src",
-];
-
-/// Returns the type of a message, followed by the values in its body, except those that are not shown.
-#[must_use]
-pub fn body_in_words(kind: &str, body: &str) -> String {
-    fn add(words: &mut Vec<String>, value: &Json) {
-        match value {
-            Json::Null => {}
-            Json::Array(items) => items.iter().for_each(|item| add(words, item)),
-            Json::Object(fields) => {
-                let fields = fields.iter().filter(|(name, _)| !BOOKKEEPING.contains(&name.as_str()));
-                for (name, value) in fields {
-                    // A name that is a node or a number is data itself, as in a topology.
-                    if name.parse::<u64>().is_ok()
-                        || name.contains(|letter: char| letter.is_ascii_digit()) && name.parse::<NodeName>().is_ok()
-                    {
-                        words.push(format!("{name}:"));
-                    }
-                    add(words, value);
-                }
-            }
-            Json::String(text) => words.push(text.clone()),
-            Json::Bool(_) | Json::Number(_) => words.push(value.to_string()),
-        }
-    }
-    let mut words = vec![kind.to_owned()];
-    if let Ok(body) = serde_json::from_str(body) {
-        add(&mut words, &body);
-    }
-    visible(&words.join(" "))
-}
-
-/// Returns a text of the user's with its control characters and direction marks escaped. Otherwise the text could move
-/// the cursor, or reverse what follows it.
-#[must_use]
-pub fn visible(text: &str) -> String {
-    let turns =
-        |letter: char| matches!(letter, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    if !text.contains(|letter: char| letter.is_control() || turns(letter)) {
-        return text.to_owned();
-    }
-    text.chars()
-        .map(|letter| {
-            if letter.is_control() || turns(letter) { letter.escape_unicode().to_string() } else { letter.to_string() }
-        })
-        .collect()
-}
-
-/// Returns a text with spaces after it, up to a width. The width of a text is that on a terminal, where some characters
-/// take two columns.
-pub(super) fn padded(text: &str, width: usize) -> String {
-    let missing = width.saturating_sub(textwrap::core::display_width(text));
-    format!("{text}{}", " ".repeat(missing))
-}
-
-/// Returns a text in at most `most` rows of a width, broken between words.
-pub(super) fn wrapped(text: &str, width: usize, most: usize) -> Vec<String> {
-    let options = textwrap::Options::new(width.max(1)).word_splitter(textwrap::WordSplitter::NoHyphenation);
-    let mut rows: Vec<_> = textwrap::wrap(text, options).into_iter().map(String::from).collect();
-    if rows.len() > most {
-        rows[most - 1] = clipped(&format!("{} {} …", rows[most - 1], rows[most]), width);
-        rows.truncate(most);
-    }
-    rows
-}
-
-/// Returns the beginning of a text that fits into a width, with `…` if the rest is cut off. The cut is between words,
-/// unless that leaves less than half: a part of a number would be read as another number.
-pub(super) fn clipped(text: &str, width: usize) -> String {
-    if textwrap::core::display_width(text) <= width {
-        return text.to_owned();
-    }
-    let mut clipped = String::new();
-    let mut used = 1;
-    for letter in text.chars() {
-        used += textwrap::core::display_width(letter.encode_utf8(&mut [0; 4]));
-        if used > width {
-            if let Some(blank) = clipped.rfind(' ').filter(|blank| letter != ' ' && *blank >= clipped.len() / 2) {
-                clipped.truncate(blank + 1);
-            }
-            break;
-        }
-        clipped.push(letter);
-    }
-    clipped.push('…');
-    clipped
 }

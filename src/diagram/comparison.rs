@@ -11,7 +11,8 @@ pub use page::comparison_page;
 use textwrap::core::display_width;
 
 use crate::diagram::Diagram;
-use crate::diagram::columns::{Line, TIME, Tone, View, clipped, lines, padded};
+use crate::diagram::columns::{Line, TIME, Tone, View, lines};
+use crate::diagram::words::{clipped, padded};
 use alignment::{Alignment, Likeness};
 
 /// The number of equal lines that are shown before the first difference.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use crate::base::{NodeName, Offset};
 use crate::diagram::{Diagram, NoteKind, Step, StepKind, TimePoint};
-use crate::trace::{LinkSet, SavedLinkFaults};
+use crate::trace::{LinkSet, SavedFault};
 
 /// A fault, for as long as it is in force.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,7 +16,7 @@ pub struct DrawnFault {
     pub begun: TimePoint,
     /// The first event after the fault; `None` if the fault lasts to the end of the run.
     pub ended: Option<TimePoint>,
-    /// The kind: that of [`LinkFaults`](crate::trace::LinkFaults), or `dead`, `pause`, `disk` or `clock`.
+    /// The kind: that of [`FaultedLinks`](crate::trace::FaultedLinks), or `dead`, `pause`, `disk` or `clock`.
     pub kind: String,
     /// The command that ordered the fault, or what is wrong with the node.
     pub text: String,
@@ -40,25 +40,17 @@ impl DrawnFault {
 pub(super) struct LinkFaultReader {
     faults: Vec<DrawnFault>,
     /// The faults in force, each with its index in `faults`.
-    in_force: Vec<(SavedLinkFaults, usize)>,
-    /// The faults that are in force from the next event on.
-    announced: Option<Vec<SavedLinkFaults>>,
+    in_force: Vec<(SavedFault, usize)>,
 }
 
 impl LinkFaultReader {
-    /// Takes a line of the kind `faults`.
-    pub fn announce(&mut self, faults: Vec<SavedLinkFaults>) {
-        self.announced = Some(faults);
-    }
-
-    /// Takes the position of the next event.
-    pub fn reach(&mut self, moment: TimePoint) {
-        let Some(mut announced) = self.announced.take() else { return };
-        for (_, index) in self.in_force.extract_if(.., |(faults, _)| !announced.contains(faults)) {
+    /// Takes the faults that are in force from an event on.
+    pub fn read(&mut self, moment: TimePoint, mut listed: Vec<SavedFault>) {
+        for (_, index) in self.in_force.extract_if(.., |(faults, _)| !listed.contains(faults)) {
             self.faults[index].ended = Some(moment);
         }
-        announced.retain(|faults| self.in_force.iter().all(|(known, _)| known != faults));
-        for saved in announced {
+        listed.retain(|faults| self.in_force.iter().all(|(known, _)| known != faults));
+        for saved in listed {
             let (kind, text, links) = (saved.faults.fault.clone(), saved.text.clone(), saved.faults.links.clone());
             self.in_force.push((saved, self.faults.len()));
             self.faults.push(DrawnFault { begun: moment, ended: None, kind, text, links, node: None });

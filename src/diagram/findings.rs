@@ -1,7 +1,7 @@
 //! The verdict of a run: its findings, the operation that each is about, and one sentence for each.
 
 use crate::base::counted;
-use crate::diagram::columns::visible;
+use crate::diagram::words::visible;
 use crate::diagram::{Diagram, DrawnOperation, TimePoint, TimedOutcome};
 use crate::trace::{Exhibit, Problem};
 

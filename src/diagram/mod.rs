@@ -4,7 +4,7 @@
 //! (`findings.rs`); `states.rs` adds what servers held. `causes.rs` finds the steps that led to an answer, and the lost
 //! messages that would have changed it. `columns.rs` prints a diagram on a terminal, `page.rs` makes a page for
 //! browsers, `picture.rs` a picture, and `comparison.rs` shows two runs side by side. `timeline.rs` draws rate and
-//! latency, and `html.rs` has the frame of all pages.
+//! latency, `html.rs` has the frame of all pages, and `words.rs` the words of all views.
 //!
 //! Invariants:
 //! 1. Steps, messages, operations, notes, faults, findings and states are each in the order of their events.
@@ -25,9 +25,10 @@ mod reading;
 mod states;
 mod timeline;
 mod unnumbered;
+mod words;
 
 pub use causes::{Past, past};
-pub use columns::{DiagramLength, Tone, View, columns, message_types, visible};
+pub use columns::{DiagramLength, Tone, View, columns, message_types};
 pub use comparison::{comparison_page, side_by_side};
 pub use faults::DrawnFault;
 pub use findings::{DrawnFinding, Judgement};
@@ -37,6 +38,7 @@ pub use picture::{PICTURE_HEIGHT, picture};
 pub use reading::read_diagram;
 pub use states::read_states;
 pub use timeline::{TimedOutcome, Timeline};
+pub use words::visible;
 
 use serde::Serialize;
 

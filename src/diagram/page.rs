@@ -33,8 +33,9 @@ use serde_json::{Value as Json, json};
 
 use crate::base::{NodeName, Time};
 use crate::diagram::causes::{lost_effects, past};
-use crate::diagram::columns::{BOOKKEEPING, View, message_types};
+use crate::diagram::columns::{View, message_types};
 use crate::diagram::html::{document, escaped};
+use crate::diagram::words::BOOKKEEPING;
 use crate::diagram::{Cause, Diagram, DrawnFinding, Fate, NoteKind, StepKind, TimePoint, TimedOutcome, Timeline};
 use crate::trace::Exhibit;
 use crate::wire::{ServerRole, StateChange};

@@ -10,8 +10,9 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use crate::base::{NodeName, Time};
-use crate::diagram::columns::{View, body_in_words, clipped, wrapped};
+use crate::diagram::columns::View;
 use crate::diagram::html::escaped;
+use crate::diagram::words::{body_in_words, clipped, in_rows};
 use crate::diagram::{Diagram, DrawnFault, DrawnMessage, Fate, TimePoint};
 use layout::{Layout, ROW, TEXT_LINE};
 
@@ -41,13 +42,14 @@ pub fn picture(diagram: &Diagram, title: &str, view: &View) -> Result<String, us
     let layout = Layout::of(diagram, view);
     // A label of the last node needs a whole column on its right.
     let width = (MARGIN + COLUMN * layout.nodes.len() + COLUMN / 2).max(LEAST_WIDTH);
-    let verdict = wrapped(&diagram.verdict(), width / (LETTER + 1), VERDICT_ROWS);
+    let verdict = in_rows(&diagram.verdict(), width / (LETTER + 1), VERDICT_ROWS);
     let top = (verdict.len() + 3) * (TEXT_LINE + 3);
     let height = top + layout.height + ROW;
     if height > PICTURE_HEIGHT {
         return Err(height);
     }
-    let mut canvas = Canvas { layout: &layout, width, top, shapes: String::new(), texts: String::new(), taken: Vec::new() };
+    let mut canvas =
+        Canvas { layout: &layout, width, top, shapes: String::new(), texts: String::new(), taken: Vec::new() };
     canvas.text("o", (10, TEXT_LINE + 3), &clipped(title, width / (LETTER + 1)));
     for (row, text) in verdict.iter().enumerate() {
         canvas.text(if diagram.findings.is_empty() { "v c" } else { "v x" }, (10, (row + 2) * (TEXT_LINE + 3)), text);
@@ -128,7 +130,8 @@ impl Canvas<'_> {
     fn messages(&mut self) {
         let mut labelled = BTreeSet::new();
         // Texts of messages that did not arrive get their places first.
-        let (arrived, others): (Vec<_>, Vec<_>) = self.layout.messages.iter().partition(|one| one.fate == Fate::Arrived);
+        let (arrived, others): (Vec<&DrawnMessage>, Vec<_>) =
+            self.layout.messages.iter().partition(|one| one.fate == Fate::Arrived);
         for message in others.into_iter().chain(arrived) {
             let (class, places, remark) = match (&message.fate, message.ended) {
                 (Fate::Arrived, Some(ended)) => ("m", self.arrow(message, ended), message.marks.first().copied()),
@@ -164,10 +167,13 @@ impl Canvas<'_> {
     fn arrow(&mut self, message: &DrawnMessage, ended: TimePoint) -> Vec<(usize, usize)> {
         let (x1, y1) = (self.x(message.from), self.y(message.sent, message.from));
         let (x2, y2) = (self.x(message.to), self.y(ended, message.to));
-        self.shape(format_args!("<line class=\"a\" x1=\"{x1}\" y1=\"{y1}\" x2=\"{x2}\" y2=\"{y2}\" marker-end=\"url(#h)\"/>"));
+        self.shape(format_args!(
+            "<line class=\"a\" x1=\"{x1}\" y1=\"{y1}\" x2=\"{x2}\" y2=\"{y2}\" marker-end=\"url(#h)\"/>"
+        ));
         let length = x1.abs_diff(x2).max(1);
         let places = (COLUMN / 2..length.max(COLUMN)).step_by(COLUMN).flat_map(|part| {
-            let (x, y) = (if x2 < x1 { x1 - part } else { x1 + part }, y1 + y2.saturating_sub(y1) * part.min(length) / length);
+            let (x, y) =
+                (if x2 < x1 { x1 - part } else { x1 + part }, y1 + y2.saturating_sub(y1) * part.min(length) / length);
             [(x, y - 4), (x, y + TEXT_LINE - 3)]
         });
         places.collect()

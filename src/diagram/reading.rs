@@ -22,7 +22,7 @@ use crate::diagram::{
 use crate::history::error_code;
 use crate::protocol::multi_paxos;
 use crate::store;
-use crate::trace::{Exhibit, Problem, SavedLinkFaults, SavedTrace, TraceError};
+use crate::trace::{Exhibit, Problem, SavedFault, SavedTrace, TraceError};
 use crate::wire::control::InvokeOk;
 use crate::wire::envelope::{CLOCK, Done, LineFromNode, LineToNode, MASTER, SetTimer, kind_of};
 use crate::wire::{Completion, ErrorBody, ErrorCode, StateChange, printed};
@@ -98,7 +98,7 @@ struct Line<'a> {
     script_line: Option<usize>,
     #[serde(default)]
     problems: Vec<Problem>,
-    in_force: Option<Vec<SavedLinkFaults>>,
+    faults: Option<Vec<SavedFault>>,
 }
 
 /// The diagram as far as the trace was read, and what is needed to join later lines with it.
@@ -129,14 +129,8 @@ struct Reader {
 
 impl Reader {
     fn read(&mut self, line: &Line<'_>) -> serde_json::Result<()> {
-        if let Some(faults) = &line.in_force {
-            self.link_faults.announce(faults.clone());
-            return Ok(());
-        }
         let moment = TimePoint { event: line.event, at: line.at };
-        if line.event > 0 {
-            self.link_faults.reach(moment);
-        }
+        line.faults.iter().for_each(|faults| self.link_faults.read(moment, faults.clone()));
         self.diagram.end = self.diagram.end.max(line.at);
         // The disk of a node may be ready for a delayed message before this event.
         self.send_delayed(moment);

@@ -10,7 +10,7 @@ use crate::base::{NodeMap, NodeName};
 use crate::fault::{CutLayer, FaultRule, FilterAction, LinkFault, MessageFilter, UnusedFault};
 use crate::network::link::{FaultKind, Link, LinkEnds, both_ways};
 use crate::network::registry::{FaultCommand, FaultId, FaultRegistry};
-use crate::trace::LinkFaults;
+use crate::trace::FaultedLinks;
 
 /// All links between nodes.
 #[derive(Clone, Debug, Default)]
@@ -220,14 +220,14 @@ impl Switch {
 
     /// Returns the faults in force, by command and kind.
     #[must_use]
-    pub fn faults_by_command(&self) -> Vec<LinkFaults> {
+    pub fn faults_by_command(&self) -> Vec<FaultedLinks> {
         let mut links: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (ends, link) in self.links.iter() {
             for fault in link.active_faults() {
                 links.entry((fault.id.number(), fault.rule.fault.name())).or_default().push(ends);
             }
         }
-        let of_command = |((command, fault), links): ((u64, &str), Vec<LinkEnds>)| LinkFaults {
+        let of_command = |((command, fault), links): ((u64, &str), Vec<LinkEnds>)| FaultedLinks {
             command,
             fault: fault.to_owned(),
             links: links.into_iter().collect(),

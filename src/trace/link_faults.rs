@@ -8,7 +8,7 @@ use crate::base::NodeName;
 
 /// The links on which one command keeps one kind of fault in force.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LinkFaults {
+pub struct FaultedLinks {
     /// The number of the command among those that order faults of links, from 1.
     pub command: u64,
     /// The kind: `cut`, `drop`, `hold`, `deliver`, `loss`, `duplicate`, `reorder`, `rate` or `delay`.

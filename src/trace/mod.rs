@@ -27,7 +27,7 @@ pub use event::{
 };
 pub use hash::TraceHash;
 pub(crate) use json_line::JsonLine;
-pub use link_faults::{LinkFaults, LinkSet};
+pub use link_faults::{FaultedLinks, LinkSet};
 pub use message::{LossReason, MessageCounts, MessageName, is_heartbeat};
 pub use observer::{EventHeader, Leader, Measure, Observer, ServerActivity, ServerMachine, Trace};
 pub use packet::{Segment, ip_packet, is_packet, packet_in_body};
@@ -35,7 +35,7 @@ pub use packet_capture::{PacketCapture, WRITTEN_BY};
 pub use packet_log::PacketLog;
 pub use problem::{Exhibit, LostElement, Problem};
 pub use saved_trace::{
-    Ending, SavedEvent, SavedLinkFaults, SavedNodeEvent, SavedTrace, TRACE_VERSION, TraceError, TraceLines,
+    Ending, SavedEvent, SavedFault, SavedNodeEvent, SavedTrace, TRACE_VERSION, TraceError, TraceLines,
 };
 pub use sink::{Memory, Sink};
 pub use statistics::{Figures, Latencies, Statistics, Traffic};

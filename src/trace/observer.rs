@@ -6,7 +6,7 @@ use std::any::Any;
 
 use crate::base::{NodeName, SystemError, Time};
 use crate::machine::Payload;
-use crate::trace::{Event, LinkFaults, LossReason, MessageName};
+use crate::trace::{Event, FaultedLinks, LossReason, MessageName};
 
 /// The number and the time of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,12 +52,7 @@ pub trait Observer {
     }
 
     /// Receives all faults of links that are in force from the next event on, if the observer wants them.
-    ///
-    /// # Errors
-    /// Writing the faults has failed.
-    fn note_link_faults(&mut self, _at: Time, _faults: &[LinkFaults]) -> Result<(), SystemError> {
-        Ok(())
-    }
+    fn note_link_faults(&mut self, _faults: &[FaultedLinks]) {}
 
     /// Returns whether the observer wants the faults of links. Collecting them visits every link.
     fn wants_link_faults(&self) -> bool {
@@ -94,8 +89,8 @@ impl Observer for Box<dyn Observer> {
         (**self).wants_servers()
     }
 
-    fn note_link_faults(&mut self, at: Time, faults: &[LinkFaults]) -> Result<(), SystemError> {
-        (**self).note_link_faults(at, faults)
+    fn note_link_faults(&mut self, faults: &[FaultedLinks]) {
+        (**self).note_link_faults(faults);
     }
 
     fn wants_link_faults(&self) -> bool {
@@ -225,11 +220,8 @@ impl Trace {
     }
 
     /// Passes the faults of links to every observer.
-    ///
-    /// # Errors
-    /// An observer has failed.
-    pub fn note_link_faults(&mut self, at: Time, faults: &[LinkFaults]) -> Result<(), SystemError> {
-        self.observers.iter_mut().try_for_each(|observer| observer.note_link_faults(at, faults))
+    pub fn note_link_faults(&mut self, faults: &[FaultedLinks]) {
+        self.observers.iter_mut().for_each(|observer| observer.note_link_faults(faults));
     }
 
     /// Passes a measure to every observer that wants measures.

@@ -10,9 +10,9 @@ use serde::de::Error as _;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use crate::base::{NodeName, SystemError, Time};
+use crate::base::{NodeName, SystemError};
 use crate::trace::json_line::JsonLine;
-use crate::trace::{Event, EventHeader, LinkFaults, Memory, Observer, ScriptEvent, Sink};
+use crate::trace::{Event, EventHeader, FaultedLinks, Memory, Observer, ScriptEvent, Sink};
 use crate::wire::disk::FileName;
 
 /// The version of the format. It grows when a field or a kind of event is removed or changes its meaning, but not when
@@ -25,19 +25,21 @@ pub struct TraceLines {
     line: JsonLine,
     /// The text of the command that is being executed.
     command: String,
-    /// The faults of links in the last line of the kind `faults`.
-    faults: Vec<SavedLinkFaults>,
+    /// The faults of links in force.
+    faults: Vec<SavedFault>,
+    /// Whether these have changed since the last event.
+    has_new_faults: bool,
 }
 
 /// Faults of links in the saved trace.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SavedLinkFaults {
-    /// The command that has put the faults in force. Each line repeats the text, because a temporary record may leave
+pub struct SavedFault {
+    /// The command that has put the faults in force. Each list of faults repeats the text, because a temporary record may leave
     /// out the event of that command.
     pub text: String,
     /// The faults.
     #[serde(flatten)]
-    pub faults: LinkFaults,
+    pub faults: FaultedLinks,
 }
 
 impl TraceLines {
@@ -49,7 +51,7 @@ impl TraceLines {
     pub fn new(sink: Sink) -> Result<Self, SystemError> {
         let mut line = JsonLine::default();
         sink.bytes(line.begin().field("format", "splitbrain trace").field("version", TRACE_VERSION).end())?;
-        Ok(Self { sink, line, command: String::new(), faults: Vec::new() })
+        Ok(Self { sink, line, command: String::new(), faults: Vec::new(), has_new_faults: false })
     }
 
     /// Creates an observer that writes to memory, and returns that memory too.
@@ -67,7 +69,8 @@ impl Observer for TraceLines {
             (*text).clone_into(&mut self.command);
         }
         let line = self.line.begin().field("event", header.event).field("at", header.at);
-        self.sink.bytes(event.visit(line).end())?;
+        let faults = std::mem::take(&mut self.has_new_faults).then_some(&self.faults);
+        self.sink.bytes(event.visit(line).field_if_any("faults", faults).end())?;
         if matches!(event, Event::Stopped { .. } | Event::End { .. }) { self.sink.flush() } else { Ok(()) }
     }
 
@@ -75,17 +78,14 @@ impl Observer for TraceLines {
         true
     }
 
-    fn note_link_faults(&mut self, at: Time, faults: &[LinkFaults]) -> Result<(), SystemError> {
-        let with_text = |faults: &LinkFaults| {
+    fn note_link_faults(&mut self, faults: &[FaultedLinks]) {
+        let with_text = |faults: &FaultedLinks| {
             let known = self.faults.iter().find(|known| known.faults.command == faults.command);
-            SavedLinkFaults { text: known.map_or(&self.command, |known| &known.text).clone(), faults: faults.clone() }
+            SavedFault { text: known.map_or(&self.command, |known| &known.text).clone(), faults: faults.clone() }
         };
         let faults: Vec<_> = faults.iter().map(with_text).collect();
-        if faults == self.faults {
-            return Ok(());
-        }
+        self.has_new_faults |= faults != self.faults;
         self.faults = faults;
-        self.sink.bytes(self.line.begin().field("at", at).field("kind", "faults").field("in_force", &self.faults).end())
     }
 
     fn wants_link_faults(&self) -> bool {

@@ -5,6 +5,7 @@ use std::io::{self, BufRead, BufReader, BufWriter, IsTerminal as _};
 use std::path::{Path, PathBuf};
 
 use anstyle::{AnsiColor, Style};
+use splitbrain::base::wrap::wrapped;
 use splitbrain::base::{NodeName, SystemError, Time, Verdict};
 use splitbrain::cluster::{Interruption, Orphans, Spawner, TimeMode};
 use splitbrain::console::colour::has_colours;
@@ -17,12 +18,11 @@ use splitbrain::experiment::{OnFinding, OutputForm, RunOptions, SnapshotOutput, 
 use splitbrain::explore::planted::PlantedBug;
 use splitbrain::protocol::Protocol;
 use splitbrain::trace::{Memory, Sink, TraceLines};
-use textwrap::WordSplitter::NoHyphenation;
 
 use crate::arguments::ShowArguments;
 use crate::common::{
-    Extent, Failure, is_foreign, open_trace, parse, print_for_reader, read_source, remove_at_exit, spawner, tell,
-    warn_of,
+    Extent, Failure, is_foreign, listen, open_trace, parse, print_for_reader, read_source, remove_at_exit, spawner,
+    tell, warn_of,
 };
 
 /// The width of lines that no terminal shows, in characters.
@@ -51,7 +51,7 @@ pub fn show(arguments: &ShowArguments) -> Result<Verdict, Failure> {
     arguments.html.iter().chain(&arguments.svg).try_for_each(|file| refuse_foreign(file))?;
     let _orphans = Orphans::adopt()?;
     // The signal handlers come before the temporary folder, so that a signal does not leave it behind.
-    let interruption = Interruption::listen()?;
+    let interruption = listen()?;
     let folder = tempfile::tempdir().map_err(SystemError::while_trying(|| "make a temporary folder".to_owned()))?;
     let _removal = remove_at_exit(folder.path(), &interruption);
     let mut drawn = Vec::new();
@@ -114,7 +114,7 @@ fn as_text(diagram: &Diagram, view: &View, paint: &dyn Fn(Tone, &str) -> String)
     let is_terminal = io::stdout().is_terminal();
     let length = if is_terminal { DiagramLength::Screens } else { DiagramLength::Whole };
     let columns = columns(diagram, view, length, paint);
-    let wrap = |text: &str| textwrap::fill(text, textwrap::Options::new(view.width).word_splitter(NoHyphenation));
+    let wrap = |text: &str| wrapped(text, view.width);
     if let Some(past) = &view.past {
         let DrawnOperation { client, text, answer, judgement, .. } = &diagram.operations[past.operation];
         let mark = if *judgement == Judgement::Wrong { judgement.mark() } else { "" };
@@ -124,9 +124,9 @@ fn as_text(diagram: &Diagram, view: &View, paint: &dyn Fn(Tone, &str) -> String)
     let operation = finding.operation(diagram).map(|index| &diagram.operations[index]);
     let why =
         operation.and_then(|one| Some(shlex::try_quote(&format!("{} {}", one.client, one.text)).ok()?.into_owned()));
-    let why = why.map(|why| format!("; what led to it: --why {}", visible(&why))).unwrap_or_default();
-    let verdict = paint(Tone::Loss, &wrap(&diagram.verdict()));
-    let verdict = format!("{verdict}\n{}\n", wrap(&format!("at {}{why}", finding.wrong_moment(diagram).at)));
+    let why = why.map(|why| format!("what led to it: --why {}\n", visible(&why))).unwrap_or_default();
+    let verdict = wrap(&format!("{} (at {})", diagram.verdict(), finding.wrong_moment(diagram).at));
+    let verdict = format!("{}\n{why}", paint(Tone::Loss, &verdict));
     if is_terminal { columns + &verdict } else { verdict + &columns }
 }
 

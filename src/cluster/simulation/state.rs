@@ -226,7 +226,7 @@ impl SimulatedCluster {
     pub fn record<'a>(&mut self, event: impl Into<Event<'a>>) -> Result<(), RunError> {
         let version = self.switch.version();
         if std::mem::replace(&mut self.numbers.recorded_links, version) != version && self.trace.wants_link_faults() {
-            self.trace.note_link_faults(self.now, &self.switch.faults_by_command())?;
+            self.trace.note_link_faults(&self.switch.faults_by_command());
         }
         Ok(self.trace.record(self.now, event.into())?)
     }

@@ -492,7 +492,8 @@ async function start() {
   listenToSearch();
   listenToSwitches();
   draw();
-  document.body.dataset.ready = "";
+  // Scripts that drive the page wait for this.
+  dispatchEvent(new Event("drawn"));
 }
 
 // The data stand after this script.

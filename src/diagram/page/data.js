@@ -35,14 +35,17 @@ const placeOf = (item) => item % 2 ** 23;
 let run; // the data, and what is found in them once
 
 // Joins and inflates the pieces of the data.
-async function loadData() {
-  const pieces = [...document.querySelectorAll(".run")].map((piece) => {
-    const text = atob(piece.textContent), bytes = new Uint8Array(text.length);
-    for (let place = 0; place < text.length; place++) bytes[place] = text.charCodeAt(place);
-    piece.remove();
-    return bytes;
-  });
-  return new Response(new Blob(pieces).stream().pipeThrough(new DecompressionStream("deflate"))).json();
+function loadData() {
+  const start = (stream) => {
+    for (const piece of document.querySelectorAll(".run")) {
+      const text = atob(piece.textContent), bytes = new Uint8Array(text.length);
+      for (let place = 0; place < text.length; place++) bytes[place] = text.charCodeAt(place);
+      stream.enqueue(bytes);
+      piece.remove();
+    }
+    stream.close();
+  };
+  return new Response(new ReadableStream({ start }).pipeThrough(new DecompressionStream("deflate"))).json();
 }
 
 function readRun(data) {

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::base::{NodeName, Time};
-use crate::diagram::columns::{View, changes_in_words};
+use crate::diagram::columns::View;
+use crate::diagram::words::changes_in_words;
 use crate::diagram::{Cause, Diagram, DrawnFault, DrawnMessage, Fate, Judgement, NoteKind, Past, StepKind, TimePoint};
 
 /// The height of a row of a node, which has space for two labels. This and the next length are in pixels.
@@ -90,7 +91,9 @@ impl<'d> Layout<'d> {
                 | StepKind::Timer(_)
                 | StepKind::Control(_) => None,
             };
-            let changes = changes_in_words(diagram, &step.changes).into_iter().filter(|_| step.what != StepKind::Init);
+            let changes = changes_in_words(&step.changes, diagram.word_for_term())
+                .into_iter()
+                .filter(|_| step.what != StepKind::Init);
             for label in event.into_iter().chain(changes.map(|text| (text, "s"))) {
                 labels.entry((step.moment, Some(step.node))).or_default().push(label);
             }

@@ -1,0 +1,124 @@
+//! The words in which all views of a run show messages and changes, and how texts are fitted into a width.
+
+use serde_json::Value as Json;
+
+use crate::base::NodeName;
+use crate::base::wrap::wrapped_line;
+use crate::wire::{StateChange, printed};
+
+/// Returns a text for each kind of change in a node: `leader term=2`, `= a:1`. `term` is the word for a term.
+pub(super) fn changes_in_words(changes: &StateChange, term: &str) -> Vec<String> {
+    let role = changes.role.map(|role| role.to_string());
+    let numbers = [(term, changes.term), ("waiting", changes.queued)];
+    let numbers = numbers.iter().filter_map(|(name, number)| Some(format!("{name}={}", (*number)?)));
+    let status: Vec<_> = role.into_iter().chain(numbers).collect();
+    let store = changes.store.iter().map(|(key, value)| {
+        let entry = printed::on_one_line(&format!("{key}:{value}")).into_owned();
+        format!("= {}", visible(&entry))
+    });
+    (!status.is_empty()).then(|| status.join(" ")).into_iter().chain(store).collect()
+}
+
+/// The fields of messages that only number, address or verify the others. They are not shown.
+pub(super) const BOOKKEEPING: [&str; 16] = [
+    "type",
+    "msg_id",
+    "in_reply_to",
+    "session",
+    "sequence",
+    "incarnation",
+    "clock",
+    "stamp",
+    "request",
+    "client",
+    "nonce",
+    "previous",
+    "hash",
+    "round",
+    "more",
+    "src",
+];
+
+/// Returns the type of a message, followed by the values in its body, except those that are not shown.
+pub(super) fn body_in_words(kind: &str, body: &str) -> String {
+    fn add(words: &mut Vec<String>, value: &Json) {
+        match value {
+            Json::Null => {}
+            Json::Array(items) => items.iter().for_each(|item| add(words, item)),
+            Json::Object(fields) => {
+                let fields = fields.iter().filter(|(name, _)| !BOOKKEEPING.contains(&name.as_str()));
+                for (name, value) in fields {
+                    // A name that is a node or a number is data itself, as in a topology.
+                    if name.parse::<u64>().is_ok()
+                        || name.contains(|letter: char| letter.is_ascii_digit()) && name.parse::<NodeName>().is_ok()
+                    {
+                        words.push(format!("{name}:"));
+                    }
+                    add(words, value);
+                }
+            }
+            Json::String(text) => words.push(text.clone()),
+            Json::Bool(_) | Json::Number(_) => words.push(value.to_string()),
+        }
+    }
+    let mut words = vec![kind.to_owned()];
+    if let Ok(body) = serde_json::from_str(body) {
+        add(&mut words, &body);
+    }
+    visible(&words.join(" "))
+}
+
+/// Returns a text of the user's with its control characters and direction marks escaped. Otherwise the text could move
+/// the cursor, or reverse what follows it.
+#[must_use]
+pub fn visible(text: &str) -> String {
+    let turns =
+        |letter: char| matches!(letter, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    if !text.contains(|letter: char| letter.is_control() || turns(letter)) {
+        return text.to_owned();
+    }
+    text.chars()
+        .map(|letter| {
+            if letter.is_control() || turns(letter) { letter.escape_unicode().to_string() } else { letter.to_string() }
+        })
+        .collect()
+}
+
+/// Returns a text with spaces after it, up to a width. The width of a text is that on a terminal, where some characters
+/// take two columns.
+pub(super) fn padded(text: &str, width: usize) -> String {
+    let missing = width.saturating_sub(textwrap::core::display_width(text));
+    format!("{text}{}", " ".repeat(missing))
+}
+
+/// Returns a text in at most `most` rows of a width, broken between words.
+pub(super) fn in_rows(text: &str, width: usize, most: usize) -> Vec<String> {
+    let mut rows: Vec<_> = wrapped_line(text, width, "").split('\n').map(|row| clipped(row, width)).collect();
+    if rows.len() > most {
+        rows[most - 1] = clipped(&format!("{} {} …", rows[most - 1], rows[most]), width);
+        rows.truncate(most);
+    }
+    rows
+}
+
+/// Returns the beginning of a text that fits into a width, with `…` if the rest is cut off. The cut is between words,
+/// unless that leaves less than half: a part of a number would be read as another number.
+pub(super) fn clipped(text: &str, width: usize) -> String {
+    if textwrap::core::display_width(text) <= width {
+        return text.to_owned();
+    }
+    let mut clipped = String::new();
+    let mut used = 1;
+    for letter in text.chars() {
+        used += textwrap::core::display_width(letter.encode_utf8(&mut [0; 4]));
+        if used > width {
+            if let Some(blank) = clipped.rfind(' ').filter(|blank| letter != ' ' && *blank >= clipped.len() / 2) {
+                clipped.truncate(blank + 1);
+            }
+            break;
+        }
+        clipped.push(letter);
+    }
+    clipped.push('…');
+    clipped
+}
