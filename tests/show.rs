@@ -168,8 +168,9 @@ fn faults_last_until_they_are_lifted_or_used_up() {
         "clock s3 rate 1",
         "clock s3 jump +1s",
         "clock s3 jump -1s",
-        "when c1 sends write to *: isolate s3",
-        "put c1 a 2",
+        "joinClient 2 s3",
+        "when c2 sends write to *: isolate s2",
+        "put c2 a 2",
     ];
     let diagram = diagram_of(&format!("cluster servers=3 clients=1\n{}\n", commands.join("\nwait 1s\n")));
     let command_before =

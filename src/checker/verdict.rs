@@ -417,7 +417,7 @@ fn register_problem(
     // A script marks a value that is no text with `=`. Answers, beside which these values stand, have no such mark.
     let possible = possible.iter().map(|value| value.trim_start_matches('=').to_owned()).collect();
     let exhibit = Some(Exhibit::Register { calls, order, possible });
-    Problem { text: String::new(), wrong: events_of([broken]), witnesses: events_of(witness), exhibit }
+    Problem { exhibit, ..Problem::of(events_of([broken]), String::new()).against(events_of(witness)) }
 }
 
 /// Returns the events in which operations of a run began.

@@ -39,7 +39,11 @@ impl DrawnFinding {
     #[must_use]
     pub fn wrong_moment(&self, diagram: &Diagram) -> TimePoint {
         let operation = self.operation(diagram).map(|index| &diagram.operations[index]);
-        operation.map_or(self.moment, |operation| operation.ended.unwrap_or(operation.begun))
+        // The last step at a time is the first moment that shows all that has happened at that time.
+        let steps_until = |at| &diagram.steps[..diagram.steps.partition_point(|step| step.moment.at <= at)];
+        let step = self.problems[self.main_problem()].at.and_then(|at| steps_until(at).last());
+        let answered = operation.map(|operation| operation.ended.unwrap_or(operation.begun));
+        answered.or(step.map(|step| step.moment)).unwrap_or(self.moment)
     }
 
     /// Returns what is wrong, in one sentence.

@@ -121,9 +121,9 @@ struct Reader {
     /// The `msg_id` and the index of the last operation of each client that the master is itself.
     requests: BTreeMap<NodeName, (u64, usize)>,
     link_faults: LinkFaultReader,
-    /// Whether the command that is being executed is an expectation, and has had no finding.
-    is_as_expected: bool,
-    /// The indices of the operations that this command has begun.
+    /// Whether the command that is being executed is `expect`, `must` or `!`, which judge the answers that they get.
+    is_expectation: bool,
+    /// The indices of the operations that this command has begun since its last finding.
     begun_by_command: Vec<usize>,
 }
 
@@ -236,30 +236,29 @@ impl Reader {
 impl Reader {
     fn begin_command(&mut self, moment: TimePoint, line: &Line<'_>) {
         let name = line.text.as_deref().and_then(|text| text.split(' ').next());
-        self.is_as_expected = matches!(name, Some("expect" | "must" | "!"));
+        self.is_expectation = matches!(name, Some("expect" | "must" | "!"));
         self.begun_by_command.clear();
         self.note(moment, NoteKind::Command, line);
     }
 
     fn end_command(&mut self) {
-        if let Some(index) = self.deciding_operation().filter(|_| self.is_as_expected) {
+        if let Some(index) = self.deciding_operation().filter(|_| self.is_expectation) {
             self.diagram.operations[index].judgement = Judgement::Right;
         }
         self.begun_by_command.clear();
     }
 
-    /// Returns the operation whose result has decided the current command: the last one that the command began. If the
-    /// command has asked several clients, that is certain only of an operation that did not succeed.
+    /// Returns the operation whose result has decided the current command: the last one that the command began. That is
+    /// certain only if the operation did not succeed, or if an expectation has asked one client.
     fn deciding_operation(&self) -> Option<usize> {
         let index = *self.begun_by_command.last()?;
         let last = &self.diagram.operations[index];
         let is_of_one = self.begun_by_command.iter().all(|other| self.diagram.operations[*other].client == last.client);
-        (is_of_one || last.outcome != TimedOutcome::Succeeded).then_some(index)
+        (is_of_one && self.is_expectation || last.outcome != TimedOutcome::Succeeded).then_some(index)
     }
 
     fn add_finding(&mut self, moment: TimePoint, line: &Line<'_>) {
         self.note(moment, NoteKind::Finding, line);
-        self.is_as_expected = false;
         let text = line.text.clone().unwrap_or_default();
         let mut problems = if line.problems.is_empty() { vec![text.clone().into()] } else { line.problems.clone() };
         // Checks of answers name their calls themselves. Any other finding is about the command that reports it.

@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::NodeName;
+use crate::base::{NodeName, Time};
 
 /// One thing that a check has found wrong.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +19,9 @@ pub struct Problem {
     /// The calls that the wrong answers contradict, or whose effect is lost.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub witnesses: Vec<u64>,
+    /// When it went wrong, if no call shows that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub at: Option<Time>,
     /// What can be drawn of the problem.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub exhibit: Option<Exhibit>,

@@ -505,8 +505,8 @@ function drawOverview() {
   ticks(run.lost, colours.faint, height - 8, 5);
   ticks(Array.from(found.items, eventOf), colours.accent, 8, height - 17);
   pen.fillStyle = colours.loss;
-  for (const { event, operation } of run.findings) {
-    pen.fillText("✗", Math.max(5, Math.min(width - 5, pixel(view.scale[operation === null ? event : endOf(operation)]))), height / 2);
+  for (const { wrongAt } of run.findings) {
+    pen.fillText("✗", Math.max(5, Math.min(width - 5, pixel(view.scale[wrongAt]))), height / 2);
   }
   const start = Math.max(1, pixel(view.from)), end = Math.min(width - 1, pixel(positionAt(area.end))), length = Math.max(16, end - start);
   pen.strokeStyle = colours.accent;

@@ -16,9 +16,9 @@ const endOf = (place) => (run.done[place] < 0 ? run.begun[place] : run.done[plac
 // Chooses the operation that a finding is about, or else the finding itself, and brings it into sight.
 function goToFinding(finding) {
   const place = finding.operation;
-  if (place === null) choose(itemOf(finding.event, A_NOTE, firstAtLeast(run.noteEvent, finding.event)));
+  if (place === null) choose(itemOf(finding.event, A_NOTE, firstAtLeast(run.noteEvent, finding.event)), finding.wrongAt);
   else choose(operationItem(place), endOf(place));
-  frame(place === null ? finding.event : run.begun[place], view.cursor.event);
+  frame(place === null ? finding.wrongAt : run.begun[place], view.cursor.event);
 }
 
 // A link to an operation, with its judgement. `key` is left out of the text, if it is given.
@@ -121,7 +121,7 @@ function causesOf(problem, finding) {
   const unusual = received.filter((item) => kindOf(item) === A_MESSAGE).map(placeOf).filter((place) => run.marks[place] !== 0);
   unusual.slice(-MOST_CAUSES).forEach((place) => row(MARK_NAMES.find((_, bit) => run.marks[place] & (1 << bit)), messageLink(place)));
   const named = [...wrong, ...missed];
-  const last = wrong.length > 0 ? Math.max(...wrong.map(endOf)) : finding.event;
+  const last = wrong.length > 0 ? Math.max(...wrong.map(endOf)) : missed.length > 0 ? finding.event : finding.wrongAt;
   const first = Math.min(last - 1, ...named.map((place) => run.begun[place]));
   const faultLink = (place) => link(faultItem(place), visibleText(sentence(faultItem(place))));
   const during = faultsBetween(first, last), before = faultsBetween(0, first).filter((place) => !during.includes(place));

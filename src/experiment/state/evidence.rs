@@ -10,7 +10,7 @@ use std::rc::Rc;
 use crate::base::{NodeName, SystemError, Time, counted};
 use crate::cluster::SimulatedCluster;
 use crate::history::{Call, CallLog, History, Request, on_keys};
-use crate::trace::{Event, EventHeader, Measure, MessageEvent, NodeEvent, Observer, is_heartbeat};
+use crate::trace::{Event, EventHeader, Measure, MessageEvent, NodeEvent, Observer, Problem, is_heartbeat};
 use crate::wire::ServerRole;
 
 /// The evidence of a run. Clones share it.
@@ -181,11 +181,12 @@ impl RunNotes {
         self.counts().map(|(_, _, counts)| counts.sent).sum()
     }
 
-    /// Returns the leaders of a term that had several, in words.
-    pub fn rival_leaders(&self) -> Option<String> {
+    /// Returns the leaders of a term that had several, with the time at which the last of them began to lead.
+    pub fn rival_leaders(&self) -> Option<Problem> {
         let (term, leaders) = self.leaders.iter().find(|(_, leaders)| leaders.len() > 1)?;
+        let at = leaders.values().max().copied();
         let leaders: Vec<_> = leaders.iter().map(|(server, at)| format!("{server} from {at} on")).collect();
-        Some(format!("under term {term} led {}", leaders.join(", and ")))
+        Some(Problem { at, ..format!("under term {term} led {}", leaders.join(", and ")).into() })
     }
 
     /// Returns the number of terms with a leader, and the number of servers that led.
@@ -221,6 +222,9 @@ mod tests {
         let mut notes = RunNotes { leaders: BTreeMap::from([one(1, 1, 5), one(2, 2, 9)]), ..RunNotes::default() };
         assert_eq!((notes.rival_leaders(), notes.leader_counts()), (None, (2, 2)));
         notes.leaders.entry(1).or_default().insert(NodeName::server(3), Time(1_000_000));
-        assert_eq!(notes.rival_leaders().unwrap(), "under term 1 led s1 from 0.000005 on, and s3 from 1.000000 on");
+        assert_eq!(
+            notes.rival_leaders().unwrap().text,
+            "under term 1 led s1 from 0.000005 on, and s3 from 1.000000 on"
+        );
     }
 }

@@ -19,7 +19,7 @@ pub(super) fn judge_leaders(experiment: &mut Experiment, evidence: &Evidence) ->
     }
     let notes = evidence.notes();
     Ok(match (notes.rival_leaders(), notes.leader_counts()) {
-        (Some(rivals), _) => RunVerdict::violated(rivals),
+        (Some(rivals), _) => RunVerdict::violated_by(rivals),
         (None, (0, _)) => RunVerdict::nothing("no server said that it leads, and under which term"),
         (None, (terms, servers)) => {
             let (terms, servers) = (counted(terms as u64, "term"), counted(servers as u64, "server"));
