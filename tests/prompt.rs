@@ -98,6 +98,10 @@ fn an_interruption_drops_the_line_that_is_typed_and_says_how_to_leave() {
         seen.press("printStore s1\r");
         seen.wait_for("a:1\r\n");
         seen.wait_for("> ");
+        // On an empty line, only the second one in a row leaves.
+        seen.press("\u{3}");
+        seen.wait_for("the cluster stays; Ctrl-C again");
+        seen.wait_for("> ");
         seen.press(last);
         seen.assert_left(code);
     }
@@ -322,7 +326,10 @@ fn the_next_session_remembers_the_lines_of_this_one() {
         if remembers {
             second.wait_for("# remember this");
         }
-        second.press("\u{3}\u{3}");
+        second.press(if remembers { "\u{3}\u{3}" } else { "\u{3}" });
+        second.wait_for("Ctrl-C again");
+        second.wait_for("> ");
+        second.press("\u{3}");
         second.assert_left(130);
     }
 }

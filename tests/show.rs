@@ -4,10 +4,10 @@ use std::fs;
 use std::process::Command;
 
 use serde_json::Value as Json;
-use splitbrain::diagram::{Diagram, Fate, NoteKind, read_diagram};
+use splitbrain::diagram::{Diagram, Fate, Judgement, NoteKind, read_diagram};
 use splitbrain::trace::is_heartbeat;
 
-use crate::binary::{Run, golden};
+use crate::binary::{Run, golden, master_in, record_of};
 use crate::maelstrom::is_there;
 
 /// Returns what `master` prints with these arguments.
@@ -106,7 +106,7 @@ fn a_picture_of_the_past_of_an_answer_has_the_verdict_and_the_fault_and_nothing_
     let texts = picture.lines().filter_map(|line| line.strip_suffix("</text>")?.split_once('>')).map(|(_, text)| text);
     insta::assert_snapshot!(texts.collect::<Vec<_>>().join("\n"));
     assert!(
-        picture.contains("<rect class=\"g\" ") && picture.contains("<title>cut s1 -&gt; s2</title></rect>"),
+        picture.contains("<rect class=\"background\" ") && picture.contains("<title>cut s1 -&gt; s2</title></rect>"),
         "{picture}"
     );
 }
@@ -183,6 +183,53 @@ fn faults_last_until_they_are_lifted_or_used_up() {
     insta::assert_snapshot!(lines.collect::<Vec<_>>().join("\n"));
 }
 
+/// Only the operation that a command has judged gets a mark, whatever else happens meanwhile.
+#[test]
+fn marks_are_only_on_operations_that_were_judged() {
+    let aside = "when s1 sends read_ok to c1: async z = get c2 other";
+    for (commands, marked) in [
+        ("expect get c1 a == 1", "✓ c1 get a → 1"),
+        ("expect get c1 a == 2 within 200ms", "✗ c1 get a → 1"),
+        (&format!("{aside}\nexpect get c1 a == 2"), "✗ c1 get a → 1"),
+        (&format!("{aside}\nmust get c1 a"), "✓ c1 get a → 1"),
+        ("! get c1 b", "✓ c1 get b → ERR_KEY"),
+        ("! get c1 a", "✗ c1 get a → 1"),
+        ("must get c1 b", "✗ c1 get b → ERR_KEY"),
+        ("kill s1\nmust async x = put c1 a 2", ""),
+        ("async x = get c2 a\nstabilize", ""),
+    ] {
+        let diagram = diagram_of(&format!("cluster servers=2 clients=2\nput c1 a 1\n{commands}\n"));
+        let judged = diagram.operations.iter().filter(|operation| operation.judgement != Judgement::Unjudged);
+        let judged: String = judged.map(|one| format!("{}{}", one.judgement.mark(), one.in_words())).collect();
+        assert_eq!(judged, marked, "{commands}");
+    }
+}
+
+#[test]
+fn a_run_with_an_undecided_check_has_not_passed() {
+    let verdict = diagram_of("cluster servers=1 clients=1\nverify linearizable\n").verdict();
+    assert_eq!(verdict, "? no verdict: linearizable: undecided: no client has asked for a key");
+}
+
+/// The record that a failed run leaves has only its beginning and its end.
+#[test]
+fn a_shortened_record_has_the_findings_and_faults_of_its_middle() {
+    let puts = "put c1 a 1\n".repeat(500);
+    let script = format!(
+        "cluster servers=3 clients=2\ncut s1 s2\npause s3\n{puts}heal\nresume s3\ncut s1 -> s3\nexpect get c1 a == 2\n{}",
+        puts.repeat(3)
+    );
+    let folder = tempfile::tempdir().expect("a folder");
+    fs::write(folder.path().join("run.txt"), script).expect("a file");
+    let run = master_in(folder.path()).args(["run.txt", "--in-process"]).env("TMPDIR", folder.path()).output();
+    let record = record_of(&run.expect("the master")).expect("a record");
+    let diagram = read_diagram(&fs::read(record.join("trace.jsonl")).expect("a trace")[..]).expect("a trace");
+    assert!(diagram.operations.iter().all(|operation| operation.text != "get a"), "the middle is left out");
+    assert_eq!(diagram.verdict(), "✗ expected get c1 a == 2; found 1");
+    let faults: Vec<_> = diagram.faults.iter().map(|fault| (&*fault.text, fault.ended.is_some())).collect();
+    assert_eq!(faults, [("cut s1 s2", true), ("s3 is paused", true), ("cut s1 -> s3", false)]);
+}
+
 /// Every check of a workload names the calls that it refuses, and the diagram finds each of them.
 #[test]
 fn the_problems_of_workloads_name_their_operations() {
@@ -222,12 +269,12 @@ fn the_picture_of_the_first_page() {
 fn a_file_that_is_no_drawing_is_not_replaced() {
     let folder = tempfile::tempdir().expect("a folder");
     let notes = folder.path().join("notes.txt");
-    fs::write(&notes, "mine").unwrap();
+    fs::write(&notes, "mine, about splitbrain").unwrap();
     for option in ["--svg", "--html"] {
         let refused = said(&["show", "scripts/cs380d/partition.txt", option, notes.to_str().unwrap()]);
         assert!(refused.starts_with("exit code: 2\n") && refused.contains("choose another name"), "{refused}");
     }
-    assert_eq!(fs::read_to_string(&notes).unwrap(), "mine");
+    assert_eq!(fs::read_to_string(&notes).unwrap(), "mine, about splitbrain");
 }
 
 /// The diagram shows what became of each message. The totals are those that the run has counted.

@@ -32,6 +32,7 @@ pub mod time;
 #[doc(hidden)]
 pub mod verdict;
 #[doc(hidden)]
+pub mod whole_file;
 pub mod wrap;
 
 #[doc(hidden)]
@@ -49,6 +50,6 @@ pub use outside::OutsideService;
 #[doc(hidden)]
 pub use shard::{Shard, ShardError};
 #[doc(hidden)]
-pub use text::{counted, decimal, parse_decimal, shell_word, whole_number};
+pub use text::{beginning, counted, decimal, is_printable, parse_decimal, shell_word, whole_number};
 pub use time::{Span, Time};
 pub use verdict::{SystemError, Verdict};

@@ -88,7 +88,7 @@ impl TypedLines {
         let (next, is_wanted) = mpsc::channel();
         react_to_signals(interruption, typed.clone());
         lines.on_a_thread(move |input| {
-            let has_more = matches!(input, ConsoleInput::Line { .. } | ConsoleInput::BlockDropped);
+            let has_more = !matches!(input, ConsoleInput::End | ConsoleInput::Failed(_));
             let goes_on = typed.send(Awaited::Input(input)).is_ok() && has_more && is_wanted.recv().is_ok();
             if goes_on { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         })?;
@@ -210,17 +210,23 @@ impl Session {
 
     /// Runs lines until the user leaves. Returns how the user left, or the error that ended the run.
     fn attend(&mut self, lines: &TypedLines) -> Result<Verdict, RunError> {
+        let mut was_interrupted = false;
         while let Ok(awaited) = lines.typed.recv() {
             let Awaited::Input(input) = awaited else {
                 self.drop_block()?;
                 return Err(RunError::Interrupted);
             };
+            let is_second = std::mem::replace(&mut was_interrupted, matches!(input, ConsoleInput::Interrupted));
             match input {
                 ConsoleInput::Line { text: Ok(line), .. } => self.take(&line)?,
                 ConsoleInput::Line { text: Err(error), .. } => self.refuse_unreadable(&error.to_string())?,
                 ConsoleInput::BlockDropped => self.drop_block()?,
                 ConsoleInput::End => break,
-                ConsoleInput::Interrupted => return Ok(Verdict::Interrupted),
+                ConsoleInput::Interrupted if is_second => return Ok(Verdict::Interrupted),
+                // The Ctrl-C may be meant for a command that has just ended.
+                ConsoleInput::Interrupted => {
+                    self.err.line("note: the cluster stays; Ctrl-C again, Ctrl-D or `exit` leaves")?
+                }
                 ConsoleInput::Failed(error) => return Err(error.into()),
             }
             if self.parser.ended() {

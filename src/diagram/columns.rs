@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use crate::base::{NodeName, Time, counted};
 use crate::diagram::words::{body_in_words, changes_in_words, clipped, in_rows, padded, visible};
 use crate::diagram::{
-    Cause, Diagram, DrawnMessage, Fate, Judgement, NoteKind, Past, Step, StepKind, TimePoint, TimedOutcome,
+    Cause, Diagram, DrawnFault, DrawnMessage, Fate, Judgement, NoteKind, Past, Step, StepKind, TimePoint, TimedOutcome,
 };
 use crate::trace::is_heartbeat;
 
@@ -22,6 +22,8 @@ const NOTE_ROWS: usize = 4;
 const LOG_LINES: usize = 3;
 /// The most lines that are shown of the past of an answer. Only the last ones are shown.
 const PAST_LINES: usize = 36;
+/// The most faults that are named there.
+const PAST_FAULTS: usize = 6;
 /// The most lines that are printed on a terminal, and how many of a longer diagram are.
 const TERMINAL_LINES: usize = 500;
 const EXCERPT_LINES: usize = 60;
@@ -106,9 +108,15 @@ pub fn columns(diagram: &Diagram, view: &View, length: DiagramLength, paint: &dy
     let name_width = nodes.iter().map(|node| node.to_string().len() + 1).max().unwrap_or_default();
     let mut last = None;
     let mut lines = lines(diagram, view);
+    if view.past.is_some() {
+        // A client that gets no answer tries again and again.
+        lines = lines.chunk_by(|one, next| (one.node, &one.text) == (next.node, &next.text)).map(repeated).collect();
+    }
     let far = lines.len().saturating_sub(PAST_LINES);
     if view.past.is_some() && far > 0 {
-        lines.drain(..far);
+        // Faults have begun long before, and are still in force.
+        let faults: Vec<_> = lines.drain(..far).filter(|line| line.node.is_none()).collect();
+        lines.splice(0..0, faults);
         let text = format!("{} further back left out\n", counted(far as u64, "line"));
         out.push_str(&paint(Tone::Faint, &text));
     }
@@ -154,6 +162,12 @@ pub fn columns(diagram: &Diagram, view: &View, length: DiagramLength, paint: &dy
         out.push_str(&paint(Tone::Loss, &format!("not all is here: {missing}\n")));
     }
     out
+}
+
+/// Returns one line for several equal ones.
+fn repeated(lines: &[Line]) -> Line {
+    let count = if lines.len() > 1 { format!("{}× ", lines.len()) } else { String::new() };
+    Line { text: count + &lines[0].text, ..lines[0].clone() }
 }
 
 /// Returns all lines that are shown, in the order of their events.
@@ -295,6 +309,17 @@ fn lines_of_past(diagram: &Diagram, past: &Past) -> Vec<Line> {
         }
         changes_in_words(&step.changes, diagram.word_for_term()).into_iter().for_each(|text| add(text, Tone::Change));
     }
+    let operation = &diagram.operations[past.operation];
+    let is_in_force = |fault: &&DrawnFault| {
+        Some(fault.begun) <= operation.ended && fault.ended.is_none_or(|ended| ended > operation.begun)
+    };
+    let faults = diagram.faults.iter().filter(is_in_force).take(PAST_FAULTS);
+    lines.extend(faults.map(|fault| Line {
+        moment: fault.begun,
+        node: None,
+        text: visible(&fault.text),
+        tone: Tone::Loss,
+    }));
     for place in &past.lost {
         let message = &diagram.messages[*place];
         let (body, Fate::Lost(reason)) = (body_in_words(&message.kind, &message.body), &message.fate) else { continue };

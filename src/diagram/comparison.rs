@@ -10,34 +10,39 @@ pub use page::comparison_page;
 
 use textwrap::core::display_width;
 
+use crate::base::wrap::wrapped;
 use crate::diagram::Diagram;
 use crate::diagram::columns::{Line, TIME, Tone, View, lines};
-use crate::diagram::words::{clipped, padded};
+use crate::diagram::words::{clipped, padded, visible};
 use alignment::{Alignment, Likeness};
 
 /// The number of equal lines that are shown before the first difference.
 const BEFORE: usize = 8;
 /// The most lines of each run that are shown from the first difference on.
-const BEHIND: usize = 400;
-/// Below this width of a column most lines are clipped, and the ends of words would be missing all over.
-const NARROW_COLUMN: usize = 48;
+const AFTER: usize = 400;
 
 /// Returns the lines of two runs side by side. Each run comes with its title, and `paint` colours a text.
 #[must_use]
 pub fn side_by_side(runs: [(&Diagram, &str); 2], view: &View, paint: &dyn Fn(Tone, &str) -> String) -> String {
     let column = (view.width.saturating_sub(3)) / 2;
     let [left, right] = runs.map(|(diagram, _)| lines(diagram, view));
-    let Alignment { before, behind } = Alignment::new([&left, &right], BEHIND);
+    let Alignment { before, after } = Alignment::new([&left, &right], AFTER);
     let [one, other] = runs.map(|(_, name)| title(name, column));
     let mut out = format!("{} | {other}\n", padded(&one, column));
-    if behind.is_empty() {
-        return format!("{out}all {} lines are the same\n", before.len());
+    // The verdicts are the last lines, and are left out only if both runs passed.
+    let verdict = |(diagram, name): &(&Diagram, &str)| {
+        wrapped(&visible(&format!("{name}: {}", diagram.verdict())), view.width) + "\n"
+    };
+    let is_any_wrong = runs.iter().any(|(diagram, _)| diagram.verdict_class() != "right");
+    let verdicts: String = runs.iter().filter(|_| is_any_wrong).map(verdict).collect();
+    if after.is_empty() {
+        return format!("{out}all {} lines are the same\n{verdicts}", before.len());
     }
     let first = before.len().saturating_sub(BEFORE);
     if first > 0 {
         out.push_str(&paint(Tone::Faint, &format!("the first {first} lines are the same\n")));
     }
-    for (index, row) in before.iter().chain(&behind).enumerate().skip(first) {
+    for (index, row) in before.iter().chain(&after).enumerate().skip(first) {
         let mark = match row.likeness {
             // The texts of the first difference may be equal: then the times differ.
             _ if index == before.len() => "▶",
@@ -50,12 +55,18 @@ pub fn side_by_side(runs: [(&Diagram, &str); 2], view: &View, paint: &dyn Fn(Ton
         out.push_str(text.trim_end());
         out.push('\n');
     }
-    out
+    if left.len().max(right.len()) > before.len() + AFTER {
+        out.push_str(&paint(
+            Tone::Faint,
+            &format!("at most {AFTER} lines of each run are shown: --from TIME shows later ones\n"),
+        ));
+    }
+    out + &verdicts
 }
 
 /// Returns the name of a run for the head of its column.
 fn title(name: &str, column: usize) -> String {
-    if column >= NARROW_COLUMN || display_width(name) <= column {
+    if display_width(name) <= column {
         return clipped(name, column);
     }
     // The seed or the protocol that tells two runs apart is at the end of their names.
@@ -66,15 +77,7 @@ fn title(name: &str, column: usize) -> String {
 /// Returns a line with its time and node, as far as it fits into a column.
 fn cell(line: &Line, column: usize) -> String {
     let node = line.node.map_or("──".to_owned(), |node| node.to_string());
-    let head = format!("{}{node} ", padded(&line.moment.at.to_string(), TIME));
-    let text = format!("{head}{}", line.text);
-    if column >= NARROW_COLUMN || display_width(&text) <= column {
-        return clipped(&text, column);
-    }
-    // A first word that is too long is still clipped within, or nothing would be left.
-    let beginnings = line.text.match_indices(' ').map(|(index, _)| &text[..head.len() + index]);
-    let longest = beginnings.take_while(|beginning| display_width(beginning) < column).last();
-    longest.map_or_else(|| clipped(&text, column), |beginning| format!("{beginning}…"))
+    clipped(&format!("{}{node} {}", padded(&line.moment.at.to_string(), TIME), line.text), column)
 }
 
 #[cfg(test)]

@@ -1,13 +1,13 @@
 //! Finds for how long each fault of a run is in force.
 //!
-//! The trace lists the faults of links whenever they change. Those of nodes follow from their events, by the rules in
+//! The trace has each change of the faults of links. Those of nodes follow from their events, by the rules in
 //! `docs/faults.md`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::base::{NodeName, Offset};
 use crate::diagram::{Diagram, NoteKind, Step, StepKind, TimePoint};
-use crate::trace::{LinkSet, SavedFault};
+use crate::trace::{FaultChange, LinkGroups};
 
 /// A fault, for as long as it is in force.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,12 +16,12 @@ pub struct DrawnFault {
     pub begun: TimePoint,
     /// The first event after the fault; `None` if the fault lasts to the end of the run.
     pub ended: Option<TimePoint>,
-    /// The kind: that of [`FaultedLinks`](crate::trace::FaultedLinks), or `dead`, `pause`, `disk` or `clock`.
+    /// The kind: that of a [`FaultChange`], or `dead`, `pause`, `disk` or `clock`.
     pub kind: String,
     /// The command that ordered the fault, or what is wrong with the node.
     pub text: String,
     /// The links that have the fault. Empty for the fault of a node.
-    pub links: LinkSet,
+    pub links: LinkGroups,
     /// The node that has the fault.
     pub node: Option<NodeName>,
 }
@@ -30,8 +30,7 @@ impl DrawnFault {
     /// Returns whether the fault is one of this node, or of a link of it.
     #[must_use]
     pub fn touches(&self, node: NodeName) -> bool {
-        let has_node = |(senders, recipients): &(Vec<_>, Vec<_>)| senders.contains(&node) || recipients.contains(&node);
-        self.node == Some(node) || self.links.0.iter().any(has_node)
+        self.node == Some(node) || self.links.touches(node)
     }
 }
 
@@ -39,22 +38,46 @@ impl DrawnFault {
 #[derive(Default)]
 pub(super) struct LinkFaultReader {
     faults: Vec<DrawnFault>,
-    /// The faults in force, each with its index in `faults`.
-    in_force: Vec<(SavedFault, usize)>,
+    /// The faults in force, by command and kind.
+    in_force: BTreeMap<(u64, String), FaultInForce>,
 }
 
+struct FaultInForce {
+    links: BTreeSet<(NodeName, NodeName)>,
+    /// The indices in [`LinkFaultReader::faults`]: one for each set of links that the fault has had.
+    parts: Vec<usize>,
+}
+
+/// The most sets of links with which one fault is drawn; the last of them stays until the fault is over. A fault for the
+/// next message of every link would have as many as there are links.
+const MOST_PARTS: usize = 32;
+
 impl LinkFaultReader {
-    /// Takes the faults that are in force from an event on.
-    pub fn read(&mut self, moment: TimePoint, mut listed: Vec<SavedFault>) {
-        for (_, index) in self.in_force.extract_if(.., |(faults, _)| !listed.contains(faults)) {
-            self.faults[index].ended = Some(moment);
+    /// Takes a change that has come before an event.
+    pub fn read(&mut self, moment: TimePoint, change: &FaultChange) {
+        let name = (change.command, change.fault.clone());
+        let new = || FaultInForce { links: BTreeSet::new(), parts: Vec::new() };
+        let FaultInForce { links, parts } = self.in_force.entry(name.clone()).or_insert_with(new);
+        if change.lifted {
+            change.links.links().for_each(|link| _ = links.remove(&link));
+        } else {
+            links.extend(change.links.links());
         }
-        listed.retain(|faults| self.in_force.iter().all(|(known, _)| known != faults));
-        for saved in listed {
-            let (kind, text, links) = (saved.faults.fault.clone(), saved.text.clone(), saved.faults.links.clone());
-            self.in_force.push((saved, self.faults.len()));
-            self.faults.push(DrawnFault { begun: moment, ended: None, kind, text, links, node: None });
+        if parts.len() >= MOST_PARTS && !links.is_empty() {
+            return;
         }
+        let mut text = change.text.clone();
+        if let Some(last) = parts.last().map(|index| &mut self.faults[*index]) {
+            last.ended = Some(moment);
+            text.clone_from(&last.text);
+        }
+        if links.is_empty() {
+            self.in_force.remove(&name);
+            return;
+        }
+        parts.push(self.faults.len());
+        let links = links.iter().copied().collect();
+        self.faults.push(DrawnFault { begun: moment, ended: None, kind: name.1, text, links, node: None });
     }
 
     /// Returns all faults of links and nodes, in the order in which they began.
@@ -81,8 +104,10 @@ fn partitions_in_notes(diagram: &Diagram) -> Vec<DrawnFault> {
         if note.kind == NoteKind::Partition {
             let names = |side: &str| side.split([' ', ',']).filter_map(|name| name.parse().ok()).collect();
             let sides: Vec<Vec<NodeName>> = note.text.split('|').map(names).collect();
-            let others = |side: &Vec<_>| sides.iter().filter(|other| *other != side).flatten().copied().collect();
-            let links = LinkSet(sides.iter().map(|side| (side.clone(), others(side))).collect());
+            let named = || (0..).zip(&sides).flat_map(|(side, names)| names.iter().map(move |name| (side, *name)));
+            let links = named()
+                .flat_map(|(side, from)| named().filter(move |other| other.0 != side).map(move |(_, to)| (from, to)));
+            let links = links.collect();
             let (kind, text) = ("cut".to_owned(), format!("partition {}", note.text));
             faults.push(DrawnFault { begun: note.moment, ended: None, kind, text, links, node: None });
         }
@@ -121,6 +146,7 @@ impl NodeFaults {
     fn read_disk_or_clock(&mut self, step: &Step, text: &str) {
         match text.split(' ').collect::<Vec<_>>()[..] {
             ["disk", "heal"] => self.end(step, "disk"),
+            ["disk", "slow", "0s" | "0ms" | "0us"] => self.end(step, "disk slow"),
             ["clock", "rate", "1"] => self.end(step, "clock rate"),
             // Both are done at once, and their events are marked at the node.
             ["disk", "flip" | "wipe", ..] => {}
@@ -128,7 +154,8 @@ impl NodeFaults {
                 let sum = self.jumps.entry(step.node).or_default();
                 *sum += offset.parse().map_or(0, |offset| match offset {
                     Offset::Ahead(span) => i128::from(span.0),
-                    Offset::Back(span) => -i128::from(span.0),
+                    // No clock goes back before 0.
+                    Offset::Back(span) => -i128::from(span.0).min(i128::from(step.moment.at.0) + *sum),
                 });
                 if *sum == 0 { self.end(step, "clock jump") } else { self.begin(step, "clock jump", text) }
             }
@@ -142,7 +169,7 @@ impl NodeFaults {
         self.end(step, name);
         self.in_force.insert((step.node, name.to_owned()), self.faults.len());
         let (kind, text) = (name.split(' ').next().unwrap_or(name).to_owned(), format!("{} {text}", step.node));
-        let (links, node) = (LinkSet::default(), Some(step.node));
+        let (links, node) = (LinkGroups::default(), Some(step.node));
         self.faults.push(DrawnFault { begun: step.moment, ended: None, kind, text, links, node });
     }
 

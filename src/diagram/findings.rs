@@ -67,6 +67,13 @@ impl DrawnFinding {
                 let (anomaly, count) = (first.split(':').next().unwrap_or(first), steps.len());
                 format!("{anomaly}: a cycle of {count} transactions, each of which must come before the next")
             }
+            // The script's own words for an expectation say what should be, and would read as its opposite behind `✗`.
+            (Some(Exhibit::Expectation { expected, found }), _) => {
+                let claim = format!("expected {expected}; found {found}");
+                let words = first.strip_suffix(&claim).and_then(|words| words.strip_suffix(": "));
+                words.map_or_else(|| first.to_owned(), |words| format!("{claim} ({words})"))
+            }
+            _ if problem.wrong.len() > 1 => first.trim_end_matches(':').to_owned(),
             // A line that ends with a colon only announces the next one.
             _ if first.ends_with(':') => format!("{first} {}", lines.next().unwrap_or_default()),
             _ => first.to_owned(),
@@ -121,14 +128,25 @@ impl Diagram {
         self.operations.binary_search_by_key(&event, |operation| operation.begun.event).ok()
     }
 
-    /// Returns the verdict in one sentence, with `✗` or `✓` before it. A trace does not say whether golden files were
+    /// Returns the verdict in one sentence, with `✗`, `?` or `✓` before it. A trace does not say whether golden files were
     /// compared, so the sentence of a run without findings claims no more than that.
     #[must_use]
     pub fn verdict(&self) -> String {
-        match self.findings.first() {
-            Some(finding) => format!("✗ {}", finding.headline(self)),
-            None if !self.is_whole => "? no check failed in the part of the run that was kept".to_owned(),
-            None => "✓ no check failed".to_owned(),
+        match (self.findings.first(), &self.failed_test, &self.undecided) {
+            (Some(finding), ..) => format!("✗ {}", finding.headline(self)),
+            (None, _, Some(reason)) => format!("? no verdict: {}", visible(reason)),
+            (None, Some(reason), None) => format!("✗ {}", visible(reason)),
+            (None, None, None) if self.is_whole => "✓ no check failed".to_owned(),
+            (None, None, None) => "? no check failed in the part of the run that was kept".to_owned(),
+        }
+    }
+
+    /// Returns the class with which pages and pictures colour the verdict: `wrong`, `undecided` or `right`.
+    pub(super) fn verdict_class(&self) -> &'static str {
+        match self.verdict().chars().next() {
+            Some('✗') => "wrong",
+            Some('✓') => "right",
+            _ => "undecided",
         }
     }
 

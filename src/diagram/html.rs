@@ -7,13 +7,15 @@ use crate::diagram::words::visible;
 /// The colours in light, dark and print, and the rules for text.
 const BASE_STYLE: &str = include_str!("page/base.css");
 
+/// The text among the first bytes of every page. Only a file that has it is replaced by another page.
+pub const PAGE_MARK: &str = "<meta name=\"generator\" content=\"splitbrain\">";
+
 /// Returns a whole page. `title` is text; `style` is CSS, and `body` is HTML.
 #[must_use]
 pub fn document(title: &str, style: &str, body: &str) -> String {
     let title = escaped(title);
-    // The generator is among the first bytes: only a file that names splitbrain there is replaced.
     format!(
-        "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta name=\"generator\" content=\"splitbrain\">\n\
+        "<!doctype html>\n<html lang=\"en\">\n<head>\n{PAGE_MARK}\n\
          <meta charset=\"utf-8\">\n<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
          <meta name=\"color-scheme\" content=\"light dark\">\n\
          <meta http-equiv=\"Content-Security-Policy\" \

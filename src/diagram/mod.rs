@@ -32,9 +32,9 @@ pub use columns::{DiagramLength, Tone, View, columns, message_types};
 pub use comparison::{comparison_page, side_by_side};
 pub use faults::DrawnFault;
 pub use findings::{DrawnFinding, Judgement};
-pub use html::{document, escaped};
+pub use html::{PAGE_MARK, document, escaped};
 pub use page::page;
-pub use picture::{PICTURE_HEIGHT, picture};
+pub use picture::{MOST_PICTURE_HEIGHT, PICTURE_MARK, picture};
 pub use reading::read_diagram;
 pub use states::read_states;
 pub use timeline::{TimedOutcome, Timeline};
@@ -70,7 +70,11 @@ pub struct Diagram {
     pub has_own_program: bool,
     /// Whether servers run Multi-Paxos, whose terms are the numbers of ballots.
     pub has_ballots: bool,
-    /// Whether the trace has all events of the run.
+    /// Why a check has ended without a verdict, if one has.
+    pub undecided: Option<String>,
+    /// Why the test of this run has failed, if that is known from outside the trace: a golden file differs, for example.
+    pub failed_test: Option<String>,
+    /// Whether the trace has all events of the run. `missing` may also be about the states alone.
     pub is_whole: bool,
     /// The time of the last event.
     pub end: Time,

@@ -66,13 +66,14 @@ const TIMED_OPERATIONS: usize = 20;
 /// Returns the page, which opens with the part that `view` selects. It needs no other files, and no network.
 #[must_use]
 pub fn page(diagram: &Diagram, title: &str, view: &View) -> String {
-    let verdict = diagram.verdict();
+    let (verdict, class) = (diagram.verdict(), diagram.verdict_class());
     // The verdict is in the markup, so that previews and readers without scripts have it too.
     let link = match diagram.findings.first().map(|finding| finding.wrong_moment(diagram)) {
-        Some(TimePoint { event, at }) => format!(" class=\"failed\" href=\"#t={at}&amp;event={event}\""),
+        Some(TimePoint { event, at }) => format!(" href=\"#t={at}&amp;event={event}\""),
         None => String::new(),
     };
-    let head = format!("<h1>{}</h1><a id=\"verdict\"{link}>{}</a>", escaped(title), escaped(&verdict));
+    let head =
+        format!("<h1>{}</h1><a id=\"verdict\" class=\"{class}\"{link}>{}</a>", escaped(title), escaped(&verdict));
     let (before, rest) = PAGE.split_once("<!--head-->").expect("the page has a place for its head");
     let (between, after) = rest.split_once("<!--timeline-->").expect("the page has a place for the timeline");
     let (timeline, data) = (timeline(diagram), elements(&data(diagram, view)));
@@ -138,7 +139,10 @@ fn explanations(diagram: &Diagram, view: &View, sent: &[usize]) -> Json {
     let finding = |finding: &DrawnFinding| {
         let DrawnFinding { moment, line, text, problems } = finding;
         let (headline, operation) = (finding.headline(diagram), finding.operation(diagram));
-        json!({"event": moment.event, "wrongAt": finding.wrong_moment(diagram).event, "line": line, "text": text, "problems": problems, "main": finding.main_problem(), "headline": headline, "operation": operation})
+        json!({
+            "event": moment.event, "wrongAt": finding.wrong_moment(diagram).event, "line": line, "text": text,
+            "headline": headline, "problems": problems, "main": finding.main_problem(), "operation": operation,
+        })
     };
     let to = Some(view.to).filter(|to| *to != Time(u64::MAX));
     let why = view.past.as_ref().map(|past| past.operation);

@@ -1,6 +1,6 @@
 //! A diagram as a picture in SVG, for papers, web pages and chats: a vertical line for each node, with time downwards.
 //!
-//! The picture explains itself: it has a ground, a title, the verdict, the commands of the script, and the faults. Each
+//! The picture explains itself: it has a background, a title, the verdict, the commands of the script, and the faults. Each
 //! event has a row of its own at its node, below its cause and below all events of earlier times. So the picture shows
 //! the order of events, but no durations.
 
@@ -9,7 +9,7 @@ mod layout;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use crate::base::{NodeName, Time};
+use crate::base::{NodeName, decimal};
 use crate::diagram::columns::View;
 use crate::diagram::html::escaped;
 use crate::diagram::words::{body_in_words, clipped, in_rows};
@@ -17,7 +17,10 @@ use crate::diagram::{Diagram, DrawnFault, DrawnMessage, Fate, TimePoint};
 use layout::{Layout, ROW, TEXT_LINE};
 
 /// The greatest height of a picture, in pixels. Nobody finds anything in a higher one, and viewers fail to draw it.
-pub const PICTURE_HEIGHT: usize = 10_000;
+pub const MOST_PICTURE_HEIGHT: usize = 10_000;
+
+/// The text among the first bytes of every picture. Only a file that has it is replaced by another picture.
+pub const PICTURE_MARK: &str = "<!-- drawn by splitbrain -->";
 
 /// The left margin, which has the times. This and the next three lengths are in pixels.
 const MARGIN: usize = 70;
@@ -37,7 +40,7 @@ const STYLE: &str = include_str!("page/picture.css");
 /// Draws a diagram.
 ///
 /// # Errors
-/// If the picture would be higher than [`PICTURE_HEIGHT`]. The error is that height.
+/// If the picture would be higher than [`MOST_PICTURE_HEIGHT`]. The error is that height.
 pub fn picture(diagram: &Diagram, title: &str, view: &View) -> Result<String, usize> {
     let layout = Layout::of(diagram, view);
     // A label of the last node needs a whole column on its right.
@@ -45,14 +48,14 @@ pub fn picture(diagram: &Diagram, title: &str, view: &View) -> Result<String, us
     let verdict = in_rows(&diagram.verdict(), width / (LETTER + 1), VERDICT_ROWS);
     let top = (verdict.len() + 3) * (TEXT_LINE + 3);
     let height = top + layout.height + ROW;
-    if height > PICTURE_HEIGHT {
+    if height > MOST_PICTURE_HEIGHT {
         return Err(height);
     }
     let mut canvas =
         Canvas { layout: &layout, width, top, shapes: String::new(), texts: String::new(), taken: Vec::new() };
-    canvas.text("o", (10, TEXT_LINE + 3), &clipped(title, width / (LETTER + 1)));
+    canvas.text("strong", (10, TEXT_LINE + 3), &clipped(title, width / (LETTER + 1)));
     for (row, text) in verdict.iter().enumerate() {
-        canvas.text(if diagram.findings.is_empty() { "v c" } else { "v x" }, (10, (row + 2) * (TEXT_LINE + 3)), text);
+        canvas.text(&format!("verdict {}", diagram.verdict_class()), (10, (row + 2) * (TEXT_LINE + 3)), text);
     }
     diagram.faults.iter().for_each(|fault| canvas.fault(fault));
     canvas.nodes(height);
@@ -62,11 +65,11 @@ pub fn picture(diagram: &Diagram, title: &str, view: &View) -> Result<String, us
     // Texts come last, so that they are above all lines.
     Ok(format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {width} {height}\" width=\"{width}\" height=\"{height}\">\n\
-         <!-- drawn by splitbrain -->\n<title>{}</title>\n<style>\n{STYLE}</style>\n\
+         {PICTURE_MARK}\n<title>{}</title>\n<style>\n{STYLE}</style>\n\
          <defs><marker id=\"h\" markerWidth=\"8\" markerHeight=\"8\" refX=\"7\" refY=\"4\" orient=\"auto\">\
-         <path class=\"a\" d=\"M0 1L7 4L0 7\"/></marker>\
-         <pattern id=\"f\" width=\"8\" height=\"8\" patternUnits=\"userSpaceOnUse\"><path class=\"f\" d=\"M0 8L8 0\"/></pattern></defs>\n\
-         <rect class=\"g\" width=\"{width}\" height=\"{height}\"/>\n{shapes}{texts}</svg>\n",
+         <path class=\"arrow\" d=\"M0 1L7 4L0 7\"/></marker>\
+         <pattern id=\"f\" width=\"8\" height=\"8\" patternUnits=\"userSpaceOnUse\"><path class=\"fault\" d=\"M0 8L8 0\"/></pattern></defs>\n\
+         <rect class=\"background\" width=\"{width}\" height=\"{height}\"/>\n{shapes}{texts}</svg>\n",
         escaped(&format!("{title}: {}", diagram.verdict()))
     ))
 }
@@ -105,7 +108,7 @@ impl Canvas<'_> {
     fn nodes(&mut self, height: usize) {
         for &node in &self.layout.nodes {
             let (x, y) = (self.x(node), self.top - 6);
-            self.text("n", (x, y - 4), &node.to_string());
+            self.text("node", (x, y - 4), &node.to_string());
             self.shape(format_args!("<line x1=\"{x}\" y1=\"{y}\" x2=\"{x}\" y2=\"{height}\"/>"));
         }
     }
@@ -113,12 +116,11 @@ impl Canvas<'_> {
     /// Hatches the lines of the nodes that a fault touches, and the space between neighbours whose link has it.
     fn fault(&mut self, fault: &DrawnFault) {
         let Some((from, to)) = self.layout.rows_of(fault) else { return };
-        let has_link = |one: &NodeName, other: &NodeName| {
-            fault.links.0.iter().any(|(senders, recipients)| senders.contains(one) && recipients.contains(other))
-        };
         let nodes = &self.layout.nodes;
         let lines = nodes.iter().filter(|node| fault.touches(**node)).map(|node| (self.x(*node) - 8, 16));
-        let links = nodes.windows(2).filter(|pair| has_link(&pair[0], &pair[1]) || has_link(&pair[1], &pair[0]));
+        let links = nodes
+            .windows(2)
+            .filter(|pair| fault.links.contains(pair[0], pair[1]) || fault.links.contains(pair[1], pair[0]));
         let grounds: Vec<_> = lines.chain(links.map(|pair| (self.x(pair[0]) + 8, COLUMN - 16))).collect();
         let (y, height, text) = (self.top + from, to - from, escaped(&fault.text));
         for (x, width) in grounds {
@@ -134,9 +136,9 @@ impl Canvas<'_> {
             self.layout.messages.iter().partition(|one| one.fate == Fate::Arrived);
         for message in others.into_iter().chain(arrived) {
             let (class, places, remark) = match (&message.fate, message.ended) {
-                (Fate::Arrived, Some(ended)) => ("m", self.arrow(message, ended), message.marks.first().copied()),
-                (Fate::Lost(reason), _) => ("m x", self.broken_arrow(message), Some(reason.as_str())),
-                _ => ("m x", self.broken_arrow(message), Some("on its way")),
+                (Fate::Arrived, Some(ended)) => ("message", self.arrow(message, ended), message.marks.first().copied()),
+                (Fate::Lost(reason), _) => ("message wrong", self.broken_arrow(message), Some(reason.as_str())),
+                _ => ("message wrong", self.broken_arrow(message), Some("under way")),
             };
             let remark = remark.map(|remark| format!(" ({remark})")).unwrap_or_default();
             let text = clipped(&body_in_words(&message.kind, &message.body), LETTERS) + &remark;
@@ -168,7 +170,7 @@ impl Canvas<'_> {
         let (x1, y1) = (self.x(message.from), self.y(message.sent, message.from));
         let (x2, y2) = (self.x(message.to), self.y(ended, message.to));
         self.shape(format_args!(
-            "<line class=\"a\" x1=\"{x1}\" y1=\"{y1}\" x2=\"{x2}\" y2=\"{y2}\" marker-end=\"url(#h)\"/>"
+            "<line class=\"arrow\" x1=\"{x1}\" y1=\"{y1}\" x2=\"{x2}\" y2=\"{y2}\" marker-end=\"url(#h)\"/>"
         ));
         let length = x1.abs_diff(x2).max(1);
         let places = (COLUMN / 2..length.max(COLUMN)).step_by(COLUMN).flat_map(|part| {
@@ -183,7 +185,7 @@ impl Canvas<'_> {
     fn broken_arrow(&mut self, message: &DrawnMessage) -> Vec<(usize, usize)> {
         let (x1, y1) = (self.x(message.from), self.y(message.sent, message.from));
         let (x2, y2) = ((x1 * 2 + self.x(message.to) * 3) / 5, y1 + ROW / 2);
-        self.shape(format_args!("<line class=\"l\" x1=\"{x1}\" y1=\"{y1}\" x2=\"{x2}\" y2=\"{y2}\"/>"));
+        self.shape(format_args!("<line class=\"lost\" x1=\"{x1}\" y1=\"{y1}\" x2=\"{x2}\" y2=\"{y2}\"/>"));
         if matches!(message.fate, Fate::Lost(_)) {
             self.shape(format_args!("<path d=\"M{} {}l8 8m0-8l-8 8\"/>", x2 - 4, y2 - 4));
         }
@@ -197,7 +199,7 @@ impl Canvas<'_> {
         for (&(moment, node), dot) in &self.layout.dots {
             let y = self.top + dot.top + TEXT_LINE;
             if last.replace(moment.at) != Some(moment.at) {
-                self.text("t", (4, y + 4), &short_time(moment.at));
+                self.text("time", (4, y + 4), &format!("{}s", decimal(moment.at.0, 6)));
             }
             let (x, letters) = match node {
                 Some(node) => (self.x(node), LETTERS),
@@ -213,11 +215,4 @@ impl Canvas<'_> {
             }
         }
     }
-}
-
-/// Returns a time in seconds without trailing zeros: `0.001s`.
-fn short_time(time: Time) -> String {
-    let text = time.to_string();
-    let text = text.trim_end_matches('0');
-    format!("{}s", text.trim_end_matches('.'))
 }

@@ -22,7 +22,7 @@ use crate::diagram::{
 use crate::history::error_code;
 use crate::protocol::multi_paxos;
 use crate::store;
-use crate::trace::{Exhibit, Problem, SavedFault, SavedTrace, TraceError};
+use crate::trace::{Exhibit, FaultChange, Problem, SavedTrace, TraceError};
 use crate::wire::control::InvokeOk;
 use crate::wire::envelope::{CLOCK, Done, LineFromNode, LineToNode, MASTER, SetTimer, kind_of};
 use crate::wire::{Completion, ErrorBody, ErrorCode, StateChange, printed};
@@ -98,7 +98,10 @@ struct Line<'a> {
     script_line: Option<usize>,
     #[serde(default)]
     problems: Vec<Problem>,
-    faults: Option<Vec<SavedFault>>,
+    #[serde(default)]
+    faults: Vec<FaultChange>,
+    #[serde(default)]
+    undecided: bool,
 }
 
 /// The diagram as far as the trace was read, and what is needed to join later lines with it.
@@ -121,8 +124,8 @@ struct Reader {
     /// The `msg_id` and the index of the last operation of each client that the master is itself.
     requests: BTreeMap<NodeName, (u64, usize)>,
     link_faults: LinkFaultReader,
-    /// Whether the command that is being executed is `expect`, `must` or `!`, which judge the answers that they get.
-    is_expectation: bool,
+    /// The command that is being executed, if it is `expect`, `must` or `!`, which judge the answers that they get.
+    expectation: Option<String>,
     /// The indices of the operations that this command has begun since its last finding.
     begun_by_command: Vec<usize>,
 }
@@ -130,7 +133,7 @@ struct Reader {
 impl Reader {
     fn read(&mut self, line: &Line<'_>) -> serde_json::Result<()> {
         let moment = TimePoint { event: line.event, at: line.at };
-        line.faults.iter().for_each(|faults| self.link_faults.read(moment, faults.clone()));
+        line.faults.iter().for_each(|change| self.link_faults.read(moment, change));
         self.diagram.end = self.diagram.end.max(line.at);
         // The disk of a node may be ready for a delayed message before this event.
         self.send_delayed(moment);
@@ -171,13 +174,14 @@ impl Reader {
             ("settled", _) => self.end_command(),
             ("printed" | "snapshot", _) => self.note(moment, NoteKind::Output, line),
             ("partitioned", _) => self.note(moment, NoteKind::Partition, line),
-            ("warning", _) => self.note(moment, NoteKind::Warning, line),
+            ("warning", _) => self.add_warning(moment, line),
             ("finding" | "stopped", _) => {
                 self.has_ended |= line.kind == "stopped";
                 self.add_finding(moment, line);
             }
             ("omitted", _) => {
                 let count = line.lines.unwrap_or_default();
+                self.expectation = None;
                 self.diagram.missing = Some(format!("the record leaves out {count} events"));
             }
             ("end", _) => self.has_ended = true,
@@ -235,26 +239,46 @@ impl Reader {
 /// Commands of the script, and their findings.
 impl Reader {
     fn begin_command(&mut self, moment: TimePoint, line: &Line<'_>) {
-        let name = line.text.as_deref().and_then(|text| text.split(' ').next());
-        self.is_expectation = matches!(name, Some("expect" | "must" | "!"));
+        let is_expectation = |text: &String| match text.split(' ').collect::<Vec<_>>()[..] {
+            // The operation of `async` is only begun.
+            [_, "async", ..] => false,
+            ["expect" | "must" | "!", ..] => true,
+            _ => false,
+        };
+        self.expectation = line.text.clone().filter(is_expectation);
         self.begun_by_command.clear();
         self.note(moment, NoteKind::Command, line);
     }
 
     fn end_command(&mut self) {
-        if let Some(index) = self.deciding_operation().filter(|_| self.is_expectation) {
+        if let Some(index) = self.expectation.take().and_then(|command| self.operation_named_in(&command)) {
             self.diagram.operations[index].judgement = Judgement::Right;
         }
         self.begun_by_command.clear();
     }
 
-    /// Returns the operation whose result has decided the current command: the last one that the command began. That is
-    /// certain only if the operation did not succeed, or if an expectation has asked one client.
-    fn deciding_operation(&self) -> Option<usize> {
-        let index = *self.begun_by_command.last()?;
-        let last = &self.diagram.operations[index];
-        let is_of_one = self.begun_by_command.iter().all(|other| self.diagram.operations[*other].client == last.client);
-        (is_of_one && self.is_expectation || last.outcome != TimedOutcome::Succeeded).then_some(index)
+    /// Returns the last operation of the current command that a text names. Others may be those of a `when`. If several
+    /// nodes have such an operation, nothing shows which one the text is about.
+    fn operation_named_in(&self, text: &str) -> Option<usize> {
+        let words =
+            |text: &str| text.replace(['"', '\'', '`', '\\'], "").split(' ').map(str::to_owned).collect::<Vec<_>>();
+        let text = words(text);
+        let is_named = |index: &usize| {
+            let mut text = text.iter().map(|word| word.trim_start_matches('='));
+            words(&self.diagram.operations[*index].text).iter().all(|word| text.any(|other| other == word))
+        };
+        let named: Vec<_> = self.begun_by_command.iter().copied().filter(is_named).collect();
+        let client_of = |index: &usize| self.diagram.operations[*index].client;
+        named.last().copied().filter(|last| named.iter().all(|other| client_of(other) == client_of(last)))
+    }
+
+    fn add_warning(&mut self, moment: TimePoint, line: &Line<'_>) {
+        self.note(moment, NoteKind::Warning, line);
+        // An expectation that Ctrl-C has ended gives a warning, and has judged nothing.
+        self.expectation = None;
+        if line.undecided && self.diagram.undecided.is_none() {
+            self.diagram.undecided = line.text.as_deref().and_then(|text| text.lines().next()).map(str::to_owned);
+        }
     }
 
     fn add_finding(&mut self, moment: TimePoint, line: &Line<'_>) {
@@ -264,9 +288,15 @@ impl Reader {
         // Checks of answers name their calls themselves. Any other finding is about the command that reports it.
         let is_expectation = matches!(problems[0].exhibit, Some(Exhibit::Expectation { .. }));
         if line.kind == "finding" && (line.problems.is_empty() || is_expectation) {
-            let operation = self.deciding_operation().map(|index| &self.diagram.operations[index]);
+            let named = self.operation_named_in(self.expectation.as_deref().unwrap_or(&text));
+            // `verify` may name an operation that has succeeded, as evidence for something else.
+            let is_wrong = |operation: &&DrawnOperation| {
+                self.expectation.is_some() || operation.outcome != TimedOutcome::Succeeded
+            };
+            let operation = named.map(|index| &self.diagram.operations[index]).filter(is_wrong);
             problems[0].wrong.extend(operation.map(|operation| operation.begun.event));
         }
+        self.expectation = None;
         self.begun_by_command.clear();
         self.diagram.findings.push(DrawnFinding { moment, line: line.script_line, text, problems });
     }

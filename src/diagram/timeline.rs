@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{Span, Time, counted, decimal};
+use crate::base::{Span, Time, beginning, counted, decimal};
 use crate::diagram::html::escaped;
 
 const STYLE: &str = include_str!("page/timeline.css");
@@ -217,11 +217,7 @@ struct Mark {
 
 impl Mark {
     fn new(from: Time, to: Time, text: &str) -> Self {
-        let text = match text.char_indices().nth(MARK_LETTERS) {
-            Some((end, _)) => format!("{}…", &text[..end]),
-            None => text.to_owned(),
-        };
-        Self { from, to, texts: vec![text], count: 1 }
+        Self { from, to, texts: vec![beginning(text, MARK_LETTERS)], count: 1 }
     }
 
     /// Merges a mark that does not begin earlier into this one.

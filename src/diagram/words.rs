@@ -2,8 +2,8 @@
 
 use serde_json::Value as Json;
 
-use crate::base::NodeName;
 use crate::base::wrap::wrapped_line;
+use crate::base::{NodeName, is_printable};
 use crate::wire::{StateChange, printed};
 
 /// Returns a text for each kind of change in a node: `leader term=2`, `= a:1`. `term` is the word for a term.
@@ -54,7 +54,11 @@ pub(super) fn body_in_words(kind: &str, body: &str) -> String {
                     {
                         words.push(format!("{name}:"));
                     }
-                    add(words, value);
+                    match value {
+                        // `true` says nothing without its name.
+                        Json::Bool(value) => words.push(format!("{name}={value}")),
+                        _ => add(words, value),
+                    }
                 }
             }
             Json::String(text) => words.push(text.clone()),
@@ -72,15 +76,11 @@ pub(super) fn body_in_words(kind: &str, body: &str) -> String {
 /// the cursor, or reverse what follows it.
 #[must_use]
 pub fn visible(text: &str) -> String {
-    let turns =
-        |letter: char| matches!(letter, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    if !text.contains(|letter: char| letter.is_control() || turns(letter)) {
+    if text.chars().all(is_printable) {
         return text.to_owned();
     }
     text.chars()
-        .map(|letter| {
-            if letter.is_control() || turns(letter) { letter.escape_unicode().to_string() } else { letter.to_string() }
-        })
+        .map(|letter| if is_printable(letter) { letter.to_string() } else { letter.escape_unicode().to_string() })
         .collect()
 }
 

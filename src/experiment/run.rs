@@ -192,7 +192,7 @@ impl Runner {
     /// If the run cannot continue.
     pub fn run_until_cancelled(&mut self, statement: &Statement) -> Result<CommandProgress, RunError> {
         let (interruption, begin) = (self.cluster().interruption().clone(), self.cluster().now());
-        interruption.waits().renew_patience();
+        interruption.waits().reset_notice_delay();
         if statement.and_nested().all(takes_time) {
             interruption.cancellation().allow();
         }

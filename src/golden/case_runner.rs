@@ -69,7 +69,7 @@ impl CaseRunner<'_> {
         match self.run_and_compare(&mut outcome, position) {
             Ok(record) if outcome.status.needs_evidence() && !self.starter.processes.is_shutting_down() => {
                 outcome.evidence.page =
-                    self.pages.map(|pages| pages.draw(self.starter, (position, case), record.path()));
+                    self.pages.map(|pages| pages.draw(self.starter, (position, case), (record.path(), &outcome)));
                 // An interruption may have come during the drawing, and then no report would name a kept record.
                 let kept = self.kept.filter(|_| !self.starter.processes.is_shutting_down());
                 outcome.evidence.add_record(record.path(), &outcome.stderr, kept);

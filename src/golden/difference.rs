@@ -10,6 +10,7 @@ use similar::algorithms::{Capture, Replace, myers};
 use similar::{DiffOp, DiffTag};
 
 use crate::base::counted;
+use crate::base::is_printable;
 
 /// How many equal lines are shown before and after lines that differ.
 const CONTEXT: usize = 3;
@@ -336,14 +337,6 @@ fn shortened(line: &str, seen: usize) -> String {
 /// Returns the lines of a text as they are shown.
 pub(super) fn visible_text(text: &str) -> Vec<String> {
     lines(text).into_iter().map(visible).collect()
-}
-
-/// Returns whether a terminal shows the character as it is. Control characters, blanks other than the space, and
-/// characters that change the direction of text must be escaped.
-fn is_printable(letter: char) -> bool {
-    let turns_direction =
-        matches!(letter, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}');
-    !letter.is_control() && !turns_direction && (letter == ' ' || !letter.is_whitespace())
 }
 
 #[cfg(test)]

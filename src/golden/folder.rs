@@ -13,11 +13,11 @@ use nix::fcntl::{Flock, FlockArg};
 
 use crate::base::SystemError;
 use crate::base::limits::GOLDEN_LOCK_WALL_SECONDS;
+use crate::base::whole_file::{PARTIAL, write_whole};
 use crate::golden::case::{GOLDEN_ENDING, TRANSCRIPT};
 use crate::golden::comparison::expect_own;
 use crate::golden::run::ChildProcesses;
 use crate::golden::wall_time::{LOCK_TIMEOUT, now, wait_for_next_poll};
-use crate::golden::whole_file::{PARTIAL, write_whole};
 
 /// Returns the names of the golden files in a folder. Subfolders belong to other cases, and hidden files are ignored.
 ///

@@ -36,8 +36,8 @@ mod snapshots;
 mod suite;
 mod variation;
 mod wall_time;
-mod whole_file;
 
+pub use crate::base::whole_file::write_whole;
 pub use case_runner::{SCRIPTS, SNAPSHOTS};
 pub use discovery::{DiscoveryError, ScriptSelection};
 pub use evidence::RunEvidence;
@@ -50,4 +50,3 @@ pub use report::{
 };
 pub use snapshots::TakenSnapshots;
 pub use suite::{Suite, test};
-pub use whole_file::write_whole;

@@ -9,10 +9,15 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 
-use crate::base::Verdict;
+use crate::base::{Verdict, beginning};
 use crate::golden::case::Case;
+use crate::golden::cause::cause;
 use crate::golden::evidence::{MOST_PAGE_BYTES, MOST_PAGES, MissingPage, RunPage};
+use crate::golden::outcome::CaseOutcome;
 use crate::golden::run::{RunStarter, end_in_words};
+
+/// The most characters of the cause of a failure in the head of its page.
+const CAUSE_LETTERS: usize = 400;
 
 /// Draws pages for the threads that run cases.
 #[derive(Debug, Default)]
@@ -26,16 +31,21 @@ impl PageDrawer {
     ///
     /// Cases finish in any order, so a few more than [`MOST_PAGES`] may be drawn. The first ones always are, and the
     /// report drops the others.
-    pub(super) fn draw(&self, starter: &RunStarter, (position, case): (usize, &Case), record: &Path) -> RunPage {
+    pub(super) fn draw(
+        &self,
+        starter: &RunStarter,
+        (position, case): (usize, &Case),
+        (record, outcome): (&Path, &CaseOutcome),
+    ) -> RunPage {
         if self.add(position) >= MOST_PAGES {
             return Err(MissingPage::TooMany);
         }
-        // `master show` names a run by the path of its record, which is different each time.
-        let with_name = |text: &str| text.replace(&record.display().to_string(), &plain_name(case));
-        match show(starter, record) {
+        let cause = beginning(&cause(outcome).unwrap_or_default().replace('\0', ""), CAUSE_LETTERS);
+        match show(starter, record, [format!("--title={}", case.name), format!("--failed-test={cause}")]) {
             Ok(page) if page.len() > MOST_PAGE_BYTES => Err(MissingPage::TooLarge),
-            Ok(page) => Ok(with_name(&page)),
-            Err(reason) => Err(MissingPage::NotDrawn(with_name(&reason))),
+            Ok(page) => Ok(page),
+            // The path of the record is different each time.
+            Err(reason) => Err(MissingPage::NotDrawn(reason.replace(&record.display().to_string(), &case.name))),
         }
     }
 
@@ -48,10 +58,10 @@ impl PageDrawer {
 }
 
 /// Returns the page of a record, or what went wrong as a predicate.
-fn show(starter: &RunStarter, record: &Path) -> Result<String, String> {
+fn show(starter: &RunStarter, record: &Path, options: [String; 2]) -> Result<String, String> {
     let file = record.with_extension("html");
     let mut command = Command::new(&starter.program);
-    command.arg("show").arg(record).arg("--html").arg(&file);
+    command.arg("show").arg(record).arg("--html").arg(&file).args(options);
     // The record is replayed, so programs of the user's need as much time for a step as in the run.
     let step_limit = starter.options.iter().filter(|option| option.starts_with("--step-limit "));
     command.args(step_limit.flat_map(|option| option.split(' ')));
@@ -67,12 +77,6 @@ fn show(starter: &RunStarter, record: &Path) -> Result<String, String> {
         let error = stderr.lines().find_map(|line| line.strip_prefix("error: "));
         format!("{}{}", end_in_words(end), error.map(|error| format!(": {error}")).unwrap_or_default())
     })
-}
-
-/// Returns the name of a case in characters that need no escape in HTML or JSON.
-fn plain_name(case: &Case) -> String {
-    let is_plain = |letter: char| letter.is_alphanumeric() || "/.-() ".contains(letter);
-    case.name.chars().map(|letter| if is_plain(letter) { letter } else { '_' }).collect()
 }
 
 /// Returns the virtual time of a line of a transcript, in seconds. `line` counts from 1. An answer or an effect has the

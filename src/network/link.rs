@@ -51,6 +51,8 @@ pub(super) struct Link {
 pub(super) struct ActiveFault {
     pub id: FaultId,
     pub rule: FaultRule,
+    /// The link, for the registry.
+    ends: LinkEnds,
     /// The part of the key that all draws of this fault on this link share.
     draw_key: Draw,
     /// The number of draws so far, for each message type.
@@ -146,7 +148,13 @@ impl FaultRule {
 /// Setting, lifting and reading faults.
 impl Link {
     /// Puts a fault in force, or lifts faults if its chance or rate is 0. Returns whether that changes anything.
-    pub fn set(&mut self, id: FaultId, rule: &FaultRule, draw_key: Draw, registry: &mut FaultRegistry) -> bool {
+    pub fn set(
+        &mut self,
+        (id, ends): (FaultId, LinkEnds),
+        rule: &FaultRule,
+        draw_key: Draw,
+        registry: &mut FaultRegistry,
+    ) -> bool {
         let (kind, filter) = (rule.fault.kind(), &rule.filter);
         // A chance of 0 for the next few messages is a fault of its own instead, which exempts them.
         if rule.fault.is_nothing() && filter.next.is_none() {
@@ -165,7 +173,8 @@ impl Link {
                 (other.fault.kind(), other.is_for_whole_link(), &other.filter) == (kind, is_for_whole_link, filter)
             });
         }
-        let new = ActiveFault { id, rule: rule.clone(), draw_key, drawn: BTreeMap::new() };
+        registry.note_change(id, (rule.fault, ends), 1);
+        let new = ActiveFault { id, rule: rule.clone(), ends, draw_key, drawn: BTreeMap::new() };
         let faults = self.faults.entry(kind).or_default();
         faults.insert(if is_for_whole_link { 0 } else { faults.len() }, new);
         true
@@ -181,7 +190,10 @@ impl Link {
         // If several faults of one script line had no effect, the warnings come in the order of this list: that of the
         // kinds, but the rate last.
         lifted.sort_by_key(|fault| fault.rule.fault.kind() == FaultKind::Rate);
-        lifted.iter().for_each(|fault| registry.remove_link(fault.id));
+        for fault in &lifted {
+            registry.note_change(fault.id, (fault.rule.fault, fault.ends), -1);
+            registry.remove_link(fault.id);
+        }
         if self.rate().is_none() {
             // Messages in flight keep the arrival that the old rate gave them. A later rate starts with an idle link.
             self.busy_until = Time(0);
@@ -258,11 +270,6 @@ impl Link {
             LinkFault::Rate(bits_per_second) => Some((bits_per_second, fault.id)),
             _ => None,
         })
-    }
-
-    /// Returns all faults in force.
-    pub fn active_faults(&self) -> impl Iterator<Item = &ActiveFault> {
-        self.faults.values().flatten()
     }
 
     /// Returns all faults in their order of precedence; within a kind from the newest to the oldest.

@@ -5,8 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::Draw;
-use crate::fault::UnusedFault;
+use crate::base::{Draw, NodeName};
+use crate::fault::{LinkFault, UnusedFault};
+use crate::trace::FaultChange;
 
 /// One execution of a command of the script. If the same command is executed again, it has another id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,11 +22,6 @@ pub struct FaultId {
 }
 
 impl FaultId {
-    /// Returns the position of the command among all that were registered, from 1.
-    pub(super) fn number(&self) -> u64 {
-        self.number
-    }
-
     /// Returns the key of the draws that the command makes: the seed, its canonical text, and how often the same text
     /// came before.
     #[must_use]
@@ -53,13 +49,16 @@ pub(super) struct FaultRegistry {
     occurrences: BTreeMap<String, u64>,
     /// The number of commands so far.
     given: u64,
-    /// The number of commands whose faults are over.
-    pub ended: u64,
+    /// The changes of links until [`FaultRegistry::take_changes`]. `None` if nobody asks for them.
+    changes: Option<Vec<LinkChange>>,
     /// The faults in force, by the number of their command.
     in_force: BTreeMap<u64, FaultEffects>,
     /// The warnings about faults that are over and had no effect, until [`FaultRegistry::take_unused`].
     unused: Vec<UnusedFault>,
 }
+
+/// The number of a command, the kind of its fault, a link, and 1 if the fault has begun there or -1 if it was lifted.
+type LinkChange = (u64, &'static str, (NodeName, NodeName), i32);
 
 /// The effects of a command's faults so far.
 #[derive(Clone, Debug)]
@@ -97,9 +96,36 @@ impl FaultRegistry {
         effects.links -= 1;
         if effects.links == 0 {
             let over = self.in_force.remove(&id.number).expect("looked at above");
-            self.ended += 1;
             self.unused.extend(over.unused());
         }
+    }
+
+    /// Lets the registry collect the changes of links from now on.
+    pub fn collect_changes(&mut self) {
+        self.changes.get_or_insert_default();
+    }
+
+    /// Records that a fault has begun on a link, with a `sign` of 1, or was lifted there, with -1.
+    pub fn note_change(&mut self, id: FaultId, (fault, ends): (LinkFault, (NodeName, NodeName)), sign: i32) {
+        self.changes.iter_mut().for_each(|changes| changes.push((id.number, fault.name(), ends, sign)));
+    }
+
+    /// Returns the changes of links since the last call, by command and kind. Changes that undo each other are left out.
+    pub fn take_changes(&mut self) -> Vec<FaultChange> {
+        let Some(changes) = self.changes.as_mut().filter(|changes| !changes.is_empty()) else { return Vec::new() };
+        let mut sums: BTreeMap<_, i32> = BTreeMap::new();
+        changes
+            .drain(..)
+            .for_each(|(command, fault, ends, sign)| *sums.entry((command, fault, ends)).or_default() += sign);
+        let mut groups: BTreeMap<_, Vec<(NodeName, NodeName)>> = BTreeMap::new();
+        for ((command, fault, ends), sum) in sums.into_iter().filter(|(_, sum)| *sum != 0) {
+            groups.entry((command, fault, sum < 0)).or_default().push(ends);
+        }
+        let changes = groups.into_iter().map(|((command, fault, lifted), links)| {
+            let (fault, links) = (fault.to_owned(), links.into_iter().collect());
+            FaultChange { command, fault, lifted, links, text: String::new() }
+        });
+        changes.collect()
     }
 
     /// Records that a command's fault decided about a message, and whether it had an effect on it.

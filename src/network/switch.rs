@@ -4,13 +4,11 @@
 //! direction. The key of a draw consists of the seed, the command and its occurrence, the link, the message type, and
 //! the number of the message: so one more message on a link changes no draw on another.
 
-use std::collections::BTreeMap;
-
 use crate::base::{NodeMap, NodeName};
 use crate::fault::{CutLayer, FaultRule, FilterAction, LinkFault, MessageFilter, UnusedFault};
 use crate::network::link::{FaultKind, Link, LinkEnds, both_ways};
 use crate::network::registry::{FaultCommand, FaultId, FaultRegistry};
-use crate::trace::FaultedLinks;
+use crate::trace::FaultChange;
 
 /// All links between nodes.
 #[derive(Clone, Debug, Default)]
@@ -20,8 +18,8 @@ pub struct Switch {
     /// The partition in force. It is kept even if it cuts no link now, since it may cut those of servers that join
     /// later.
     partition: Option<FaultId>,
-    /// How often a command may have set or lifted a fault.
-    changes: u64,
+    /// Whether a fault may have been set or lifted since the last [`Switch::take_change`].
+    has_changed: bool,
 }
 
 /// All links that have carried a message or had a fault, by sender and recipient. A link that is absent is open.
@@ -91,14 +89,14 @@ impl Switch {
     /// Cuts one direction in one layer. Returns whether it was open in that layer. An earlier cut between the two nodes
     /// stays in force, and keeps its command.
     pub fn cut(&mut self, ends: LinkEnds, LinkCut { id, layer, stopped }: LinkCut) -> bool {
-        self.changes += 1;
+        self.has_changed = true;
         let link = self.links.get_or_default(ends);
         let was_open = !link.is_cut_by(layer);
         // The cuts of a new partition replace those of the last one even where both cut the link, since only the new
         // partition is in force and counts their effects.
         if was_open || layer == CutLayer::Partition {
             let rule = FaultRule { fault: LinkFault::Cut(layer), filter: MessageFilter::everything() };
-            link.set(id, &rule, id.draw(), &mut self.registry);
+            link.set((id, ends), &rule, id.draw(), &mut self.registry);
             link.begin_epoch(stopped, &mut self.registry);
         }
         was_open
@@ -157,9 +155,9 @@ impl Switch {
     /// anything.
     pub fn set_fault(&mut self, ends: LinkEnds, id: FaultId, rule: &FaultRule) -> bool {
         let (from, to) = ends;
-        self.changes += 1;
+        self.has_changed = true;
         let draw_key = id.draw().named(&format!("{from}->{to}"));
-        self.links.get_or_default(ends).set(id, rule, draw_key, &mut self.registry)
+        self.links.get_or_default(ends).set((id, ends), rule, draw_key, &mut self.registry)
     }
 
     /// Puts `deliver` in force on links. Each link comes with the number of its held messages that the caller delivers
@@ -199,12 +197,12 @@ impl Switch {
 
     /// Lifts the faults of one direction that `which` selects. Returns whether there were any.
     fn lift(&mut self, ends: LinkEnds, which: impl Fn(&FaultRule) -> bool) -> bool {
-        self.changes += 1;
+        self.has_changed = true;
         self.links.get_mut(ends).is_some_and(|link| link.lift(&mut self.registry, which))
     }
 
     fn lift_everywhere(&mut self, which: impl Fn(LinkEnds, &FaultRule) -> bool) {
-        self.changes += 1;
+        self.has_changed = true;
         for (ends, link) in self.links.iter_mut() {
             link.lift(&mut self.registry, |rule| which(ends, rule));
         }
@@ -218,28 +216,19 @@ impl Switch {
         self.links.iter().map(|(ends, link)| (ends, link.status()))
     }
 
-    /// Returns the faults in force, by command and kind.
-    #[must_use]
-    pub fn faults_by_command(&self) -> Vec<FaultedLinks> {
-        let mut links: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for (ends, link) in self.links.iter() {
-            for fault in link.active_faults() {
-                links.entry((fault.id.number(), fault.rule.fault.name())).or_default().push(ends);
-            }
-        }
-        let of_command = |((command, fault), links): ((u64, &str), Vec<LinkEnds>)| FaultedLinks {
-            command,
-            fault: fault.to_owned(),
-            links: links.into_iter().collect(),
-        };
-        links.into_iter().map(of_command).collect()
+    /// Lets the switch collect the changes for [`Switch::take_fault_changes`] from now on.
+    pub fn collect_fault_changes(&mut self) {
+        self.registry.collect_changes();
     }
 
-    /// Returns a number that grows when a command sets or lifts a fault, and when a fault for the next few messages is
-    /// over on the last of its links.
-    #[must_use]
-    pub fn version(&self) -> u64 {
-        self.changes + self.registry.ended
+    /// Returns on which links faults have begun or were lifted since the last call.
+    pub fn take_fault_changes(&mut self) -> Vec<FaultChange> {
+        self.registry.take_changes()
+    }
+
+    /// Returns whether a fault may have been set or lifted since the last call.
+    pub fn take_change(&mut self) -> bool {
+        std::mem::take(&mut self.has_changed)
     }
 
     /// Returns the directions that are cut, or held as a whole, in ascending order.

@@ -539,9 +539,5 @@ fn without_disks(learners: &[NodeName]) -> String {
 fn short(operation: &Operation) -> String {
     /// The longest text that is shown, in characters.
     const SHOWN: usize = 80;
-    let text = printed::typed(operation);
-    match text.char_indices().nth(SHOWN) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text,
-    }
+    crate::base::beginning(&printed::typed(operation), SHOWN)
 }

@@ -188,6 +188,8 @@ pub enum ScriptEvent<'a> {
         /// More for people to read, such as the last line of a node's log, or an empty text. It may differ between runs
         /// that are otherwise equal, so it is in no trace, hash or golden file.
         details: &'a str,
+        /// Whether a check has ended without a verdict. The first such warning says why.
+        is_undecided: bool,
     },
     /// Something is not as the script expects. The run continues, and fails at the end.
     Finding {
@@ -217,8 +219,9 @@ impl ScriptEvent<'_> {
             Self::Snapshot { line, name, text } => {
                 visitor.kind(33, "snapshot").saved("script_line", line).text("name", name).text("text", text)
             }
-            Self::Warning { line, text, details: _ } => {
-                visitor.kind(3, "warning").saved("script_line", line).text("text", text)
+            Self::Warning { line, text, details: _, is_undecided } => {
+                let visitor = visitor.kind(3, "warning").saved("script_line", line).text("text", text);
+                visitor.saved_if_any("undecided", is_undecided.then_some(true))
             }
             Self::Finding { line, text, problems } => {
                 let visitor = visitor.kind(4, "finding").saved("script_line", line).text("text", text);

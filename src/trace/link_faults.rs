@@ -1,4 +1,4 @@
-//! The faults of links that are in force at one moment, as the saved trace has them.
+//! Changes of the faults of links, as the saved trace has them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,31 +6,52 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::NodeName;
 
-/// The links on which one command keeps one kind of fault in force.
+/// The links on which a fault of one command has begun, or was lifted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FaultedLinks {
+pub struct FaultChange {
     /// The number of the command among those that order faults of links, from 1.
     pub command: u64,
     /// The kind: `cut`, `drop`, `hold`, `deliver`, `loss`, `duplicate`, `reorder`, `rate` or `delay`.
     pub fault: String,
+    /// Whether the fault is over on these links.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lifted: bool,
     /// The links, each in one direction.
-    pub links: LinkSet,
+    pub links: LinkGroups,
+    /// The command in which the fault has begun. The writer of the trace adds this text, because a temporary record may
+    /// leave out the event of that command.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub text: String,
 }
 
 /// Directed links, as pairs of senders and recipients: each sender has a link to each recipient except itself. So all
 /// links of a cluster take as much room as its nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LinkSet(pub Vec<(Vec<NodeName>, Vec<NodeName>)>);
+pub struct LinkGroups(Vec<(Vec<NodeName>, Vec<NodeName>)>);
 
-impl LinkSet {
-    /// Returns the nodes at either end of a link.
+impl LinkGroups {
+    /// Returns all links, each as its sender and its recipient.
+    pub fn links(&self) -> impl Iterator<Item = (NodeName, NodeName)> {
+        let pairs = self.0.iter().flat_map(|(senders, recipients)| {
+            senders.iter().flat_map(move |from| recipients.iter().map(move |to| (*from, *to)))
+        });
+        pairs.filter(|(from, to)| from != to)
+    }
+
+    /// Returns whether there is a link from one node to another.
     #[must_use]
-    pub fn nodes(&self) -> BTreeSet<NodeName> {
-        self.0.iter().flat_map(|(senders, recipients)| senders.iter().chain(recipients)).copied().collect()
+    pub fn contains(&self, from: NodeName, to: NodeName) -> bool {
+        from != to && self.0.iter().any(|(senders, recipients)| senders.contains(&from) && recipients.contains(&to))
+    }
+
+    /// Returns whether a node is at either end of a link.
+    #[must_use]
+    pub fn touches(&self, node: NodeName) -> bool {
+        self.0.iter().any(|(senders, recipients)| senders.contains(&node) || recipients.contains(&node))
     }
 }
 
-impl FromIterator<(NodeName, NodeName)> for LinkSet {
+impl FromIterator<(NodeName, NodeName)> for LinkGroups {
     fn from_iter<I: IntoIterator<Item = (NodeName, NodeName)>>(links: I) -> Self {
         let mut of_sender: BTreeMap<NodeName, BTreeSet<NodeName>> = BTreeMap::new();
         links.into_iter().for_each(|(from, to)| _ = of_sender.entry(from).or_default().insert(to));
@@ -64,11 +85,11 @@ mod tests {
         for bits in 0..1 << all.len() {
             let links: Vec<_> =
                 (0..).zip(&all).filter(|(bit, _)| bits >> bit & 1 == 1).map(|(_, link)| *link).collect();
-            let set: LinkSet = links.iter().copied().collect();
-            let mut kept: Vec<_> = set.0.iter().flat_map(|(senders, recipients)| pairs(senders, recipients)).collect();
+            let set: LinkGroups = links.iter().copied().collect();
+            let mut kept: Vec<_> = set.links().collect();
             kept.sort();
             assert_eq!(kept, links);
         }
-        assert_eq!(all.into_iter().collect::<LinkSet>().0, [(nodes.to_vec(), nodes.to_vec())]);
+        assert_eq!(all.into_iter().collect::<LinkGroups>().0, [(nodes.to_vec(), nodes.to_vec())]);
     }
 }

@@ -27,15 +27,13 @@ pub use event::{
 };
 pub use hash::TraceHash;
 pub(crate) use json_line::JsonLine;
-pub use link_faults::{FaultedLinks, LinkSet};
+pub use link_faults::{FaultChange, LinkGroups};
 pub use message::{LossReason, MessageCounts, MessageName, is_heartbeat};
 pub use observer::{EventHeader, Leader, Measure, Observer, ServerActivity, ServerMachine, Trace};
 pub use packet::{Segment, ip_packet, is_packet, packet_in_body};
 pub use packet_capture::{PacketCapture, WRITTEN_BY};
 pub use packet_log::PacketLog;
 pub use problem::{Exhibit, LostElement, Problem};
-pub use saved_trace::{
-    Ending, SavedEvent, SavedFault, SavedNodeEvent, SavedTrace, TRACE_VERSION, TraceError, TraceLines,
-};
+pub use saved_trace::{Ending, SavedEvent, SavedNodeEvent, SavedTrace, TRACE_VERSION, TraceError, TraceLines};
 pub use sink::{Memory, Sink};
 pub use statistics::{Figures, Latencies, Statistics, Traffic};

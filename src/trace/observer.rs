@@ -6,7 +6,7 @@ use std::any::Any;
 
 use crate::base::{NodeName, SystemError, Time};
 use crate::machine::Payload;
-use crate::trace::{Event, FaultedLinks, LossReason, MessageName};
+use crate::trace::{Event, FaultChange, LossReason, MessageName};
 
 /// The number and the time of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,10 +51,10 @@ pub trait Observer {
         false
     }
 
-    /// Receives all faults of links that are in force from the next event on, if the observer wants them.
-    fn note_link_faults(&mut self, _faults: &[FaultedLinks]) {}
+    /// Receives the changes of the faults of links since the last event, if the observer wants them.
+    fn note_link_faults(&mut self, _faults: &[FaultChange]) {}
 
-    /// Returns whether the observer wants the faults of links. Collecting them visits every link.
+    /// Returns whether the observer wants the changes of the faults of links.
     fn wants_link_faults(&self) -> bool {
         false
     }
@@ -89,7 +89,7 @@ impl Observer for Box<dyn Observer> {
         (**self).wants_servers()
     }
 
-    fn note_link_faults(&mut self, faults: &[FaultedLinks]) {
+    fn note_link_faults(&mut self, faults: &[FaultChange]) {
         (**self).note_link_faults(faults);
     }
 
@@ -219,8 +219,8 @@ impl Trace {
         self.events + 1
     }
 
-    /// Passes the faults of links to every observer.
-    pub fn note_link_faults(&mut self, faults: &[FaultedLinks]) {
+    /// Passes changes of the faults of links to every observer.
+    pub fn note_link_faults(&mut self, faults: &[FaultChange]) {
         self.observers.iter_mut().for_each(|observer| observer.note_link_faults(faults));
     }
 

@@ -29,7 +29,7 @@ pub struct Problem {
 
 impl Problem {
     /// The most problems of one finding that are shown and saved.
-    pub const MOST: usize = 10;
+    pub const MOST_SHOWN: usize = 10;
 
     /// Returns a problem that consists in the answers to these calls.
     pub fn of(wrong: impl IntoIterator<Item = u64>, text: String) -> Self {
@@ -57,7 +57,8 @@ impl From<String> for Problem {
 pub enum Exhibit {
     /// An answer about one key that no order of the operations explains.
     Register {
-        /// The last calls on the key up to that answer, in the order in which they began.
+        /// The last calls on the key up to that answer, the write that it contradicts and the write of its value, in the
+        /// order in which they began.
         calls: Vec<u64>,
         /// Those of `calls` that have taken effect in an order which explains all earlier answers, in that order.
         order: Vec<u64>,

@@ -6,13 +6,13 @@
 
 use std::io::BufRead;
 
+use serde::Deserialize;
 use serde::de::Error as _;
-use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use crate::base::{NodeName, SystemError};
 use crate::trace::json_line::JsonLine;
-use crate::trace::{Event, EventHeader, FaultedLinks, Memory, Observer, ScriptEvent, Sink};
+use crate::trace::{Event, EventHeader, FaultChange, Memory, Observer, ScriptEvent, Sink};
 use crate::wire::disk::FileName;
 
 /// The version of the format. It grows when a field or a kind of event is removed or changes its meaning, but not when
@@ -25,21 +25,8 @@ pub struct TraceLines {
     line: JsonLine,
     /// The text of the command that is being executed.
     command: String,
-    /// The faults of links in force.
-    faults: Vec<SavedFault>,
-    /// Whether these have changed since the last event.
-    has_new_faults: bool,
-}
-
-/// Faults of links in the saved trace.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SavedFault {
-    /// The command that has put the faults in force. Each list of faults repeats the text, because a temporary record may leave
-    /// out the event of that command.
-    pub text: String,
-    /// The faults.
-    #[serde(flatten)]
-    pub faults: FaultedLinks,
+    /// The changes of the faults of links since the last event.
+    faults: Vec<FaultChange>,
 }
 
 impl TraceLines {
@@ -51,7 +38,7 @@ impl TraceLines {
     pub fn new(sink: Sink) -> Result<Self, SystemError> {
         let mut line = JsonLine::default();
         sink.bytes(line.begin().field("format", "splitbrain trace").field("version", TRACE_VERSION).end())?;
-        Ok(Self { sink, line, command: String::new(), faults: Vec::new(), has_new_faults: false })
+        Ok(Self { sink, line, command: String::new(), faults: Vec::new() })
     }
 
     /// Creates an observer that writes to memory, and returns that memory too.
@@ -69,7 +56,7 @@ impl Observer for TraceLines {
             (*text).clone_into(&mut self.command);
         }
         let line = self.line.begin().field("event", header.event).field("at", header.at);
-        let faults = std::mem::take(&mut self.has_new_faults).then_some(&self.faults);
+        let faults = Some(std::mem::take(&mut self.faults)).filter(|faults| !faults.is_empty());
         self.sink.bytes(event.visit(line).field_if_any("faults", faults).end())?;
         if matches!(event, Event::Stopped { .. } | Event::End { .. }) { self.sink.flush() } else { Ok(()) }
     }
@@ -78,14 +65,9 @@ impl Observer for TraceLines {
         true
     }
 
-    fn note_link_faults(&mut self, faults: &[FaultedLinks]) {
-        let with_text = |faults: &FaultedLinks| {
-            let known = self.faults.iter().find(|known| known.faults.command == faults.command);
-            SavedFault { text: known.map_or(&self.command, |known| &known.text).clone(), faults: faults.clone() }
-        };
-        let faults: Vec<_> = faults.iter().map(with_text).collect();
-        self.has_new_faults |= faults != self.faults;
-        self.faults = faults;
+    fn note_link_faults(&mut self, faults: &[FaultChange]) {
+        let text = |change: &FaultChange| if change.lifted { String::new() } else { self.command.clone() };
+        self.faults.extend(faults.iter().map(|change| FaultChange { text: text(change), ..change.clone() }));
     }
 
     fn wants_link_faults(&self) -> bool {

@@ -57,6 +57,8 @@ fn the_index_has_the_verdict_then_the_failures_with_links_to_their_runs() {
     );
     assert!(!index.contains("<script"));
     assert!(folder.read("out/report/failure-02-fails.html").contains("expected get 1 a == 2"));
+    // The run of a case whose golden differs has no finding of its own.
+    assert!(folder.read("out/report/failure-01-b-differs.html").contains("class=\"wrong\">✗ "));
 }
 
 #[test]

@@ -2,18 +2,15 @@
 //!
 //! A file that is no page of splitbrain is never replaced.
 
-use std::fs::{self, File};
-use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
+use splitbrain::base::whole_file::may_be_replaced;
 use splitbrain::base::{SystemError, counted, decimal};
-use splitbrain::diagram::{document, escaped};
+use splitbrain::diagram::{PAGE_MARK, document, escaped};
 use splitbrain::realtime::load::{LatencyPercentiles, Load, LoadFigures};
-use splitbrain::trace::WRITTEN_BY;
 
 const STYLE: &str = include_str!("../../diagram/page/load.css");
-/// The number of bytes within which a page names its generator.
-const FIRST_BYTES: u64 = 1_000;
 
 /// Returns the page of a load. `setting` describes the load.
 pub fn load_page(figures: &LoadFigures, setting: &str) -> String {
@@ -89,13 +86,7 @@ pub fn write(file: &Path, page: &str) -> Result<(), SystemError> {
 
 /// Returns an error if a file has content, and is no page of splitbrain.
 fn refuse_foreign(file: &Path) -> io::Result<()> {
-    let mut beginning = Vec::new();
-    // Reading a pipe or a terminal would block, and writing to one replaces nothing.
-    if file.is_file() {
-        File::open(file)?.take(FIRST_BYTES).read_to_end(&mut beginning)?;
-    }
-    let generator = format!("<meta name=\"generator\" content=\"{WRITTEN_BY}\">");
-    if beginning.is_empty() || String::from_utf8_lossy(&beginning).contains(&generator) {
+    if may_be_replaced(file, PAGE_MARK) {
         return Ok(());
     }
     Err(io::Error::other("the file is there, and no page of splitbrain; choose another name"))

@@ -455,6 +455,12 @@ pub struct ShowArguments {
     /// Runs the script with a known bug, as `master explore --plant` does.
     #[arg(long, value_name = "NAME", conflicts_with = "protocol", hide_possible_values = true, value_parser = PossibleValuesParser::new(BUGS.iter().map(|bug| bug.name)))]
     pub plant: Option<String>,
+    /// The name of the run, in place of its path: for `master test`.
+    #[arg(long, value_name = "TEXT", hide = true)]
+    pub title: Option<String>,
+    /// Why the test of the run has failed: for `master test`.
+    #[arg(long, value_name = "TEXT", hide = true)]
+    pub failed_test: Option<String>,
     #[command(flatten)]
     pub limits: WallLimits,
 }

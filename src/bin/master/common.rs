@@ -14,7 +14,6 @@ use splitbrain::console::fitted;
 use splitbrain::experiment::{Script, Statement, TABLE};
 use splitbrain::golden::Mode;
 use splitbrain::script::{self, Diagnostic, DiagnosticReport, Notation, Source, nearest};
-use splitbrain::trace::WRITTEN_BY;
 
 use crate::arguments::{MasterArguments, WallLimits};
 use crate::repeat::can_be_read_again;
@@ -205,15 +204,6 @@ pub fn open_trace(path: &Path) -> Result<BufReader<fs::File>, SystemError> {
     let mark = file.fill_buf().map_or(0, |head| head.len() - without_mark(head).len());
     file.consume(mark);
     Ok(file)
-}
-
-/// Returns whether a file would be lost if it was replaced: it holds something, and its first bytes do not name
-/// splitbrain. Users may mistype the name of another file.
-pub fn is_foreign(path: &Path, first_bytes: u64) -> bool {
-    let mut beginning = Vec::new();
-    let read = fs::File::open(path).and_then(|file| file.take(first_bytes).read_to_end(&mut beginning));
-    // A file that cannot be read cannot be written either, and the attempt to write it reports the reason.
-    read.is_ok_and(|length| length > 0) && !String::from_utf8_lossy(&beginning).contains(WRITTEN_BY)
 }
 
 /// Removes a folder when the returned value is dropped, or when the master ends in any other way.

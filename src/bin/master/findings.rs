@@ -103,6 +103,9 @@ pub fn save_found(folder: &Path, name: &Path, found: &ReportedSchedule) -> Resul
     let is_long = flaw.lines().next().is_some_and(|first| first.ends_with(':'));
     let claim: Vec<_> = flaw.lines().take(if is_long { 2 } else { 1 }).map(str::trim).collect();
     let repeated = repeated.map(|count| format!(" Fails in {count}.")).unwrap_or_default();
+    let is_planted = name.extension().is_some_and(|ending| ending == "planted");
+    let repeated =
+        if is_planted { repeated + " Only the planted bug fails: see `master show --plant`." } else { repeated };
     save_new(folder, name, &format!("# {}.{repeated}\n{script}", claim.join(" ").trim_end_matches(['.', ':'])))
 }
 

@@ -31,6 +31,7 @@ use std::process::ExitCode;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory as _, Parser as _};
 use mimalloc::MiMalloc;
+use splitbrain::base::whole_file::may_be_replaced;
 use splitbrain::base::{SystemError, Verdict, shell_word};
 use splitbrain::cluster::{Interruption, Orphans};
 use splitbrain::console::colour::{exit_with, has_colours, standard_error, transcript_sink};
@@ -42,13 +43,13 @@ use splitbrain::golden::{Mode, TakenSnapshots, UNANSWERED};
 use splitbrain::node::{follow_parent, signals};
 use splitbrain::protocol::{Consistency, Protocol};
 use splitbrain::script::Source;
-use splitbrain::trace::{ConnectionCounts, Observer, PacketCapture, PacketLog, Sink, TraceHash};
+use splitbrain::trace::{ConnectionCounts, Observer, PacketCapture, PacketLog, Sink, TraceHash, WRITTEN_BY};
 
 use answers::broken_promise;
 use arguments::{MaelstromCommand, MasterArguments, MasterCommand, RunArguments, ShownPackets};
 use common::{
-    Extent, Failure, is_foreign, is_standard_input, listen, mode, name_of, parse, read_source, remove_at_exit, spawner,
-    tell, warn_of,
+    Extent, Failure, is_standard_input, listen, mode, name_of, parse, read_source, remove_at_exit, spawner, tell,
+    warn_of,
 };
 use repeat::{can_be_read_again, record_line, repeat_line};
 
@@ -242,7 +243,8 @@ fn standard_output(source: RunSource) -> Result<Sink, SystemError> {
 
 /// Creates a file for packets, or replaces the one of an earlier run.
 fn create_capture(path: &Path) -> Result<Sink, Failure> {
-    if is_foreign(path, 64) {
+    // A capture begins with the number of its first block, and names the program within that block.
+    if !(may_be_replaced(path, WRITTEN_BY) && may_be_replaced(path, "\n\r\r\n")) {
         let path = path.display();
         return Err(Failure::Mistake(format!(
             "error: {path} is there, and no file of an earlier --pcap; name another one"

@@ -5,14 +5,15 @@ use std::io::{self, BufRead, BufReader, BufWriter, IsTerminal as _};
 use std::path::{Path, PathBuf};
 
 use anstyle::{AnsiColor, Style};
+use splitbrain::base::whole_file::may_be_replaced;
 use splitbrain::base::wrap::wrapped;
 use splitbrain::base::{NodeName, SystemError, Time, Verdict};
 use splitbrain::cluster::{Interruption, Orphans, Spawner, TimeMode};
 use splitbrain::console::colour::has_colours;
 use splitbrain::console::{TRACE, width};
 use splitbrain::diagram::{
-    Diagram, DiagramLength, DrawnOperation, Judgement, PICTURE_HEIGHT, Tone, View, columns, comparison_page,
-    message_types, page, past, picture, read_diagram, read_states, side_by_side, visible,
+    Diagram, DiagramLength, DrawnOperation, Judgement, MOST_PICTURE_HEIGHT, PAGE_MARK, PICTURE_MARK, Tone, View,
+    columns, comparison_page, message_types, page, past, picture, read_diagram, read_states, side_by_side, visible,
 };
 use splitbrain::experiment::{OnFinding, OutputForm, RunOptions, SnapshotOutput, check, own_program, run_script};
 use splitbrain::explore::planted::PlantedBug;
@@ -21,8 +22,7 @@ use splitbrain::trace::{Memory, Sink, TraceLines};
 
 use crate::arguments::ShowArguments;
 use crate::common::{
-    Extent, Failure, is_foreign, listen, open_trace, parse, print_for_reader, read_source, remove_at_exit, spawner,
-    tell, warn_of,
+    Extent, Failure, listen, open_trace, parse, print_for_reader, read_source, remove_at_exit, spawner, tell, warn_of,
 };
 
 /// The width of lines that no terminal shows, in characters.
@@ -89,7 +89,7 @@ fn show_one(
         let picture = picture(diagram, name, &view).map_err(|height| {
             let hint = "--html FILE shows all; --why, --around, --from and --to, --node or --type a part";
             Failure::Mistake(format!(
-                "error: the picture would be {height} pixels high, and the limit is {PICTURE_HEIGHT}; {hint}"
+                "error: the picture would be {height} pixels high, and the limit is {MOST_PICTURE_HEIGHT}; {hint}"
             ))
         })?;
         write(file, &picture)?;
@@ -120,7 +120,10 @@ fn as_text(diagram: &Diagram, view: &View, paint: &dyn Fn(Tone, &str) -> String)
         let mark = if *judgement == Judgement::Wrong { judgement.mark() } else { "" };
         return format!("{}\n{columns}", wrap(&visible(&format!("{mark}{client} {text}: {answer}"))));
     }
-    let Some(finding) = diagram.findings.first() else { return columns };
+    let Some(finding) = diagram.findings.first() else {
+        let verdict = diagram.undecided.as_ref().map(|_| wrap(&diagram.verdict()) + "\n").unwrap_or_default();
+        return if is_terminal { columns + &verdict } else { verdict + &columns };
+    };
     let operation = finding.operation(diagram).map(|index| &diagram.operations[index]);
     let why =
         operation.and_then(|one| Some(shlex::try_quote(&format!("{} {}", one.client, one.text)).ok()?.into_owned()));
@@ -175,11 +178,13 @@ fn draw(
             (trace, verdict)
         }
     };
-    let diagram = read_diagram(open_trace(&trace)?)
+    let mut diagram = read_diagram(open_trace(&trace)?)
         .map_err(|error| Failure::Mistake(format!("error: {}: {error}", trace.display())))?;
     let servers = arguments.plant.as_deref().or(run.protocol.map(|protocol| protocol.name));
     let choices = [run.seed.map(|seed| format!(" seed {seed}")), servers.map(|name| format!(" {name}"))];
     let name = format!("{}{}", run.source.display(), choices.into_iter().flatten().collect::<String>());
+    let name = arguments.title.clone().unwrap_or(name);
+    diagram.failed_test.clone_from(&arguments.failed_test);
     // The diagram has warnings and findings already, but not all details of a run that could not continue.
     let errors = errors.filter(|_| verdict > Verdict::Failed).map(|errors| errors.text()).unwrap_or_default();
     Ok(DrawnRun { name, trace, diagram, verdict, errors })
@@ -273,7 +278,7 @@ fn add_states(
 
 /// Returns a mistake if a file would be replaced that is not a drawing of splitbrain.
 fn refuse_foreign(file: &Path) -> Result<(), Failure> {
-    if is_foreign(file, 1_000) {
+    if ![PAGE_MARK, PICTURE_MARK].iter().any(|mark| may_be_replaced(file, mark)) {
         let text = format!("error: {} is there, and no drawing; choose another name", file.display());
         return Err(Failure::Mistake(text));
     }
@@ -296,6 +301,10 @@ fn view(arguments: &ShowArguments, diagrams: &[&Diagram]) -> Result<View, Failur
         to: arguments.to.map_or(Time(u64::MAX), |to| Time(0) + to),
         past: None,
     };
+    let end = diagrams.iter().map(|diagram| diagram.end).max().unwrap_or_default();
+    if view.from > end {
+        return Err(Failure::Mistake(format!("error: --from: the run ends at {end} s")));
+    }
     let is_known = |node: &NodeName| diagrams.iter().any(|diagram| diagram.nodes.contains(node));
     if let Some(node) = view.nodes.iter().find(|node| !is_known(node)) {
         let known: Vec<_> = diagram.nodes.iter().map(ToString::to_string).collect();

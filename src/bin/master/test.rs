@@ -1,6 +1,6 @@
 //! `master test`: compares the transcripts of scripts with their goldens.
 
-use std::io::{self, IsTerminal as _};
+use std::io;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
@@ -8,6 +8,7 @@ use anstream::AutoStream;
 use clap::ColorChoice;
 use splitbrain::base::Verdict;
 use splitbrain::cluster::{Interruption, Orphans};
+use splitbrain::console::terminal_width;
 use splitbrain::golden::{
     self, DiscoveryError, HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Mode,
     ReportError, Reporter, Reporters, ScriptSelection, Suite, WorkflowReporter,
@@ -69,7 +70,7 @@ fn reports(arguments: &TestArguments) -> Result<Reporters, ReportError> {
         ColorChoice::Never => anstream::ColorChoice::Never,
     };
     let out = Sink::new("standard output", AutoStream::new(io::stdout(), choice));
-    let width = if io::stdout().is_terminal() { textwrap::termwidth() } else { usize::MAX };
+    let width = terminal_width(&io::stdout()).unwrap_or(usize::MAX);
     let human = Box::new(HumanReporter::new(out.clone()).with_width(width));
     let mut reports: Vec<Box<dyn Reporter>> = match arguments.format {
         Format::Human => vec![human],

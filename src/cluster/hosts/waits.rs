@@ -12,7 +12,7 @@ use std::time::Duration;
 use crate::base::SystemError;
 
 /// How long the first wait lasts before it is told.
-const PATIENCE: Duration = Duration::from_secs(3);
+const FIRST_NOTICE_DELAY: Duration = Duration::from_secs(3);
 /// The interval at which waits are looked at.
 const TICK: Duration = Duration::from_millis(250);
 
@@ -28,9 +28,9 @@ pub struct OngoingWait(Option<(Waits, u64)>);
 #[derive(Debug)]
 struct Notices {
     print: fn(&str),
-    patience: Duration,
+    notice_delay: Duration,
     /// The waits that were not told, by their numbers: what each waits for, and for how long it has.
-    untold: BTreeMap<u64, (String, Duration)>,
+    unreported: BTreeMap<u64, (String, Duration)>,
     /// The number of waits that have begun.
     begun: u64,
 }
@@ -58,14 +58,14 @@ impl Waits {
         OngoingWait(self.notices().map(|mut notices| (self.clone(), notices.begin(awaited()))))
     }
 
-    /// Lets the next wait be told as soon as the first one. The prompt does this for each command.
-    pub fn renew_patience(&self) {
-        self.notices().iter_mut().for_each(|notices| notices.patience = PATIENCE);
+    /// Resets the delay before the next notice to that of the first. The prompt does this for each command.
+    pub fn reset_notice_delay(&self) {
+        self.notices().iter_mut().for_each(|notices| notices.notice_delay = FIRST_NOTICE_DELAY);
     }
 
     /// Tells a wait whose time the caller measures, if it has lasted long enough. Returns whether it was told.
     pub(super) fn tell_if_long(&self, waited: Duration, awaited: impl FnOnce() -> String) -> bool {
-        let notices = self.notices().filter(|notices| waited >= notices.patience);
+        let notices = self.notices().filter(|notices| waited >= notices.notice_delay);
         notices.map(|mut notices| notices.tell(&awaited())).is_some()
     }
 
@@ -79,26 +79,26 @@ impl Drop for OngoingWait {
         if let Some((waits, number)) = &self.0
             && let Some(mut notices) = waits.notices()
         {
-            notices.untold.remove(number);
+            notices.unreported.remove(number);
         }
     }
 }
 
 impl Notices {
     fn new(print: fn(&str)) -> Self {
-        Self { print, patience: PATIENCE, untold: BTreeMap::new(), begun: 0 }
+        Self { print, notice_delay: FIRST_NOTICE_DELAY, unreported: BTreeMap::new(), begun: 0 }
     }
 
     fn begin(&mut self, awaited: String) -> u64 {
         self.begun += 1;
-        self.untold.insert(self.begun, (awaited, Duration::ZERO));
+        self.unreported.insert(self.begun, (awaited, Duration::ZERO));
         self.begun
     }
 
     fn tick(&mut self) {
-        self.untold.values_mut().for_each(|(_, waited)| *waited += TICK);
-        // The first tick may come right after the beginning, so it does not count.
-        if let Some(innermost) = self.untold.last_entry().filter(|wait| wait.get().1 > self.patience) {
+        self.unreported.values_mut().for_each(|(_, waited)| *waited += TICK);
+        // `>`, and not `>=`: the first tick may come right after the wait began.
+        if let Some(innermost) = self.unreported.last_entry().filter(|wait| wait.get().1 > self.notice_delay) {
             let (awaited, _) = innermost.remove();
             self.tell(&awaited);
         }
@@ -106,8 +106,8 @@ impl Notices {
 
     fn tell(&mut self, awaited: &str) {
         (self.print)(&format!("note: waiting for {awaited}"));
-        self.untold.clear();
-        self.patience = self.patience.saturating_mul(2);
+        self.unreported.clear();
+        self.notice_delay = self.notice_delay.saturating_mul(2);
     }
 }
 

@@ -74,8 +74,7 @@ impl SimulatedCluster {
 impl SimulatedCluster {
     /// Measures which directions between servers are cut or held, if the script may have changed that.
     pub(super) fn measure_links(&mut self) {
-        let version = self.switch.version();
-        if std::mem::replace(&mut self.numbers.measured_links, version) != version && self.trace.wants_measures() {
+        if self.switch.take_change() && self.trace.wants_measures() {
             let closed = self.switch.closed().filter(|(from, to)| from.is_server() && to.is_server());
             self.trace.measure(self.now, Measure::Closed { links: &closed.collect::<Vec<_>>() });
         }

@@ -83,10 +83,6 @@ pub(super) struct LastNumbers {
     /// The `msg_id` of the last question about a node's state. Questions are no events, so they must not change the
     /// `msg_id` of control messages.
     pub question: u64,
-    /// The [version](Switch::version) of the links that was measured last.
-    pub measured_links: u64,
-    /// The version of the links whose faults observers got last.
-    pub recorded_links: u64,
 }
 
 /// The counts of messages that were sent, duplicated, delivered and lost. `held` and `in_flight` stay 0 here, because
@@ -224,9 +220,13 @@ impl SimulatedCluster {
     /// # Errors
     /// If an observer fails.
     pub fn record<'a>(&mut self, event: impl Into<Event<'a>>) -> Result<(), RunError> {
-        let version = self.switch.version();
-        if std::mem::replace(&mut self.numbers.recorded_links, version) != version && self.trace.wants_link_faults() {
-            self.trace.note_link_faults(&self.switch.faults_by_command());
+        // Observers are added before the first event, and that comes before the first fault.
+        if self.trace.next_event() == 1 && self.trace.wants_link_faults() {
+            self.switch.collect_fault_changes();
+        }
+        let changes = self.switch.take_fault_changes();
+        if !changes.is_empty() {
+            self.trace.note_link_faults(&changes);
         }
         Ok(self.trace.record(self.now, event.into())?)
     }

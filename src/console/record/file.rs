@@ -1,11 +1,16 @@
 //! A file of a record. In a temporary record it keeps only its beginning and its last lines, so that a long run does
 //! not fill the disk. If the disk is full already, the beginning ends there, and the run goes on.
+//!
+//! Between both, a trace keeps its findings and the events that begin and end faults. Without these, a picture of the
+//! end would have wrong faults, and no verdict.
 
 use std::cell::RefCell;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
 use std::rc::Rc;
+
+use memchr::memmem::Finder;
 
 use crate::base::{SystemError, counted};
 use crate::trace::Sink;
@@ -14,6 +19,12 @@ use crate::trace::Sink;
 const GATHERED_BYTES: usize = 64 * 1024;
 /// The least length of the end that is kept of a long file, in bytes.
 const END_BYTES: usize = 1024 * 1024;
+
+/// The most bytes of lines that are kept between the beginning and the end.
+const BETWEEN_BYTES: usize = 256 * 1024;
+/// The kinds of events that are kept there, besides all with a change of the faults of links.
+const KEPT_KINDS: [&str; 10] =
+    ["finding", "warning", "started", "killed", "crashed", "refused", "paused", "resumed", "disk", "clock"];
 
 /// A file of a record. Clones write to the same file.
 #[derive(Clone)]
@@ -38,6 +49,8 @@ struct Contents {
     last: Vec<u8>,
     /// The lines before those in `last`.
     before: Vec<u8>,
+    /// The lines of a trace that are kept between the beginning and `before`.
+    between: Vec<u8>,
     /// The number of lost lines between the beginning and `before`.
     omitted: u64,
 }
@@ -53,6 +66,7 @@ impl RecordFile {
             is_whole: beginning == u64::MAX,
             last: Vec::new(),
             before: Vec::new(),
+            between: Vec::new(),
             omitted: 0,
         };
         Ok(Self { path: path.display().to_string().into(), contents: Rc::new(RefCell::new(contents)) })
@@ -68,7 +82,7 @@ impl RecordFile {
         let contents = self.contents.borrow();
         let mut text =
             std::fs::read(&*self.path).map_err(SystemError::while_trying(|| format!("read {}", self.path)))?;
-        for behind in [contents.file.buffer(), &contents.before, &contents.last] {
+        for behind in [contents.file.buffer(), &contents.between, &contents.before, &contents.last] {
             text.extend_from_slice(behind);
         }
         Ok((contents.omitted == 0).then(|| String::from_utf8_lossy(&text).into_owned()))
@@ -89,6 +103,7 @@ impl Contents {
             lines if is_json => writeln!(self.file, r#"{{"kind":"omitted","lines":{lines}}}"#)?,
             lines => writeln!(self.file, "({} left out here)", counted(lines, "line"))?,
         }
+        self.file.write_all(&std::mem::take(&mut self.between))?;
         self.file.write_all(&std::mem::take(&mut self.before))?;
         self.file.write_all(&std::mem::take(&mut self.last))?;
         self.file.flush()?;
@@ -97,6 +112,25 @@ impl Contents {
 }
 
 impl Contents {
+    /// Drops the lines in `before`, except those of a trace that are kept.
+    fn drop_before(&mut self) {
+        let (kind, faults) = (Finder::new(r#","kind":""#), Finder::new(r#","faults":[{"command":"#));
+        let mut start = 0;
+        for end in memchr::memchr_iter(b'\n', &self.before) {
+            let line = &self.before[std::mem::replace(&mut start, end + 1)..=end];
+            let name =
+                kind.find(line).and_then(|at| line[at + kind.needle().len()..].split(|byte| *byte == b'"').next());
+            let is_kept = name.is_some_and(|name| KEPT_KINDS.iter().any(|kept| kept.as_bytes() == name));
+            let is_kept = line.starts_with(br#"{"event":"#) && (is_kept || faults.find(line).is_some());
+            if is_kept && self.between.len() + line.len() <= BETWEEN_BYTES {
+                self.between.extend_from_slice(line);
+            } else {
+                self.omitted += 1;
+            }
+        }
+        self.before.clear();
+    }
+
     /// Writes to the beginning. Returns whether there was room.
     fn write_beginning(&mut self, bytes: &[u8]) -> io::Result<bool> {
         match self.file.write_all(bytes) {
@@ -126,8 +160,7 @@ impl Write for RecordFile {
         }
         contents.last.extend_from_slice(bytes);
         if ends_line && contents.last.len() >= END_BYTES {
-            contents.omitted += memchr::memchr_iter(b'\n', &contents.before).count() as u64;
-            contents.before.clear();
+            contents.drop_before();
             std::mem::swap(&mut contents.before, &mut contents.last);
         }
         Ok(bytes.len())

@@ -14,7 +14,7 @@ pub(super) struct Alignment<'a> {
     /// The rows before the first difference.
     pub before: Vec<Row<'a>>,
     /// The rows from the first difference on. Empty if the runs have the same lines.
-    pub behind: Vec<Row<'a>>,
+    pub after: Vec<Row<'a>>,
 }
 
 /// A line of each run, or of only one.
@@ -50,16 +50,16 @@ impl<'a> Alignment<'a> {
             };
             lines.iter().map(number).collect::<Vec<_>>()
         });
-        let mut behind = Vec::new();
+        let mut after = Vec::new();
         for operation in capture_diff_slices(Algorithm::Myers, &left_keys, &right_keys) {
             let (_, old, new) = operation.as_tag_tuple();
             let (left, right) = (&left[old], &right[new]);
-            behind.extend((0..left.len().max(right.len())).map(|index| match operation {
+            after.extend((0..left.len().max(right.len())).map(|index| match operation {
                 DiffOp::Equal { .. } => Row::pair(&left[index], &right[index]),
                 _ => Row { lines: [left.get(index), right.get(index)], likeness: Likeness::Different },
             }));
         }
-        Self { before, behind }
+        Self { before, after }
     }
 }
 

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use similar::{Algorithm, DiffOp, capture_diff_slices};
 
-use crate::base::{NodeName, counted};
+use crate::base::{NodeName, beginning, counted};
 use crate::diagram::columns::{Line, Tone, View, lines};
 use crate::diagram::comparison::alignment::{Alignment, Likeness, Row};
 use crate::diagram::html::{document, escaped};
@@ -23,7 +23,7 @@ const OPEN_LINES: usize = 8;
 /// The most equal lines before those, which are folded.
 const FOLDED_LINES: usize = 500;
 /// The most lines of each run from the first difference on.
-const LINES_BEHIND: usize = 1500;
+const LINES_AFTER: usize = 1500;
 /// The most characters that are shown of a line.
 const LETTERS: usize = 240;
 /// The short names of the runs.
@@ -35,7 +35,7 @@ pub fn comparison_page(runs: [(&Diagram, &str); 2], view: &View) -> String {
     let diagrams = runs.map(|(diagram, _)| diagram);
     let [left, right] = diagrams.map(|diagram| lines(diagram, view));
     let lines = [left.as_slice(), right.as_slice()];
-    let mut alignment = Alignment::new(lines, LINES_BEHIND);
+    let mut alignment = Alignment::new(lines, LINES_AFTER);
     let left_out = trim_end(&mut alignment, lines);
     let results = [answers(diagrams), outputs(diagrams)];
     let heads: String = runs.iter().zip(SIDES).map(|((diagram, name), side)| head(diagram, name, side)).collect();
@@ -48,19 +48,19 @@ pub fn comparison_page(runs: [(&Diagram, &str); 2], view: &View) -> String {
         results.iter().flatten().map(ResultComparison::section).collect::<String>(),
         rows_before(&alignment.before),
         sentence(&alignment, lines),
-        rows_behind(&alignment.behind),
+        rows_behind(&alignment.after),
     );
     document(&format!("{} | {}", runs[0].1, runs[1].1), STYLE, &body)
 }
 
-/// Removes the last rows if they lack a line only because of [`LINES_BEHIND`]. Returns a remark on what is left out.
+/// Removes the last rows if they lack a line only because of [`LINES_AFTER`]. Returns a remark on what is left out.
 fn trim_end(alignment: &mut Alignment<'_>, lines: [&[Line]; 2]) -> String {
-    let Alignment { before, behind } = alignment;
-    let is_cut = lines.map(|lines| lines.len() > before.len() + LINES_BEHIND);
+    let Alignment { before, after } = alignment;
+    let is_cut = lines.map(|lines| lines.len() > before.len() + LINES_AFTER);
     let is_sound = |row: &Row<'_>| (0..2).all(|side| row.lines[side].is_some() || !is_cut[side]);
-    behind.truncate(behind.iter().rposition(is_sound).map_or(behind.len(), |last| last + 1));
+    after.truncate(after.iter().rposition(is_sound).map_or(after.len(), |last| last + 1));
     let rests = [0, 1].map(|side| {
-        let shown = behind.iter().filter(|row| row.lines[side].is_some()).count();
+        let shown = after.iter().filter(|row| row.lines[side].is_some()).count();
         &lines[side][before.len() + shown..]
     });
     let Some(next) = rests.iter().filter_map(|rest| rest.first()).map(|line| line.moment.at).min() else {
@@ -72,11 +72,7 @@ fn trim_end(alignment: &mut Alignment<'_>, lines: [&[Line]; 2]) -> String {
 
 /// Returns the name and the verdict of a run.
 fn head(diagram: &Diagram, name: &str, side: &str) -> String {
-    let (class, verdict) = match (finding(diagram), &diagram.missing) {
-        (Some(line), _) => ("loss", format!("✗ {}", line.text)),
-        (None, Some(missing)) => ("faint", format!("? no verdict: {missing}")),
-        (None, None) => ("good", "✓ passed".to_owned()),
-    };
+    let (class, verdict) = (diagram.verdict_class(), diagram.verdict());
     let (name, verdict) = (escaped(name), escaped(&beginning(&verdict, LETTERS)));
     format!(
         "<div><h1><b>{side}</b> <span class=\"text\">{name}</span></h1>\
@@ -84,11 +80,10 @@ fn head(diagram: &Diagram, name: &str, side: &str) -> String {
     )
 }
 
-/// Returns the first line of the first finding.
+/// Returns the first finding, at the moment at which the run went wrong.
 fn finding(diagram: &Diagram) -> Option<Line> {
-    let note = diagram.notes.iter().find(|note| note.kind == NoteKind::Finding)?;
-    let text = note.text.lines().next().unwrap_or_default().to_owned();
-    Some(Line { moment: note.moment, node: None, text, tone: Tone::Loss })
+    let finding = diagram.findings.first()?;
+    Some(Line { moment: finding.wrong_moment(diagram), node: None, text: finding.headline(diagram), tone: Tone::Loss })
 }
 
 /// Returns the first findings with their times, which the head has no room for, and what the records lack.
@@ -111,7 +106,7 @@ fn navigation(alignment: &Alignment<'_>, results: &[Option<ResultComparison>]) -
         <button id=\"previous\" aria-label=\"previous difference\" title=\"previous difference (p)\">↑</button>\
         <output></output>\
         <button id=\"next\" aria-label=\"next difference\" title=\"next difference (n)\">↓</button></span>";
-    let steps = if alignment.behind.is_empty() { "" } else { steps };
+    let steps = if alignment.after.is_empty() { "" } else { steps };
     let links: String = results.iter().flatten().map(ResultComparison::link).collect();
     format!("<nav>{steps}{links}</nav>\n")
 }
@@ -186,7 +181,7 @@ fn row_of<'a>(one: &'a Option<Line>, other: &'a Option<Line>) -> Row<'a> {
 
 /// Says what differs first. The sentence stands right above that row, where the page opens.
 fn sentence(alignment: &Alignment<'_>, lines: [&[Line]; 2]) -> String {
-    let text = match alignment.behind.first() {
+    let text = match alignment.after.first() {
         None if alignment.before.is_empty() => "<b>No difference:</b> neither run has a line to show.".to_owned(),
         None => format!("<b>No difference</b> in {}.", counted(alignment.before.len() as u64, "line")),
         Some(first) => {
@@ -272,11 +267,6 @@ fn texts(row: &Row<'_>) -> [String; 2] {
     })
 }
 
-/// Returns the first characters of a text, with `…` if there are more.
-fn beginning(text: &str, letters: usize) -> String {
-    text.char_indices().nth(letters).map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
-}
-
 /// Returns both texts as HTML, each with the words marked that the other lacks.
 fn marked(texts: &[String; 2]) -> [String; 2] {
     let words = texts.each_ref().map(|text| text.split(' ').collect::<Vec<_>>());
@@ -330,14 +320,14 @@ mod tests {
     fn verdicts_lead_and_texts_stay_text() {
         let page = page(&[(0, "printed", "<img a>")], &[(0, "printed", "<img b>"), (1, "finding", "<img c>\nmore")]);
         let (head, _) = page.split_once("</header>").unwrap();
-        assert!(head.contains(">✓ passed<") && head.contains(">✗ &lt;img c&gt;<"), "{head}");
+        assert!(head.contains(">✓ no check failed<") && head.contains(">✗ &lt;img c&gt;<"), "{head}");
         assert!(!page.contains("<img") && !page.contains("<other>"));
     }
 
     #[test]
     fn an_incomplete_record_has_not_passed() {
-        let cut = Diagram { missing: Some("the record ends before the run".to_owned()), ..run(&[]) };
-        assert!(head(&cut, "cut", "A").contains("? no verdict"));
+        let cut = Diagram { is_whole: false, ..run(&[]) };
+        assert!(head(&cut, "cut", "A").contains(">? no check failed in the part"));
     }
 
     #[test]

@@ -36,13 +36,13 @@ function choose(item, event) {
   if (item === undefined) return redraw();
   const at = event ?? eventOf(item);
   moveCursor({ event: at, at: run.timeOf[at] });
-  show(view.scale[at]);
+  scrollToPosition(view.scale[at]);
   showNodeOf(item);
   showList();
 }
 
 // Moves the diagram so that a position is seen.
-function show(position) {
+function scrollToPosition(position) {
   const length = (area.end - area.start) / view.unit;
   if (position < view.from || position > view.from + length * 0.95) moveTo(position - length * 0.3);
 }
@@ -56,7 +56,7 @@ function showNodeOf(item) {
 }
 
 // Shows the events from `first` to `last` with some before them, or the last of them if all cannot be told apart.
-function frame(first, last) {
+function frameEvents(first, last) {
   const length = area.end - area.start;
   view.unit = Math.max(LEAST_UNIT, Math.min(2.5 * LEAST_UNIT, (0.6 * length) / (view.scale[last] - view.scale[first])));
   if (view.isTrueTime) view.unit = (0.3 * length) / Math.max(1, view.scale[last] - view.scale[first]);
@@ -92,7 +92,7 @@ function showAll() {
 // Until somebody has done something, a new size is a new beginning: a telephone was turned.
 let isUntouched = true;
 function resize() {
-  if (isUntouched) begin();
+  if (isUntouched) showFirstView();
   measure();
   zoom(1);
   draw();
@@ -100,14 +100,14 @@ function resize() {
 
 // The first sight of the run: the moment that the address names, the part that the command line has chosen, or the moment at
 // which the run went wrong. Otherwise the cursor is near the end of what is seen, where servers hold more than at its beginning.
-function begin() {
+function showFirstView() {
   view.isDown = canvas.clientWidth < 600 && canvas.clientHeight > canvas.clientWidth * 0.8;
   byId("down").checked = view.isDown;
   const moment = addressed();
   view.cursor = moment ?? { event: 0, at: 0 };
-  open();
+  zoomToFit();
   const { from, to, why } = run.view;
-  if (moment) frame(moment.event, moment.event);
+  if (moment) frameEvents(moment.event, moment.event);
   else if (why !== null) goToFinding({ operation: why });
   else if (from > 0 || to !== null) showTimes(from, to ?? run.end);
   else if (run.findings.length > 0) goToFinding(run.findings[0]);
@@ -126,7 +126,7 @@ function showTimes(from, to) {
 const LEAST_UNIT = 13;
 
 // Everything, if its messages can be told apart then; else as much as can, from the cursor on.
-function open() {
+function zoomToFit() {
   measure();
   showAll();
   const least = view.isTrueTime ? 0 : LEAST_UNIT;
@@ -136,7 +136,7 @@ function open() {
 }
 
 // Changes what is shown, or how, and keeps the cursor where it is seen.
-function change(apply) {
+function changeView(apply) {
   const before = along(positionOf(view.cursor));
   const length = area.end - area.start;
   const unit = view.unit;
@@ -144,7 +144,7 @@ function change(apply) {
   apply();
   layOut();
   measure();
-  if (view.isTrueTime !== wasTrueTime) open();
+  if (view.isTrueTime !== wasTrueTime) zoomToFit();
   else {
     view.unit = unit;
     zoom(1);
@@ -295,7 +295,7 @@ function listenToOverviews() {
     plot.addEventListener("click", (event) => {
       choose(undefined);
       moveCursor(momentOfTime(Math.min(run.end, Math.round(partOf(plot, event) * plot.dataset.end))));
-      show(positionOf(view.cursor));
+      scrollToPosition(positionOf(view.cursor));
     });
   }
   byId("more").addEventListener("click", () => {
@@ -397,7 +397,7 @@ function makeFilters() {
   // A request and its answers have one colour.
   const families = [...new Set(run.types.filter((type) => !isHeartbeat(type)).map(familyOf))];
   run.colourOf = run.types.map((type) => (isHeartbeat(type) ? 7 : families.indexOf(familyOf(type)) % 7));
-  const toggle = (set, place) => (event) => change(() => (event.target.checked ? set.delete(place) : set.add(place)));
+  const toggle = (set, place) => (event) => changeView(() => (event.target.checked ? set.delete(place) : set.add(place)));
   const box = (set, place, ...rest) => {
     const input = make("input", { type: "checkbox", onchange: toggle(set, place) });
     input.checked = !set.has(place);
@@ -424,8 +424,8 @@ function listenToSwitches() {
   byId("in").addEventListener("click", () => zoom(1.6));
   byId("out").addEventListener("click", () => zoom(1 / 1.6));
   byId("all").addEventListener("click", showAll);
-  byId("true-time").addEventListener("change", (event) => change(() => { view.isTrueTime = event.target.checked; }));
-  byId("down").addEventListener("change", (event) => change(() => { view.isDown = event.target.checked; }));
+  byId("true-time").addEventListener("change", (event) => changeView(() => { view.isTrueTime = event.target.checked; }));
+  byId("down").addEventListener("change", (event) => changeView(() => { view.isDown = event.target.checked; }));
   byId("list").addEventListener("toggle", () => showList());
   byId("earlier").addEventListener("click", () => showList(listStart - LISTED));
   byId("later").addEventListener("click", () => showList(listStart + LISTED));
@@ -441,14 +441,14 @@ function listenToSwitches() {
     const moment = addressed();
     if (!moment) return;
     moveCursor(moment);
-    show(positionOf(moment));
+    scrollToPosition(positionOf(moment));
   });
   const print = (isPrinted) => () => {
     document.documentElement.classList.toggle("printed", isPrinted);
     if (isPrinted) byId("over-time").open = true;
     readColours();
-    change(() => {});
-    if (isUntouched) begin();
+    changeView(() => {});
+    if (isUntouched) showFirstView();
     draw();
   };
   window.addEventListener("beforeprint", print(true));
@@ -466,26 +466,27 @@ function summarize() {
       lost += run.fate[place] === LOST ? 1 : 0;
     }
   });
-  const answers = run.operations.filter((operation) => operation[ANSWER] !== "no answer").length;
+  const answers = run.operations.filter((operation) => operation[IS_KNOWN]).length;
   const messages = [counted(sent, "message"), `${lost.toLocaleString("en")} lost`];
   if (beats > 0) messages.push(counted(beats, "heartbeat"));
   const operations = [counted(run.operations.length, "operation"), `${answers.toLocaleString("en")} answered`];
-  byId("summary").textContent = [...messages, ...operations, seconds(run.end)].join(", ");
+  const hidden = view.hiddenNodes.size > 0 ? [`${counted(view.hiddenNodes.size, "node")} hidden at first`] : [];
+  byId("summary").textContent = [...messages, ...operations, seconds(run.end), ...hidden].join(", ");
   byId("missing").hidden = run.missing === null;
-  byId("missing").textContent = run.missing === null ? "" : visibleText(`Not everything is here: ${run.missing}`);
+  byId("missing").textContent = run.missing === null ? "" : visibleText(`Not all is here: ${run.missing}`);
 }
 
 async function start() {
   readRun(await loadData());
-  summarize();
   makeFilters();
+  summarize();
   showEvidence();
   // The chart takes room from the diagram, which a failed run or one with many nodes needs more.
   const overTime = byId("over-time");
   Object.assign(overTime, { hidden: overTime.childElementCount < 2, open: innerHeight > 900 || (run.findings.length === 0 && run.nodes.length <= 12) });
   readColours();
   layOut();
-  begin();
+  showFirstView();
   listenToPointers();
   listenToOverviews();
   listenToKeys();

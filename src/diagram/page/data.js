@@ -17,7 +17,8 @@ const FATE = 8, REASON = 9, MARKS = 10, SENDER = 11;
 const EVENT = 0, AT = 1, NODE = 2, WHAT = 3, TEXT = 4, CAUSE = 5, CAUSE_PLACE = 6, CHANGES = 7, LOG = 8;
 const CLIENT = 0, OPERATION = 1, BEGUN_AT = 2, BEGUN = 3, DONE_AT = 4, DONE = 5, ANSWER = 6, IS_KNOWN = 7, JUDGEMENT = 8, BRIEF = 9;
 // The marks and classes of operations, by their judgement.
-const MARKS_OF = ["", "✓ ", "✗ "], CLASSES_OF = ["", "right", "wrong"], WRONG = 2;
+const JUDGEMENT_SIGNS = ["", "✓ ", "✗ "], JUDGEMENT_CLASSES = ["", "right", "wrong"], WRONG = 2;
+const FAULT_BEGUN_AT = 0, FAULT_BEGUN = 1, FAULT_ENDED_AT = 2, FAULT_ENDED = 3;
 const NOTE_KIND = 2, NOTE = 3;
 const LOST = 1, OPEN = 2;
 const HELD = 1, COPY = 4, REORDERED = 8;
@@ -74,8 +75,8 @@ function readRun(data) {
   run.last = run.timeOf.length - 1;
   run.messageReach = reach(run.sent, run.ended);
   run.operationReach = reach(run.begun, run.done.map((event) => (event < 0 ? run.last : event)));
-  const turns = ["started", "died", "paused", "resumed", "fault"];
-  run.turns = steps.flatMap((step, place) => (turns.includes(step[WHAT]) ? [place] : []));
+  const kinds = ["started", "died", "paused", "resumed", "fault"];
+  run.lifeEvents = steps.flatMap((step, place) => (kinds.includes(step[WHAT]) ? [place] : []));
   readFaults(data.faults);
   run.servers = data.nodes.flatMap(([, kind], node) => (kind === "server" ? [node] : []));
   readLinks();
@@ -87,7 +88,8 @@ function timesOfEvents() {
   const columns = [
     [run.stepEvent, run.steps, AT], [run.noteEvent, run.notes, AT], [run.sent, run.messages, SENT_AT],
     [run.ended, run.messages, ENDED_AT], [run.begun, run.operations, BEGUN_AT], [run.done, run.operations, DONE_AT],
-    [run.faults.map((fault) => fault[1]), run.faults, 0], [run.faults.map((fault) => fault[3]), run.faults, 2],
+    [run.faults.map((row) => row[FAULT_BEGUN]), run.faults, FAULT_BEGUN_AT],
+    [run.faults.map((row) => row[FAULT_ENDED]), run.faults, FAULT_ENDED_AT],
   ];
   const last = columns.reduce((most, [events]) => events.reduce((one, other) => Math.max(one, other), most), 0);
   const times = new Float64Array(last + 2);
@@ -126,13 +128,15 @@ function firstAtLeast(list, value) {
 // Tokens stay as they are written: a parser would round large numbers.
 function valuesOf(body, most = Infinity) {
   const tokens = /("(?:[^"\\]|\\.)*"|[^\s{}[\],:"]+)(\s*:)?|([{}[\]])/g;
-  let text = "", depth = 0, skipped; // `skipped` is the depth of the field that is being left out
+  let text = "", name = "", depth = 0, skipped; // `skipped` is the depth of the field that is being left out
   for (let match; text.length <= most && (match = tokens.exec(body)); ) {
     const [, token, isName, bracket] = match, word = token?.[0] === '"' ? token.slice(1, -1) : token;
+    if (isName || bracket) name = isName ? `${word}=` : "";
     if (bracket) depth += "{[".includes(bracket) ? 1 : -1;
     if (skipped !== undefined) skipped = depth === skipped && !isName ? undefined : skipped;
     else if (isName && (run.bookkeeping.includes(word) || (depth > 1 && NAMED_FIELDS.has(word)))) skipped = depth;
     else if (isName) text += /^[scn]?\d+$/.test(word) ? ` ${word}:` : NAMED_FIELDS.has(word) ? ` ${word}` : "";
+    else if (token === "true" || token === "false") text += ` ${name}${token}`;
     else if (token !== undefined && token !== "null") text += ` ${word}`;
   }
   return text.length > most ? `${text.slice(0, most).replace(/(?<=.{8}) [^ ]*$/, "")} …` : text;
@@ -149,13 +153,13 @@ const MOST_EFFECTS = 300;
 // Which step a message or an operation has caused, and which messages a step has sent: the first, and after each the next.
 function readLinks() {
   run.receipt = new Int32Array(run.messages.length).fill(-1);
-  run.begin = new Int32Array(run.operations.length).fill(-1);
+  run.firstStep = new Int32Array(run.operations.length).fill(-1);
   run.firstSent = new Int32Array(run.steps.length).fill(-1);
   run.nextSent = new Int32Array(run.messages.length).fill(-1);
   run.steps.forEach((step, place) => {
     if (step[CAUSE_PLACE] < 0) return;
     if (step[CAUSE] === FROM_MESSAGE) run.receipt[step[CAUSE_PLACE]] = place;
-    if (step[CAUSE] === FROM_OPERATION) run.begin[step[CAUSE_PLACE]] = place;
+    if (step[CAUSE] === FROM_OPERATION) run.firstStep[step[CAUSE_PLACE]] = place;
   });
   for (let place = run.messages.length - 1; place >= 0; place--) {
     const step = run.messages[place][SENDER];
@@ -188,7 +192,7 @@ function effectsOf(item) {
   if (kind === A_MESSAGE) return run.receipt[place] < 0 ? [] : [stepItem(run.receipt[place])];
   if (kind === AN_OPERATION) {
     const request = firstAtLeast(run.sent, run.begun[place]);
-    return run.begin[place] >= 0 ? [stepItem(run.begin[place])] : run.sent[request] === run.begun[place] ? [messageItem(request)] : [];
+    return run.firstStep[place] >= 0 ? [stepItem(run.firstStep[place])] : run.sent[request] === run.begun[place] ? [messageItem(request)] : [];
   }
   if (kind === A_FAULT) return lossesOf(run.faults[place]).slice(0, MOST_EFFECTS).map(messageItem);
   const sent = [];
@@ -210,6 +214,8 @@ function answerOf(operation) {
 
 // The item with all that led to it, and what came of it. A timer ends the way back: what set it is no reason for what it does.
 function relativesOf(item) {
+  // Nothing is faded for a line of the script, which has no relatives.
+  if (kindOf(item) === A_NOTE) return new Set();
   const found = new Set([item]);
   const isOperation = kindOf(item) === AN_OPERATION, answer = isOperation ? answerOf(placeOf(item)) : undefined;
   for (let cause = answer === undefined ? causeOf(item) : messageItem(answer); cause !== undefined && !found.has(cause); cause = causeOf(cause)) {

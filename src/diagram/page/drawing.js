@@ -51,7 +51,7 @@ function measure() {
 }
 
 // Time goes to the right, or down: then both axes are exchanged.
-function turn() {
+function setAxes() {
   const ratio = pixelRatio();
   if (view.isDown) context.setTransform(0, ratio, ratio, 0, 0, 0);
   else context.setTransform(ratio, 0, 0, ratio, 0, 0);
@@ -89,7 +89,7 @@ function redraw() {
 
 function draw() {
   measure();
-  turn();
+  setAxes();
   Object.assign(context, { font: FONT, textBaseline: "middle", direction: "ltr", lineCap: "butt", globalAlpha: 1 });
   context.fillStyle = colours.paper;
   const far = Math.max(canvas.width, canvas.height);
@@ -106,7 +106,7 @@ function draw() {
   view.labels = [];
   drawMessages(view.visible);
   drawOperations(first, last);
-  drawTurns(first, last);
+  drawLifeEvents(first, last);
   drawLabels(view.visible);
   context.restore();
   drawScript(first, last);
@@ -196,7 +196,7 @@ function drawOperation(place, from, to) {
   context.setLineDash(isKnown ? [] : [3, 3]);
   if (isWrong || !isKnown) context.strokeRect(from, lane + bar, length, depth);
   context.setLineDash([]);
-  const text = `${MARKS_OF[judgement]}${operationInShort(place)}`, width = context.measureText(text).width;
+  const text = `${JUDGEMENT_SIGNS[judgement]}${operationInShort(place)}`, width = context.measureText(text).width;
   if (isWrong) {
     // The text of a wrong answer is whole. If it is longer than the bar it ends at the answer, below the bar where there is room.
     const below = width + 8 > to - from && area.lane > 2 * depth + 12 ? depth : 0;
@@ -369,7 +369,7 @@ function drawCounts(first, last) {
 }
 
 // What happened to nodes, and where their state changed.
-function drawTurns(first, last) {
+function drawLifeEvents(first, last) {
   const start = firstAtLeast(run.stepEvent, first), end = firstAtLeast(run.stepEvent, last + 1);
   if (!view.isDense && end - start < 20000) {
     const dots = new Path2D();
@@ -384,7 +384,7 @@ function drawTurns(first, last) {
     context.stroke(dots);
   }
   const written = new Float32Array(run.nodes.length).fill(-Infinity);
-  for (const place of run.turns) {
+  for (const place of run.lifeEvents) {
     const [event, , node, what, text] = run.steps[place];
     const lane = area.lanes[node];
     if (event < first || event > last || Number.isNaN(lane) || (what === "started" && !text.startsWith("again"))) continue;
@@ -407,23 +407,23 @@ function drawScript(first, last) {
   for (let place = firstAtLeast(run.noteEvent, first); place < run.notes.length && run.noteEvent[place] <= last; place++) {
     const kind = run.notes[place][NOTE_KIND], time = alongEvent(run.noteEvent[place]);
     const rank = kind >= WARNING ? 0 : run.isOperation[place] ? 2 : 1;
-    // With time down, commands stand between the lines of nodes, where an operation would stand twice.
-    if ((kind !== COMMAND && kind < WARNING) || (view.isDown && rank === 2) || time < area.start - 4 || time < drawn[rank] + 1) continue;
+    // With time down, commands stand between the lines of nodes, where operations and findings would cover their bars.
+    if ((kind !== COMMAND && kind < WARNING) || (view.isDown && rank !== 1) || time < area.start - 4 || time < drawn[rank] + 1) continue;
     context.fillRect(time, faultBars().top - 5, 1, 5);
     drawn[rank] = time;
     places[rank].push([time, place]);
   }
   const rows = view.isDown ? [[]] : [[], []];
   const room = view.isDown ? area.bottom - area.top - 8 : 260;
-  let failures = 0;
+  let unplaced = 0;
   for (const [time, place] of places.flat()) {
-    if (failures > 200) break;
+    if (unplaced > 200) break;
     const [, , kind, text] = run.notes[place];
     const words = (kind > WARNING ? "✗ " : "") + visibleText(text.split("\n")[0]);
     const length = view.isDown ? LINE : Math.min(room, context.measureText(words).width) + 12;
     const row = rows.findIndex((taken) => taken.every(([start, end]) => time + length <= start || time >= end));
     if (row < 0) {
-      failures++;
+      unplaced++;
       continue;
     }
     rows[row].push([time, time + length]);
@@ -505,6 +505,8 @@ function drawOverview() {
   ticks(run.lost, colours.faint, height - 8, 5);
   ticks(Array.from(found.items, eventOf), colours.accent, 8, height - 17);
   pen.fillStyle = colours.loss;
+  run.wrongEvents ??= run.done.filter((done, place) => done >= 0 && run.operations[place][JUDGEMENT] === WRONG);
+  ticks(run.wrongEvents, colours.loss, 8, height - 17);
   for (const { wrongAt } of run.findings) {
     pen.fillText("✗", Math.max(5, Math.min(width - 5, pixel(view.scale[wrongAt]))), height / 2);
   }

@@ -80,15 +80,16 @@ function sentence(item) {
       const [from, to, type, body, , , , , fate, reason] = run.messages[place];
       const end = fate === LOST ? `, lost: ${reason}` : fate === OPEN ? ", under way at the end" : "";
       // A packet without data is shown only if it was lost. It would have opened, closed or confirmed.
-      const values = body === "{}" ? " without data" : valuesOf(body, 40);
+      const values = body === "{}" ? " (opens, closes or confirms a connection)" : valuesOf(body, 40);
       return `${nameOf(from)} → ${nameOf(to)} ${run.types[type]}${values}${end}`;
     }
     case AN_OPERATION: {
       const [client, text, , , , , answer, , judgement] = run.operations[place];
-      return `${MARKS_OF[judgement]}${nameOf(client)} ${text} → ${answer}`;
+      return `${JUDGEMENT_SIGNS[judgement]}${nameOf(client)} ${text} → ${answer}`;
     }
     case A_FAULT: {
       const { text, first, last } = run.faults[place];
+      if (last !== run.last && run.timeOf[first] === run.timeOf[last]) return `${text}, for an instant at ${seconds(run.timeOf[first])}`;
       return `${text}, ${seconds(run.timeOf[first])} to ${last === run.last ? "the end" : seconds(run.timeOf[last])}`;
     }
     case A_STEP: {
@@ -97,7 +98,7 @@ function sentence(item) {
     }
     default: {
       const [, , kind, text] = run.notes[place];
-      return `${["command", "output", "partition", "warning", "failure"][kind]}: ${text}`;
+      return `${["command", "output", "partition", "warning", "finding"][kind]}: ${text}`;
     }
   }
 }

@@ -18,15 +18,15 @@ function goToFinding(finding) {
   const place = finding.operation;
   if (place === null) choose(itemOf(finding.event, A_NOTE, firstAtLeast(run.noteEvent, finding.event)), finding.wrongAt);
   else choose(operationItem(place), endOf(place));
-  frame(place === null ? finding.wrongAt : run.begun[place], view.cursor.event);
+  frameEvents(place === null ? finding.wrongAt : run.begun[place], view.cursor.event);
 }
 
 // A link to an operation, with its judgement. `key` is left out of the text, if it is given.
 function operationLink(place, key) {
   const judgement = run.operations[place][JUDGEMENT];
-  const text = `${MARKS_OF[judgement]}${nameOf(run.operations[place][CLIENT])} ${operationInShort(place, key)}`;
-  const onclick = () => { choose(operationItem(place), endOf(place)); frame(run.begun[place], endOf(place)); revealDiagram(); };
-  return make("button", { type: "button", class: `link text ${CLASSES_OF[judgement]}`, title: text, onclick }, text);
+  const text = `${JUDGEMENT_SIGNS[judgement]}${nameOf(run.operations[place][CLIENT])} ${operationInShort(place, key)}`;
+  const onclick = () => { choose(operationItem(place), endOf(place)); frameEvents(run.begun[place], endOf(place)); revealDiagram(); };
+  return make("button", { type: "button", class: `link text ${JUDGEMENT_CLASSES[judgement]}`, title: text, onclick }, text);
 }
 
 const messageLink = (place) => link(messageItem(place), visibleText(sentence(messageItem(place))));
@@ -48,7 +48,7 @@ function registerFigure({ calls, order, possible }, problem) {
   const key = /\bkey=(\S+)/.exec(run.operations[wrong][OPERATION])?.[1];
   const rows = places.flatMap((place) => {
     const [left, right] = [percent(run.begun[place]), isOpen(place) ? 100 : percent(run.done[place])];
-    const bar = make("i", { class: `${CLASSES_OF[run.operations[place][JUDGEMENT]]} ${isOpen(place) ? "open" : ""}` });
+    const bar = make("i", { class: `${JUDGEMENT_CLASSES[run.operations[place][JUDGEMENT]]} ${isOpen(place) ? "open" : ""}` });
     Object.assign(bar.style, { left: `${left}%`, width: `${right - left}%` });
     const track = make("div", { class: "track" }, bar);
     if (points.has(place)) track.appendChild(make("b", {}, points.get(place)[0])).style.left = `${points.get(place)[1]}%`;
@@ -73,12 +73,19 @@ function elementsFigure({ servers, lost, more }) {
   return [make("div", { class: "grid" }, make("table", {}, head, ...lost.map(row))), ...rest];
 }
 
+// Each transaction with the reason why it comes before the next. A reason that points back in time is where to look.
 function cycleFigure({ steps }) {
+  const keysOf = (place) => new Set([...run.operations[place][OPERATION].matchAll(/\["\w+",("[^"]*"|[^,]+),/g)].map(([, key]) => key));
   const row = ([event, reason], rank) => {
-    const place = operationOf(event), isLast = rank === steps.length - 1;
-    const time = place === undefined ? "" : `at ${seconds(run.timeOf[event])}; `;
-    const why = isLast ? `↰ ${time}${reason.replace("next", "first")}` : `↓ ${time}${reason}`;
-    return make("li", {}, place === undefined ? "not in the record" : operationLink(place), make("p", { class: "faint" }, why));
+    const [place, next] = [event, steps[(rank + 1) % steps.length][0]].map(operationOf);
+    const why = make("p", { class: "faint text" }, `${rank === steps.length - 1 ? "↰" : "↓"} ${reason}`);
+    if (place === undefined) return make("li", {}, "not in the record", why);
+    const isOfTime = next !== undefined && run.done[place] >= 0 && run.done[place] < run.begun[next] && reason.includes("after its end");
+    const keys = next === undefined || isOfTime ? [] : [...keysOf(place)].filter((key) => keysOf(next).has(key));
+    if (keys.length > 0) why.append(visibleText(` (key ${keys.join(" or ")})`));
+    const isBack = next !== undefined && run.done[next] >= 0 && run.done[next] < run.begun[place];
+    if (isBack) why.append(make("b", { class: "loss" }, ", but that one had ended before this one began"));
+    return make("li", {}, operationLink(place), ` at ${seconds(run.timeOf[event])}`, why);
   };
   return [make("ol", { class: "cycle" }, ...steps.map(row))];
 }
@@ -119,7 +126,10 @@ function causesOf(problem, finding) {
   // The steps that led to the answer may have had a message that the network held back, copied or reordered.
   const received = wrong.flatMap((place) => run.pasts[place]?.steps ?? []).map((step) => causeOf(stepItem(step)));
   const unusual = received.filter((item) => kindOf(item) === A_MESSAGE).map(placeOf).filter((place) => run.marks[place] !== 0);
-  unusual.slice(-MOST_CAUSES).forEach((place) => row(MARK_NAMES.find((_, bit) => run.marks[place] & (1 << bit)), messageLink(place)));
+  for (const place of unusual.slice(-MOST_CAUSES)) {
+    const times = `sent at ${seconds(run.timeOf[run.sent[place]])}, arrived at ${seconds(run.timeOf[run.ended[place]])}`;
+    row(MARK_NAMES.find((_, bit) => run.marks[place] & (1 << bit)), messageLink(place), make("span", { class: "unusual" }, times));
+  }
   const named = [...wrong, ...missed];
   const last = wrong.length > 0 ? Math.max(...wrong.map(endOf)) : missed.length > 0 ? finding.event : finding.wrongAt;
   const first = Math.min(last - 1, ...named.map((place) => run.begun[place]));

@@ -81,10 +81,10 @@ impl<'d> Layout<'d> {
                 continue;
             }
             let event = match &step.what {
-                StepKind::Died(text) | StepKind::Fault(text) => Some((text.clone(), "w")),
-                StepKind::Paused => Some(("paused".to_owned(), "w")),
-                StepKind::Resumed => Some(("resumed".to_owned(), "s")),
-                StepKind::Started(program) if program.starts_with("again") => Some(("starts again".to_owned(), "s")),
+                StepKind::Died(text) | StepKind::Fault(text) => Some((text.clone(), "warning")),
+                StepKind::Paused => Some(("paused".to_owned(), "warning")),
+                StepKind::Resumed => Some(("resumed".to_owned(), "state")),
+                StepKind::Started(program) if program.starts_with("again") => Some(("restarted".to_owned(), "state")),
                 StepKind::Started(_)
                 | StepKind::Init
                 | StepKind::Message
@@ -94,7 +94,7 @@ impl<'d> Layout<'d> {
             let changes = changes_in_words(&step.changes, diagram.word_for_term())
                 .into_iter()
                 .filter(|_| step.what != StepKind::Init);
-            for label in event.into_iter().chain(changes.map(|text| (text, "s"))) {
+            for label in event.into_iter().chain(changes.map(|text| (text, "state"))) {
                 labels.entry((step.moment, Some(step.node))).or_default().push(label);
             }
         }
@@ -113,13 +113,13 @@ impl<'d> Layout<'d> {
                 near.filter(|(node, near)| *node == client && near.at == moment.at).map_or(moment, |(_, near)| *near)
             };
             let begun = beside(operation.begun, ends.range((client, operation.begun)..).next());
-            labels.entry((begun, Some(client))).or_default().push((operation.text.clone(), "o"));
+            labels.entry((begun, Some(client))).or_default().push((operation.text.clone(), "strong"));
             let Some(ended) = operation.ended else { continue };
             let ended = beside(ended, ends.range(..=(client, ended)).next_back()).max(begun);
             let class = match operation.judgement {
-                Judgement::Unjudged => "s",
-                Judgement::Right => "o c",
-                Judgement::Wrong => "o x",
+                Judgement::Unjudged => "state",
+                Judgement::Right => "strong right",
+                Judgement::Wrong => "strong wrong",
             };
             let answer = format!("{}{}", operation.judgement.mark(), operation.brief_answer);
             labels.entry((ended, Some(client))).or_default().push((answer, class));
@@ -142,17 +142,20 @@ impl<'d> Layout<'d> {
         for fault in &diagram.faults {
             let is_in_force = fault.begun < first && fault.ended.is_none_or(|ended| ended > first);
             if is_in_force && first.event > 0 && self.nodes.iter().any(|node| fault.touches(*node)) {
-                labels.entry((first, None)).or_default().push((format!("in force: {}", fault.text), "w"));
+                labels.entry((first, None)).or_default().push((format!("in force: {}", fault.text), "warning"));
             }
         }
         for note in diagram.notes.iter().filter(|note| note.kind == NoteKind::Command && is_shown(note.moment)) {
             // An operation stands at its client.
             if !matches!(note.text.split(' ').next(), Some("put" | "get" | "cas")) {
-                labels.entry((note.moment, None)).or_default().push((note.text.clone(), "k"));
+                labels.entry((note.moment, None)).or_default().push((note.text.clone(), "command"));
             }
         }
         for finding in diagram.findings.iter().filter(|finding| is_shown(finding.moment)) {
-            labels.entry((finding.moment, None)).or_default().push((format!("✗ {}", finding.headline(diagram)), "o x"));
+            labels
+                .entry((finding.moment, None))
+                .or_default()
+                .push((format!("✗ {}", finding.headline(diagram)), "strong wrong"));
         }
     }
 

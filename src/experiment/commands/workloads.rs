@@ -350,8 +350,8 @@ fn counted_answers(count: u64) -> String {
 /// Returns the text of the finding for these problems, of which only the first are shown.
 fn in_lines(name: &str, problems: &[Problem]) -> String {
     let shown =
-        problems.iter().take(Problem::MOST).map(|problem| format!("\n  {}", problem.text.replace('\n', "\n  ")));
-    let more = problems.len().saturating_sub(Problem::MOST);
+        problems.iter().take(Problem::MOST_SHOWN).map(|problem| format!("\n  {}", problem.text.replace('\n', "\n  ")));
+    let more = problems.len().saturating_sub(Problem::MOST_SHOWN);
     let more = if more > 0 { format!("\n  and {more} more") } else { String::new() };
     format!("{name} is not valid:{}{more}", shown.collect::<String>())
 }

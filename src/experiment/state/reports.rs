@@ -247,13 +247,14 @@ impl Experiment {
     /// transcripts must not depend on them.
     pub fn warn_with_details(&mut self, text: &str, details: &str) -> Result<(), RunError> {
         let line = self.current_line();
-        self.cluster.record(ScriptEvent::Warning { line, text, details })
+        let is_undecided = self.reports.verdict == Verdict::Undecided;
+        self.cluster.record(ScriptEvent::Warning { line, text, details, is_undecided })
     }
 
     /// Warns of faults that had no effect, each at the line of the command that set it.
     pub fn warn_of_unused(&mut self, faults: impl IntoIterator<Item = UnusedFault>) -> Result<(), RunError> {
         faults.into_iter().try_for_each(|UnusedFault { line, text }| {
-            self.cluster.record(ScriptEvent::Warning { line, text: &text, details: "" })
+            self.cluster.record(ScriptEvent::Warning { line, text: &text, details: "", is_undecided: false })
         })
     }
 
@@ -299,7 +300,7 @@ impl Experiment {
         self.cluster.record(ScriptEvent::Finding {
             line,
             text,
-            problems: &problems[..problems.len().min(Problem::MOST)],
+            problems: &problems[..problems.len().min(Problem::MOST_SHOWN)],
         })
     }
 

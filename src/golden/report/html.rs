@@ -10,8 +10,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::base::whole_file::{expect_writable, may_be_replaced, write_whole};
 use crate::base::{Shard, SystemError, Verdict, counted};
-use crate::diagram::{document, escaped};
+use crate::diagram::{PAGE_MARK, document, escaped};
 use crate::golden::case::Case;
 use crate::golden::cause::cause;
 use crate::golden::difference::{DiffSide, visible};
@@ -21,7 +22,6 @@ use crate::golden::outcome::{CaseOutcome, UNANSWERED};
 use crate::golden::report::description::{Detail, commands, details, headline, stray_files, totals};
 use crate::golden::report::{ReportError, Reporter};
 use crate::golden::suite::Summary;
-use crate::golden::whole_file::{expect_writable, may_be_replaced, write_whole};
 
 /// The size of the details of all failures in the index, in bytes. Failures beyond it are only listed.
 const MOST_DETAIL_BYTES: usize = 2_000_000;
@@ -30,8 +30,6 @@ const NAME_LENGTH: usize = 80;
 
 const INDEX: &str = "index.html";
 const PAGE_PREFIX: &str = "failure-";
-/// The text among the first bytes of every page of splitbrain.
-const MARK: &str = "<meta name=\"generator\" content=\"splitbrain\">";
 const STYLE: &str = include_str!("index.css");
 
 /// The report for browsers.
@@ -227,7 +225,7 @@ impl PageFolder {
         stale.retain(|file| has_name_of_page(file));
         stale.sort();
         // The runner makes neither links nor folders, so these are the user's too.
-        let is_own = |file: &Path| file.is_file() && !file.is_symlink() && may_be_replaced(file, MARK);
+        let is_own = |file: &Path| file.is_file() && !file.is_symlink() && may_be_replaced(file, PAGE_MARK);
         if let Some(foreign) = stale.iter().find(|file| !is_own(file)) {
             return Err(ReportError::ForeignFile { option: "--html", path: foreign.clone() });
         }

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 
+use crate::base::whole_file::{expect_writable, may_be_replaced, write_whole};
 use crate::base::{SystemError, Verdict};
 use crate::golden::case::Case;
 use crate::golden::cause::cause;
@@ -11,7 +12,6 @@ use crate::golden::outcome::{CaseOutcome, Finding};
 use crate::golden::report::description::commands;
 use crate::golden::report::{ReportError, Reporter};
 use crate::golden::suite::Summary;
-use crate::golden::whole_file::{expect_writable, may_be_replaced, write_whole};
 
 /// The name of the report, and of its suite if the user names none.
 const NAME: &str = "splitbrain";

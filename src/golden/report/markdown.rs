@@ -7,6 +7,7 @@ use std::fs::File;
 use std::io::Write as _;
 use std::path::PathBuf;
 
+use crate::base::whole_file::open_to_append;
 use crate::base::{Shard, SystemError, counted};
 use crate::golden::cause::cause;
 use crate::golden::difference::{escaped, visible};
@@ -14,7 +15,6 @@ use crate::golden::outcome::CaseOutcome;
 use crate::golden::report::Reporter;
 use crate::golden::report::description::{Detail, commands, details, headline, stray_files, totals};
 use crate::golden::suite::Summary;
-use crate::golden::whole_file::open_to_append;
 
 /// The size of the whole file, in bytes. GitHub shows nothing of a larger one.
 const MOST_FILE_BYTES: usize = 1024 * 1024;

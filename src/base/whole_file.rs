@@ -15,14 +15,14 @@ use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use tempfile::NamedTempFile;
 
-use crate::base::SystemError;
+use crate::base::verdict::SystemError;
 
 /// The extension of a partial file.
-pub(super) const PARTIAL: &str = ".partial";
+pub const PARTIAL: &str = ".partial";
 /// The permissions of a new file, before the umask.
 const MODE: u32 = 0o666;
 /// How many bytes from the beginning of a file are searched for the mark of a report.
-const HEAD_BYTES: u64 = 200;
+const HEAD_BYTES: u64 = 300;
 
 /// Writes a file atomically. Its folder must exist.
 ///
@@ -57,7 +57,8 @@ pub fn expect_writable(path: &Path) -> Result<(), SystemError> {
 
 /// Returns whether writing to this path loses nothing: it is absent, empty, a device or pipe, or an earlier report,
 /// which has `mark` among its first bytes.
-pub(super) fn may_be_replaced(path: &Path, mark: &str) -> bool {
+#[must_use]
+pub fn may_be_replaced(path: &Path, mark: &str) -> bool {
     if !fs::metadata(path).is_ok_and(|found| found.is_file()) {
         return true;
     }
@@ -103,7 +104,10 @@ fn is_open_file(path: &Path) -> bool {
 
 /// Opens a file, a device or a pipe for appending. An absent file is made. Fails if nobody reads from the pipe, because
 /// waiting for a reader could not be interrupted.
-pub(super) fn open_to_append(path: &Path) -> io::Result<File> {
+///
+/// # Errors
+/// If the file cannot be opened.
+pub fn open_to_append(path: &Path) -> io::Result<File> {
     // With `O_NONBLOCK`, opening a pipe without a reader fails instead of waiting.
     let opened = File::options().append(true).create(true).custom_flags(OFlag::O_NONBLOCK.bits()).open(path);
     let file = opened.map_err(|error| match error.raw_os_error() {
