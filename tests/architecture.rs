@@ -46,6 +46,7 @@ const MODULES: &[Module] = &[
     module("explore", 5, &[]),
     module("golden", 5, &["console"]),
     module("realtime", 5, &["console"]),
+    module("grade", 6, &[]),
     module("library", 6, &[]),
     module("bin", 7, &[]),
 ];

@@ -1,0 +1,124 @@
+//! The marks of a course: what came of each run, and the points that follow from that.
+//!
+//! Marks have no time of day and no path of the machine, so equal runs give equal reports.
+
+use std::fmt;
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+use crate::base::decimal;
+
+/// The marks of all submissions.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Gradebook {
+    /// The submissions, in the order of the command line.
+    pub submissions: Vec<SubmissionMarks>,
+}
+
+/// The marks of one submission.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SubmissionMarks {
+    /// The name of the submission's folder.
+    pub name: String,
+    /// The scripts, in the order of their names. All submissions have the same ones.
+    pub scripts: Vec<ScriptMarks>,
+}
+
+/// The marks of one submission for one script.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ScriptMarks {
+    /// The path of the script below the folder of scripts, without its ending.
+    pub name: String,
+    /// The points that the script is worth. Each seed has an equal part of them.
+    pub points: Points,
+    /// The result for each seed, in ascending order. There is at least one.
+    pub runs: Vec<(u64, RunGrade)>,
+}
+
+/// What came of one run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "result", rename_all = "snake_case")]
+pub enum RunGrade {
+    /// The run earns its points.
+    Passed,
+    /// The run earns nothing.
+    Failed {
+        /// The first thing that went wrong, in one line for the student.
+        reason: String,
+        /// The folder with the script, the page and the logs of the run, below that of the submission's results. `None`
+        /// if nothing ran, as after a build that failed.
+        evidence: Option<PathBuf>,
+    },
+    /// The machine has failed, and not the submission. A submission with such a run has no grade.
+    NotGraded {
+        /// What has failed, in one line.
+        reason: String,
+    },
+}
+
+/// A number of points, in millionths. It is written with at most two decimal places.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Points(pub u64);
+
+impl Points {
+    /// The number of decimal places that are kept.
+    pub const PLACES: usize = 6;
+    /// One point.
+    pub const ONE: Self = Self(1_000_000);
+}
+
+impl fmt::Display for Points {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const HUNDREDTH: u64 = Points::ONE.0 / 100;
+        formatter.pad(&decimal((self.0 + HUNDREDTH / 2) / HUNDREDTH, 2))
+    }
+}
+
+impl ScriptMarks {
+    /// Returns the number of runs that passed.
+    #[must_use]
+    pub fn passed(&self) -> usize {
+        self.runs.iter().filter(|(_, grade)| *grade == RunGrade::Passed).count()
+    }
+
+    /// Returns the points that the runs have earned; `None` if one of them was not graded.
+    #[must_use]
+    pub fn earned(&self) -> Option<Points> {
+        let is_graded = self.runs.iter().all(|(_, grade)| !matches!(grade, RunGrade::NotGraded { .. }));
+        is_graded.then(|| Points(self.points.0 * self.passed() as u64 / self.runs.len() as u64))
+    }
+}
+
+impl SubmissionMarks {
+    /// Returns the points that all scripts are worth.
+    #[must_use]
+    pub fn possible(&self) -> Points {
+        Points(self.scripts.iter().map(|script| script.points.0).sum())
+    }
+
+    /// Returns the points that the submission has earned; `None` if it has no grade.
+    #[must_use]
+    pub fn earned(&self) -> Option<Points> {
+        self.scripts.iter().map(|script| Some(script.earned()?.0)).sum::<Option<u64>>().map(Points)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parts_of_points_are_rounded_only_when_they_are_written() {
+        let failed = RunGrade::Failed { reason: String::new(), evidence: None };
+        let runs = vec![(1, RunGrade::Passed), (2, failed.clone()), (3, failed)];
+        let third = ScriptMarks { name: String::new(), points: Points::ONE, runs };
+        let mut marks = SubmissionMarks { name: String::new(), scripts: vec![third; 3] };
+        assert_eq!(
+            [marks.scripts[0].earned(), marks.earned()].map(|points| points.unwrap().to_string()),
+            ["0.33", "1"]
+        );
+        marks.scripts[1].runs[0].1 = RunGrade::NotGraded { reason: String::new() };
+        assert_eq!((marks.earned(), marks.possible().to_string()), (None, "3".to_owned()));
+    }
+}
