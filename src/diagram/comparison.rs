@@ -115,7 +115,7 @@ mod tests {
         assert_eq!(
             side_by_side(runs, &whole_view(), &|_, text| text.to_owned()),
             "a.txt raft                             | …/quorum-loss.txt multi-paxos\n\
-             0.000000  ── cluster servers=5…        ▶ 0.000000  ── a-word-that-is-longer-th…\n"
+             0.000000  ── cluster servers=5 …       ▶ 0.000000  ── a-word-that-is-longer-th…\n"
         );
     }
 }
