@@ -30,6 +30,8 @@ pub mod text;
 #[doc(hidden)]
 pub mod time;
 #[doc(hidden)]
+pub mod traceback;
+#[doc(hidden)]
 pub mod verdict;
 #[doc(hidden)]
 pub mod whole_file;

@@ -1,0 +1,288 @@
+//! Finds the first exception in the log of a program, and the line of the source at which it was raised.
+//!
+//! Reads the default reports of Python, JavaScript, Java, Go, Rust and Ruby. A line that only mentions an error is not
+//! an exception. Lines are not parsed if a logger has put a prefix before each of them.
+
+/// The most lines of one report that are read.
+const MOST_REPORT_LINES: usize = 200;
+/// The most lines of a message between the name of an exception and its first frame, in JavaScript and Java.
+const MOST_MESSAGE_LINES: usize = 12;
+/// The most characters of an exception's name and message that are kept.
+const MOST_CHARACTERS: usize = 200;
+/// Parts of the paths of standard libraries and installed packages.
+const LIBRARY_FOLDERS: [&str; 9] = [
+    "/lib/python",
+    "/lib64/python",
+    "/lib/pypy",
+    "/node_modules/",
+    "/lib/ruby/",
+    "/src/runtime/",
+    "/pkg/mod/",
+    "/rustc/",
+    "/.cargo/registry/",
+];
+/// Prefixes of the names that runtimes give to their own code.
+const LIBRARY_PREFIXES: [&str; 5] = ["<", "node:", "internal/", "ext:", "library/"];
+/// Prefixes of the classes of standard libraries on the JVM.
+const JVM_PACKAGES: [&str; 8] = ["java.", "javax.", "jdk.", "sun.", "com.sun.", "kotlin.", "scala.", "clojure."];
+
+/// Returns the first exception in `log`, as in `KeyError: 'offsets' (kafka.py:19)`.
+///
+/// The place is the innermost frame outside of libraries. It is left out if there is no such frame.
+pub fn exception_in(log: &str) -> Option<String> {
+    let lines: Vec<&str> = log.lines().map(without_margin).collect();
+    (0..lines.len()).find_map(|start| {
+        let report = &lines[start..lines.len().min(start + MOST_REPORT_LINES)];
+        let Exception { what, place } = python(report)
+            .or_else(|| go(report))
+            .or_else(|| rust(report))
+            .or_else(|| ruby(report))
+            .or_else(|| java_or_javascript(&lines[..start], report))?;
+        let what = match what.char_indices().nth(MOST_CHARACTERS) {
+            Some((end, _)) => format!("{}...", &what[..end]),
+            None => what,
+        };
+        Some(place.map_or_else(|| what.clone(), |place| format!("{what} ({place})")))
+    })
+}
+
+/// Returns the innermost frame outside of libraries in a dump of stacks, as in `loop.py:12 in handle`.
+///
+/// Reads what Python's `faulthandler` prints for the current thread, and what Go prints for its goroutines.
+pub fn running_frame_in(dump: &str) -> Option<String> {
+    let lines: Vec<&str> = dump.lines().collect();
+    if let Some(start) = lines.iter().position(|line| line.starts_with("Current thread ")) {
+        let mut frames = lines[start + 1..].iter().take_while(|line| is_indented(line));
+        return frames.find_map(|line| Some(format!("{} in {}", python_place(line)?, line.rsplit_once(" in ")?.1)));
+    }
+    let is_running = |line: &&str| line.starts_with("goroutine ") && line.contains("[running");
+    let start = lines.iter().position(is_running)?;
+    let length = lines[start..].iter().take_while(|line| !line.is_empty()).count();
+    let (place, function) = go_frame(&lines[start..start + length])?;
+    Some(format!("{place} in {function}"))
+}
+
+struct Exception {
+    /// The name and the first line of the message.
+    what: String,
+    /// The file without its folder, and the line.
+    place: Option<String>,
+}
+
+/// Removes the bar that Python draws before the lines of an exception group.
+fn without_margin(line: &str) -> &str {
+    line.trim_start().strip_prefix("| ").filter(|_| is_indented(line)).unwrap_or(line)
+}
+
+fn is_indented(line: &str) -> bool {
+    line.starts_with([' ', '\t'])
+}
+
+/// Formats a place, unless it is in a library or `line` is not a number.
+fn own_place(path: &str, line: &str) -> Option<String> {
+    let is_library = LIBRARY_FOLDERS.iter().any(|folder| path.contains(folder))
+        || LIBRARY_PREFIXES.iter().any(|prefix| path.starts_with(prefix));
+    let file = path.rsplit('/').next()?;
+    (!is_library && is_number(line)).then(|| format!("{file}:{line}"))
+}
+
+fn is_number(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// Reads `PATH:LINE` or `PATH:LINE:COLUMN`.
+fn place_with_colons(text: &str) -> Option<String> {
+    let (rest, last) = text.rsplit_once(':')?;
+    let (path, line) = rest.rsplit_once(':').filter(|(_, line)| is_number(line)).unwrap_or((rest, last));
+    own_place(path, line)
+}
+
+/// Returns the name of the exception if `line` has the form `Name` or `package.Name: message`.
+fn exception_name(line: &str) -> Option<&str> {
+    let name = line.split(':').next()?;
+    let is_identifier = name.chars().all(|c| c.is_alphanumeric() || "_.$<>".contains(c));
+    (is_identifier && (name.contains('.') || name.starts_with(char::is_uppercase))).then_some(name)
+}
+
+fn python(report: &[&str]) -> Option<Exception> {
+    let has_header = report[0].ends_with("Traceback (most recent call last):");
+    if !has_header && !report[0].starts_with("  File \"") {
+        return None;
+    }
+    let end = 1 + report[1..].iter().position(|line| !is_indented(line) && !line.is_empty())?;
+    let name = exception_name(report[end])?;
+    // Only syntax errors come without a header. The members of a group follow it, and explain more.
+    if !(has_header || name.ends_with("Error")) || name.ends_with("ExceptionGroup") {
+        return None;
+    }
+    let place = report[..end].iter().rev().find_map(|line| python_place(line));
+    Some(Exception { what: report[end].trim_end().to_owned(), place })
+}
+
+fn python_place(frame: &str) -> Option<String> {
+    let (path, rest) = frame.trim_start().strip_prefix("File \"")?.split_once("\", line ")?;
+    own_place(path, rest.split([',', ' ']).next()?)
+}
+
+fn go(report: &[&str]) -> Option<Exception> {
+    if !report[0].starts_with("panic: ") && !report[0].starts_with("fatal error: ") {
+        return None;
+    }
+    let stack = &report[report.iter().position(|line| line.starts_with("goroutine "))?..];
+    Some(Exception { what: report[0].to_owned(), place: go_frame(stack).map(|(place, _)| place) })
+}
+
+/// Returns the place and the function of the first frame outside of libraries. A frame has two lines.
+fn go_frame<'a>(stack: &[&'a str]) -> Option<(String, &'a str)> {
+    stack.windows(2).find_map(|frame| {
+        let function = frame[0].rsplit_once('(')?.0;
+        let path = frame[1].strip_prefix('\t')?.split(" +0x").next()?.split(" fp=").next()?;
+        // Go may be installed anywhere, but its own packages are always in `src`, under their import paths.
+        let package = function.split('.').next()?;
+        let is_standard = package != "main" && path.contains(&format!("/src/{package}/"));
+        Some((place_with_colons(path).filter(|_| !is_standard)?, function))
+    })
+}
+
+fn rust(report: &[&str]) -> Option<Exception> {
+    let rest = report[0].strip_prefix("thread '")?.split_once(" panicked at ")?.1;
+    // Before Rust 1.73 the message came first, in quotes.
+    let (message, path) = match rest.strip_prefix('\'').and_then(|rest| rest.rsplit_once("', ")) {
+        Some(both) => both,
+        None => (report.get(1).copied().unwrap_or_default(), rest.trim_end_matches(':')),
+    };
+    let in_backtrace = || report.iter().find_map(|line| place_with_colons(frame_after_at(line)?));
+    Some(Exception { what: format!("panic: {message}"), place: place_with_colons(path).or_else(in_backtrace) })
+}
+
+fn ruby(report: &[&str]) -> Option<Exception> {
+    let (path, rest) = report[0].split_once(":in ").filter(|_| !is_indented(report[0]))?;
+    let (message, name) = rest.split_once("': ")?.1.strip_suffix(')')?.rsplit_once(" (")?;
+    exception_name(name)?;
+    let callers = report[1..].iter().filter_map(|line| Some(line.strip_prefix("\tfrom ")?.split_once(":in ")?.0));
+    let place = std::iter::once(path).chain(callers).find_map(place_with_colons);
+    Some(Exception { what: format!("{name}: {message}"), place })
+}
+
+/// Reads a report whose first frame is the first line of `frames`. The exception is among the last lines of `before`.
+fn java_or_javascript(before: &[&str], frames: &[&str]) -> Option<Exception> {
+    frame_after_at(frames[0])?;
+    let head = || before.iter().rev().take(MOST_MESSAGE_LINES).take_while(|line| frame_after_at(line).is_none());
+    let what = head().find_map(|line| thrown(line))?;
+    let in_frames = frames.iter().map_while(|line| frame_after_at(line)).find_map(place_of_frame);
+    // Node.js prints the place of a syntax error above it, and only its own frames below.
+    let above = || head().filter(|line| line.starts_with('/') || line.starts_with("file:"));
+    Some(Exception { what, place: in_frames.or_else(|| above().find_map(|line| place_with_colons(line))) })
+}
+
+fn frame_after_at(line: &str) -> Option<&str> {
+    line.trim_start().strip_prefix("at ").filter(|_| is_indented(line))
+}
+
+/// Returns `line` from the name of an exception on, without the package of that name.
+fn thrown(line: &str) -> Option<String> {
+    let line =
+        line.strip_prefix("Exception in thread \"").and_then(|rest| rest.split_once("\" ")).map_or(line, |x| x.1);
+    let is_name = |word: &&str| ["Error", "Exception"].iter().any(|end| word.trim_end_matches(':').ends_with(end));
+    let Some(name) = line.split(' ').find(is_name) else {
+        // Bun calls a plain `Error` so. A class of the JVM can have any name.
+        return (line.starts_with("error: ") || exception_name(line)?.contains('.')).then(|| line.to_owned());
+    };
+    let start = line.find(name)? + name.rfind('.').map_or(0, |dot| dot + 1);
+    Some(line[start..].trim_end().to_owned())
+}
+
+/// Reads `function (PLACE)`, `Class.method(PLACE)` or `PLACE`.
+fn place_of_frame(frame: &str) -> Option<String> {
+    let frame = frame.trim_end_matches(" {");
+    let Some((function, place)) = frame.strip_suffix(')').and_then(|frame| frame.rsplit_once('(')) else {
+        return place_with_colons(frame.trim_start_matches("async "));
+    };
+    place_with_colons(place).filter(|_| !JVM_PACKAGES.iter().any(|package| function.starts_with(package)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const REPORTS: [(&str, &str); 15] = [
+        (
+            "ready\nException in thread Thread-1 (handle):\nTraceback (most recent call last):\n  File \"/usr/lib/python3.11/threading.py\", line 982, in run\n    self._target()\n  File \"/lab/kafka.py\", line 19, in handle\n    body[\"offsets\"]\n    ~~~~^^^^^^^^^^^\nKeyError: 'offsets'\nTraceback (most recent call last):\n  File \"b.py\", line 1, in f\nValueError",
+            "KeyError: 'offsets' (kafka.py:19)",
+        ),
+        (
+            "Traceback (most recent call last):\n  File \"s.py\", line 3, in <module>\n  File \"/usr/lib/python3.11/queue.py\", line 168, in get\n    raise Empty\n_queue.Empty",
+            "_queue.Empty (s.py:3)",
+        ),
+        (
+            "  File \"/lab/server.py\", line 1\n    store = {\n            ^\nSyntaxError: '{' was never closed",
+            "SyntaxError: '{' was never closed (server.py:1)",
+        ),
+        (
+            "  + Exception Group Traceback (most recent call last):\n  |   File \"g.py\", line 9, in main\n  | ExceptionGroup: in a TaskGroup (1 sub-exception)\n  +-+---- 1 ----\n    | Traceback (most recent call last):\n    |   File \"g.py\", line 4, in f\n    | KeyError: 1",
+            "KeyError: 1 (g.py:4)",
+        ),
+        (
+            "TypeError: x is not iterable\n    at Array.forEach (<anonymous>)\n    at spread (/lab/b.js:7:31)\n    at Interface.emit (node:events:517:28)",
+            "TypeError: x is not iterable (b.js:7)",
+        ),
+        ("failed: Error: no\n    at file:///lab/b.mjs:2:9 {\n  code: 1\n}", "Error: no (b.mjs:2)"),
+        (
+            "/lab/server.js:1\nconst = 1\n      ^\n\nSyntaxError: Unexpected token '='\n    at wrapSafe (node:internal/modules/cjs/loader:1:18)\n\nNode.js v22.1.0",
+            "SyntaxError: Unexpected token '=' (server.js:1)",
+        ),
+        (
+            "Exception in thread \"pool-1\" java.lang.NumberFormatException: For input string: \"x\"\n\tat java.base/java.lang.Integer.parseInt(Integer.java:652)\n\tat lab.Lab.main(Lab.java:3)\nCaused by: java.io.IOException: y",
+            "NumberFormatException: For input string: \"x\" (Lab.java:3)",
+        ),
+        (
+            "panic: assignment to entry in nil map\n\ngoroutine 1 [running]:\nmain.(*server).put(...)\n\t/lab/main.go:5\nmain.main()\n\t/lab/main.go:9 +0x1d\nexit status 2",
+            "panic: assignment to entry in nil map (main.go:5)",
+        ),
+        (
+            "panic: strings: negative Repeat count\n\ngoroutine 7 [running]:\nstrings.Repeat({0x1, 0x1}, 0x2)\n\t/opt/go/src/strings/strings.go:5 +0x5\nmain.main()\n\t/lab/main.go:9 +0x1d",
+            "panic: strings: negative Repeat count (main.go:9)",
+        ),
+        ("thread 'main' (7) panicked at src/main.rs:2:5:\nno such key\nnote: run", "panic: no such key (main.rs:2)"),
+        ("thread '<unnamed>' panicked at 'no such key', src/main.rs:2:5", "panic: no such key (main.rs:2)"),
+        ("thread 'main' panicked at /rustc/1a/library/core/src/time.rs:9:1:\noverflow", "panic: overflow"),
+        (
+            "#<Thread:0x1 k.rb:3 run> terminated with exception (report_on_exception is true):\nk.rb:4:in `fetch': key not found: :a (KeyError)\n\tfrom k.rb:9:in `block in <main>'",
+            "KeyError: key not found: :a (k.rb:4)",
+        ),
+        (
+            "/usr/lib/ruby/3.4.0/json/common.rb:216:in 'JSON.parse': unexpected token (JSON::ParserError)\n\tfrom /lab/k.rb:9:in '<main>'",
+            "JSON::ParserError: unexpected token (k.rb:9)",
+        ),
+    ];
+
+    #[test]
+    fn the_first_exception_is_found_with_its_place_in_every_language() {
+        for (log, exception) in REPORTS {
+            assert_eq!(exception_in(log).as_deref(), Some(exception), "{log}");
+        }
+    }
+
+    #[test]
+    fn a_line_that_mentions_an_error_is_no_exception() {
+        for log in [
+            "",
+            "Error: no leader\nretrying",
+            "panic: not yet",
+            "state\n  at term 3",
+            "  File \"s.py\", line 3, in f\nReceived: 1",
+            "Traceback (most recent call last):\n  File \"s.py\", line 3, in f",
+        ] {
+            assert_eq!(exception_in(log), None, "{log}");
+        }
+    }
+
+    #[test]
+    fn a_dump_of_stacks_names_the_frame_that_runs() {
+        let python = "Thread 0x2 (most recent call first):\n  File \"/lab/loop.py\", line 30 in <module>\n\nCurrent thread 0x1 (most recent call first):\n  File \"/usr/lib/python3.11/queue.py\", line 9 in empty\n  File \"/lab/loop.py\", line 12 in handle";
+        let go = "SIGQUIT: quit\n\ngoroutine 6 gp=0x1 m=0 [running]:\nmain.handle(...)\n\t/lab/loop.go:12 +0x1 fp=0x2 sp=0x3";
+        assert_eq!(running_frame_in(python).as_deref(), Some("loop.py:12 in handle"));
+        assert_eq!(running_frame_in(go).as_deref(), Some("loop.go:12 in main.handle"));
+        assert_eq!(running_frame_in("Aborted"), None);
+    }
+}
