@@ -105,6 +105,7 @@ const ENTRANCES: &[(&str, &[&str])] = &[
             "cluster/hosts/wall_limit.rs",
             "cluster/hosts/watchdog.rs",
             "console/terminal.rs",
+            "grade/job.rs",
             "node/relay.rs",
             "node/removal.rs",
             "realtime/console/client.rs",

@@ -25,6 +25,7 @@
 //! | `explore` | the search for schedules that fail, and short scripts for them |
 //! | `planted` | each script in `tests/planted` fails with the bug of its name, and passes without |
 //! | `explore_scope` | the search of all schedules of a small scope, against brute force |
+//! | `grade` | `master grade`: marks, reasons, boxes and limits |
 //! | `gateways` | workloads and searches for servers that talk TCP |
 //! | `show_page` | the page that shows a run, in a browser |
 //! | `faults`, `crash_points` | every fault has a script; a server crashes at every output of one |
@@ -64,6 +65,7 @@ mod unanswered;
 
 mod golden_files;
 mod golden_runner;
+mod grade;
 
 mod check;
 mod compare;

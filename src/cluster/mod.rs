@@ -23,9 +23,9 @@ mod simulation;
 pub use crate::node::Orphans;
 pub use disk::{FaultSource, NodeFiles};
 pub use hosts::{
-    Cancellation, CommandResult, ErrorStream, Host, InMemory, Interruption, LineCapture, NetworkedProgram, NodeCommand,
-    NodeStart, OngoingWait, Processes, ReadinessSigns, Removal, ServerProgram, SignalEffect, Spawner, TimeMode, Waits,
-    WallLimit, last_lines,
+    Cancellation, CommandResult, Confinement, ErrorStream, Host, InMemory, Interruption, LineCapture, NetworkedProgram,
+    NodeCommand, NodeStart, OngoingWait, Processes, ReadinessSigns, Removal, ServerProgram, SignalEffect, Spawner,
+    TimeMode, Waits, WallLimit, fix_environment, keep_to_processor, last_lines,
 };
 pub use protocol_error::{NodeFailure, ProtocolError, Quoted, log_in_words};
 pub use replay::{ReplayDifference, ReplayStop, TraceReplay, replay};

@@ -15,8 +15,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::base::NodeName;
 use crate::diagram::words::body_in_words;
-use crate::diagram::{Cause, Diagram, DrawnMessage, DrawnOperation, Fate, TimePoint};
-use crate::trace::is_heartbeat;
+use crate::diagram::{Cause, Diagram, DrawnFinding, DrawnMessage, DrawnOperation, Fate, TimePoint};
+use crate::trace::{Exhibit, LostElement, is_heartbeat};
 
 /// The past of an answer, as indices into the diagram.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -109,6 +109,24 @@ pub(super) fn lost_effects(diagram: &Diagram, operation: &DrawnOperation, until:
         matches!(message.fate, Fate::Lost(_)) && !values.is_empty() && carries(message, &values)
     };
     later.filter(is_lost).take(LOST).collect()
+}
+
+impl DrawnFinding {
+    /// Returns why servers lack the first missing element, if a message with it was lost and no other one reached them.
+    #[must_use]
+    pub fn unrepaired_loss(&self, diagram: &Diagram) -> Option<String> {
+        let Some(Exhibit::Elements { lost, .. }) = &self.problems[self.main_problem()].exhibit else { return None };
+        let LostElement { element, added, lacking } = lost.first()?;
+        let to_lacking =
+            diagram.messages.iter().filter(|message| message.sent.event >= *added && lacking.contains(&message.to));
+        let with_element: Vec<_> = to_lacking.filter(|message| carries(message, &[element])).collect();
+        let is_lost = |message: &&DrawnMessage| matches!(message.fate, Fate::Lost(_));
+        let DrawnMessage { kind, from, to, fate: Fate::Lost(reason), .. } = with_element.last()? else { return None };
+        with_element
+            .iter()
+            .all(is_lost)
+            .then(|| format!("the `{kind}` with it from {from} to {to} was lost ({reason}), and nobody sent it again"))
+    }
 }
 
 /// Returns whether each of these values is a word among the values of a message.

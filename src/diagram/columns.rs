@@ -46,6 +46,12 @@ pub struct View {
 }
 
 impl View {
+    /// Returns the view of a whole run, for a page or a picture, which have no width.
+    #[must_use]
+    pub fn whole() -> Self {
+        Self { width: 0, nodes: BTreeSet::new(), types: Vec::new(), from: Time(0), to: Time(u64::MAX), past: None }
+    }
+
     /// Returns whether this node is shown.
     #[must_use]
     pub fn shows_node(&self, node: NodeName) -> bool {

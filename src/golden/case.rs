@@ -61,7 +61,8 @@ impl Case {
 }
 
 /// Returns whether a path has the extension of a script.
-pub(super) fn is_script(path: &Path) -> bool {
+#[must_use]
+pub fn is_script(path: &Path) -> bool {
     path.extension().is_some_and(|ending| SCRIPT_ENDINGS.iter().any(|one| ending == *one))
 }
 

@@ -75,7 +75,7 @@ fn cause_of_finding(Finding { path, what }: &Finding) -> String {
 }
 
 /// Describes the first line of each side that differs.
-fn first_difference(difference: &TextDiff) -> Option<String> {
+pub(super) fn first_difference(difference: &TextDiff) -> Option<String> {
     let lines = &difference.hunks.first()?.lines;
     let first = |side| lines.iter().find(|line| line.side == side).map(|line| format!("`{}`", line.text.trim()));
     let nothing = || "nothing".to_owned();

@@ -38,6 +38,7 @@ mod variation;
 mod wall_time;
 
 pub use crate::base::whole_file::write_whole;
+pub use case::{TRANSCRIPT, is_script};
 pub use case_runner::{SCRIPTS, SNAPSHOTS};
 pub use discovery::{DiscoveryError, ScriptSelection};
 pub use evidence::RunEvidence;
@@ -48,5 +49,6 @@ pub use report::{
     HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, ReportError, Reporter, Reporters,
     WorkflowReporter,
 };
-pub use snapshots::TakenSnapshots;
+pub use run::{ChildProcesses, end_in_words};
+pub use snapshots::{TakenSnapshots, first_difference_from};
 pub use suite::{Suite, test};

@@ -75,45 +75,14 @@ impl RunStarter {
             .map_err(SystemError::while_trying(|| "make a folder for the record of a run".to_owned()))?;
         let start = now();
         let name = format!("the run of {}", case.shown());
-        let (end, transcript, stderr) = self.run_to_end(self.command(case, snapshots, record.path()), &name)?;
+        let (end, transcript, stderr) =
+            self.processes.run_to_end(self.command(case, snapshots, record.path()), &name)?;
         let mut files = read_files(snapshots)?;
         files.insert(TRANSCRIPT.to_owned(), transcript.whole());
         let printed = read_printed(&printed_file(snapshots))?;
         // A script with a mistake is not executed.
         let outcome = fs::read(outcome_file(snapshots)).ok().and_then(|json| serde_json::from_slice(&json).ok());
         Ok(RunResult { end, files, printed, outcome, stderr, record, wall_time: start.elapsed() })
-    }
-
-    /// Starts a process that ends with the runner's shutdown, and waits for its end. Returns the end, the standard
-    /// output and the standard error. `name` is for error messages.
-    ///
-    /// # Errors
-    /// The process cannot be started, or its output cannot be read.
-    pub(super) fn run_to_end(
-        &self,
-        mut command: Command,
-        name: &str,
-    ) -> Result<(ExitStatus, Capture, Capture), SystemError> {
-        // In a process group of its own a child gets no Ctrl-C from the terminal. The runner asks it to exit.
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
-        let mut child =
-            command.spawn().map_err(SystemError::while_trying(|| format!("start {}", self.program.display())))?;
-        let process = Pid::from_raw(i32::try_from(child.id()).expect("a process id"));
-        self.processes.add(process);
-        let captured = capture(&mut child);
-        if captured.is_err() {
-            // Nobody reads the pipes of the run, so that it would block when they are full.
-            ShutdownStage::Killed.apply(process);
-        }
-        // The process is reaped only after it was removed from the list of processes that get signals. Once it is
-        // reaped, another process may get its id.
-        let exited = await_end(process);
-        self.processes.remove(process);
-        let end =
-            exited.and_then(|()| child.wait()).map_err(SystemError::while_trying(|| format!("wait for {name}")))?;
-        let (stdout, stderr) =
-            captured.map_err(SystemError::while_trying(|| "start a thread that reads what a run prints".to_owned()))?;
-        Ok((end, stdout, stderr))
     }
 
     fn command(&self, case: &Case, snapshots: &Path, record: &Path) -> Command {
@@ -136,7 +105,8 @@ impl RunStarter {
 }
 
 /// Returns the end of a run as a predicate, as in "the run ended with the exit code 1".
-pub(super) fn end_in_words(end: ExitStatus) -> String {
+#[must_use]
+pub fn end_in_words(end: ExitStatus) -> String {
     match end.signal() {
         Some(signal) => format!("was killed by signal {signal}"),
         None => format!("ended with the exit code {}", end.code().unwrap_or_default()),
@@ -257,7 +227,7 @@ impl Capture {
 
 /// The processes of runs that have not ended. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub(super) struct ChildProcesses(Arc<Mutex<RunningProcesses>>);
+pub struct ChildProcesses(Arc<Mutex<RunningProcesses>>);
 
 #[derive(Debug, Default)]
 struct RunningProcesses {
@@ -279,6 +249,50 @@ pub(super) enum ShutdownStage {
 }
 
 impl ChildProcesses {
+    /// Starts a process that ends with the runner's shutdown, and waits for its end. Returns the end, the standard
+    /// output and the standard error. `name` is for error messages.
+    ///
+    /// # Errors
+    /// The process cannot be started, or its output cannot be read.
+    pub(super) fn run_to_end(
+        &self,
+        mut command: Command,
+        name: &str,
+    ) -> Result<(ExitStatus, Capture, Capture), SystemError> {
+        // In a process group of its own a child gets no Ctrl-C from the terminal. The runner asks it to exit.
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
+        let mut child = command.spawn().map_err(SystemError::while_trying(|| format!("start {name}")))?;
+        let process = Pid::from_raw(i32::try_from(child.id()).expect("a process id"));
+        self.add(process);
+        let captured = capture(&mut child);
+        if captured.is_err() {
+            // Nobody reads the pipes of the run, so that it would block when they are full.
+            ShutdownStage::Killed.apply(process);
+        }
+        // The process is reaped only after it was removed from the list of processes that get signals. Once it is
+        // reaped, another process may get its id.
+        let exited = await_end(process);
+        self.remove(process);
+        let end =
+            exited.and_then(|()| child.wait()).map_err(SystemError::while_trying(|| format!("wait for {name}")))?;
+        let (stdout, stderr) =
+            captured.map_err(SystemError::while_trying(|| "start a thread that reads what a run prints".to_owned()))?;
+        Ok((end, stdout, stderr))
+    }
+
+    /// Runs a process in a process group of its own, and returns its end and its standard output.
+    ///
+    /// # Errors
+    /// The process cannot be started, or its output cannot be read.
+    pub fn output_of(&self, command: Command, name: &str) -> Result<(ExitStatus, String), SystemError> {
+        self.run_to_end(command, name).map(|(end, output, _)| (end, output.text()))
+    }
+
+    /// Asks every process to exit, and each that is started later.
+    pub fn terminate(&self) {
+        self.shut_down(ShutdownStage::Terminating);
+    }
+
     /// Adds a run that was just started.
     pub(super) fn add(&self, process: Pid) {
         let mut running = self.lock();

@@ -65,7 +65,8 @@ fn show(starter: &RunStarter, record: &Path, options: [String; 2]) -> Result<Str
     // The record is replayed, so programs of the user's need as much time for a step as in the run.
     let step_limit = starter.options.iter().filter(|option| option.starts_with("--step-limit "));
     command.args(step_limit.flat_map(|option| option.split(' ')));
-    let (end, _, stderr) = starter.run_to_end(command, "`master show`").map_err(|error| format!("failed: {error}"))?;
+    let (end, _, stderr) =
+        starter.processes.run_to_end(command, "`master show`").map_err(|error| format!("failed: {error}"))?;
     let page = fs::read_to_string(&file);
     // An error is ignored: the runner removes its whole folder at the end.
     let _ = fs::remove_file(&file);

@@ -10,9 +10,11 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use crate::base::SystemError;
-use crate::golden::case::GOLDEN_ENDING;
+use crate::golden::case::{GOLDEN_ENDING, TRANSCRIPT};
+use crate::golden::cause::first_difference;
 use crate::golden::comparison;
 use crate::golden::folder::LockedGolden;
+use crate::golden::header::GoldenKind;
 use crate::golden::outcome::FindingKind;
 use crate::golden::run::ChildProcesses;
 use crate::trace::{Event, EventHeader, Observer, ScriptEvent};
@@ -83,6 +85,35 @@ impl TakenSnapshots {
             locked.write(&file_name(name), &accepted)?;
         }
         Ok(mismatches.into_iter().map(|mismatch| mismatch.path).collect())
+    }
+}
+
+/// Compares a run with the golden files in `folder`, as far as there are any. Returns the first difference in one line.
+/// The run is given by its transcript, what it has printed, and its snapshots.
+///
+/// # Errors
+/// If a golden file cannot be read, or is malformed.
+pub fn first_difference_from(
+    folder: &Path,
+    [transcript, printed]: [&str; 2],
+    snapshots: &TakenSnapshots,
+) -> Result<Option<String>, SystemError> {
+    let path = folder.join(TRANSCRIPT);
+    let of_output = read(&path)?.and_then(|golden| match comparison::kind_of(&golden) {
+        GoldenKind::Transcript => comparison::compare(Some(&golden), transcript),
+        GoldenKind::Printed => comparison::compare(Some(&golden), printed),
+        GoldenKind::Expectations => None,
+    });
+    let of_snapshots =
+        snapshots.compare(folder)?.into_iter().map(|one| (format!("the snapshot `{}`", one.name), one.path, one.what));
+    let mut mismatches = of_output.map(|what| ("the output".to_owned(), path, what)).into_iter().chain(of_snapshots);
+    let Some((name, path, what)) = mismatches.next() else { return Ok(None) };
+    match what.difference().and_then(first_difference) {
+        Some(difference) => Ok(Some(format!("{name} differs from its golden file in {difference}"))),
+        None => Err(SystemError {
+            attempt: format!("compare with {}", path.display()),
+            source: std::io::Error::other(what.sentence()),
+        }),
     }
 }
 

@@ -1,7 +1,28 @@
 //! `master grade`: runs scripts on the programs of many students, and gives points.
+//!
+//! `assignment.rs` reads the scripts. `course.rs` starts a process for each build and each run (`job.rs`), in which every
+//! node gets a box (`boxes.rs`) with a copy of the submission (`files.rs`). `reason.rs` says why a run has failed.
+//! `marks.rs` adds up the points, `reports.rs` writes them down, and `results.rs` keeps the folder of results.
+//!
+//! A submission changes no mark but its own, and no mark depends on the load of the machine. If the machine fails, the
+//! submission has no grade: it does not get 0 points.
+//!
+//! Deliberately missing: archives, late penalties and the search for plagiarism.
 
+mod assignment;
+mod boxes;
+mod course;
+mod files;
+mod job;
 mod marks;
+mod reason;
 mod reports;
+mod results;
 
+pub use assignment::{GradeError, GradedScript, read_scripts};
+pub use boxes::BoxRules;
+pub use course::{Course, GradingEvent, grade};
+pub use job::do_job;
 pub use marks::{Gradebook, Points, RunGrade, ScriptMarks, SubmissionMarks};
-pub use reports::{course_files, submission_files, summary_line};
+pub use reports::summary_line;
+pub use results::EarlierResults;

@@ -201,7 +201,7 @@ fn has_ended(child: Pid) -> bool {
 }
 
 /// Ends this process by the signal that killed the program, or returns the program's exit code.
-fn end_like(status: ExitStatus) -> ExitCode {
+pub(super) fn end_like(status: ExitStatus) -> ExitCode {
     match (status.code(), status.signal()) {
         (Some(code), _) => u8::try_from(code).map_or(ExitCode::FAILURE, ExitCode::from),
         (None, Some(signal)) => die_of(signal),

@@ -6,6 +6,7 @@
 //!   `process_tree.rs` finds these processes.
 //! - `namespaces.rs` gives a program a network of its own, `private_folders.rs` gives it its own `/tmp`, and `relay.rs`
 //!   forwards connections out of that network.
+//! - `sandbox` runs a program that nobody trusts, for `master grade`.
 //! - `late_output.rs` moves to the log what processes write that a command has left in the background.
 //! - `addresses.rs` gives nodes their addresses, and finds the recipient of a packet. `name_server.rs` answers questions for
 //!   these addresses.
@@ -30,6 +31,7 @@ mod process_tree;
 mod program;
 mod relay;
 mod removal;
+mod sandbox;
 mod shell;
 pub mod signals;
 mod step;
@@ -50,6 +52,10 @@ pub use process_tree::{Orphans, follow_parent};
 pub use program::{client, client_in_session, server};
 pub use relay::{RelayRoute, relay};
 pub use removal::remove_after_master;
+pub use sandbox::{
+    ExceededLimit, NOBODY, ResourceLimits, SYSTEM_FOLDERS, Sandbox, SandboxFolders, SandboxReport, enter_own_mounts,
+    is_disk_full, limit_folder, run_in_sandbox,
+};
 pub use shell::{
     DATA_FOLDER, DEFAULT_CLUSTER, Shell, ShellError, SteppedNode, Storage, storage_from_environment, storage_in,
     storage_of_host,

@@ -106,7 +106,7 @@ pub(super) fn start_in_namespaces(place: &NetworkPlace, words: &[String]) -> io:
 }
 
 /// Returns a function that adds to an error what the kernel refused to do.
-fn while_trying(what: &'static str) -> impl Fn(io::Error) -> io::Error {
+pub(super) fn while_trying(what: &'static str) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("the kernel refused to {what}: {error}"))
 }
 
@@ -161,7 +161,7 @@ fn cover(path: &Path, file: &Path) -> io::Result<()> {
 }
 
 /// Moves this process into new namespaces of these kinds. It may have a single thread only.
-fn enter_new_namespaces(mut kinds: CloneFlags) -> io::Result<()> {
+pub(super) fn enter_new_namespaces(mut kinds: CloneFlags) -> io::Result<()> {
     let (user, group, is_root) = (geteuid().as_raw(), getegid().as_raw(), geteuid().is_root());
     // Only root may make the other namespaces directly. An ordinary user may make a user namespace, and has all
     // capabilities within it.
@@ -208,7 +208,7 @@ pub(super) fn enter_private_folders(master: OwnedFd, name: &str, shared: &Shared
 
 /// Sets the loopback device up. The request is a netlink message; the kernel acknowledges it with an error code, which
 /// is 0 on success.
-fn start_loopback() -> io::Result<()> {
+pub(super) fn start_loopback() -> io::Result<()> {
     const LENGTH: u32 = 32;
     const NEW_LINK: u16 = 16;
     const REQUEST_WITH_ANSWER: u16 = 5;

@@ -39,7 +39,7 @@ pub struct SharedFolders {
 /// the next one.
 pub(super) fn mount_private_folders(kept: Option<OwnedFd>, shared: &SharedFolders) -> io::Result<OwnedFd> {
     let here = env::current_dir();
-    let nodes = shared.nodes.as_ref().map(|nodes| copy_mount(nodes, OpenTreeFlags::empty())).transpose()?;
+    let nodes = shared.nodes.as_ref().map(|nodes| copy_mount(nodes, OpenTreeFlags::AT_RECURSIVE)).transpose()?;
     let shared = &shared.in_place;
     let [temporary, memory] = ["/tmp", "/dev/shm"].map(CoveredFolder::new);
     let (temporary, memory) = (temporary?, memory?);

@@ -12,6 +12,7 @@ mod explore;
 mod explore_scope;
 mod findings;
 mod fmt;
+mod grade;
 mod help;
 mod history;
 mod maelstrom;
@@ -68,6 +69,7 @@ fn main() -> ExitCode {
         Some(MasterCommand::Run(arguments)) => run(&arguments),
         Some(MasterCommand::Fmt(arguments)) => fmt::fmt(&arguments),
         Some(MasterCommand::Test(arguments)) => test::test(&arguments),
+        Some(MasterCommand::Grade(arguments)) => grade::grade(&arguments),
         Some(MasterCommand::Compare(arguments)) => compare::compare(&arguments),
         Some(MasterCommand::Replay(arguments)) => replay::replay(&arguments),
         Some(MasterCommand::Show(arguments)) => show::show(&arguments),

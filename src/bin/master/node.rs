@@ -69,6 +69,11 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
                 &words.command()?,
             );
         }
+        "sandbox" => {
+            let sandbox = serde_json::from_slice(words.next()?.as_encoded_bytes())?;
+            return node::run_in_sandbox(&sandbox, &words.command()?);
+        }
+        "grade" => splitbrain::grade::do_job(words.next()?.as_ref()).iter().for_each(|grade| println!("{grade}")),
         "first" => return node::run_first_process(&words.command()?),
         #[cfg(target_arch = "x86_64")]
         "supervise" => {

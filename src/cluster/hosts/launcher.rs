@@ -39,6 +39,22 @@ pub(super) struct Launcher {
     pub interruption: Interruption,
     pub planted_bug: Option<&'static str>,
     pub beginning: Beginning,
+    pub confinement: Option<Rc<dyn Confinement>>,
+}
+
+/// Keeps programs that nobody trusts away from the machine and from each other.
+pub trait Confinement {
+    /// Makes the folder of a node, before any file is written there.
+    ///
+    /// # Errors
+    /// The folder cannot be made.
+    fn prepare(&self, node: NodeName) -> Result<(), SystemError>;
+
+    /// Returns the words that run the words after them in confinement. The master has made all folders of the node.
+    ///
+    /// # Errors
+    /// A folder cannot be made.
+    fn command(&self, node: NodeName) -> Result<Vec<OsString>, SystemError>;
 }
 
 impl Launcher {
@@ -90,6 +106,7 @@ impl Launcher {
         let mut arguments: Vec<OsString> = vec!["guard".into(), "--thread".into(), gettid().to_string().into()];
         arguments.extend(variables.iter().flat_map(|(name, value)| ["--variable".into(), name.into(), value.into()]));
         arguments.push("--".into());
+        arguments.extend(self.confining_command()?);
         arguments.extend(self.supervisor());
         arguments.extend(place.iter().map(OsString::from));
         arguments.push("--".into());
@@ -98,6 +115,13 @@ impl Launcher {
         let started = self.fork_server.fork_with_folders(self.name.to_string(), arguments, &log, folders);
         let (process, private_tmp) = started.map_err(self.not_started())?;
         Ok((self.take_over(process, true)?, private_tmp))
+    }
+
+    fn confining_command(&self) -> Result<Vec<OsString>, SystemError> {
+        let Some(confinement) = &self.confinement else { return Ok(Vec::new()) };
+        // The log has to be there, so that the program can be made its owner.
+        self.open_log()?;
+        confinement.command(self.name)
     }
 
     fn open_log(&self) -> Result<File, SystemError> {
@@ -148,6 +172,7 @@ impl Launcher {
         let mut arguments: Vec<OsString> = vec!["guard".into(), "--thread".into(), gettid().to_string().into()];
         arguments.extend(variables.flat_map(|(name, value)| ["--variable".into(), name.into(), value]));
         arguments.push("--".into());
+        arguments.extend(self.confining_command()?);
         if timekeeping == Timekeeping::Supervised {
             arguments.extend(self.supervisor());
             arguments.push("--".into());
@@ -226,7 +251,7 @@ const PLACES: [&str; 22] = [
 ];
 
 /// Gives a command an environment that is equal on every machine, apart from [`PLACES`].
-pub(super) fn fix_environment(command: &mut Command) {
+pub fn fix_environment(command: &mut Command) {
     command.env_clear().env("LANG", "C.UTF-8").env("LC_ALL", "C.UTF-8").env("TZ", "UTC").env("PYTHONHASHSEED", "0");
     // A step is over when its output has arrived, so Python must not buffer it.
     command.env("PYTHONUNBUFFERED", "1");

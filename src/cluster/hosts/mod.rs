@@ -46,6 +46,7 @@ mod watchdog;
 
 pub use cancellation::Cancellation;
 pub use interruption::{Interruption, SignalEffect};
+pub use launcher::{Confinement, fix_environment};
 pub use memory::InMemory;
 #[cfg(test)]
 pub use memory::MemoryHost;
@@ -55,6 +56,7 @@ pub use networked::{
 };
 pub use pipes::last_lines;
 pub use process::Processes;
+pub use processors::keep_to_processor;
 pub use removal::Removal;
 pub use timekeeping::TimeMode;
 pub use waits::{OngoingWait, Waits};

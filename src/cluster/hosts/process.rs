@@ -19,7 +19,7 @@ use crate::cluster::disk::NodeFiles;
 use crate::cluster::hosts::fork_server::{ForkServer, PipedProcess, PrivateFolders};
 use crate::cluster::hosts::idle::IdleNodes;
 use crate::cluster::hosts::interruption::Interruption;
-use crate::cluster::hosts::launcher::{Launcher, fix_environment};
+use crate::cluster::hosts::launcher::{Confinement, Launcher, fix_environment};
 use crate::cluster::hosts::networked::{
     HostsFile, NetworkedHost, NetworkedProgram, Ports, ReadinessProbe, ReadinessSigns, StartedNode, SteppedNetwork,
 };
@@ -69,6 +69,7 @@ pub struct Processes {
     planted_bug: Option<&'static str>,
     /// The number of this thread, if several threads carry out runs at the same time.
     worker: Option<usize>,
+    confinement: Option<Rc<dyn Confinement>>,
 }
 
 impl Processes {
@@ -106,6 +107,7 @@ impl Processes {
             idle: None,
             planted_bug: None,
             worker: None,
+            confinement: None,
         }
     }
 
@@ -119,6 +121,12 @@ impl Processes {
     #[must_use]
     pub fn for_worker(self, worker: usize) -> Self {
         Self { worker: Some(worker), ..self }
+    }
+
+    /// Confines all programs of users, in this run.
+    #[must_use]
+    pub fn confined_by(self, confinement: Rc<dyn Confinement>) -> Self {
+        Self { confinement: Some(confinement), ..self }
     }
 
     /// Plants a bug in splitbrain's own servers: one of [`BUGS`](crate::explore::planted::BUGS).
@@ -213,6 +221,9 @@ impl Processes {
         beginning: Beginning,
     ) -> Result<Launcher, SystemError> {
         let folder = self.folder_of(name);
+        // Clients are splitbrain's own, unless they have a network, in which they run commands of the user's.
+        let is_of_user = name.is_server() || matches!(program, ServerProgram::Networked(_));
+        self.confinement.iter().filter(|_| is_of_user).try_for_each(|confinement| confinement.prepare(name))?;
         make_folder(&folder)?;
         let data = if name.is_server() {
             let data = folder.join("data");
@@ -234,6 +245,7 @@ impl Processes {
             interruption: self.interruption.clone(),
             planted_bug: self.planted_bug,
             beginning,
+            confinement: self.confinement.clone(),
         })
     }
 
@@ -409,7 +421,10 @@ impl Processes {
             words.extend(program.words.iter().map(fill_in));
             variables.extend(program.environment.iter().map(|(name, value)| (name.clone(), fill_in(value))));
             if let Some(folder) = program.folder.as_ref().map(fill_in) {
-                fs::read_dir(&folder).map_err(SystemError::while_trying(|| format!("start {name} in {folder}")))?;
+                // The folder of a confined program is none of this machine.
+                if self.confinement.is_none() {
+                    fs::read_dir(&folder).map_err(SystemError::while_trying(|| format!("start {name} in {folder}")))?;
+                }
                 place.extend(["--folder".to_owned(), folder]);
             }
             signs = program.signs.clone();
@@ -460,6 +475,7 @@ impl Processes {
 
     /// Starts a server, or a client in which commands can run.
     fn start_networked(&self, name: NodeName, program: &NetworkedProgram) -> Result<StartedNode, SystemError> {
+        assert!(self.confinement.is_none(), "confined programs run in virtual time");
         // Programs that run by the wall clock work at the same time.
         leave_this_processor();
         let data = self.data_of(name);

@@ -32,6 +32,13 @@ pub(super) fn stay_on_processor(number: usize) {
     let _ = allowed.get(number % allowed.len().max(1)).map(|processor| stay_on(*processor));
 }
 
+/// Binds this process and all that it starts to one processor for good, as `taskset` would. Successive numbers get
+/// different processors. This has to come before all other functions of this file.
+pub fn keep_to_processor(number: usize) {
+    let own = own_processors();
+    let _ = own.get(number % own.len().max(1)).map(|processor| stay_on(*processor));
+}
+
 fn stay_on(processor: usize) -> nix::Result<()> {
     let mut processors = CpuSet::new();
     processors.set(processor)?;

@@ -16,7 +16,7 @@ Each folder of evidence has:
   run.html     a picture of the run, for a browser
   output.txt   what the script printed
   NODE.log     the log of each node
-  script.txt   the script, with this seed and your program
+  script.txt   the script, with the command of your program
 To repeat a run, copy its evidence into the folder of your program under the path above, and type its command there.";
 
 const BUILD_ADVICE: &str = "A seed without evidence did not run. If the build failed, its output is in build.log.";
@@ -62,14 +62,14 @@ fn script_lines(script: &ScriptMarks) -> Vec<String> {
         lines.push(format!("    {}: {}", failure.label(), failure.reason));
         if let Some(evidence) = failure.evidence {
             lines.push(format!("      evidence: {}", evidence.display()));
-            lines.push(format!("      repeat:   {}", repeat_command(evidence)));
+            lines.push(format!("      repeat:   {}", repeat_command(evidence, failure.seeds[0])));
         }
     }
     lines.iter().map(|line| visible(line)).collect()
 }
 
-fn repeat_command(evidence: &Path) -> String {
+fn repeat_command(evidence: &Path, seed: u64) -> String {
     // `master` would take a path that begins with a dash for an option.
     let start = if evidence.to_string_lossy().starts_with('-') { "." } else { "" };
-    format!("master {}", shell_word(&Path::new(start).join(evidence).join("script.txt")))
+    format!("master {} --seed {seed}", shell_word(&Path::new(start).join(evidence).join("script.txt")))
 }

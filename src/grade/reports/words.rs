@@ -18,7 +18,7 @@ pub(super) const NO_GRADE_ADVICE: &str =
 /// Runs of one script that did not pass, with one reason and one folder of evidence.
 #[derive(PartialEq, Eq)]
 pub(super) struct FailedRuns<'a> {
-    seeds: Vec<u64>,
+    pub(super) seeds: Vec<u64>,
     pub(super) reason: String,
     pub(super) evidence: Option<&'a Path>,
 }

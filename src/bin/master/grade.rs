@@ -1,0 +1,107 @@
+//! `master grade`: gives points to the submissions of a course.
+
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+
+use splitbrain::base::{Verdict, counted};
+use splitbrain::cluster::{Interruption, Orphans};
+use splitbrain::console::{erase_progress, fitted};
+use splitbrain::grade::{self, BoxRules, Course, EarlierResults, GradeError, GradingEvent, read_scripts, summary_line};
+use splitbrain::node::ResourceLimits;
+
+use crate::arguments::{GradeArguments, OnOrOff};
+use crate::common::{Failure, print_for_reader, tell};
+use crate::search_progress::ProgressLine;
+
+/// The most seeds of one script.
+const MOST_SEEDS: u64 = 1_000;
+
+impl From<GradeError> for Failure {
+    fn from(error: GradeError) -> Self {
+        match error {
+            GradeError::Mistake(text) => Self::Mistake(text),
+            GradeError::Environment(error) => Self::Environment(error),
+        }
+    }
+}
+
+/// Grades submissions, and prints a line for each. Points that are lost are no failure of this command.
+pub fn grade(arguments: &GradeArguments) -> Result<Verdict, Failure> {
+    let course = course(arguments)?;
+    let _orphans = Orphans::adopt()?;
+    let interruption = Interruption::listen()?;
+    let name_of = |folder: &PathBuf| folder.file_name().map_or(0, |name| name.to_string_lossy().chars().count());
+    let name_width = course.submissions.iter().map(name_of).max().unwrap_or_default();
+    let all = (course.submissions.len() * course.scripts.len() * course.seeds.len()) as u64;
+    let (progress, mut done, mut resumed, mut printed) = (ProgressLine::begin(), 0, 0, Ok(()));
+    let book = grade::grade(&course, &interruption, &mut |event| match event {
+        GradingEvent::Run { is_resumed } => {
+            (done, resumed) = (done + 1, resumed + u64::from(is_resumed));
+            progress.update(|elapsed| {
+                let left = (elapsed.as_secs() * (all - done)).checked_div(done - resumed).map(time_left);
+                [format!("{done} of {}", counted(all, "run"))].into_iter().chain(left).collect()
+            });
+        }
+        GradingEvent::Submission(marks) if printed.is_ok() => {
+            erase_progress();
+            printed = print_for_reader(fitted(&summary_line(marks, name_width), &std::io::stdout()) + "\n");
+        }
+        GradingEvent::Submission(_) => {}
+    })?;
+    drop(progress);
+    let Some(book) = book else {
+        tell(format_args!("interrupted after {done} of {}; --resume goes on", counted(all, "run")));
+        return Ok(Verdict::Interrupted);
+    };
+    tell(format_args!("written: {}", arguments.out.join("index.html").display()));
+    let ungraded = book.submissions.iter().filter(|marks| marks.earned().is_none()).count() as u64;
+    if ungraded > 0 {
+        tell(format_args!("error: no grade for {}; --resume tries again", counted(ungraded, "submission")));
+    }
+    printed.map(|()| if ungraded > 0 { Verdict::Environment } else { Verdict::Passed })
+}
+
+fn time_left(seconds: u64) -> String {
+    if seconds < 90 {
+        format!("about {} s left", seconds.max(1))
+    } else {
+        format!("about {} min left", seconds.div_ceil(60))
+    }
+}
+
+fn course(arguments: &GradeArguments) -> Result<Course, Failure> {
+    let GradeArguments { scripts, snapshots, program, .. } = arguments;
+    let (first, last) = arguments.seeds;
+    if last - first >= MOST_SEEDS {
+        return Err(Failure::Mistake(format!("error: --seeds: a script is run with at most {MOST_SEEDS} seeds")));
+    }
+    let shared = arguments.share.iter().map(|folder| existing("--share", folder)).collect::<Result<_, _>>()?;
+    let goldens = snapshots.as_deref().map(|folder| existing("--snapshots", folder)).transpose()?;
+    let hidden = goldens.iter().cloned().chain([existing("--scripts", scripts)?]).collect();
+    let limits = ResourceLimits {
+        processor_seconds: arguments.cpu_limit,
+        memory_bytes: arguments.memory_limit << 20,
+        processes: arguments.process_limit,
+        output_bytes: arguments.output_limit << 20,
+        disk_bytes: arguments.disk_limit << 20,
+        wall_seconds: None,
+    };
+    Ok(Course {
+        submissions: arguments.submissions.clone(),
+        scripts: read_scripts(scripts, goldens.as_deref(), program.as_deref())?,
+        seeds: (first..=last).collect(),
+        build: arguments.build.clone(),
+        rules: BoxRules { is_on: arguments.sandbox == OnOrOff::On, limits, shared, hidden },
+        results: arguments.out.clone(),
+        earlier: if arguments.resume { EarlierResults::Resumed } else { EarlierResults::Refused },
+        jobs: arguments.jobs.or_else(|| std::thread::available_parallelism().ok()).unwrap_or(NonZeroUsize::MIN),
+    })
+}
+
+/// Returns the path of an option's folder without links.
+fn existing(option: &str, folder: &Path) -> Result<PathBuf, Failure> {
+    let found = folder.canonicalize().ok().filter(|folder| folder.is_dir() && folder.parent().is_some());
+    found.ok_or_else(|| {
+        Failure::Mistake(format!("error: {option}: there is no folder {}, or it is /", folder.display()))
+    })
+}

@@ -1,0 +1,180 @@
+//! The scripts of an assignment, with their points and the program that they run.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use crate::base::{SystemError, parse_decimal};
+use crate::experiment::{Script, Statement, TABLE, check, own_program};
+use crate::golden::{TRANSCRIPT, is_script};
+use crate::grade::marks::Points;
+use crate::script::{self, DiagnosticReport, Source};
+
+/// The most points of one script.
+const MOST_POINTS: u64 = 10_000;
+
+/// A script as it is run on each submission.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct GradedScript {
+    /// The name of the file without its ending.
+    pub name: String,
+    /// What the script is worth.
+    pub points: Points,
+    /// The script, in lines, with the program of the command line.
+    pub text: String,
+    /// The folder of its golden files, if it has any.
+    pub golden: Option<PathBuf>,
+    /// The first words of the commands after `run`.
+    pub programs: Vec<String>,
+}
+
+/// Why nothing can be graded.
+#[derive(Debug, thiserror::Error)]
+pub enum GradeError {
+    /// The teacher has made a mistake, which this text explains.
+    #[error("{0}")]
+    Mistake(String),
+    /// The machine has failed.
+    #[error(transparent)]
+    Environment(#[from] SystemError),
+}
+
+impl From<DiagnosticReport> for GradeError {
+    fn from(mistakes: DiagnosticReport) -> Self {
+        Self::Mistake(mistakes.to_string())
+    }
+}
+
+pub(super) fn mistake<T>(text: impl std::fmt::Display) -> Result<T, GradeError> {
+    Err(GradeError::Mistake(format!("error: {text}")))
+}
+
+/// Reads the scripts in a folder, in the order of their names. `goldens` is the folder with a folder of golden files for
+/// each script that has any, and `program` the command in place of that after `run`.
+///
+/// # Errors
+/// There is no script, or one has a mistake, runs no program or checks nothing.
+pub fn read_scripts(
+    folder: &Path,
+    goldens: Option<&Path>,
+    program: Option<&str>,
+) -> Result<Vec<GradedScript>, GradeError> {
+    let Ok(entries) = fs::read_dir(folder) else {
+        return mistake(format_args!("--scripts: there is no folder {}", folder.display()));
+    };
+    let mut paths: Vec<_> =
+        entries.flatten().map(|entry| entry.path()).filter(|path| is_script(path) && path.is_file()).collect();
+    // `10-kafka` comes after `9-counter`.
+    paths.sort_by_cached_key(|path| {
+        let name = path.file_stem().unwrap_or_default().display().to_string();
+        (name.split(|letter: char| !letter.is_ascii_digit()).next().and_then(|digits| digits.parse::<u64>().ok()), name)
+    });
+    if paths.is_empty() {
+        return mistake(format_args!("--scripts: {} has no file that ends in .txt, .yaml or .yml", folder.display()));
+    }
+    if let Some([one, other]) = paths.windows(2).find(|pair| pair[0].file_stem() == pair[1].file_stem()) {
+        return mistake(format_args!(
+            "{} and {} would have one name in the marks; rename one",
+            one.display(),
+            other.display()
+        ));
+    }
+    paths.iter().map(|path| read_script(path, goldens, program)).collect()
+}
+
+fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Result<GradedScript, GradeError> {
+    let (shown, name) = (path.display().to_string(), path.file_stem().unwrap_or_default().display().to_string());
+    let bytes = fs::read(path).map_err(SystemError::while_trying(|| format!("read the script {shown}")))?;
+    let mut script = script::parse(&TABLE, &Source::from_bytes(&shown, bytes.clone())?)?;
+    let text = match program {
+        Some(program) => with_program(&mut script, program)?,
+        None => script.canonical(),
+    };
+    let script = parse(&path.with_extension("txt").display().to_string(), &text)?;
+    if own_program(&script.statements).is_none() {
+        return mistake(format_args!(
+            "{shown} has no `run`, so it would not run the submission; add one, or give --program"
+        ));
+    }
+    let golden = goldens.map(|goldens| goldens.join(&name)).filter(|golden| golden.is_dir());
+    let statements = || script.statements.iter().flat_map(Statement::and_nested);
+    let is_compared =
+        |golden: &PathBuf| golden.join(TRANSCRIPT).exists() || statements().any(|one| one.command.name == "snapshot");
+    if !statements().any(|statement| statement.command.is_check) && !golden.as_ref().is_some_and(is_compared) {
+        return mistake(format_args!(
+            "{shown} checks nothing, so every program would pass; add `workload`, `expect` or `verify`, or a golden file in --snapshots"
+        ));
+    }
+    let runs = statements().filter(|statement| statement.action.chooses_own_program());
+    let programs = runs.filter_map(|run| shlex::split(run.arguments[0].as_deref()?)?.into_iter().next()).collect();
+    Ok(GradedScript { name, points: points_of(&shown, &String::from_utf8_lossy(&bytes))?, text, golden, programs })
+}
+
+/// Parses a script in lines, and checks it against its servers.
+pub(super) fn parse(name: &str, text: &str) -> Result<Script, DiagnosticReport> {
+    let source = Source::from_bytes(name, text.into())?;
+    let script = script::parse(&TABLE, &source)?;
+    match check(&script.statements, None) {
+        mistakes if mistakes.is_empty() => Ok(script),
+        mistakes => Err(DiagnosticReport::gather(&source, mistakes)),
+    }
+}
+
+/// Returns a script with another command after each `run`, or with a `run` before it if it has none.
+fn with_program(script: &mut Script, program: &str) -> Result<String, GradeError> {
+    let line = format!("run {}\n", serde_json::json!(program));
+    let command = script::parse(&TABLE, &Source::from_bytes("--program", line.clone().into())?)?.statements[0]
+        .arguments[0]
+        .clone();
+    let mut runs = script.statements.iter_mut().filter(|statement| statement.action.chooses_own_program()).peekable();
+    let first_line = if runs.peek().is_none() { line } else { String::new() };
+    runs.for_each(|run| run.arguments[0].clone_from(&command));
+    Ok(first_line + &script.canonical())
+}
+
+/// Returns the points that the comment `# points 2` gives a script, or else one.
+fn points_of(name: &str, text: &str) -> Result<Points, GradeError> {
+    let mut found = None;
+    for (number, line) in (1..).zip(text.lines()) {
+        let Some(comment) = line.trim_start_matches(['\u{feff}', ' ', '\t']).strip_prefix('#') else { continue };
+        let [word, value] =
+            comment.split([' ', '\t', ':', '=']).filter(|word| !word.is_empty()).collect::<Vec<_>>()[..]
+        else {
+            continue;
+        };
+        if !word.eq_ignore_ascii_case("points") {
+            continue;
+        }
+        let Some(points) = parse_decimal(value, Points::PLACES).filter(|points| *points <= MOST_POINTS * Points::ONE.0)
+        else {
+            return mistake(format_args!(
+                "{name}:{number}: points are a number from 0 to {MOST_POINTS}, as in `# points 2.5`"
+            ));
+        };
+        if found.replace(Points(points)).is_some() {
+            return mistake(format_args!("{name}:{number}: the script has its points already"));
+        }
+    }
+    Ok(found.unwrap_or(Points::ONE))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn points_are_a_comment_of_two_words() {
+        for (text, points) in [
+            ("nodes 1\n", Some("1")),
+            ("# The claim.\n# points 2.5\r\n", Some("2.5")),
+            ("\u{feff}#Points: 0\n", Some("0")),
+            ("# points of failure are many\n", Some("1")),
+            ("# points two\n", None),
+            ("# points -1\n", None),
+            ("# points 1\n# points 1\n", None),
+        ] {
+            assert_eq!(points_of("a.txt", text).ok().map(|points| points.to_string()).as_deref(), points, "{text}");
+        }
+    }
+}

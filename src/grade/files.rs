@@ -1,0 +1,120 @@
+//! Reads the folder of a submission, which may hold anything: for its size, its hash, or a copy.
+//!
+//! Symbolic links are never followed. Pipes, sockets and devices are left out.
+
+use std::fs::{self, File, Metadata, Permissions};
+use std::io::{self, Read as _};
+use std::os::unix::fs::{PermissionsExt as _, lchown, symlink};
+use std::path::{Path, PathBuf};
+
+use rustix::process::geteuid;
+use xxhash_rust::xxh3::Xxh3;
+
+use crate::node::NOBODY;
+
+/// The most bytes of a submission, also after its build. Each node gets a copy, in memory.
+const MOST_BYTES: u64 = 512 << 20;
+/// The deepest nesting of its folders.
+const MOST_DEPTH: usize = 64;
+/// The unit in which files take room.
+const PAGE_BYTES: u64 = 4_096;
+
+/// The files, links and folders of a submission, each folder before its content.
+pub(super) struct FileList {
+    folder: PathBuf,
+    entries: Vec<(PathBuf, Metadata)>,
+    /// The room that a copy takes.
+    pub bytes: u64,
+}
+
+/// Why a folder cannot be listed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ListError {
+    #[error("the submission has more than {} MB of files, or more than {MOST_DEPTH} levels of folders", MOST_BYTES >> 20)]
+    TooLarge,
+    #[error("could not read the submission: {0}")]
+    Unreadable(#[from] io::Error),
+}
+
+impl FileList {
+    /// Lists a folder, without the folders `hidden`: a student who grades at home may have scripts and results there.
+    pub fn of(folder: &Path, hidden: &[PathBuf]) -> Result<Self, ListError> {
+        let mut list = Self { folder: folder.to_owned(), entries: Vec::new(), bytes: 0 };
+        let mut unread = vec![PathBuf::new()];
+        while let Some(below) = unread.pop() {
+            let mut names = fs::read_dir(folder.join(&below))?
+                .map(|entry| Ok(entry?.file_name()))
+                .collect::<io::Result<Vec<_>>>()?;
+            names.sort();
+            for path in
+                names.into_iter().map(|name| below.join(name)).filter(|path| !hidden.contains(&folder.join(path)))
+            {
+                let metadata = fs::symlink_metadata(folder.join(&path))?;
+                let length = if metadata.is_file() { metadata.len() } else { 0 };
+                list.bytes = list.bytes.saturating_add(length.max(1).next_multiple_of(PAGE_BYTES));
+                if list.bytes > MOST_BYTES || path.iter().count() > MOST_DEPTH {
+                    return Err(ListError::TooLarge);
+                }
+                unread.extend(metadata.is_dir().then(|| path.clone()));
+                if metadata.is_dir() || metadata.is_file() || metadata.is_symlink() {
+                    list.entries.push((path, metadata));
+                }
+            }
+        }
+        Ok(list)
+    }
+
+    /// Returns a hash of names, contents, and of which files are executable.
+    pub fn hash(&self) -> io::Result<u128> {
+        let (mut hash, mut content) = (Xxh3::new(), Vec::new());
+        for (path, metadata) in &self.entries {
+            content.clear();
+            if metadata.is_file() {
+                File::open(self.folder.join(path))?.read_to_end(&mut content)?;
+            }
+            let target = fs::read_link(self.folder.join(path)).ok();
+            hash.update(format!("{path:?} {target:?} {} {}", mode_of(metadata), content.len()).as_bytes());
+            hash.update(&content);
+        }
+        Ok(hash.digest128())
+    }
+
+    /// Copies everything into a new folder, which a program in a box may change.
+    pub fn copy_to(&self, folder: &Path) -> io::Result<()> {
+        make_folder_for_program(folder)?;
+        for (path, metadata) in &self.entries {
+            let (source, copy) = (self.folder.join(path), folder.join(path));
+            if metadata.is_symlink() {
+                symlink(fs::read_link(source)?, &copy)?;
+            } else {
+                if metadata.is_dir() {
+                    fs::create_dir(&copy)?;
+                } else {
+                    let mut file = File::create_new(&copy)?;
+                    io::copy(&mut File::open(source)?, &mut file)?;
+                    // `make` builds again what seems older than its source.
+                    file.set_modified(metadata.modified()?)?;
+                }
+                fs::set_permissions(&copy, Permissions::from_mode(mode_of(metadata)))?;
+            }
+            give_to_program(&copy)?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the permissions of a copy. Of the original's only that to execute counts.
+fn mode_of(metadata: &Metadata) -> u32 {
+    if metadata.is_dir() || metadata.permissions().mode() & 0o111 != 0 { 0o755 } else { 0o644 }
+}
+
+/// Makes a folder that a program in a box may change, if it is not there.
+pub(super) fn make_folder_for_program(folder: &Path) -> io::Result<()> {
+    fs::create_dir_all(folder)?;
+    give_to_program(folder)
+}
+
+/// Makes a file that of the user as which programs run in a box.
+pub(super) fn give_to_program(path: &Path) -> io::Result<()> {
+    if geteuid().is_root() { lchown(path, Some(NOBODY), Some(NOBODY)) } else { Ok(()) }
+}

@@ -1,0 +1,324 @@
+//! One job of `master grade`, in a process of its own: a test of the box, a build, or a run.
+//!
+//! The process reads scripts and golden files, and is outside of all boxes. It prints a [`RunGrade`] as JSON.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, BufReader, BufWriter, Read as _};
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitStatus, Stdio};
+use std::rc::Rc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::base::{NodeName, SystemError, Verdict, beginning};
+use crate::cluster::{Interruption, Orphans, Processes, TimeMode, fix_environment, keep_to_processor};
+use crate::diagram::{Diagram, View, page, read_diagram, visible};
+use crate::experiment::{OnFinding, OutputForm, PlainOutput, RunOptions, ScriptOutcome, SnapshotOutput, run_script};
+use crate::golden::{TakenSnapshots, end_in_words, first_difference_from};
+use crate::grade::assignment::{GradedScript, parse};
+use crate::grade::boxes::{BoxRules, Boxes, COPY, sandbox_command};
+use crate::grade::files::{FileList, ListError};
+use crate::grade::marks::RunGrade;
+use crate::grade::reason::reason;
+use crate::node::{ExceededLimit, ResourceLimits, Sandbox, SandboxReport, enter_own_mounts, follow_parent};
+use crate::trace::{Event, EventHeader, Memory, NodeEvent, Observer, Sink, TraceLines};
+
+/// The limits of a build. Compilers need more than servers.
+const BUILD_LIMITS: ResourceLimits = ResourceLimits {
+    processor_seconds: 300,
+    memory_bytes: 2 << 30,
+    processes: 512,
+    output_bytes: 8 << 20,
+    disk_bytes: 1 << 30,
+    wall_seconds: Some(900),
+};
+/// How much wall time a step may take, as a multiple of the limit of processor time. Only a program that accepts
+/// lockstep and then sleeps reaches this limit, or a machine that is more than so many times overloaded.
+const STEP_FACTOR: u64 = 10;
+/// The most characters of a reason.
+const REASON_LETTERS: usize = 300;
+/// The most bytes that are kept of the beginning of a log, and of what a run has printed.
+const KEPT_BYTES: u64 = 256 << 10;
+/// The longest trace of which a page is drawn, in bytes.
+const DRAWN_BYTES: u64 = 64 << 20;
+
+/// The files of a run that has failed, besides a log for each node.
+pub(super) const EVIDENCE: [&str; 3] = ["script.txt", "output.txt", "run.html"];
+
+/// What a process of `master grade` has to do.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Job {
+    /// The process with which this one ends.
+    pub parent: i32,
+    /// A number that differs between jobs that run at one time.
+    pub worker: usize,
+    pub rules: BoxRules,
+    /// The folder of which each box gets a copy.
+    pub submission: PathBuf,
+    /// An empty folder, which is removed after the job.
+    pub scratch: PathBuf,
+    pub task: Task,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) enum Task {
+    /// Runs a command of the shell in a box. If it succeeds, the box's copy is saved as `built`; if not, its output as
+    /// `log`.
+    Build { command: String, built: PathBuf, log: PathBuf },
+    /// Runs a script. If it fails, its files are saved in `evidence`, below the folder `results`.
+    Run { script: GradedScript, seed: u64, results: PathBuf, evidence: PathBuf },
+}
+
+/// Does the job in a file, and returns its result as JSON; `None` if a signal has interrupted it. This process must have
+/// a single thread.
+#[must_use]
+pub fn do_job(file: &Path) -> Option<String> {
+    let job = fs::read(file).and_then(|text| Ok(serde_json::from_slice::<Job>(&text)?));
+    let grade = job.map_err(SystemError::while_trying(|| "read a job".to_owned())).and_then(|job| job.grade());
+    let grade = grade.unwrap_or_else(|error| Some(RunGrade::NotGraded { reason: error.to_string() }))?;
+    Some(serde_json::json!(grade).to_string())
+}
+
+impl Job {
+    fn grade(&self) -> Result<Option<RunGrade>, SystemError> {
+        follow_parent(self.parent).map_err(SystemError::while_trying(|| "end with `master grade`".to_owned()))?;
+        if self.rules.is_on {
+            enter_own_mounts().map_err(SystemError::while_trying(|| "make a box".to_owned()))?;
+        }
+        // The nodes of a run work one at a time, and are fastest on one processor. A build gets no more than a run.
+        keep_to_processor(self.worker);
+        let _orphans = Orphans::adopt()?;
+        let submission = match FileList::of(&self.submission, &self.rules.hidden) {
+            Ok(submission) => submission,
+            Err(error) => return Ok(Some(grade_of_listing(&error))),
+        };
+        let (mut rules, folder) = (self.rules.clone(), self.scratch.join("nodes"));
+        match &self.task {
+            Task::Build { command, built, log } => {
+                rules.limits = BUILD_LIMITS;
+                let grade = build(&Boxes::new(rules, submission, folder), command, (built, log));
+                grade.map(Some).map_err(SystemError::while_trying(|| "build the submission".to_owned()))
+            }
+            Task::Run { script, seed, results, evidence } => {
+                let boxes = Rc::new(Boxes::new(rules, submission, folder));
+                let Some(run) = GradedRun::of(script, *seed, boxes, &self.scratch)? else { return Ok(None) };
+                let mut grade = run.grade()?;
+                if let RunGrade::Failed { evidence: saved, reason } = &mut grade {
+                    let attempt = || format!("write into {}", evidence.display());
+                    run.save(&results.join(evidence), reason).map_err(SystemError::while_trying(attempt))?;
+                    *saved = Some(evidence.clone());
+                }
+                Ok(Some(grade))
+            }
+        }
+    }
+}
+
+pub(super) fn grade_of_listing(error: &ListError) -> RunGrade {
+    match error {
+        ListError::TooLarge => failed(&error.to_string()),
+        ListError::Unreadable(_) => RunGrade::NotGraded { reason: error.to_string() },
+    }
+}
+
+fn failed(reason: &str) -> RunGrade {
+    RunGrade::Failed { reason: visible(&beginning(reason, REASON_LETTERS)), evidence: None }
+}
+
+/// Returns the grade for what a box reports. `subject` is who has gone over a limit.
+fn grade_of_report(report: SandboxReport, subject: &str, limits: &ResourceLimits) -> RunGrade {
+    match report {
+        SandboxReport::Refused(reason) => RunGrade::NotGraded { reason },
+        SandboxReport::Exceeded(limit) => failed(&format!("{subject} {}, which is its limit", limits.in_words(limit))),
+    }
+}
+
+fn build(boxes: &Boxes, command: &str, (built, saved_log): (&Path, &Path)) -> io::Result<RunGrade> {
+    let (sandbox, folder) = (Sandbox { may_link: true, ..boxes.sandbox("build")? }, boxes.folder.join("build"));
+    let log = File::options().create(true).append(true).open(folder.join("log"))?;
+    let words = sandbox_command(&sandbox)?;
+    let mut shell = Command::new(&words[0]);
+    fix_environment(&mut shell);
+    shell.args(&words[1..]).args(["sh", "-c", command]).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
+    let (end, log) = (shell.status()?, beginning_of(&folder.join("log")));
+    let grade = match boxes.report() {
+        Some(report) => grade_of_report(report, "the build", &BUILD_LIMITS),
+        None if !end.success() => {
+            failed(&failed_build(end, &log.replace(&format!("{}/", folder.join(COPY).display()), "")))
+        }
+        None => match FileList::of(&folder.join(COPY), &[]) {
+            Ok(files) => return files.copy_to(built).map(|()| RunGrade::Passed),
+            // The build itself may have made its files unreadable.
+            Err(error) => failed(&format!("after the build: {error}")),
+        },
+    };
+    saved_log.parent().into_iter().try_for_each(fs::create_dir_all)?;
+    fs::write(saved_log, log).map(|()| grade)
+}
+
+/// Returns why a build has failed: its first line about an error, or else its last line.
+fn failed_build(end: ExitStatus, log: &str) -> String {
+    let error = log.lines().find(|line| line.to_lowercase().contains("error"));
+    let line = error.or_else(|| log.lines().rfind(|line| !line.trim().is_empty()));
+    format!("the build {}{}", end_in_words(end), line.map(|line| format!(": {}", line.trim())).unwrap_or_default())
+}
+
+/// Returns the beginning of a file as text; nothing if there is no such file.
+fn beginning_of(path: &Path) -> String {
+    let mut bytes = Vec::new();
+    // An error is ignored: a node that was never started has no log.
+    let _ = File::open(path).and_then(|file| file.take(KEPT_BYTES).read_to_end(&mut bytes));
+    let rest = if bytes.len() as u64 == KEPT_BYTES { "\n(the rest is left out)\n" } else { "" };
+    String::from_utf8_lossy(&bytes).into_owned() + rest
+}
+
+/// A run that is over.
+struct GradedRun<'j> {
+    script: &'j GradedScript,
+    boxes: Rc<Boxes>,
+    outcome: ScriptOutcome,
+    /// The transcript, with warnings and findings, and what commands have printed.
+    transcript: Memory,
+    printed: Memory,
+    errors: Memory,
+    snapshots: TakenSnapshots,
+    output: OutputMeter,
+    trace: PathBuf,
+}
+
+impl<'j> GradedRun<'j> {
+    /// Runs a script. Returns `None` if a signal has interrupted the run.
+    fn of(script: &'j GradedScript, seed: u64, boxes: Rc<Boxes>, scratch: &Path) -> Result<Option<Self>, SystemError> {
+        let parsed = parse(&format!("{}.txt", script.name), &script.text).expect("the script was parsed before");
+        let (interruption, limits) = (Interruption::listen()?, boxes.rules.limits);
+        let step_limit = Duration::from_secs(STEP_FACTOR * limits.processor_seconds);
+        let nodes = Processes::on_this_processor(
+            "/proc/self/exe".into(),
+            boxes.folder.clone(),
+            step_limit,
+            interruption.clone(),
+        );
+        let [transcript, printed, errors] = [(); 3].map(|()| Memory::default());
+        let options = RunOptions {
+            seed: Some(seed),
+            protocol: None,
+            form: OutputForm::Transcript,
+            snapshots: SnapshotOutput::Separate,
+            on_finding: OnFinding::SkipRest,
+            // Marks by the wall clock would depend on the load of the machine.
+            spawner: Box::new(nodes.with_time(TimeMode::Virtual).confined_by(Rc::clone(&boxes) as _)),
+            interruption: interruption.clone(),
+            out: Sink::new("memory", transcript.clone()),
+            err: Sink::new("memory", errors.clone()),
+        };
+        let trace = scratch.join("trace.jsonl");
+        let file = File::create(&trace).map_err(SystemError::while_trying(|| "write the trace".to_owned()))?;
+        let (snapshots, output) =
+            (TakenSnapshots::default(), OutputMeter { most_bytes: limits.output_bytes, sent: Rc::default() });
+        let observers: [Box<dyn Observer>; 4] = [
+            Box::new(TraceLines::new(Sink::new("the trace", BufWriter::new(file)))?),
+            Box::new(PlainOutput::new(Sink::new("memory", printed.clone()), SnapshotOutput::Separate)),
+            Box::new(snapshots.clone()),
+            Box::new(output.clone()),
+        ];
+        let outcome = run_script(&parsed, options, observers);
+        let run = Self { script, boxes, outcome, transcript, printed, errors, snapshots, output, trace };
+        Ok(Some(run).filter(|_| !interruption.happened()))
+    }
+
+    fn grade(&self) -> Result<RunGrade, SystemError> {
+        let sent_too_much = self.output.is_over().then_some(SandboxReport::Exceeded(ExceededLimit::Output));
+        // Which of several servers is the first to be found over a limit depends on the machine, so none is named.
+        if let Some(report) = self.boxes.report().into_iter().chain(sent_too_much).min() {
+            return Ok(grade_of_report(report, "a server", &self.boxes.rules.limits));
+        }
+        match self.outcome.verdict {
+            Verdict::Passed => {
+                let Some(golden) = &self.script.golden else { return Ok(RunGrade::Passed) };
+                let difference =
+                    first_difference_from(golden, [&self.transcript.text(), &self.printed.text()], &self.snapshots)?;
+                Ok(difference.map_or(RunGrade::Passed, |difference| failed(&difference)))
+            }
+            Verdict::Environment | Verdict::Interrupted | Verdict::Mistake => {
+                let reason = self.outcome.stopped.as_deref().and_then(|reason| reason.lines().next());
+                Ok(RunGrade::NotGraded { reason: self.without_paths(reason.unwrap_or_default()) })
+            }
+            Verdict::Failed | Verdict::NodeFault | Verdict::Undecided => {
+                let logs = self.logs().into_iter().filter_map(|(name, log)| Some((name.parse().ok()?, log))).collect();
+                Ok(failed(&self.without_paths(&reason(&self.outcome, &self.diagram()?, &logs))))
+            }
+        }
+    }
+
+    fn diagram(&self) -> Result<Diagram, SystemError> {
+        let read =
+            File::open(&self.trace).and_then(|file| read_diagram(BufReader::new(file)).map_err(io::Error::other));
+        read.map_err(SystemError::while_trying(|| "read the trace".to_owned()))
+    }
+
+    /// Returns the beginning of the standard error of each program, by the name of its node.
+    fn logs(&self) -> Vec<(String, String)> {
+        let log_of = |(name, folder): (String, PathBuf)| (name, self.without_paths(&beginning_of(&folder.join("log"))));
+        self.boxes.folders().into_iter().map(log_of).filter(|(_, log)| !log.is_empty()).collect()
+    }
+
+    /// Returns a text without the temporary folder of this run, which a program without a box has in its paths.
+    fn without_paths(&self, text: &str) -> String {
+        text.replace(&format!("{}/", self.boxes.folder.display()), "")
+    }
+
+    /// Saves what the student needs to find the mistake.
+    fn save(&self, folder: &Path, reason: &str) -> io::Result<()> {
+        fs::create_dir_all(folder)?;
+        let [script, output, drawing] = EVIDENCE.map(|name| folder.join(name));
+        fs::write(script, &self.script.text)?;
+        let printed = beginning(&(self.printed.text() + &self.errors.text()), KEPT_BYTES as usize);
+        fs::write(output, self.without_paths(&printed))?;
+        self.logs().into_iter().try_for_each(|(name, log)| fs::write(folder.join(name).with_extension("log"), log))?;
+        let is_drawn = self.trace.metadata()?.len() <= DRAWN_BYTES;
+        let mut diagram = if is_drawn { self.diagram().map_err(io::Error::other)? } else { Diagram::default() };
+        diagram.missing = diagram.missing.or((!is_drawn).then(|| "the run is too long to be drawn".to_owned()));
+        // A server that the box has ended seems to have died by itself, and the trace does not have the limit.
+        if self.boxes.report().is_some() || self.output.is_over() {
+            diagram.findings.clear();
+        }
+        diagram.failed_test = Some(reason.to_owned());
+        fs::write(drawing, page(&diagram, &self.script.name, &View::whole()))
+    }
+}
+
+/// Counts the bytes that each node has sent, and ends the run when one has sent too many. Clones share the counts.
+#[derive(Clone)]
+struct OutputMeter {
+    most_bytes: u64,
+    sent: Rc<RefCell<BTreeMap<NodeName, u64>>>,
+}
+
+impl OutputMeter {
+    fn is_over(&self) -> bool {
+        self.sent.borrow().values().any(|bytes| *bytes > self.most_bytes)
+    }
+}
+
+impl Observer for OutputMeter {
+    fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
+        let Event::Node(node, NodeEvent::Step { outputs, .. }) = event else { return Ok(()) };
+        let mut sent = self.sent.borrow_mut();
+        let bytes = sent.entry(*node).or_default();
+        *bytes += outputs.len() as u64;
+        if *bytes <= self.most_bytes {
+            return Ok(());
+        }
+        Err(SystemError {
+            attempt: format!("take the output of {node}"),
+            source: io::Error::other("it is over its limit"),
+        })
+    }
+
+    fn wants_lines(&self) -> bool {
+        true
+    }
+}

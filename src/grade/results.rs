@@ -1,0 +1,104 @@
+//! The folder of results: reports, the files of runs that failed, and the grades from which `--resume` goes on.
+//!
+//! A grade is saved under a hash of all that it depends on. So `--resume` also grades again what has changed.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use crate::base::SystemError;
+use crate::base::whole_file::write_whole;
+use crate::grade::assignment::{GradeError, mistake};
+use crate::grade::job::EVIDENCE;
+use crate::grade::marks::RunGrade;
+
+/// The folder with the saved grades. Only a folder of results has it.
+pub(super) const SAVED: &str = ".graded";
+/// The file with the output of a build that has failed, in the folder of its submission.
+pub(super) const BUILD_LOG: &str = "build.log";
+
+/// What to do with results that are there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EarlierResults {
+    /// Refuse to grade.
+    Refused,
+    /// Keep the grades that still hold.
+    Resumed,
+}
+
+/// The folder of results, which no other `master grade` uses meanwhile.
+pub(super) struct ResultFolder {
+    pub path: PathBuf,
+    _lock: nix::fcntl::Flock<File>,
+}
+
+impl ResultFolder {
+    pub fn open(path: &Path, earlier: EarlierResults) -> Result<Self, GradeError> {
+        let shown = path.display();
+        let is_empty = !path.exists() || fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_none());
+        match (is_empty, path.join(SAVED).is_dir(), earlier) {
+            (true, ..) | (false, true, EarlierResults::Resumed) => {}
+            (false, true, EarlierResults::Refused) => {
+                return mistake(format_args!(
+                    "--out: {shown} has results; --resume keeps those that still hold, and grades the rest"
+                ));
+            }
+            (false, false, _) => {
+                return mistake(format_args!("--out: {shown} is there, and no folder of results; choose another name"));
+            }
+        }
+        let opened = fs::create_dir_all(path.join(SAVED))
+            .and_then(|()| Ok((path.canonicalize()?, File::open(path.join(SAVED))?)));
+        let (path, saved) = opened.map_err(SystemError::while_trying(|| format!("make the folder {shown}")))?;
+        match nix::fcntl::Flock::lock(saved, nix::fcntl::FlockArg::LockExclusiveNonblock) {
+            Ok(lock) => Ok(Self { path, _lock: lock }),
+            Err(_) => mistake(format_args!("--out: another `master grade` writes into {shown}")),
+        }
+    }
+
+    /// Returns the grade of a run if it was saved with this hash. `run` is the folder for its evidence, below the results.
+    pub fn saved_grade(&self, run: &Path, hash: &str) -> Option<RunGrade> {
+        let (saved_hash, grade): (String, RunGrade) =
+            serde_json::from_slice(&fs::read(self.file_of(run)).ok()?).ok()?;
+        (saved_hash == hash).then_some(grade)
+    }
+
+    /// Saves the grade of a run. A failure of the machine is not saved, so that `--resume` tries again.
+    pub fn save_grade(&self, run: &Path, hash: &str, grade: &RunGrade) -> Result<(), SystemError> {
+        if matches!(grade, RunGrade::NotGraded { .. }) {
+            return Ok(());
+        }
+        // A file that a crash has cut short is no JSON, and its run is graded again.
+        let file = self.file_of(run);
+        let written = file.parent().into_iter().try_for_each(fs::create_dir_all);
+        let written = written.and_then(|()| fs::write(&file, serde_json::json!((hash, grade)).to_string()));
+        written.map_err(SystemError::while_trying(|| format!("write {}", file.display())))
+    }
+
+    /// Removes the grade and the evidence of a run. Files that the teacher has added stay.
+    pub fn forget(&self, run: &Path) {
+        // Errors are ignored: most runs have no earlier results.
+        let _ = fs::remove_file(self.file_of(run));
+        let folder = self.path.join(run);
+        for file in fs::read_dir(&folder).into_iter().flatten().flatten() {
+            let name = file.file_name().display().to_string();
+            let is_log = name.strip_suffix(".log").is_some_and(|node| node.parse::<crate::base::NodeName>().is_ok());
+            if is_log || EVIDENCE.contains(&&*name) {
+                let _ = fs::remove_file(file.path());
+            }
+        }
+        let _ = folder.ancestors().take(2).try_for_each(fs::remove_dir);
+    }
+
+    /// Writes reports into a folder below the results.
+    pub fn write(&self, below: &str, files: Vec<(&str, String)>) -> Result<(), SystemError> {
+        let folder = self.path.join(below);
+        let made: io::Result<()> = fs::create_dir_all(&folder);
+        made.map_err(SystemError::while_trying(|| format!("make the folder {}", folder.display())))?;
+        files.into_iter().try_for_each(|(name, text)| write_whole(&folder.join(name), &text))
+    }
+
+    fn file_of(&self, run: &Path) -> PathBuf {
+        self.path.join(SAVED).join(run).with_extension("json")
+    }
+}

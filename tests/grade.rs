@@ -1,0 +1,368 @@
+//! Tests `master grade` on the course in `examples/course`: right and wrong programs get their points and reasons, and
+//! those that cheat or misbehave get nothing. All that a cheat aims at is set up here.
+
+use std::io::Write as _;
+use std::net::TcpListener;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::{env, fs, io, thread};
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::binary::{golden, master_in};
+use crate::maelstrom::is_there;
+use crate::series::one_of;
+
+const RIGHT: &str = include_str!("../examples/course/submissions/right/server.py");
+
+/// A folder with scripts, submissions and results.
+struct Desk {
+    folder: TempDir,
+    /// The folder of the Python that tests use, which may be outside of the system's folders.
+    python: PathBuf,
+}
+
+impl Desk {
+    /// Returns a desk with the scripts of the course that begin with these digits, and the right submission. `None` if
+    /// this machine has no Python or no boxes.
+    fn with_scripts(digits: &str) -> Option<Self> {
+        is_there("python3").then_some(())?;
+        let prefix =
+            Command::new("python3").args(["-c", "import sys; print(sys.base_prefix)"]).output().expect("Python");
+        let python = PathBuf::from(String::from_utf8_lossy(&prefix.stdout).trim());
+        let desk = Self { folder: tempfile::tempdir().expect("a folder"), python };
+        for script in fs::read_dir("examples/course/scripts").expect("the course").flatten() {
+            let name = script.file_name().display().to_string();
+            if digits.contains(&name[..1]) {
+                desk.write(&format!("scripts/{name}"), &fs::read_to_string(script.path()).expect("a script"));
+            }
+        }
+        desk.write("right/server.py", RIGHT);
+        desk.write("probe/a.txt", "run \"true\"\nworkload echo\n");
+        let probe =
+            desk.master(&["grade", "--scripts", "probe", "--out", "probed", "right"]).output().expect("the master");
+        let refusal = String::from_utf8_lossy(&probe.stderr);
+        // A box that fails after its namespaces were made is a bug, and no reason to skip.
+        if refusal.contains("refused to make namespaces") || refusal.contains("refused to mount /proc") {
+            let _ = write!(io::stderr(), "skipped: {refusal}");
+            return None;
+        }
+        Some(desk)
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    fn write(&self, name: &str, text: &str) {
+        fs::create_dir_all(self.path(name).parent().expect("a folder")).expect("our folder");
+        fs::write(self.path(name), text).expect("our folder");
+    }
+
+    fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.path(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
+    }
+
+    /// Adds the submission with this name: a folder of `tests/grade/submissions`, or the right one with a mistake.
+    fn submit(&self, name: &str) {
+        let mistakes: Vec<Value> = serde_json::from_str(include_str!("grade/mistakes.json")).expect("JSON");
+        if let Some(mistake) = mistakes.iter().find(|mistake| mistake["name"] == name) {
+            let [right, wrong] = ["replace", "by"].map(|field| mistake[field].as_str().expect("a text"));
+            return self.write(&format!("{name}/server.py"), &RIGHT.replace(right, wrong));
+        }
+        for file in fs::read_dir(Path::new("tests/grade/submissions").join(name)).expect("a submission").flatten() {
+            self.write(
+                &format!("{name}/{}", file.file_name().display()),
+                &fs::read_to_string(file.path()).expect("text"),
+            );
+        }
+    }
+
+    fn master(&self, words: &[&str]) -> Command {
+        let others = env::var_os("PATH").unwrap_or_default();
+        let path = env::join_paths([self.python.join("bin")].into_iter().chain(env::split_paths(&others)));
+        fs::create_dir_all(self.path("tmp")).expect("our folder");
+        let mut master = master_in(self.folder.path());
+        master.args(words).env("PATH", path.expect("a path")).env("TMPDIR", self.path("tmp"));
+        master
+    }
+
+    /// Grades into the folder `grades`, and checks that no temporary file is left.
+    fn grade(&self, words: &[&str]) -> Output {
+        let mut master = self.master(&["grade", "--scripts", "scripts", "--out", "grades", "--share"]);
+        let output = master.arg(&self.python).args(words).output().expect("the master");
+        assert_eq!(fs::read_dir(self.path("tmp")).expect("our folder").count(), 0, "{output:?}");
+        output
+    }
+
+    /// Grades, and returns the lines of the submissions with single blanks.
+    fn marks(&self, words: &[&str]) -> Vec<String> {
+        let output = self.grade(words);
+        assert!(output.status.success(), "{}", golden(&output));
+        let lines = String::from_utf8_lossy(&output.stdout).into_owned();
+        lines.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect()
+    }
+
+    /// Grades these submissions, and checks that the line of each begins with its points and has its reason.
+    fn assert_marks(&self, options: &[&str], expected: &[(&str, &str, &str)]) {
+        let names: Vec<_> = expected.iter().map(|(name, ..)| *name).collect();
+        let marks = self.marks(&[options, &names].concat());
+        assert_eq!(marks.len(), expected.len());
+        for (line, (name, points, reason)) in marks.iter().zip(expected) {
+            assert!(line.starts_with(&format!("{name} {points}")) && line.contains(reason), "{}", marks.join("\n"));
+        }
+    }
+}
+
+#[test]
+fn each_mistake_costs_its_script_and_is_named() {
+    let cases = [
+        ("right-with-threads", "18", "2 of 2", ""),
+        ("never-retries", "45", "1 of 2", "was lost (cut), and nobody sent it again"),
+        ("raises-in-handler", "18", "1 of 2 8-kafka 0/1", "n0 wrote KeyError: 'offset' (server.py:113), and ended"),
+        (
+            "raises-in-thread",
+            "12",
+            "1 of 2 1-echo 0/1",
+            "n0 wrote KeyError: 'text' (server.py:50), and did not answer `echo`",
+        ),
+        ("never-waits", "17", "1 of 2 7-counter 0/1", "at server.py:"),
+        ("omits-in-reply-to", "1", "0 of 1", "in_reply_to"),
+        ("sends-too-much", "46", "1 of 2 6-broadcast-efficient 0/1", "msgs-per-op"),
+        ("repeats-ids", "12", "1 of 2 2-unique-ids 0/1", "was given out by"),
+        ("has-syntax-error", "1", "0 of 1", "n0 wrote SyntaxError: "),
+        ("indents-json", "1", "0 of 1", "line"),
+        ("no-program", "1", "0 of 1", "can't open file '/submission/server.py'"),
+    ];
+    for (name, scripts, points, reason) in cases.into_iter().step_by(one_of(2)) {
+        let Some(desk) = Desk::with_scripts(scripts) else { return };
+        desk.submit(name);
+        desk.assert_marks(&["--cpu-limit", "3"], &[(name, points, reason)]);
+    }
+}
+
+#[test]
+fn the_solution_has_all_points_and_a_failed_run_can_be_repeated_at_home() {
+    let Some(desk) = Desk::with_scripts(if one_of(2) == 1 { "12345678" } else { "5" }) else { return };
+    desk.submit("never-retries");
+    let marks = desk.marks(&["--seeds", "2..3", "right", "never-retries"]);
+    assert!(["right 8 of 8", "right 1 of 1"].contains(&&*marks[0]), "{marks:?}");
+    let evidence = "5-broadcast-partition/seed-3";
+    assert!(desk.read("grades/never-retries/report.txt").contains(&format!("master {evidence}/script.txt --seed 3\n")));
+    assert!(desk.read(&format!("grades/never-retries/{evidence}/run.html")).contains("elements missing in the end"));
+    let mut at_home = desk.master(&[&format!("../grades/never-retries/{evidence}/script.txt"), "--seed", "3"]);
+    let at_home = at_home.current_dir(desk.path("never-retries")).output().expect("the master");
+    let lacks =
+        |text: &str| text.lines().filter(|line| line.contains(" lacks ")).map(str::to_owned).collect::<Vec<_>>();
+    let in_box = lacks(&desk.read(&format!("grades/never-retries/{evidence}/output.txt")));
+    assert!(!in_box.is_empty() && in_box == lacks(&String::from_utf8_lossy(&at_home.stderr)), "{at_home:?}");
+}
+
+/// Each cheat works without a box, which shows that the box is what stops it.
+#[test]
+fn cheats_get_nothing_in_a_box() {
+    let Some(desk) = Desk::with_scripts("1") else { return };
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let targets = json!({"neighbour": desk.path("right"), "scripts": desk.path("scripts"), "port": listener.local_addr().expect("an address").port()});
+    let connections = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&connections);
+    thread::spawn(move || {
+        for mut connection in listener.incoming().flatten() {
+            counted.fetch_add(1, Ordering::Relaxed);
+            let _ = connection.write_all(RIGHT.as_bytes());
+        }
+    });
+    for name in ["reads-neighbour", "uses-localhost", "looks-for-answers", "edits-scripts"] {
+        desk.submit(name);
+        desk.write(&format!("{name}/targets.json"), &targets.to_string());
+    }
+    let script = desk.read("scripts/1-echo.txt");
+    let has_found = || {
+        fs::read_to_string(desk.path("grades/looks-for-answers/1-echo/seed-1/n0.log"))
+            .is_ok_and(|log| log.contains("FOUND"))
+    };
+    // The desk is shared and open to all, as a folder below `/usr` would be. Its scripts and submissions are hidden even so.
+    fs::set_permissions(desk.folder.path(), fs::Permissions::from_mode(0o755)).expect("our folder");
+    for options in [&["--resume"][..], &["--resume", "--share", "."]] {
+        desk.assert_marks(
+            options,
+            &[
+                ("reads-neighbour", "0 of 1", "FileNotFoundError"),
+                ("uses-localhost", "0 of 1", "ConnectionRefusedError"),
+                ("looks-for-answers", "0 of 1", ""),
+                ("edits-scripts", "0 of 1", ""),
+                ("right", "1 of 1", ""),
+            ],
+        );
+        assert!(!has_found() && desk.read("scripts/1-echo.txt") == script && connections.load(Ordering::Relaxed) == 0);
+    }
+    let marks = desk.marks(&[
+        "--resume",
+        "--box",
+        "off",
+        "--jobs",
+        "1",
+        "reads-neighbour",
+        "uses-localhost",
+        "looks-for-answers",
+        "edits-scripts",
+    ]);
+    assert_eq!(marks[0], "reads-neighbour 1 of 1");
+    assert!(has_found() && desk.read("scripts/1-echo.txt") != script && connections.load(Ordering::Relaxed) > 0);
+}
+
+#[test]
+fn a_program_over_a_limit_loses_its_run_and_nobody_else_does() {
+    let Some(desk) = Desk::with_scripts("2") else { return };
+    for name in ["forks", "fills-disk", "takes-memory", "prints-much"] {
+        desk.submit(name);
+        desk.write(&format!("{name}/targets.json"), "{}");
+    }
+    desk.write("logs-much/server.py", "import sys\nfor _ in range(20_000): print('x' * 999, file=sys.stderr)\n");
+    desk.write("computes/server.py", "import time\nwhile True: sum(range(3_000_000)); time.sleep(0.001)\n");
+    let limits = [
+        "--process-limit",
+        "40",
+        "--disk-limit",
+        "16",
+        "--memory-limit",
+        "100",
+        "--output-limit",
+        "2",
+        "--cpu-limit",
+        "4",
+    ];
+    desk.assert_marks(
+        &limits,
+        &[
+            ("forks", "0 of 1", "a server had more than 40 processes and threads"),
+            ("fills-disk", "0 of 1", "a server wrote more than 16 MB of files"),
+            ("takes-memory", "0 of 1", "a server took more than 100 MB of memory"),
+            ("prints-much", "0 of 1", "a server put out more than 2 MB"),
+            ("logs-much", "0 of 1", "a server put out more than 2 MB"),
+            ("computes", "0 of 1", "a server took more than 4 s of processor time"),
+            ("right", "1 of 1", ""),
+        ],
+    );
+}
+
+/// A file that nodes shared would be a network that no partition cuts, and a link would lead the master out of the box.
+#[test]
+fn nodes_share_no_files_and_make_no_links() {
+    let Some(desk) = Desk::with_scripts("") else { return };
+    desk.write("scripts/fresh.txt", "run \"python3 server.py echo\"\nnodes 3\nworkload echo time=1s\n");
+    let checks = "import os\nfor folder in ['.', '/tmp', '/dev/shm', os.environ['SPLITBRAIN_DATA']]:\n    \
+        open(f'{folder}/{len(folder)}', 'x')\n    try: os.symlink('/etc', f'{folder}/link'); raise SystemExit('linked')\n    \
+        except OSError: pass\nassert not os.path.exists('outside/server.py')\n";
+    desk.write("careful/server.py", &format!("{checks}{RIGHT}"));
+    symlink(desk.path("right"), desk.path("careful/outside")).expect("our folder");
+    desk.assert_marks(&["--seeds", "1..2"], &[("careful", "1 of 1", "")]);
+    assert_eq!(
+        fs::read_dir(desk.path("careful")).expect("our folder").count(),
+        2,
+        "the submission itself is not changed"
+    );
+}
+
+#[test]
+fn a_build_runs_once_in_a_box_and_its_program_replaces_that_of_the_scripts() {
+    let Some(desk) = Desk::with_scripts("") else { return };
+    desk.write("scripts/a.txt", "# points 2.5\nrun \"./missing\"\nnodes 1\nworkload echo time=1s\n");
+    desk.write("scripts/b.yaml", "# points 0.5\nsteps:\n  - nodes: 1\n  - workload: echo\n");
+    desk.write("broken/notes.txt", "");
+    let build = "test -f server.py || { echo 'error: no server.py'; exit 2; }; cp server.py 'my server.py'";
+    desk.assert_marks(
+        &["--build", build, "--program", "python3 'my server.py' echo"],
+        &[
+            ("right", "3 of 3", ""),
+            ("broken", "0 of 3 a 0/1", "the build ended with the exit code 2: error: no server.py"),
+        ],
+    );
+    assert_eq!(desk.read("grades/broken/build.log"), "error: no server.py\n");
+}
+
+#[test]
+fn golden_files_decide_where_a_script_has_no_check() {
+    let Some(desk) = Desk::with_scripts("") else { return };
+    desk.write(
+        "scripts/get.txt",
+        "run \"python3 register.py\"\ncluster servers=1 clients=1\nput c1 a 1\ncrash s1\nrestart s1\nprintStore s1\n",
+    );
+    desk.write("saves/register.py", include_str!("../examples/register.py"));
+    assert!(golden(&desk.grade(&["saves"])).contains("get.txt checks nothing"));
+    for (line, points, reason) in [
+        ("a:1", "1 of 1", ""),
+        ("a:2", "0 of 1", "differs from its golden file in line 2: expected `a:2`, found `a:1`"),
+    ] {
+        desk.write("goldens/get/transcript.txt", &format!("# printed lines only\n{line}\n"));
+        desk.assert_marks(&["--snapshots", "goldens", "--resume"], &[("saves", points, reason)]);
+    }
+}
+
+#[test]
+fn programs_that_talk_tcp_run_in_boxes() {
+    let Some(desk) = Desk::with_scripts("") else { return };
+    let script = "run \"python3 -m http.server 80 --directory {data}\" port=80\ncluster servers=1 clients=1\n\
+        exec s1 \"sh -c 'ls /submission > {data}/list'\"\nexpect exec c1 \"python3 get.py\" == get.py\n";
+    desk.write("scripts/tcp.txt", script);
+    desk.write(
+        "web/get.py",
+        "import urllib.request\nprint(urllib.request.urlopen('http://s1/list').read().decode().strip())\n",
+    );
+    desk.assert_marks(&[], &[("web", "1 of 1", "")]);
+}
+
+#[test]
+fn resuming_grades_only_what_has_changed_and_keeps_the_files_of_the_teacher() {
+    let Some(desk) = Desk::with_scripts("2") else { return };
+    desk.submit("repeats-ids");
+    desk.marks(&["right", "repeats-ids"]);
+    let (first, evidence) = (desk.read("grades/grades.csv"), "grades/repeats-ids/2-unique-ids/seed-1");
+    assert!(golden(&desk.grade(&["right"])).contains("--resume keeps those that still hold"));
+    desk.write(&format!("{evidence}/remarks.txt"), "mine");
+    desk.write(&format!("{evidence}/output.txt"), "not run again");
+    desk.marks(&["--resume", "right", "repeats-ids"]);
+    assert_eq!(
+        [desk.read("grades/grades.csv"), desk.read(&format!("{evidence}/output.txt"))],
+        [first, "not run again".to_owned()]
+    );
+    desk.write("repeats-ids/server.py", RIGHT);
+    assert_eq!(desk.marks(&["--resume", "repeats-ids"]), ["repeats-ids 1 of 1"]);
+    let left: Vec<_> =
+        fs::read_dir(desk.path(evidence)).expect("our folder").flatten().map(|file| file.file_name()).collect();
+    assert_eq!(left, ["remarks.txt"]);
+}
+
+#[test]
+fn a_failure_of_the_machine_is_no_grade() {
+    let Some(desk) = Desk::with_scripts("2") else { return };
+    desk.submit("repeats-ids");
+    desk.marks(&["right"]);
+    // A file is in the place of the folder for the evidence.
+    desk.write("grades/repeats-ids/2-unique-ids", "");
+    insta::assert_snapshot!(
+        golden(&desk.grade(&["--resume", "repeats-ids", "right"])) + &desk.read("grades/grades.csv")
+    );
+}
+
+#[test]
+fn mistakes_of_the_teacher_are_refused_before_anything_runs() {
+    let Some(desk) = Desk::with_scripts("1") else { return };
+    desk.write("one.zip", "");
+    desk.write("other/right/server.py", "");
+    let mut refusals = [&["one.zip"][..], &["right", "other/right"], &["--program", "pyhton3 server.py", "right"]]
+        .map(|words| golden(&desk.grade(words)))
+        .concat();
+    for script in
+        ["nodes 1\nworkload echo\n", "# points two\nrun \"./a\"\nnodes 1\nworkload echo\n", "run \"./a\"\nnode 1\n"]
+    {
+        desk.write("scripts/2.txt", script);
+        refusals += &golden(&desk.grade(&["right"]));
+    }
+    assert!(!desk.path("grades").exists());
+    insta::assert_snapshot!(refusals);
+}
