@@ -119,7 +119,7 @@ fn a_loop_that_waits_for_a_variable_is_ended_and_named() {
     let said = golden(&Run::start(&["--step-limit", "2"], script).end());
     if may_trace(&said) {
         assert!(said.starts_with("exit code: 3\n"), "{said}");
-        assert!(said.contains("without a system call, in wait_for_variable of "), "{said}");
+        assert!(said.contains("error: n0: it computes without waiting, in wait_for_variable of "), "{said}");
     }
 }
 

@@ -280,7 +280,7 @@ fn clients_that_work_beside_servers_get_everything_in_its_order() {
 /// A process that is used again must see the same time and the same random numbers as a new one.
 #[test]
 fn a_process_that_can_begin_anew_goes_on_with_the_next_schedule() {
-    const SCHEDULES: usize = 12;
+    const SCHEDULES: usize = 16;
     for (interpreter, program) in [("python3", "begins_anew.py"), ("node", "begins_anew.js")] {
         if !is_there(interpreter) {
             continue;
@@ -306,8 +306,9 @@ fn a_process_that_can_begin_anew_goes_on_with_the_next_schedule() {
         };
         let [(said, new, begun), (_, kept, begun_anew)] = ["new", "reset"].map(explore);
         assert_eq!((begun.len(), &begun), (2 * SCHEDULES, &begun_anew), "{}", String::from_utf8_lossy(&said));
-        // Every schedule starts two processes, unless idle ones are used again.
-        assert!(new >= 2 * SCHEDULES && kept <= 8, "{new} processes were started, and {kept}");
+        // Every schedule starts two processes, unless idle ones are used again: each worker keeps two for each of the
+        // four hash seeds.
+        assert!(new >= 2 * SCHEDULES && kept <= 20, "{new} processes were started, and {kept}");
     }
 }
 

@@ -604,8 +604,10 @@ fn a_node_gets_the_documented_environment_and_nothing_else() {
     assert_eq!(run.code, Some(0), "{run:?}");
     let is_folder = |line: &&str| line.starts_with("SPLITBRAIN_DATA:/") && line.ends_with("/s0/data");
     let folder = run.out.lines().find(is_folder).unwrap_or_else(|| panic!("its own folder, an absolute path: {run:?}"));
-    let fixed = ["LANG:C.UTF-8", "LC_ALL:C.UTF-8", "PYTHONHASHSEED:0", "PYTHONUNBUFFERED:1", folder, "TZ:UTC"]
-        .map(str::to_owned);
+    let is_drawn = |line: &&str| line.strip_prefix("PYTHONHASHSEED:").is_some_and(|seed| !["0", "7"].contains(&seed));
+    let hash_seed = run.out.lines().find(is_drawn).unwrap_or_else(|| panic!("a hash seed of its own: {run:?}"));
+    let fixed =
+        ["LANG:C.UTF-8", "LC_ALL:C.UTF-8", hash_seed, "PYTHONUNBUFFERED:1", folder, "TZ:UTC"].map(str::to_owned);
     let passed = places.iter().filter(|name| **name != "TMPDIR").map(|name| format!("{name}:{}", value(name)));
     let mut expected: Vec<_> = fixed.into_iter().chain(passed).chain([format!("TMPDIR:{temporary_folder}")]).collect();
     expected.sort();

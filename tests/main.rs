@@ -32,6 +32,7 @@
 //! | `well_known_failures` | well-known bugs are found, and correct servers pass |
 //! | `foreign_nodes`, `foreign_disks`, `bad_nodes` | users' programs: correct ones, their files, broken ones |
 //! | `compiled_programs` | unmodified programs of any language in virtual time |
+//! | `wrong_programs` | what is said of common mistakes in programs for Maelstrom |
 //! | `python_raft` | a Raft for Maelstrom is right, and each of its mistakes has a script that fails |
 //! | `orphans`, `wall_limit` | no process outlives a run, however it ends; limits of wall time |
 //! | `own_machine`, `library_08d5ad4` | protocols of library users; earlier programs still compile |
@@ -93,6 +94,8 @@ mod orphans;
 mod python_raft;
 mod wall_limit;
 mod workloads;
+#[cfg(target_arch = "x86_64")]
+mod wrong_programs;
 
 mod library_08d5ad4;
 mod own_machine;

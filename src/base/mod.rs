@@ -28,6 +28,8 @@ pub mod shard;
 #[doc(hidden)]
 pub mod text;
 #[doc(hidden)]
+pub mod thread_status;
+#[doc(hidden)]
 pub mod time;
 #[doc(hidden)]
 pub mod traceback;

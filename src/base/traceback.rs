@@ -3,6 +3,8 @@
 //! Reads the default reports of Python, JavaScript, Java, Go, Rust and Ruby. A line that only mentions an error is not
 //! an exception. Lines are not parsed if a logger has put a prefix before each of them.
 
+use crate::base::text::beginning;
+
 /// The most lines of one report that are read.
 const MOST_REPORT_LINES: usize = 200;
 /// The most lines of a message between the name of an exception and its first frame, in JavaScript and Java.
@@ -38,17 +40,14 @@ pub fn exception_in(log: &str) -> Option<String> {
             .or_else(|| rust(report))
             .or_else(|| ruby(report))
             .or_else(|| java_or_javascript(&lines[..start], report))?;
-        let what = match what.char_indices().nth(MOST_CHARACTERS) {
-            Some((end, _)) => format!("{}...", &what[..end]),
-            None => what,
-        };
+        let what = beginning(&what, MOST_CHARACTERS);
         Some(place.map_or_else(|| what.clone(), |place| format!("{what} ({place})")))
     })
 }
 
 /// Returns the innermost frame outside of libraries in a dump of stacks, as in `loop.py:12 in handle`.
 ///
-/// Reads what Python's `faulthandler` prints for the current thread, and what Go prints for its goroutines.
+/// Reads what Python prints for the current thread at a fatal error, and what Go prints for its goroutines.
 pub fn running_frame_in(dump: &str) -> Option<String> {
     let lines: Vec<&str> = dump.lines().collect();
     if let Some(start) = lines.iter().position(|line| line.starts_with("Current thread ")) {
@@ -59,7 +58,8 @@ pub fn running_frame_in(dump: &str) -> Option<String> {
     let start = lines.iter().position(is_running)?;
     let length = lines[start..].iter().take_while(|line| !line.is_empty()).count();
     let (place, function) = go_frame(&lines[start..start + length])?;
-    Some(format!("{place} in {function}"))
+    // The compiler gives the jump of a loop without statements line 1.
+    Some(format!("{} in {function}", place.strip_suffix(":1").unwrap_or(&place)))
 }
 
 struct Exception {

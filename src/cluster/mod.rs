@@ -31,5 +31,6 @@ pub use protocol_error::{NodeFailure, ProtocolError, Quoted, log_in_words};
 pub use replay::{ReplayDifference, ReplayStop, TraceReplay, replay};
 pub use run_error::{LimitReached, RunError};
 pub use simulation::{
-    ClusterSettings, DiskExit, DurableLog, LinkState, NodeExit, OperationId, SimulatedCluster, StartConfig, WatchId,
+    ClusterSettings, Conduct, DiskExit, DurableLog, LinkState, NodeExit, OperationId, SimulatedCluster, StartConfig,
+    WatchId,
 };

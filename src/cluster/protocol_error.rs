@@ -2,8 +2,9 @@
 
 use std::fmt;
 
-use crate::base::{NodeName, limits};
+use crate::base::{NodeName, beginning, limits};
 use crate::wire::control::Part;
+use crate::wire::envelope::GiveUp;
 
 /// Returns the line that a node was about to take when it died. A program with a network of its own takes no lines.
 fn what_it_had(line: &Quoted) -> String {
@@ -12,11 +13,23 @@ fn what_it_had(line: &Quoted) -> String {
 }
 
 /// Returns what a node has put out in a step that it did not end. `last` is the last line of it.
-fn what_it_said(last: Option<&Quoted>) -> String {
-    match last {
-        None => "it put out nothing; is its standard output flushed?".to_owned(),
-        Some(line) => format!("it put out this last, and then no `done`: {line}"),
+fn what_it_said(last: Option<&Quoted>, activity: Activity) -> String {
+    match (last, activity) {
+        (None, Activity::Waits) => "it put out nothing; is its standard output flushed?".to_owned(),
+        (None, Activity::Computes) => {
+            "it put out nothing, and computes without waiting; is there an endless loop?".to_owned()
+        }
+        (Some(line), _) => format!("it put out this last, and then no `done`: {line}"),
     }
+}
+
+/// What a node does while it does not answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Activity {
+    /// All its threads wait, as far as the master can see.
+    Waits,
+    /// A thread uses the processor.
+    Computes,
 }
 
 /// A violation of the node protocol, or the death of a node.
@@ -64,7 +77,7 @@ pub enum ProtocolError {
     /// The node did not end a step with `done` in time.
     #[error(
         "it did not end its answer within {seconds} s (--step-limit)\n  it was given: {line}\n  {}",
-        what_it_said(last.as_ref())
+        what_it_said(last.as_ref(), *activity)
     )]
     StepTimeout {
         /// The line that the node was given.
@@ -73,7 +86,12 @@ pub enum ProtocolError {
         seconds: u64,
         /// The last line that the node has put out so far in this step.
         last: Option<Quoted>,
+        /// What the node did shortly before the limit.
+        activity: Activity,
     },
+    /// The supervisor has ended the program.
+    #[error("{}\n  {}", Quoted::whole(&.0.reason), Quoted::whole(&.0.advice))]
+    GaveUp(GiveUp),
     /// The node was given an operation, and did not complete it within the operation's limit.
     #[error("it never answered `invoke` {msg_id}, although the operation's limit is over")]
     NeverCompleted {
@@ -146,6 +164,12 @@ pub enum LineProblem {
     /// The message has another node as its source.
     #[error("it put out a message in the name of `{0}`; a lockstep node speaks for itself only")]
     ForgedSource(String),
+    /// The message of a program for Maelstrom has another node as its source, and is not passed on for that node.
+    #[error("it put out a message in the name of `{0}`; `src` must be its own `node_id`, and `dest` the recipient")]
+    WrongSource(NodeName),
+    /// The line is the beginning of an object that goes on in further lines.
+    #[error("it put out JSON over several lines; each message must be one line, without indentation")]
+    SeveralLines,
     /// The line comes before `init_ok`, which has to be the first.
     #[error("it put out something else before `init_ok`, which must be its first line")]
     BeforeInitOk,
@@ -204,6 +228,12 @@ impl Quoted {
             return Self(printable(text));
         }
         Self(format!("{} ({length} bytes)", Self::beginning_of(beginning)))
+    }
+
+    /// Quotes a sentence, which is cut only if it is much longer than the quote of a line.
+    #[must_use]
+    pub fn whole(text: &str) -> Self {
+        Self(printable(&beginning(text, 2 * limits::QUOTED_BYTES)))
     }
 
     /// Quotes the beginning of a line whose length is not known.

@@ -15,7 +15,9 @@ use crate::experiment::commands::workloads::{finish_workload, judge_so_far};
 use crate::experiment::execution::{WaitEnd, execute, settle, wait_until};
 use crate::experiment::inspection::names;
 use crate::experiment::output::{PlainOutput, SnapshotOutput, Warnings, shows_warnings_twice};
-use crate::experiment::state::{DEFAULT_SEED, Evidence, Experiment, ScriptFinding, Settings, UnansweredOperations};
+use crate::experiment::state::{
+    DEFAULT_SEED, Evidence, Experiment, Hints, ScriptFinding, Settings, UnansweredOperations,
+};
 use crate::experiment::summary::LinkFaults;
 use crate::experiment::transcript::Transcript;
 use crate::fault::UnusedFault;
@@ -130,7 +132,7 @@ impl Runner {
     #[must_use]
     pub fn new(options: RunOptions, script_name: &str) -> Self {
         let RunOptions { seed, protocol, form, snapshots, on_finding: _, spawner, interruption, out, err } = options;
-        let mut trace = Trace::default();
+        let (mut trace, hints) = (Trace::default(), Hints::new(err.clone(), script_name));
         // A transcript contains the warnings too. On a terminal the user would see them twice.
         if form == OutputForm::Plain || !shows_warnings_twice(&out, &err) {
             trace.add(Warnings::new(err, script_name));
@@ -141,11 +143,9 @@ impl Runner {
         }
         let seed_or_default = seed.unwrap_or(DEFAULT_SEED);
         let cluster = SimulatedCluster::new(ClusterSettings { seed: seed_or_default, spawner, trace, interruption });
-        Self {
-            experiment: Experiment::new(cluster, Settings::new(seed, protocol)),
-            script_name: script_name.to_owned(),
-            has_checked_majority: false,
-        }
+        let mut experiment = Experiment::new(cluster, Settings::new(seed, protocol));
+        experiment.hints = hints;
+        Self { experiment, script_name: script_name.to_owned(), has_checked_majority: false }
     }
 
     /// Adds an observer of the trace.
@@ -349,6 +349,7 @@ impl Runner {
         unused.extend(experiment.cluster.unused_faults());
         unused.sort_by_key(|unused| unused.line);
         experiment.warn_of_unused(unused)?;
+        experiment.hints.warn_of_rest(&experiment.cluster)?;
         experiment.cluster.shut_down()
     }
 
@@ -375,6 +376,11 @@ impl Runner {
                 outcome.unjudged_promise = self.unjudged_promise();
             }
             Err(error) => {
+                // The error of a node shows its log already.
+                if matches!(error, RunError::Limit(_) | RunError::Interrupted) {
+                    // An error is ignored here: if standard error is closed, nobody can be told.
+                    let _ = self.experiment.hints.warn_of_rest(&self.experiment.cluster);
+                }
                 outcome.stopped = Some(self.explain(&error));
                 outcome.verdict = outcome.verdict.max(error.verdict());
                 // An error is ignored here: if standard output is closed, nobody can be told.
@@ -402,7 +408,10 @@ impl Runner {
     #[must_use]
     pub fn explain(&self, error: &RunError) -> String {
         let flood = match error {
-            RunError::Limit(_) | RunError::Interrupted | RunError::Cancelled => self.experiment.cluster.flood(),
+            RunError::Limit(_) | RunError::Interrupted | RunError::Cancelled => {
+                let cluster = &self.experiment.cluster;
+                cluster.flood().or_else(|| cluster.conduct().storm().map(str::to_owned))
+            }
             RunError::Node(_) | RunError::System(_) => None,
         };
         let flood = flood.map_or_else(String::new, |flood| format!("\n  {flood}"));

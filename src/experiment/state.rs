@@ -7,6 +7,7 @@
 
 mod client_links;
 mod evidence;
+mod hints;
 mod node_commands;
 mod operations;
 mod reports;
@@ -18,6 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use client_links::ClientLinks;
 pub use evidence::Evidence;
+pub use hints::Hints;
 pub use node_commands::{CommandEnd, CommandOrder, CommandTicket, EndedCommand, NodeCommands, StartedCommands};
 pub use operations::{NamedOperation, OperationCommand, OperationTicket, PendingOperations};
 pub use reports::{BufferedOutput, CommandOutput, ExpectedFailure, ScriptFinding};
@@ -53,6 +55,7 @@ pub struct Experiment {
     /// The evidence of the run so far, if a command will judge it.
     pub evidence: Option<Evidence>,
     pub reports: Reports,
+    pub hints: Hints,
     has_begun: bool,
 }
 
@@ -84,6 +87,7 @@ impl Experiment {
             repetitions: Repetitions::default(),
             evidence: None,
             reports: Reports::default(),
+            hints: Hints::default(),
             has_begun: false,
         }
     }

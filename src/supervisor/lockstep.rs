@@ -7,12 +7,13 @@ use std::process::{ExitCode, Stdio};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-use crate::base::{Draw, NodeName, limits};
+use crate::base::{Draw, NodeName, beginning, limits};
 use crate::node::die_of;
 use crate::supervisor::network::{Network, PlaceInNetwork};
 use crate::supervisor::program::OUTPUT_AT_THE_BEGINNING;
 use crate::supervisor::state::{End, Supervisor};
-use crate::wire::envelope::{CLOCK, MASTER};
+use crate::supervisor::watch::processor_limit_ms;
+use crate::wire::envelope::{CLOCK, GiveUp, MASTER};
 
 /// A line of the master.
 #[derive(Deserialize)]
@@ -194,6 +195,13 @@ impl Output {
                 eprintln!("{what}");
                 Ok(ExitCode::FAILURE)
             }
+            End::Endless(reason) => {
+                let advice =
+                    "no other thread runs meanwhile: a loop that waits for a variable ends only with --time wall";
+                // With a limit of processor time the result must not depend on the load, as a run by the wall clock does.
+                let may_run_otherwise = processor_limit_ms().is_none();
+                self.give_up(&GiveUp { reason, advice: advice.to_owned(), may_run_otherwise })
+            }
             End::Exited(code) => {
                 self.send()?;
                 Ok(ExitCode::from(code))
@@ -207,10 +215,25 @@ impl Output {
 
     /// Ends a program that waits in the middle of a line, which nobody could read.
     fn refuse_half_line(&mut self) -> io::Result<ExitCode> {
+        let line = beginning(&String::from_utf8_lossy(&self.take_half_line()), limits::QUOTED_BYTES);
+        self.give_up(&GiveUp {
+            reason: "it waits after a line without a newline at its end; end each message with one, and flush"
+                .to_owned(),
+            advice: format!("line: {line}"),
+            may_run_otherwise: false,
+        })
+    }
+
+    fn take_half_line(&mut self) -> Vec<u8> {
         let begin = self.bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
-        let line = String::from_utf8_lossy(&self.bytes.split_off(begin)).into_owned();
+        self.bytes.split_off(begin)
+    }
+
+    /// Tells the master why the program cannot go on.
+    fn give_up(&mut self, why: &GiveUp) -> io::Result<ExitCode> {
+        self.take_half_line();
+        self.tell_clock(&serde_json::to_string(why)?);
         self.send()?;
-        eprintln!("it waits after a line without a newline at its end: {line}");
         Ok(ExitCode::FAILURE)
     }
 

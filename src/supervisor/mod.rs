@@ -22,12 +22,13 @@
 //! - `program_end.rs` lets the machine of such a program live on when the program ends, and `process_list.rs` shows it the
 //!   processes of its node.
 //! - `time.rs` says which date and which uptime a program finds at the beginning of a run.
-//! - `watch.rs` finds a thread that does not come back. `symbols.rs` names the function in which it is.
+//! - `watch.rs` finds a thread that does not come back. `endless.rs` says where it is, with the help of `symbols.rs`.
 //!
 //! Deliberately missing: processors other than x86-64, and loops that wait for a change in memory without a call.
 
 mod calls;
 mod clock;
+mod endless;
 mod futexes;
 mod libraries;
 mod lockstep;

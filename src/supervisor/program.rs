@@ -26,7 +26,7 @@ use crate::supervisor::program_end::EndRequest;
 use crate::supervisor::state::Supervisor;
 use crate::supervisor::streams::Streams;
 use crate::supervisor::thread::Thread;
-use crate::supervisor::watch::Watch;
+use crate::supervisor::watch::{TURN_SECONDS, Watch};
 
 /// How many bytes a program may write before it has taken its first line. One that writes more writes without end.
 pub(super) const OUTPUT_AT_THE_BEGINNING: usize = 1 << 24;
@@ -112,7 +112,7 @@ impl Supervisor {
             command.current_dir(folder);
         }
         // A program may signal its whole process group.
-        command.stdin(input).stdout(output).stderr(errors).process_group(0);
+        command.stdin(input).stdout(output).stderr(errors).process_group(0).env_remove(TURN_SECONDS);
         let process = Pid::from_raw(i32::try_from(command.spawn()?.id()).expect("a process id"));
         waitpid(process, Some(WaitPidFlag::__WALL | WaitPidFlag::WUNTRACED))?;
         let events = Options::PTRACE_O_TRACESECCOMP

@@ -79,7 +79,7 @@ impl Supervisor {
         let status = match end {
             End::Exited(code) => i32::from(*code) << 8,
             End::Killed(signal) => signal.0,
-            End::GaveUp(_) => 1 << 8,
+            End::GaveUp(_) | End::Endless(_) => 1 << 8,
         };
         let is_expected = self.end_request != EndRequest::None;
         if !is_expected && self.went_into_background(end) {

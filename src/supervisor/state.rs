@@ -25,6 +25,8 @@ pub(super) enum End {
     Killed(Signal),
     /// It cannot go on in virtual time, for this reason.
     GaveUp(String),
+    /// A thread computes without end. The text says where.
+    Endless(String),
 }
 
 impl End {

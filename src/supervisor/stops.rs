@@ -10,7 +10,6 @@ use crate::supervisor::calls::answer_to;
 use crate::supervisor::process::about_file;
 use crate::supervisor::registers::Registers;
 use crate::supervisor::state::{End, Supervisor};
-use crate::supervisor::symbols::function_at;
 use crate::supervisor::thread::{AtEnd, Cause, Decision, Look, LookAnswer, Next, Task};
 use crate::supervisor::tracing::{Signal, WaitStatus, wait_for};
 use crate::supervisor::waiting::reads;
@@ -283,10 +282,7 @@ impl Supervisor {
         }
         if !call.was_interrupted() {
             if self.watch.is_over_limit() {
-                let place = function_at(self.threads[&id].process, call.0.rip);
-                let reason = format!("it ran for the whole --step-limit without a system call, {place}");
-                let hint = "a loop that waits for a variable ends only with --time wall";
-                self.end = Some(End::GaveUp(format!("{reason}\n{hint}")));
+                self.end = Some(End::Endless(self.explain_endless_turn(id, call)));
                 return Ok(None);
             }
             return Ok(Some(Next::Run));

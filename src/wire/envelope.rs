@@ -277,6 +277,18 @@ fn write_body(line: &mut Vec<u8>, body: impl FnOnce(&mut Vec<u8>)) {
     line.extend_from_slice(b"}\n");
 }
 
+/// The last line of a supervisor whose program cannot go on, to the clock.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, Deserialize)]
+#[serde(tag = "type", rename = "give_up")]
+pub struct GiveUp {
+    /// What the program does, in one line.
+    pub reason: String,
+    /// A second line for the user.
+    pub advice: String,
+    /// Whether a program that has only begun may be tried without a supervisor.
+    pub may_run_otherwise: bool,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -8,8 +8,8 @@ use std::rc::Rc;
 use crate::base::NodeName;
 use crate::cluster::hosts::pipes::NodePipes;
 
-/// A node and the command line of its program.
-type Place = (NodeName, Vec<String>);
+/// A node, the command line of its program, and the hash seed with which the process was started.
+type Place = (NodeName, Vec<String>, u64);
 
 /// The processes that wait for the next run.
 #[derive(Default)]
@@ -20,9 +20,9 @@ pub(super) struct IdleNodes {
 }
 
 impl IdleNodes {
-    /// Returns whether a process waits that this node can reuse.
+    /// Returns whether a process waits that this node may be able to reuse.
     pub fn has(&self, name: NodeName, command: &[String]) -> bool {
-        self.waiting.borrow().contains_key(&(name, command.to_vec()))
+        self.waiting.borrow().keys().any(|(node, words, _)| *node == name && words == command)
     }
 
     /// Ends all waiting processes. Returns whether a run has reused any since the last call.
@@ -32,8 +32,8 @@ impl IdleNodes {
     }
 
     /// Returns the place in which the process of this node waits, whether it is there or not.
-    pub fn place(self: &Rc<Self>, name: NodeName, command: &[String]) -> IdlePlace {
-        IdlePlace { nodes: Rc::clone(self), place: (name, command.to_vec()) }
+    pub fn place(self: &Rc<Self>, name: NodeName, command: &[String], hash_seed: u64) -> IdlePlace {
+        IdlePlace { nodes: Rc::clone(self), place: (name, command.to_vec(), hash_seed) }
     }
 }
 

@@ -12,6 +12,7 @@ use nix::unistd::gettid;
 
 use crate::base::{NodeName, SystemError};
 use crate::cluster::hosts::fork_server::{ForkServer, PipedProcess, PrivateFolders};
+use crate::cluster::hosts::hash_seed::hash_seed;
 use crate::cluster::hosts::interruption::Interruption;
 use crate::cluster::hosts::node_process::NodeProcess;
 use crate::cluster::hosts::pipes::NodePipes;
@@ -144,7 +145,8 @@ impl Launcher {
     fn guard_arguments(&self, program: &[String], timekeeping: Timekeeping) -> Result<Vec<OsString>, SystemError> {
         let data = self.data.iter().map(|data| (DATA_FOLDER, data.clone().into_os_string()));
         let shims = if timekeeping == Timekeeping::Shim { Some(self.shims.environment()?) } else { None };
-        let variables = data.chain(shims.into_iter().flatten());
+        let hash_seed = ("PYTHONHASHSEED", hash_seed(self.name, self.beginning).to_string().into());
+        let variables = data.chain(shims.into_iter().flatten()).chain([hash_seed]);
         let mut arguments: Vec<OsString> = vec!["guard".into(), "--thread".into(), gettid().to_string().into()];
         arguments.extend(variables.flat_map(|(name, value)| ["--variable".into(), name.into(), value]));
         arguments.push("--".into());

@@ -12,16 +12,20 @@
 //!
 //! - `process.rs` is the spawner of processes. `launcher.rs` starts one through `fork_server.rs`; `starting.rs` decides
 //!   how a program of the user's runs, and `timekeeping.rs` remembers it. `shims.rs` brings programs into virtual time.
+//!   `hash_seed.rs` draws the seed of Python's `hash()`.
 //! - `pipes.rs` exchanges lines with a process, and `node_line.rs` parses them. The master trusts no line of a node.
 //! - `idle.rs` keeps processes for the next run. `processors.rs` chooses the processors on which they work.
 //! - `watchdog.rs` ends a step that takes too long, `wall_limit.rs` a run that does, and `interruption.rs` one that
 //!   gets a signal. `cancellation.rs` ends one command of the prompt, and `waits.rs` tells the user what takes long.
+//!   `activity.rs` finds out whether a silent program computes.
 //!   `removal.rs` removes the temporary folder even if the master is killed.
 //!
 //! Deliberately missing: the event queue and the links between nodes. A host knows no other node.
 
+mod activity;
 mod cancellation;
 mod fork_server;
+mod hash_seed;
 mod idle;
 mod interruption;
 mod launcher;

@@ -11,7 +11,7 @@ use crate::machine::Payload;
 use crate::node::NodeOutput;
 use crate::wire::control::{InitOk, Inspect, InspectOk, InvokeOk};
 use crate::wire::disk::{DISK, DiskOutput};
-use crate::wire::envelope::{CLOCK, CancelTimer, Done, FIRST_CLIENT, LineFromNode, MASTER, SetTimer, kind_of};
+use crate::wire::envelope::{CLOCK, CancelTimer, Done, FIRST_CLIENT, GiveUp, LineFromNode, MASTER, SetTimer, kind_of};
 use crate::wire::json::split_near;
 use crate::wire::{Completion, ErrorBody};
 
@@ -27,6 +27,8 @@ pub(super) enum NodeLine {
     Shim,
     /// A shim gives up, because the program does something that it cannot control, such as a fork.
     Escape,
+    /// A supervisor ends its program.
+    GiveUp(GiveUp),
 }
 
 /// The senders that a node may name in its lines.
@@ -70,7 +72,10 @@ fn parse_envelope<'a>(name: Option<&str>, line: &'a [u8]) -> Result<(LineFromNod
     }
     let text = std::str::from_utf8(line)
         .map_err(|error| malformed(line, format!("it is not UTF-8 from byte {} on", error.valid_up_to() + 1)))?;
-    let up: LineFromNode<'a> = serde_json::from_str(text).map_err(|error| malformed(line, reason_of(&error)))?;
+    let up: LineFromNode<'a> = serde_json::from_str(text).map_err(|error| {
+        let goes_on = error.is_eof() && text.trim_end().ends_with(['{', ',']);
+        if goes_on { LineProblem::SeveralLines.of(Quoted::new(line)) } else { malformed(line, reason_of(&error)) }
+    })?;
     if !is_object(up.body.get().as_bytes()) {
         return Err(malformed(line, "its body is no JSON object"));
     }
@@ -149,6 +154,7 @@ fn parse_for_clock(kind: &str, body: &str) -> Result<NodeLine, String> {
     match kind {
         "done" => Done::decode(body).map(NodeLine::Done).map_err(|error| reason_in_body(&error)),
         "shim" => Ok(NodeLine::Shim),
+        "give_up" => parse_body(body).map(NodeLine::GiveUp),
         "escape" => Ok(NodeLine::Escape),
         "set_timer" => parse_body(body).map(|SetTimer { id, after }| {
             NodeLine::Effect(NodeOutput::SetTimer { id: Cow::Owned(id.into_owned()), after })

@@ -20,12 +20,13 @@ use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 
 use crate::base::{NodeName, SystemError, limits};
+use crate::cluster::hosts::activity::computes_below;
 use crate::cluster::hosts::fork_server::{PipedProcess, ProcessHandle};
 use crate::cluster::hosts::interruption::Interruption;
 use crate::cluster::hosts::node_process::NodeProcess;
 use crate::cluster::hosts::processors::allowed_processors;
 use crate::cluster::hosts::watchdog::Watchdog;
-use crate::cluster::protocol_error::{LineProblem, ProtocolError, QUOTABLE_BYTES, Quoted};
+use crate::cluster::protocol_error::{Activity, LineProblem, ProtocolError, QUOTABLE_BYTES, Quoted};
 use crate::node;
 
 /// The most bytes of a log that are read for its last lines.
@@ -68,6 +69,8 @@ pub struct NodePipes {
     interruption: Interruption,
     /// Whether [`NodePipes::close`] has killed the process.
     is_ended: bool,
+    /// What the program did when it was last silent for long, in this exchange.
+    activity: Activity,
 }
 
 impl NodePipes {
@@ -98,6 +101,7 @@ impl NodePipes {
             watchdog,
             interruption,
             is_ended: false,
+            activity: Activity::Waits,
         };
         // This comes after `pipes` exists, because an early return then drops them, which ends the process.
         changed.map_err(SystemError::while_trying(|| "make a pipe that does not block".to_owned()))?;
@@ -112,6 +116,18 @@ impl NodePipes {
             None if self.watchdog.has_killed(self.process) => self.step_timeout(),
             None => ProtocolError::ClosedOutput,
         }
+    }
+
+    /// Returns the error of a node whose output ended while a line was read, of which a part may have arrived.
+    fn explain_end_of_line(&mut self) -> ProtocolError {
+        let (line, mut end) = (Quoted::new(&self.line), self.explain_end());
+        if self.line.is_empty() {
+            return end;
+        }
+        if let ProtocolError::StepTimeout { last, .. } = &mut end {
+            *last = Some(line.clone());
+        }
+        LineProblem::Incomplete(Box::new(end)).of(line)
     }
 
     /// Returns an error if the node has closed its input and lives on. A dead node is no error here: the master first
@@ -133,6 +149,7 @@ impl NodePipes {
             line: Quoted::of_length(&self.given, self.given_length),
             seconds: self.watchdog.limit().as_secs(),
             last: None,
+            activity: self.activity,
         }
     }
 
@@ -170,6 +187,13 @@ impl NodePipes {
                 && !self.is_readable(PollTimeout::ZERO)
             {
                 return Err(self.explain_death(status));
+            }
+            if let NodeProcess::Guard(guard) = self.process {
+                let activity = if computes_below(guard) { Activity::Computes } else { Activity::Waits };
+                // A program that is being killed no longer shows what it did.
+                if !self.watchdog.has_killed(self.process) {
+                    self.activity = activity;
+                }
             }
         }
         Ok(())
@@ -253,6 +277,7 @@ impl NodePipes {
     /// The node is dead, or has closed its input.
     pub fn send_rest(&mut self, rest: &[u8]) -> Result<(), ProtocolError> {
         self.watchdog.begin(self.name, self.process);
+        self.activity = Activity::Waits;
         self.write(rest)
     }
 
@@ -286,8 +311,7 @@ impl NodePipes {
                 return Err(LineProblem::TooLong.of(Quoted::beginning_of(&self.line)));
             }
             if count == 0 {
-                let (line, end) = (Quoted::new(&self.line), self.explain_end());
-                return Err(if self.line.is_empty() { end } else { LineProblem::Incomplete(Box::new(end)).of(line) });
+                return Err(self.explain_end_of_line());
             }
         }
         Ok(&self.line[..self.line.len() - 1])

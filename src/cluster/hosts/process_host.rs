@@ -137,6 +137,7 @@ impl ProcessHost {
                 (self.agreement, self.can_begin_anew) = (answer.agreement, answer.reset == Some(true));
                 return self.read_step(step, output);
             }
+            NodeLine::GiveUp(why) => return Err(ProtocolError::GaveUp(why)),
             NodeLine::Shim if has_speaker => {
                 self.unanswered_init = Some(init.msg_id);
                 return self.read_step(step, output);
@@ -189,6 +190,11 @@ impl ProcessHost {
                     // A supervisor cannot set back what the program has drawn from chance.
                     self.can_begin_anew = answer.reset == Some(true) && self.timekeeping != Timekeeping::Supervised;
                 }
+                NodeLine::InitOk(InitOk { in_reply_to, .. }) if self.unanswered_init.is_some() => {
+                    let reason = format!("its `in_reply_to` is {in_reply_to}, and must be the `msg_id` of `init`");
+                    return Err(malformed(line, reason));
+                }
+                NodeLine::GiveUp(why) => return Err(ProtocolError::GaveUp(why)),
                 NodeLine::Escape if has_speaker => return Err(ProtocolError::NoVirtualTime),
                 NodeLine::InitOk(_) | NodeLine::Shim | NodeLine::Escape => {
                     return Err(malformed(line, "`init_ok` answers `init`, and only once"));
@@ -233,10 +239,10 @@ impl Host for ProcessHost {
         }
         result.map_err(|error| match error {
             // The pipes do not know which lines the node had put out before the timeout.
-            ProtocolError::StepTimeout { line, seconds, .. } => {
+            ProtocolError::StepTimeout { line, seconds, activity, .. } => {
                 let lines = output.lines.strip_suffix(b"\n");
                 let last = lines.and_then(|lines| lines.rsplit(|&byte| byte == b'\n').next()).map(Quoted::new);
-                ProtocolError::StepTimeout { line, seconds, last }
+                ProtocolError::StepTimeout { line, seconds, last, activity }
             }
             other => other,
         })

@@ -22,6 +22,7 @@
 use std::rc::Rc;
 
 use crate::base::{NodeKind, NodeName, SystemError};
+use crate::cluster::hosts::hash_seed::hash_seed;
 use crate::cluster::hosts::idle::{IdleNodes, IdlePlace};
 use crate::cluster::hosts::launcher::Launcher;
 use crate::cluster::hosts::pipes::NodePipes;
@@ -122,8 +123,8 @@ impl Host for FirstStart {
                     }
                     self.successor = Some(Box::new(host));
                     return result.map_err(|error| match first {
-                        // The program died at once, so its way to tell the time is not the cause.
-                        Some((first @ ProtocolError::Died { .. }, log)) => {
+                        // The program fails in both ways, so its way to tell the time is not the cause.
+                        Some((first @ (ProtocolError::Died { .. } | ProtocolError::GaveUp(_)), log)) => {
                             self.launcher.put_log_back(&log);
                             first
                         }
@@ -133,7 +134,10 @@ impl Host for FirstStart {
             };
             host.kill();
             let log = self.launcher.take_log();
-            first.get_or_insert((error, log));
+            // A supervisor says more than any other way: where the program is.
+            if first.is_none() || matches!(error, ProtocolError::GaveUp(_)) {
+                first = Some((error, log));
+            }
             // An error is ignored: files that stay do no harm, since the program itself has written them.
             let _ = self.launcher.forget_files();
             // The last one tells of the node if no way works.
@@ -157,6 +161,7 @@ fn next_may_work(way: Timekeeping, error: &ProtocolError, host: &mut ProcessHost
     };
     match (way, error) {
         (_, ProtocolError::NoVirtualTime) => true,
+        (Timekeeping::Supervised, ProtocolError::GaveUp(why)) => why.may_run_otherwise,
         (Timekeeping::Lockstep, ProtocolError::Line { problem: LineProblem::NoLockstep, .. }) => true,
         (Timekeeping::Lockstep | Timekeeping::Shim, ProtocolError::Died { .. }) => may_die_of_fields(host),
         _ => false,
@@ -166,6 +171,7 @@ fn next_may_work(way: Timekeeping, error: &ProtocolError, host: &mut ProcessHost
 impl Launcher {
     /// Returns the place in which the process may wait for the next run.
     fn place_in(&self, idle: Option<&Rc<IdleNodes>>) -> Option<IdlePlace> {
-        idle.zip(self.user_program()).map(|(idle, words)| idle.place(self.name, words))
+        idle.zip(self.user_program())
+            .map(|(idle, words)| idle.place(self.name, words, hash_seed(self.name, self.beginning)))
     }
 }

@@ -76,9 +76,12 @@ impl WallClockProgram for WallClockHost {
                 self.give(&early)?;
                 Ok(Some(ProgramOutput::InitOk))
             }
-            NodeLine::Effect(_) | NodeLine::InitOk(_) | NodeLine::Done(_) | NodeLine::Shim | NodeLine::Escape => {
-                Err(LineProblem::NoLockstep.of(Quoted::new(line)))
-            }
+            NodeLine::Effect(_)
+            | NodeLine::InitOk(_)
+            | NodeLine::Done(_)
+            | NodeLine::Shim
+            | NodeLine::Escape
+            | NodeLine::GiveUp(_) => Err(LineProblem::NoLockstep.of(Quoted::new(line))),
         }
     }
 

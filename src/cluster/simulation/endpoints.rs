@@ -68,6 +68,9 @@ impl SimulatedCluster {
         let number = self.next_message_number();
         let message = MessageName { number, from: client, to: server, kind: payload.kind() };
         self.record_outside(message, &payload, MessageEnd::Departure, workload)?;
+        if self.is_caller(client) {
+            self.conduct.note_request((client, server), body);
+        }
         self.send((client, server), number, payload)
     }
 
@@ -104,6 +107,7 @@ impl SimulatedCluster {
             self.node_failure(from, LineProblem::Malformed(reason).of(Quoted::new(&text)))
         })?;
         if let Some(inbox) = self.endpoints.inboxes.get_mut(&to) {
+            self.conduct.note_answer((from, to), &body);
             inbox.push((from, body));
             return Ok(());
         }

@@ -126,11 +126,17 @@ impl SimulatedCluster {
         let incarnation = node.incarnation;
         node.known_disk_space = node.disk.room();
         self.nodes.insert(name, node);
+        if name.is_server() && matches!(program, ServerProgram::Command(..)) {
+            self.conduct.watch(name);
+        }
         let program = program.as_run_by(name.kind);
         self.record(Event::Node(name, NodeEvent::Started { incarnation, program }))?;
         self.numbers.control += 1;
         let init = self.init(name, incarnation, config);
         let result = self.step(name, StepInput::Init(&init));
+        if let Some(log) = self.host(name).and_then(|host| Some(host.pipes()?.stderr.clone())) {
+            self.conduct.note_log(name, log);
+        }
         // By the wall clock, a start is probed for readiness. The first program that cannot run in virtual time changes
         // the whole run over.
         if self.node(name).as_wall_clock_program().is_some() {

@@ -156,6 +156,7 @@ impl SimulatedCluster {
         }
         self.measure_packet(payload, None);
         self.follow_connection(&message, MessageEnd::Arrival)?;
+        self.conduct.note_received((speaker, to), payload.kind());
         self.step_at(to, Some(number), StepInput::Input(AnyInput::Message { from: speaker, payload }))?;
         self.operations.note_taken(from, to);
         Ok(())

@@ -12,6 +12,7 @@
 //! - `lifecycle.rs` starts and ends nodes, and `pauses.rs` pauses them. `watches.rs` triggers the commands of `when`.
 //! - `operations.rs` has the operations of clients. `endpoints.rs` has the clients and services that the master is
 //!   itself.
+//! - `conduct.rs` watches programs of the user's for common mistakes.
 //! - `inspection.rs` reads the state of a node, `recovery.rs` what would be left of it after a crash, and
 //!   `leadership.rs` finds the leader.
 //! - `wall_clock_run.rs` has the clock of a run by the wall clock, and reads its programs. `wall_programs.rs` carries
@@ -28,6 +29,7 @@
 //! second is checked when time advances, and the fourth when a timer is due.
 
 mod ahead;
+mod conduct;
 mod endpoints;
 mod held;
 mod inspection;
@@ -48,6 +50,7 @@ mod wall_clock_run;
 mod wall_programs;
 mod watches;
 
+pub use conduct::Conduct;
 pub use lifecycle::StartConfig;
 pub use links::LinkState;
 pub use node::{DiskExit, NodeExit};

@@ -8,6 +8,7 @@ use crate::cluster::hosts::{Host, Interruption, Spawner};
 use crate::cluster::protocol_error::{NodeFailure, ProtocolError};
 use crate::cluster::queue::EventQueue;
 use crate::cluster::run_error::{LimitReached, RunError};
+use crate::cluster::simulation::conduct::Conduct;
 use crate::cluster::simulation::endpoints::Endpoints;
 use crate::cluster::simulation::held::HeldMessages;
 use crate::cluster::simulation::node::{NodeExit, SimulatedNode};
@@ -57,6 +58,7 @@ pub struct SimulatedCluster {
     pub(super) counted: CountedMessages,
     pub(super) held: HeldMessages,
     pub(super) endpoints: Endpoints,
+    pub(super) conduct: Conduct,
     /// The TCP connections between programs in virtual time.
     pub(super) connections: Connections,
     pub(super) operations: Operations,
@@ -132,6 +134,7 @@ impl SimulatedCluster {
             counted: CountedMessages::default(),
             held: HeldMessages::default(),
             endpoints: Endpoints::default(),
+            conduct: Conduct::default(),
             connections: Connections::default(),
             operations: Operations::default(),
             watches: Watches::default(),
@@ -181,6 +184,12 @@ impl SimulatedCluster {
     #[must_use]
     pub fn interruption(&self) -> &Interruption {
         &self.interruption
+    }
+
+    /// Returns what the programs of the user's have done that may explain a failure.
+    #[must_use]
+    pub fn conduct(&self) -> &Conduct {
+        &self.conduct
     }
 
     /// Returns the seed of all random draws.

@@ -337,6 +337,10 @@ impl SimulatedCluster {
                 Err(self.node_failure(name, LineProblem::UnknownDestination(to.to_string()).of(line())))
             }
             NodeOutput::Send { to, payload } | NodeOutput::SendEarly { to, payload } => {
+                if let Some(source) = self.conduct.wrong_source((name, to), &payload) {
+                    return Err(self.node_failure(name, LineProblem::WrongSource(source).of(line())));
+                }
+                self.conduct.note_sent(self.now, (name, to), payload.kind());
                 self.send((name, to), message, payload)
             }
             NodeOutput::Disk(output) => {

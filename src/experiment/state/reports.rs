@@ -292,6 +292,7 @@ impl Experiment {
             return self.fail_as_expected(text);
         }
         self.raise_verdict(Verdict::Failed);
+        let text = &format!("{text}{}", self.hints.for_finding(&self.cluster));
         let line = self.current_line();
         let (first, evidence) = text.split_once('\n').unwrap_or((text, ""));
         let evidence = evidence.lines().map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned()).collect();

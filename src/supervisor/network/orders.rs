@@ -132,7 +132,7 @@ impl Supervisor {
             End::Exited(code) => i32::from(*code),
             // A shell says it like that.
             End::Killed(signal) => 128 + signal.0,
-            End::GaveUp(_) => 1,
+            End::GaveUp(_) | End::Endless(_) => 1,
         };
         let name = network.place.commands.join(number.to_string());
         let files = ["output", "errors"].map(|kind| File::open(name.with_extension(kind)).ok());

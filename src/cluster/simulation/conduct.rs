@@ -1,0 +1,182 @@
+//! Watches programs of the user's for common mistakes that no check would name: exceptions in threads, answers that
+//! match no request, output that is never flushed, wrong senders, and storms of messages.
+//!
+//! Only a wrong sender ends the run. All else is a hint: no event, and so in no trace or hash unless a finding quotes it.
+//!
+//! Deliberately missing: answers between servers. The master does not know which of their messages are requests.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value as Json;
+
+use crate::base::traceback::exception_in;
+use crate::base::{NodeKind, NodeName, Span, Time};
+use crate::cluster::protocol_error::Quoted;
+use crate::machine::Payload;
+
+/// How many bytes at the beginning of a log are searched for an exception.
+const SEARCHED_LOG_BYTES: u64 = 8 * 1024 * 1024;
+/// The most types of messages that are remembered for one sender.
+const MOST_TYPES: usize = 64;
+/// A storm is this many messages of one type from one server within [`STORM_WINDOW`], and at least
+/// [`STORM_PER_REQUEST`] for each request of a client in that time.
+const STORM_MESSAGES: u64 = 2_000;
+const STORM_PER_REQUEST: u64 = 50;
+const STORM_WINDOW: Span = Span::seconds(1);
+
+/// What the servers that run a program of the user's have done so far.
+#[derive(Default)]
+pub struct Conduct {
+    programs: BTreeMap<NodeName, ProgramConduct>,
+    callers: BTreeMap<NodeName, CallerRequests>,
+    /// The first answer that matched no request, while a request stayed unanswered.
+    unmatched_answer: Option<String>,
+    /// When the present window for counting messages began, and the requests of clients since.
+    window_start: Time,
+    window_requests: u64,
+    /// The first storm of the run.
+    storm: Option<String>,
+}
+
+#[derive(Default)]
+struct ProgramConduct {
+    log: Option<PathBuf>,
+    has_sent: bool,
+    /// The types of the messages that the program has received, by their senders.
+    received: BTreeMap<NodeName, BTreeSet<String>>,
+    /// The messages that the program has sent to servers and services in the present window, by their types.
+    sent_in_window: BTreeMap<String, u64>,
+}
+
+/// The requests of a client that the master is itself.
+#[derive(Default)]
+struct CallerRequests {
+    /// The type of each request without an answer, by its `msg_id`.
+    unanswered: BTreeMap<u64, String>,
+    last_id: u64,
+    /// An answer that matched no request. It is forgiven if the last request gets its answer: servers may answer twice.
+    suspect: Option<String>,
+}
+
+/// What the cluster tells.
+impl Conduct {
+    /// Begins to watch a server, or goes on after its restart.
+    pub(super) fn watch(&mut self, server: NodeName) {
+        self.programs.entry(server).or_default();
+    }
+
+    pub(super) fn note_log(&mut self, server: NodeName, log: PathBuf) {
+        if let Some(program) = self.programs.get_mut(&server) {
+            program.log = Some(log);
+        }
+    }
+
+    pub(super) fn note_received(&mut self, (from, to): (NodeName, NodeName), kind: &str) {
+        let Some(program) = self.programs.get_mut(&to) else { return };
+        self.window_requests += u64::from(from.kind == NodeKind::Client);
+        let types = program.received.entry(from).or_default();
+        if types.len() < MOST_TYPES && !types.contains(kind) {
+            types.insert(kind.to_owned());
+        }
+    }
+
+    pub(super) fn note_sent(&mut self, now: Time, (from, to): (NodeName, NodeName), kind: &str) {
+        if now >= self.window_start + STORM_WINDOW {
+            (self.window_start, self.window_requests) = (now, 0);
+            self.programs.values_mut().for_each(|program| program.sent_in_window.clear());
+        }
+        let Some(program) = self.programs.get_mut(&from) else { return };
+        program.has_sent = true;
+        if to.kind == NodeKind::Client || self.storm.is_some() {
+            return;
+        }
+        let counts = &mut program.sent_in_window;
+        if counts.len() < MOST_TYPES && !counts.contains_key(kind) {
+            counts.insert(kind.to_owned(), 0);
+        }
+        let Some(count) = counts.get_mut(kind) else { return };
+        *count += 1;
+        if *count >= STORM_MESSAGES.max(self.window_requests * STORM_PER_REQUEST) {
+            let (kind, start) = (Quoted::new(kind.as_bytes()), self.window_start);
+            self.storm = Some(format!(
+                "a storm of messages: {from} has sent {count} `{kind}` between {start} s and {now} s; do servers answer \
+                 or pass on each other's messages without end?"
+            ));
+        }
+    }
+
+    /// Returns the `src` of a message if the sender must not use it. As in Maelstrom, a server may pass on what it has
+    /// received, and may ask other nodes in the name of a client.
+    pub(super) fn wrong_source(&self, (from, to): (NodeName, NodeName), payload: &Payload) -> Option<NodeName> {
+        let source = payload.speaker()?;
+        let types = self.programs.get(&from)?.received.get(&source);
+        let is_passed_on = types.is_some_and(|types| types.len() == MOST_TYPES || types.contains(payload.kind()));
+        let is_for_client = source.kind == NodeKind::Client && to != from;
+        (!is_passed_on && !is_for_client).then_some(source)
+    }
+
+    pub(super) fn note_request(&mut self, (caller, server): (NodeName, NodeName), body: &Json) {
+        let Some(id) = body["msg_id"].as_u64().filter(|_| self.programs.contains_key(&server)) else { return };
+        let requests = self.callers.entry(caller).or_default();
+        self.unmatched_answer = self.unmatched_answer.take().or(requests.suspect.take());
+        requests.unanswered.insert(id, body["type"].as_str().unwrap_or_default().to_owned());
+        requests.last_id = id;
+    }
+
+    pub(super) fn note_answer(&mut self, (server, caller): (NodeName, NodeName), body: &Json) {
+        let Some(CallerRequests { unanswered, last_id, suspect }) = self.callers.get_mut(&caller) else { return };
+        let answered = body["in_reply_to"].as_u64().filter(|id| unanswered.remove(id).is_some());
+        if answered == Some(*last_id) {
+            *suspect = None;
+        }
+        let Some(request) = unanswered.get(last_id).filter(|_| answered.is_none() && suspect.is_none()) else { return };
+        let quoted = |json: &Json| Quoted::new(json.to_string().as_bytes());
+        let mistake = match body.get("in_reply_to") {
+            Some(id) => format!("with `in_reply_to` {}", quoted(id)),
+            None => "without `in_reply_to`".to_owned(),
+        };
+        let body = quoted(body);
+        *suspect = Some(format!(
+            "{server} answered `{request}` of {caller} {mistake}, which must be the request's `msg_id` {last_id}: {body}"
+        ));
+    }
+}
+
+/// Hints.
+impl Conduct {
+    /// Returns a sentence about the first storm of messages, if there was one.
+    #[must_use]
+    pub fn storm(&self) -> Option<&str> {
+        self.storm.as_deref()
+    }
+
+    /// Returns a sentence about the first answer that its client could not match with a request.
+    #[must_use]
+    pub fn unmatched_answer(&self) -> Option<&str> {
+        self.unmatched_answer.as_deref().or_else(|| self.callers.values().find_map(|caller| caller.suspect.as_deref()))
+    }
+
+    /// Returns the first exception in the log of each server that has one. This is slow, because it reads the logs.
+    pub fn exceptions(&self) -> impl Iterator<Item = (NodeName, Quoted)> {
+        self.programs.iter().filter_map(|(server, program)| {
+            let exception = exception_in(&beginning_of(program.log.as_ref()?)?)?;
+            Some((*server, Quoted::whole(&exception)))
+        })
+    }
+
+    /// Returns the servers that have sent no message, each with whether a client has asked it anything.
+    pub fn silent_servers(&self) -> impl Iterator<Item = (NodeName, bool)> {
+        let was_asked = |program: &ProgramConduct| program.received.keys().any(|from| from.kind == NodeKind::Client);
+        let silent = self.programs.iter().filter(|(_, program)| !program.has_sent);
+        silent.map(move |(server, program)| (*server, was_asked(program)))
+    }
+}
+
+fn beginning_of(log: &Path) -> Option<String> {
+    let mut bytes = Vec::new();
+    File::open(log).ok()?.take(SEARCHED_LOG_BYTES).read_to_end(&mut bytes).ok()?;
+    Some(String::from_utf8_lossy(&bytes).into_owned())
+}

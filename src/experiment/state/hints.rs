@@ -1,0 +1,92 @@
+//! Tells the user of mistakes of a program that no check names, such as an exception in a thread.
+//!
+//! Each hint is told once: below the next finding, or else as a warning on standard error. Such a warning is no event, so
+//! the transcript and the trace of a run that passes do not depend on hints.
+
+use std::collections::BTreeSet;
+
+use crate::base::NodeName;
+use crate::cluster::{RunError, SimulatedCluster};
+use crate::trace::Sink;
+
+/// The most different exceptions that are told in a run.
+const MOST_EXCEPTIONS: usize = 3;
+/// The most findings for which hints are looked for. Each look reads the logs of all servers.
+const MOST_LOOKS: usize = 10;
+
+/// The hints that were told, and where further ones go.
+#[derive(Default)]
+pub struct Hints {
+    /// Standard error, and the name of the script.
+    warnings: Option<(Sink, String)>,
+    looks: usize,
+    told_exceptions: BTreeSet<String>,
+    has_told_answer: bool,
+    has_told_silence: bool,
+    has_told_storm: bool,
+}
+
+impl Hints {
+    /// Creates hints that are written to `err` unless a finding takes them.
+    pub fn new(err: Sink, script_name: &str) -> Self {
+        Self { warnings: Some((err, script_name.to_owned())), ..Self::default() }
+    }
+
+    /// Returns the new hints as further lines of a finding.
+    pub fn for_finding(&mut self, cluster: &SimulatedCluster) -> String {
+        self.looks += 1;
+        if self.looks > MOST_LOOKS {
+            return String::new();
+        }
+        let mistakes = self.take_mistakes(cluster);
+        mistakes.into_iter().chain(self.take_silence(cluster)).map(|hint| format!("\n  {hint}")).collect()
+    }
+
+    /// Warns of the mistakes that no finding has told.
+    pub fn warn_of_rest(&mut self, cluster: &SimulatedCluster) -> Result<(), RunError> {
+        self.take_mistakes(cluster).iter().try_for_each(|hint| self.warn(hint))
+    }
+
+    /// Warns of a storm of messages as soon as there is one, because the run may never reach its end.
+    pub fn warn_of_storm(&mut self, cluster: &SimulatedCluster) -> Result<(), RunError> {
+        match cluster.conduct().storm() {
+            Some(storm) if !std::mem::replace(&mut self.has_told_storm, true) => self.warn(storm),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    fn warn(&self, hint: &str) -> Result<(), RunError> {
+        let Some((err, script)) = &self.warnings else { return Ok(()) };
+        Ok(err.line(format_args!("warning: {script}: {hint}"))?)
+    }
+
+    fn take_mistakes(&mut self, cluster: &SimulatedCluster) -> Vec<String> {
+        let mut hints = Vec::new();
+        for (server, exception) in cluster.conduct().exceptions() {
+            if self.told_exceptions.len() < MOST_EXCEPTIONS && self.told_exceptions.insert(exception.to_string()) {
+                hints.push(format!("{server} wrote to its log: {exception}"));
+            }
+        }
+        let answer = cluster.conduct().unmatched_answer();
+        hints.extend(answer.filter(|_| !std::mem::replace(&mut self.has_told_answer, true)).map(str::to_owned));
+        hints
+    }
+
+    /// Returns a hint about servers that owe an answer and have sent nothing at all, unless an exception explains that.
+    fn take_silence(&mut self, cluster: &SimulatedCluster) -> Option<String> {
+        if self.has_told_silence || !self.told_exceptions.is_empty() {
+            return None;
+        }
+        let unready = cluster.unready_nodes();
+        // A node in lockstep has put out `done` after each input, so it does flush.
+        let may_buffer = |(server, was_asked): &(NodeName, bool)| {
+            !cluster.speaks_node_protocol(*server) && (*was_asked || unready.contains(server))
+        };
+        let silent = cluster.conduct().silent_servers().filter(may_buffer);
+        let silent: Vec<_> = silent.map(|(server, _)| server.to_string()).collect();
+        self.has_told_silence = !silent.is_empty();
+        let silent = silent.join(" ");
+        self.has_told_silence
+            .then(|| format!("no message came from {silent}; is standard output flushed after each line?"))
+    }
+}

@@ -1,0 +1,110 @@
+//! Tests what `master` tells the author of a program for Maelstrom that has a common mistake.
+//!
+//! Where Python or the right to trace processes is missing, the tests say so and pass.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::process::Command;
+
+use crate::binary::{Run, golden, master_in};
+use crate::maelstrom::is_there;
+
+const PROGRAM: &str = "tests/maelstrom/wrong.py";
+const WORKLOAD: &str = "nodes 2\nworkload echo time=2s\n";
+
+fn can_run() -> bool {
+    let test =
+        || Command::new(env!("CARGO_BIN_EXE_master")).args(["node", "--parent", "0", "test-supervisor"]).status();
+    let may_trace = test().expect("master starts").success();
+    if !may_trace {
+        println!("skipped: processes may not trace others");
+    }
+    may_trace && is_there("python3")
+}
+
+fn run(arguments: &[&str], mistake: &str, rest: &str) -> String {
+    golden(&Run::start(arguments, format!("run \"python3 {PROGRAM} {mistake}\"\n{rest}")).end())
+}
+
+#[test]
+fn each_mistake_is_named() {
+    if !can_run() {
+        return;
+    }
+    for (mistake, code, told) in [
+        ("raises", 1, "\n  n0 wrote to its log: KeyError: 'offsets' (wrong.py:24)\n"),
+        ("no-id", 1, " without `in_reply_to`, which must be the request's `msg_id` 1: {"),
+        ("same-id", 1, " with `in_reply_to` 1, which must be the request's `msg_id` 2: {"),
+        ("never-flushes", 1, "\n  no message came from n0 n1; is standard output flushed after each line?\n"),
+        ("no-newline", 3, "error: n0: it waits after a line without a newline at its end"),
+        ("indents", 3, "error: n0: it put out JSON over several lines"),
+        ("always-n0", 3, "error: n1: it put out a message in the name of `n0`; `src` must be its own"),
+        ("swaps", 3, ": it put out a message in the name of `c"),
+    ] {
+        let said = run(&[], mistake, WORKLOAD);
+        assert!(said.starts_with(&format!("exit code: {code}\n")) && said.contains(told), "{mistake}: {said}");
+        assert_eq!(said.contains("flushed"), mistake == "never-flushes", "{said}");
+    }
+}
+
+#[test]
+fn a_second_answer_is_no_mistake() {
+    if can_run() {
+        let said = run(&[], "answers-twice", WORKLOAD);
+        assert!(said.starts_with("exit code: 0\n") && said.ends_with("stderr:\n"), "{said}");
+    }
+}
+
+#[test]
+fn a_run_that_passes_has_hints_on_standard_error_only() {
+    if !can_run() {
+        return;
+    }
+    for (mistake, told) in [
+        ("raises", "warning: standard input: n0 wrote to its log: KeyError: 'offsets' (wrong.py:24)\n"),
+        ("storms", " has sent 2000 `gossip` between 0.000000 s and 0.079000 s"),
+    ] {
+        let said = run(&["--transcript"], mistake, "nodes 2\ncall n0 {\"type\":\"echo\"}\nwait 90ms\n");
+        let (transcript, errors) = said.split_once("stderr:\n").expect("both streams");
+        assert!(transcript.starts_with("exit code: 0\n") && !transcript.contains(" ! "), "{said}");
+        assert!(errors.contains(told), "{said}");
+    }
+}
+
+/// The limit of processor time is the supervisor's alone: the program does not see the variable.
+#[test]
+fn a_loop_is_ended_by_processor_time_and_its_line_is_named() {
+    if !can_run() {
+        return;
+    }
+    let mut supervisor = master_in(Path::new(env!("CARGO_MANIFEST_DIR")));
+    let options = "node --parent 0 supervise --node n0 --now 0 --seed 1 --incarnation 0 --step-limit 1000000 -- sh -c";
+    let program = format!("test -z \"$SPLITBRAIN_TURN_SECONDS\" && exec python3 {PROGRAM} loops-in-init");
+    supervisor.args(options.split(' ')).arg(program).env("SPLITBRAIN_TURN_SECONDS", "1");
+    let init = r#"{"src":"c0","dest":"n0","now":0,"step":1,"body":{"type":"init","msg_id":1}}"#;
+    let said = golden(&Run::begin(&mut supervisor, format!("{init}\n")).end());
+    assert!(said.contains(r#""reason":"it computes without waiting, at wrong.py:18 in handle""#), "{said}");
+    assert!(said.ends_with("stderr:\n"), "the log has no dump: {said}");
+}
+
+#[test]
+fn a_loop_is_the_first_line_of_the_error() {
+    if can_run() {
+        let said = run(&["--step-limit", "8"], "loops-in-echo", "nodes 1\ncall n0 {\"type\":\"echo\"}\n");
+        assert!(said.contains("stderr:\nerror: n0: it computes without waiting, at wrong.py:18 in handle\n"), "{said}");
+    }
+}
+
+#[test]
+fn the_hash_of_a_text_depends_on_the_node_and_the_seed() {
+    if !can_run() {
+        return;
+    }
+    let script = "nodes 2\ncall n0 {\"type\":\"hash\"}\ncall n1 {\"type\":\"hash\"}\n";
+    for time in ["virtual", "shims"] {
+        let said = ["1", "1", "2", "3"].map(|seed| run(&["--time", time, "--seed", seed], "none", script));
+        assert_eq!(said[0], said[1]);
+        let hashes = |said: &str| said.lines().filter(|line| line.contains("hash_ok")).collect::<BTreeSet<_>>().len();
+        assert!(hashes(&said[0]) == 2 && hashes(&said.concat()) > 2, "{time}: {said:?}");
+    }
+}
