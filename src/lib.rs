@@ -48,6 +48,7 @@ pub mod fault;
 pub mod gateway;
 #[doc(hidden)]
 pub mod golden;
+#[doc(hidden)]
 pub mod grade;
 #[doc(hidden)]
 pub mod history;

@@ -131,11 +131,11 @@ fn each_mistake_costs_its_script_and_is_named() {
             "n0 wrote KeyError: 'text' (server.py:50), and did not answer `echo`",
         ),
         ("never-waits", "17", "1 of 2 7-counter 0/1", "at server.py:"),
-        ("omits-in-reply-to", "1", "0 of 1", "in_reply_to"),
+        ("omits-in-reply-to", "1", "0 of 1", "n0 answered `echo` of c1 without `in_reply_to`"),
         ("sends-too-much", "46", "1 of 2 6-broadcast-efficient 0/1", "msgs-per-op"),
         ("repeats-ids", "12", "1 of 2 2-unique-ids 0/1", "was given out by"),
         ("has-syntax-error", "1", "0 of 1", "n0 wrote SyntaxError: "),
-        ("indents-json", "1", "0 of 1", "line"),
+        ("indents-json", "1", "0 of 1", "n0 put out JSON over several lines"),
         ("no-program", "1", "0 of 1", "can't open file '/submission/server.py'"),
     ];
     for (name, scripts, points, reason) in cases.into_iter().step_by(one_of(2)) {
@@ -230,7 +230,7 @@ fn a_program_over_a_limit_loses_its_run_and_nobody_else_does() {
         "--disk-limit",
         "16",
         "--memory-limit",
-        "100",
+        "400",
         "--output-limit",
         "2",
         "--cpu-limit",
@@ -241,7 +241,7 @@ fn a_program_over_a_limit_loses_its_run_and_nobody_else_does() {
         &[
             ("forks", "0 of 1", "a server had more than 40 processes and threads"),
             ("fills-disk", "0 of 1", "a server wrote more than 16 MB of files"),
-            ("takes-memory", "0 of 1", "a server took more than 100 MB of memory"),
+            ("takes-memory", "0 of 1", "a server took more than 400 MB of memory"),
             ("prints-much", "0 of 1", "a server put out more than 2 MB"),
             ("logs-much", "0 of 1", "a server put out more than 2 MB"),
             ("computes", "0 of 1", "a server took more than 4 s of processor time"),

@@ -52,6 +52,8 @@ pub struct InputLines {
     source: InputSource,
     screen: Screen,
     number: usize,
+    /// Whether more lines are read after [`ConsoleInput::Interrupted`].
+    goes_on_after_interruption: bool,
 }
 
 /// The source of lines.
@@ -80,7 +82,14 @@ impl InputLines {
         } else {
             (InputSource::Pipe, Printer::plain(screen.clone()))
         };
-        Ok(OpenedInput { lines: Self { typing: typing.clone(), source, screen, number: 0 }, printer, terminal })
+        let lines = Self { typing: typing.clone(), source, screen, number: 0, goes_on_after_interruption: false };
+        Ok(OpenedInput { lines, printer, terminal })
+    }
+
+    /// Reads on after ^C on an empty line, which otherwise is the last event.
+    #[must_use]
+    pub fn going_on_after_interruptions(self) -> Self {
+        Self { goes_on_after_interruption: true, ..self }
     }
 
     /// Starts a thread that reads lines, and gives each event to `take`. The next line is read when `take` returns. The
@@ -95,8 +104,10 @@ impl InputLines {
         let read = move || {
             let last = loop {
                 let typed = self.read_line();
-                if !matches!(typed, ConsoleInput::Line { .. } | ConsoleInput::BlockDropped) {
-                    break typed;
+                match typed {
+                    ConsoleInput::Line { .. } | ConsoleInput::BlockDropped => {}
+                    ConsoleInput::Interrupted if self.goes_on_after_interruption => {}
+                    ConsoleInput::Interrupted | ConsoleInput::End | ConsoleInput::Failed(_) => break typed,
                 }
                 if take(typed).is_break() {
                     return;

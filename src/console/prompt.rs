@@ -3,8 +3,8 @@
 //! 1. A line with a mistake is explained, and not run.
 //! 2. Each command is answered in a line or two, or with its whole transcript after `verbose on`.
 //! 3. Standard output gets only what commands print, or the transcript. The prompt and the answers go to the terminal.
-//! 4. The run ends with `exit`, at the end of the input, at a signal, and at ^C on an empty line. ^C on any other line
-//!    drops that line. ^C on an empty line in a block drops the block, of which nothing has been carried out: a block
+//! 4. The run ends with `exit`, at the end of the input, at a signal, and at two ^C on an empty line. ^C on any other
+//!    line drops that line. ^C on an empty line in a block drops the block, of which nothing has been carried out: a block
 //!    runs when its end is typed.
 //! 5. ^C while a command waits ends that command, and a second ^C the run. The script then has a `wait` for the time
 //!    that has passed. Behind any other command it has a comment that it does not repeat the run.
@@ -87,7 +87,7 @@ impl TypedLines {
         let (typed, received) = mpsc::channel();
         let (next, is_wanted) = mpsc::channel();
         react_to_signals(interruption, typed.clone());
-        lines.on_a_thread(move |input| {
+        lines.going_on_after_interruptions().on_a_thread(move |input| {
             let has_more = !matches!(input, ConsoleInput::End | ConsoleInput::Failed(_));
             let goes_on = typed.send(Awaited::Input(input)).is_ok() && has_more && is_wanted.recv().is_ok();
             if goes_on { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
@@ -225,7 +225,7 @@ impl Session {
                 ConsoleInput::Interrupted if is_second => return Ok(Verdict::Interrupted),
                 // The Ctrl-C may be meant for a command that has just ended.
                 ConsoleInput::Interrupted => {
-                    self.err.line("note: the cluster stays; Ctrl-C again, Ctrl-D or `exit` leaves")?
+                    self.err.line("note: the cluster stays; Ctrl-C again, Ctrl-D or `exit` leaves")?;
                 }
                 ConsoleInput::Failed(error) => return Err(error.into()),
             }

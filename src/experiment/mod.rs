@@ -46,6 +46,6 @@ pub use reference::{
     reference_of_topic, reference_of_yaml,
 };
 pub use run::{CommandProgress, OnFinding, OutputForm, RunOptions, Runner, ScriptOutcome, run_script};
-pub use state::{ScriptFinding, UnansweredOperations};
+pub use state::{ScriptFinding, UnansweredOperations, names_a_cause};
 pub use summary::{CommandSummary, LinkFaults};
 pub use transcript::Transcript;

@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use client_links::ClientLinks;
 pub use evidence::Evidence;
-pub use hints::Hints;
+pub use hints::{Hints, names_a_cause};
 pub use node_commands::{CommandEnd, CommandOrder, CommandTicket, EndedCommand, NodeCommands, StartedCommands};
 pub use operations::{NamedOperation, OperationCommand, OperationTicket, PendingOperations};
 pub use reports::{BufferedOutput, CommandOutput, ExpectedFailure, ScriptFinding};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::base::NodeName;
 use crate::base::traceback::exception_in;
 use crate::diagram::{Diagram, DrawnOperation, Fate, TimePoint, TimedOutcome};
-use crate::experiment::ScriptOutcome;
+use crate::experiment::{ScriptOutcome, names_a_cause};
 
 /// Returns why a run has not passed. `logs` has the standard error of each node.
 pub(super) fn reason(outcome: &ScriptOutcome, diagram: &Diagram, logs: &BTreeMap<NodeName, String>) -> String {
@@ -25,6 +25,10 @@ pub(super) fn reason(outcome: &ScriptOutcome, diagram: &Diagram, logs: &BTreeMap
     }
     if is_stop {
         return stop_in_words(outcome.stopped.as_deref().unwrap_or(&headline));
+    }
+    if let Some(hint) = finding.text.lines().map(str::trim).find(|line| names_a_cause(line)) {
+        // The body of the answer is left to the output of the run.
+        return hint.split_once(": {").map_or(hint, |(words, _)| words).to_owned();
     }
     if let Some(loss) = finding.unrepaired_loss(diagram) {
         return format!("{headline}; {loss}");

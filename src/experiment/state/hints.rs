@@ -14,6 +14,15 @@ const MOST_EXCEPTIONS: usize = 3;
 /// The most findings for which hints are looked for. Each look reads the logs of all servers.
 const MOST_LOOKS: usize = 10;
 
+/// The beginning of the hint about servers that have sent nothing.
+const SILENCE: &str = "no message came from";
+
+/// Tells whether a line of a finding is a hint that says why requests seem to have no answers.
+#[must_use]
+pub fn names_a_cause(line: &str) -> bool {
+    line.starts_with(SILENCE) || (line.contains(" answered `") && line.contains("`in_reply_to`"))
+}
+
 /// The hints that were told, and where further ones go.
 #[derive(Default)]
 pub struct Hints {
@@ -86,7 +95,6 @@ impl Hints {
         let silent: Vec<_> = silent.map(|(server, _)| server.to_string()).collect();
         self.has_told_silence = !silent.is_empty();
         let silent = silent.join(" ");
-        self.has_told_silence
-            .then(|| format!("no message came from {silent}; is standard output flushed after each line?"))
+        self.has_told_silence.then(|| format!("{SILENCE} {silent}; is standard output flushed after each line?"))
     }
 }
