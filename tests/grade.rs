@@ -316,6 +316,26 @@ fn programs_that_talk_tcp_run_in_boxes() {
     desk.assert_marks(&[], &[("web", "1 of 1", "")]);
 }
 
+/// The supervisor invents some files, such as `/dev/urandom`, and threads and processes have to work too.
+#[test]
+fn other_languages_run_in_boxes() {
+    let programs = [
+        ("ruby", "echo.rb", "true", "ruby echo.rb"),
+        ("node", "echo.js", "true", "node echo.js"),
+        ("go", "echo.go", "go build echo.go", "./echo"),
+        ("javac", "Echo.java", "javac Echo.java", "java Echo"),
+    ];
+    for (tool, file, build, program) in programs.into_iter().step_by(one_of(4)) {
+        let Some(desk) = Desk::with_scripts("").filter(|_| Path::new("/usr/bin").join(tool).exists()) else { continue };
+        desk.write("scripts/echo.txt", "nodes 2\nworkload echo time=1s\n");
+        desk.write(
+            &format!("{tool}/{file}"),
+            &fs::read_to_string(format!("tests/grade/languages/{file}")).expect("a program"),
+        );
+        desk.assert_marks(&["--build", build, "--program", program], &[(tool, "1 of 1", "")]);
+    }
+}
+
 #[test]
 fn resuming_grades_only_what_has_changed_and_keeps_the_files_of_the_teacher() {
     let Some(desk) = Desk::with_scripts("2") else { return };

@@ -15,8 +15,7 @@ use crate::base::{NodeName, SystemError};
 use crate::cluster::Confinement;
 use crate::grade::files::{FileList, give_to_program, make_folder_for_program};
 use crate::node::{
-    DATA_FOLDER, ExceededLimit, RESOLVER_FILES, ResourceLimits, Sandbox, SandboxFolders, SandboxReport, is_disk_full,
-    limit_folder,
+    DATA_FOLDER, ExceededLimit, ResourceLimits, Sandbox, SandboxFolders, SandboxReport, is_disk_full, limit_folder,
 };
 
 /// The path of the copy within a box. It is equal in all runs, because programs write it into their logs.
@@ -106,8 +105,7 @@ impl Boxes {
         // An endless loop is found before the limit of processor time is reached, since its line says more.
         sandbox.variables.push((TURN_SECONDS.to_owned(), sandbox.limits.processor_seconds.div_ceil(3).to_string()));
         let Some(folders) = &mut sandbox.folders else { return Ok(sandbox) };
-        let of_all_nodes = ["shims", "hosts"].into_iter().chain(RESOLVER_FILES);
-        folders.readable.extend(of_all_nodes.map(|name| self.folder.join(name)));
+        folders.readable.extend(["shims", "hosts"].map(|name| self.folder.join(name)));
         // Only a program with a network of its own has these two.
         let of_network = ["files", "commands"].map(|part| folder.join(part)).into_iter().filter(|part| part.exists());
         folders.writable.extend(of_network.map(|part| (part.clone(), part)));

@@ -46,9 +46,7 @@ pub use guard::{
 pub use late_output::{LateOutput, read_part};
 pub use line_node::{PIPE_BYTES, conclude, refusal_of_message, serve};
 pub use name_server::{NAME_SERVER_SETTINGS, ORDER_OF_ADDRESSES, SOURCES_OF_NAMES, answer_packet};
-pub use namespaces::{
-    NetworkPlace, RESOLVER_FILES, WENT_INTO_BACKGROUND, give_up_rights, run_first_process, run_in_namespaces,
-};
+pub use namespaces::{NetworkPlace, WENT_INTO_BACKGROUND, give_up_rights, run_first_process, run_in_namespaces};
 pub use private_folders::{FOLDER_OF_NODES, SharedFolders};
 pub use process_tree::{Orphans, follow_parent};
 pub use program::{client, client_in_session, server};

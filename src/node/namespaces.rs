@@ -54,9 +54,6 @@ const WITHOUT_NETWORK: CloneFlags =
 const TAKEN_RIGHTS: [CapabilitySet; 3] =
     [CapabilitySet::NET_ADMIN, CapabilitySet::SYS_ADMIN, CapabilitySet::SYS_PTRACE];
 
-/// The files of `/etc` that say how names are looked up. Those for programs are beside [`NetworkPlace::hosts`].
-pub const RESOLVER_FILES: [&str; 3] = ["resolv.conf", "nsswitch.conf", "gai.conf"];
-
 /// The namespaces in which a program runs: its name, address and folders.
 #[derive(Clone, Debug)]
 pub struct NetworkPlace {
@@ -64,7 +61,8 @@ pub struct NetworkPlace {
     pub name: String,
     /// The address of the node.
     pub address: Ipv4Addr,
-    /// The file that the program sees as `/etc/hosts`. It has the names and addresses of all nodes.
+    /// The file that the program sees as `/etc/hosts`. It has the names and addresses of all nodes. Beside it are
+    /// `resolv.conf`, `nsswitch.conf` and `gai.conf`.
     pub hosts: PathBuf,
     /// The folders that the node shares with the user and with other nodes, also if they are below a private folder.
     pub shared: Vec<PathBuf>,
@@ -128,7 +126,7 @@ fn make_namespaces(place: &NetworkPlace, kept: Option<OwnedFd>) -> io::Result<(S
         .map_err(|error| while_trying("mount a file over /etc/hosts")(error.into()))?;
     let tmp = mount_private_folders(kept, &SharedFolders { in_place: place.shared.clone(), nodes: None })
         .map_err(while_trying("mount folders of its own"))?;
-    for name in RESOLVER_FILES {
+    for name in ["resolv.conf", "nsswitch.conf", "gai.conf"] {
         cover(&Path::new("/etc").join(name), &place.hosts.with_file_name(name))
             .map_err(while_trying("mount files over those in /etc"))?;
     }

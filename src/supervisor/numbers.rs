@@ -2,8 +2,10 @@
 
 use std::fs::{self, File};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+use std::sync::LazyLock;
 
 use nix::libc;
+use rustix::fs::{MemfdFlags, memfd_create};
 
 use crate::supervisor::registers::Registers;
 use crate::supervisor::state::Supervisor;
@@ -115,7 +117,7 @@ fn open_path(supervisor: &mut Supervisor, id: i32, call: &Registers, argument: u
     let content = match path {
         b"/dev/urandom" | b"/dev/random" => {
             let numbers = FileContent::Random(supervisor.random_bytes(RANDOM_BYTES));
-            return open_new_file(call, argument, numbers);
+            return open_new_file(supervisor, id, call, argument, numbers);
         }
         b"/proc/sys/kernel/random/uuid" => {
             let digits: String = supervisor.random_bytes(16).iter().map(|byte| format!("{byte:02x}")).collect();
@@ -149,15 +151,29 @@ fn open_path(supervisor: &mut Supervisor, id: i32, call: &Registers, argument: u
         },
         _ => return Make,
     };
-    open_new_file(call, argument, FileContent::Text(content))
+    open_new_file(supervisor, id, call, argument, FileContent::Text(content))
 }
 
 /// Lets the program make a file in memory in place of opening one. It is the program's own, so that the program may read it
 /// whatever its user and its rights are.
-fn open_new_file(call: &Registers, argument: usize, content: FileContent) -> Decision {
+fn open_new_file(
+    supervisor: &Supervisor,
+    id: i32,
+    call: &Registers,
+    argument: usize,
+    content: FileContent,
+) -> Decision {
+    /// A box refuses `memfd_create`, to the supervisor as well as to its program.
+    static HAS_MEMFD: LazyLock<bool> = LazyLock::new(|| memfd_create("probe", MemfdFlags::CLOEXEC).is_ok());
     let [path, flags] = [argument, argument + 1].map(|argument| call.arguments()[argument]);
-    let closes = if flags & libc::O_CLOEXEC as u64 == 0 { 0 } else { u64::from(libc::MFD_CLOEXEC) };
-    let made = call.instead(libc::SYS_memfd_create, [path, closes, 0, 0, 0, 0]);
+    let closes = flags & libc::O_CLOEXEC as u64;
+    let made = if *HAS_MEMFD {
+        let closes = if closes == 0 { 0 } else { u64::from(libc::MFD_CLOEXEC) };
+        call.instead(libc::SYS_memfd_create, [path, closes, 0, 0, 0, 0])
+    } else {
+        let unnamed = (libc::O_TMPFILE | libc::O_RDWR) as u64 | closes;
+        call.instead(libc::SYS_open, [supervisor.write_path(id, "/tmp"), unnamed, 0o600, 0, 0, 0])
+    };
     MakeAs(made, AtEnd { call: *call, task: Task::FillFile(content) })
 }
 
@@ -186,7 +202,7 @@ impl Supervisor {
         });
         // An error is ignored: the program has got no file, or finds an empty one, and says so.
         if let (FileContent::Random(_), Ok(metadata)) = (content, filled) {
-            self.random_files.insert(metadata.ino());
+            self.random_files.insert((metadata.dev(), metadata.ino()));
         }
     }
 

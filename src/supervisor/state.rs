@@ -122,8 +122,8 @@ pub(super) struct Supervisor {
     pub busy_steps: u32,
     /// What the counter of the processor has shown last.
     pub counter: u64,
-    /// The files with random numbers that the program has opened, by their inodes.
-    pub random_files: BTreeSet<u64>,
+    /// The files with random numbers that the program has opened, by their devices and inodes.
+    pub random_files: BTreeSet<(u64, u64)>,
     /// The number of the next thread or process.
     pub next_number: i32,
     pub random: Dice,

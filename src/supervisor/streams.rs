@@ -115,6 +115,11 @@ impl Streams {
         Ok(std::mem::take(&mut self.written))
     }
 
+    /// Tells whether a file is the program's input. A file of another file system may have the number of that inode.
+    pub fn is_input(&self, file: &std::fs::Metadata) -> bool {
+        !file.is_file() && file.ino() == self.input_inode
+    }
+
     /// Returns whether the program's standard input has something to read.
     pub fn has_input(&mut self) -> bool {
         self.may_have_input = self.may_have_input && is_readable(&self.input);

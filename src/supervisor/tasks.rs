@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::io;
-use std::os::unix::fs::MetadataExt as _;
 
 use nix::libc;
 use nix::sys::ptrace;
@@ -118,7 +117,7 @@ impl Supervisor {
             (self.looks, self.rounds_of_looks, self.counter) = (0, 0, 0);
         }
         let input = fs::metadata(format!("/proc/{process}/fd/0"));
-        if input.is_ok_and(|input| input.ino() == self.streams.input_inode) {
+        if input.is_ok_and(|input| self.streams.is_input(&input)) {
             // Go does not have to ask first whether there is a line.
             self.streams.input_may_block(!is_go)?;
         }

@@ -89,13 +89,13 @@ pub(super) fn read(supervisor: &mut Supervisor, id: i32, call: &Registers) -> De
     let process = supervisor.threads[&id].process;
     let reads_input = file == 0 && supervisor.reads_input(process);
     let metadata = if reads_input { None } else { fs::metadata(format!("/proc/{id}/fd/{file}")).ok() };
-    if reads_input || metadata.as_ref().is_some_and(|metadata| metadata.ino() == supervisor.streams.input_inode) {
+    if reads_input || metadata.as_ref().is_some_and(|metadata| supervisor.streams.is_input(metadata)) {
         return match supervisor.streams.has_input() || !supervisor.streams.input_blocks() {
             true => Make,
             false => Wait(Cause::Input, None),
         };
     }
-    if metadata.as_ref().is_some_and(|metadata| supervisor.random_files.contains(&metadata.ino()))
+    if metadata.as_ref().is_some_and(|metadata| supervisor.random_files.contains(&(metadata.dev(), metadata.ino())))
         && call.call() == libc::SYS_read
     {
         return fill(supervisor, id, call);
