@@ -322,7 +322,7 @@ fn other_languages_run_in_boxes() {
     let programs = [
         ("ruby", "echo.rb", "true", "ruby echo.rb"),
         ("node", "echo.js", "true", "node echo.js"),
-        ("go", "echo.go", "go build echo.go", "./echo"),
+        ("go", "echo.go", "echo 'all: ; go build echo.go' > Makefile && make", "./echo"),
         ("javac", "Echo.java", "javac Echo.java", "java Echo"),
     ];
     for (tool, file, build, program) in programs.into_iter().step_by(one_of(4)) {
@@ -358,6 +358,34 @@ fn resuming_grades_only_what_has_changed_and_keeps_the_files_of_the_teacher() {
 }
 
 #[test]
+fn resuming_with_less_removes_old_evidence_and_says_who_is_left_out() {
+    let Some(desk) = Desk::with_scripts("2") else { return };
+    desk.submit("repeats-ids");
+    desk.marks(&["--seeds", "1..2", "right", "repeats-ids"]);
+    let has_evidence = |seed: u8| desk.path(&format!("grades/repeats-ids/2-unique-ids/seed-{seed}")).exists();
+    assert!(has_evidence(2));
+    assert!(
+        golden(&desk.grade(&["--resume", "repeats-ids"])).contains("lack 1 submission graded earlier, such as right")
+    );
+    assert!(has_evidence(1) && !has_evidence(2));
+}
+
+#[test]
+fn archives_as_students_make_them() {
+    let Some(desk) = Desk::with_scripts("2") else { return };
+    desk.write("nested/hw3/server.py", RIGHT);
+    desk.write("nested/__MACOSX/._server.py", "");
+    desk.assert_marks(&[], &[("nested", "1 of 1", "")]);
+    desk.assert_marks(&["--resume", "--program", "python3 hw3/server.py unique-ids"], &[("nested", "1 of 1", "")]);
+    desk.write("crlf/server.py", "#!/usr/bin/env python3\r\n");
+    fs::set_permissions(desk.path("crlf/server.py"), fs::Permissions::from_mode(0o755)).expect("our folder");
+    desk.assert_marks(
+        &["--resume", "--program", "./server.py"],
+        &[("crlf", "0 of 1", "CRLF"), ("right", "0 of 1", "chmod +x")],
+    );
+}
+
+#[test]
 fn a_failure_of_the_machine_is_no_grade() {
     let Some(desk) = Desk::with_scripts("2") else { return };
     desk.submit("repeats-ids");
@@ -374,9 +402,14 @@ fn mistakes_of_the_teacher_are_refused_before_anything_runs() {
     let Some(desk) = Desk::with_scripts("1") else { return };
     desk.write("one.zip", "");
     desk.write("other/right/server.py", "");
-    let mut refusals = [&["one.zip"][..], &["right", "other/right"], &["--program", "pyhton3 server.py", "right"]]
-        .map(|words| golden(&desk.grade(words)))
-        .concat();
+    let mut refusals = [
+        &["one.zip"][..],
+        &["right", "other/right"],
+        &["--program", "pyhton3 server.py", "right"],
+        &["--build", "mkae", "right"],
+    ]
+    .map(|words| golden(&desk.grade(words)))
+    .concat();
     for script in
         ["nodes 1\nworkload echo\n", "# points two\nrun \"./a\"\nnodes 1\nworkload echo\n", "run \"./a\"\nnode 1\n"]
     {

@@ -3,8 +3,14 @@
 //! Reads the default reports of Python, JavaScript, Java, Go, Rust and Ruby. A line that only mentions an error is not
 //! an exception. Lines are not parsed if a logger has put a prefix before each of them.
 
+use std::fs::File;
+use std::io::Read as _;
+use std::path::Path;
+
 use crate::base::text::beginning;
 
+/// The most bytes at the beginning of a file that are searched.
+const SEARCHED_BYTES: u64 = 8 << 20;
 /// The most lines of one report that are read.
 const MOST_REPORT_LINES: usize = 200;
 /// The most lines of a message between the name of an exception and its first frame, in JavaScript and Java.
@@ -27,6 +33,14 @@ const LIBRARY_FOLDERS: [&str; 9] = [
 const LIBRARY_PREFIXES: [&str; 5] = ["<", "node:", "internal/", "ext:", "library/"];
 /// Prefixes of the classes of standard libraries on the JVM.
 const JVM_PACKAGES: [&str; 8] = ["java.", "javax.", "jdk.", "sun.", "com.sun.", "kotlin.", "scala.", "clojure."];
+
+/// Returns the [first exception](exception_in) in the beginning of a file, if the file can be read.
+#[must_use]
+pub fn exception_in_file(log: &Path) -> Option<String> {
+    let mut bytes = Vec::new();
+    File::open(log).ok()?.take(SEARCHED_BYTES).read_to_end(&mut bytes).ok()?;
+    exception_in(&String::from_utf8_lossy(&bytes))
+}
 
 /// Returns the first exception in `log`, as in `KeyError: 'offsets' (kafka.py:19)`.
 ///

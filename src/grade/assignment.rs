@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 use crate::base::{SystemError, parse_decimal};
 use crate::experiment::{Script, Statement, TABLE, check, own_program};
 use crate::golden::{TRANSCRIPT, is_script};
-use crate::grade::marks::Points;
+use crate::grade::marks::{Points, SubmissionMarks};
+use crate::grade::reports::submission_files;
 use crate::script::{self, DiagnosticReport, Source};
 
 /// The most points of one script.
@@ -85,6 +86,11 @@ pub fn read_scripts(
 
 fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Result<GradedScript, GradeError> {
     let (shown, name) = (path.display().to_string(), path.file_stem().unwrap_or_default().display().to_string());
+    // The name is that of a folder among the reports of each submission.
+    let reports = submission_files(&SubmissionMarks { name: String::new(), scripts: Vec::new() });
+    if reports.iter().map(|(file, _)| *file).chain([".", "..", "build.log"]).any(|taken| taken == name) {
+        return mistake(format_args!("{shown}: the name `{name}` is taken among the results; rename the script"));
+    }
     let bytes = fs::read(path).map_err(SystemError::while_trying(|| format!("read the script {shown}")))?;
     let mut script = script::parse(&TABLE, &Source::from_bytes(&shown, bytes.clone())?)?;
     let text = match program {
@@ -137,15 +143,15 @@ fn with_program(script: &mut Script, program: &str) -> Result<String, GradeError
 fn points_of(name: &str, text: &str) -> Result<Points, GradeError> {
     let mut found = None;
     for (number, line) in (1..).zip(text.lines()) {
-        let Some(comment) = line.trim_start_matches(['\u{feff}', ' ', '\t']).strip_prefix('#') else { continue };
-        let [word, value] =
-            comment.split([' ', '\t', ':', '=']).filter(|word| !word.is_empty()).collect::<Vec<_>>()[..]
-        else {
-            continue;
+        let Some((_, comment)) = line.split_once('#') else { continue };
+        let is_keyword = |word: &str| ["points", "point"].iter().any(|known| word.eq_ignore_ascii_case(known));
+        let is_number = |word: &str| word.starts_with(|letter: char| letter.is_ascii_digit());
+        let value = match comment.split([' ', '\t', ':', '=']).filter(|word| !word.is_empty()).collect::<Vec<_>>()[..] {
+            [word, value] if is_keyword(word) => value,
+            [word, value, ..] if is_keyword(word) && is_number(value) => value,
+            [value, word, ..] if is_keyword(word) && is_number(value) => value,
+            _ => continue,
         };
-        if !word.eq_ignore_ascii_case("points") {
-            continue;
-        }
         let Some(points) = parse_decimal(value, Points::PLACES).filter(|points| *points <= MOST_POINTS * Points::ONE.0)
         else {
             return mistake(format_args!(
@@ -164,12 +170,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn points_are_a_comment_of_two_words() {
+    fn points_are_the_beginning_of_a_comment() {
         for (text, points) in [
             ("nodes 1\n", Some("1")),
             ("# The claim.\n# points 2.5\r\n", Some("2.5")),
             ("\u{feff}#Points: 0\n", Some("0")),
             ("# points of failure are many\n", Some("1")),
+            ("nodes 1 # points 5\n", Some("5")),
+            ("# 4 points\n", Some("4")),
+            ("# points 4 (bonus)\n", Some("4")),
             ("# points two\n", None),
             ("# points -1\n", None),
             ("# points 1\n# points 1\n", None),

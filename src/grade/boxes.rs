@@ -15,7 +15,8 @@ use crate::base::{NodeName, SystemError};
 use crate::cluster::Confinement;
 use crate::grade::files::{FileList, give_to_program, make_folder_for_program};
 use crate::node::{
-    DATA_FOLDER, ExceededLimit, ResourceLimits, Sandbox, SandboxFolders, SandboxReport, is_disk_full, limit_folder,
+    DATA_FOLDER, ExceededLimit, ResourceLimits, Sandbox, SandboxFolders, SandboxReport, TURN_SECONDS, is_disk_full,
+    limit_folder,
 };
 
 /// The path of the copy within a box. It is equal in all runs, because programs write it into their logs.
@@ -24,8 +25,6 @@ const SUBMISSION: &str = "/submission";
 const DATA: &str = "/data";
 /// The name of the copy within the folder of a node.
 pub(super) const COPY: &str = "copy";
-/// The variable that tells a supervisor after how many seconds of processor time a thread counts as an endless loop.
-const TURN_SECONDS: &str = "SPLITBRAIN_TURN_SECONDS";
 
 /// What all boxes of a course have in common.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -86,7 +85,7 @@ impl Boxes {
 
     /// Returns why a box was refused, or the limit that a program has gone over. The watch may have missed a full
     /// folder or a long log at the very end, so both are measured again.
-    pub fn report(&self) -> Option<SandboxReport> {
+    pub fn first_violation(&self) -> Option<SandboxReport> {
         let of_box = |folder: &PathBuf| {
             let has_long_log =
                 folder.join("log").metadata().is_ok_and(|log| log.len() > self.rules.limits.output_bytes);
@@ -135,6 +134,7 @@ impl Confinement for Boxes {
 
 /// Returns the words that run the words after them in a box.
 pub(super) fn sandbox_command(sandbox: &Sandbox) -> io::Result<Vec<OsString>> {
+    // The parent is 0 for none: the box ends with the guard or the job that has started it.
     let words = ["/proc/self/exe", "node", "--parent", "0", "sandbox", &serde_json::to_string(sandbox)?, "--"];
     Ok(words.map(OsString::from).to_vec())
 }

@@ -5,7 +5,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{OnceLock, mpsc};
 use std::{env, fs, thread};
@@ -18,12 +17,12 @@ use crate::cluster::Interruption;
 use crate::golden::{ChildProcesses, end_in_words};
 use crate::grade::assignment::{GradeError, GradedScript, mistake};
 use crate::grade::boxes::BoxRules;
-use crate::grade::files::FileList;
+use crate::grade::files::{FileList, only_folder_in};
 use crate::grade::job::{Job, Task, grade_of_listing};
 use crate::grade::marks::{Gradebook, RunGrade, ScriptMarks, SubmissionMarks};
 use crate::grade::reports::{course_files, submission_files};
 use crate::grade::results::{BUILD_LOG, EarlierResults, ResultFolder, SAVED};
-use crate::node::SYSTEM_FOLDERS;
+use crate::node::{SYSTEM_FOLDERS, node_command};
 
 /// What is graded, and how.
 #[derive(Clone, Debug)]
@@ -56,6 +55,8 @@ pub enum GradingEvent<'a> {
     },
     /// A submission has all of its marks, and its reports are written.
     Submission(&'a SubmissionMarks),
+    /// The reports of the course are written, without these submissions that were graded earlier.
+    LeftOut(&'a [String]),
 }
 
 /// A submission while it is graded.
@@ -77,31 +78,39 @@ pub fn grade(
     interruption: &Interruption,
     listener: &mut dyn FnMut(GradingEvent<'_>),
 ) -> Result<Option<Gradebook>, GradeError> {
-    let submissions = name_submissions(&course.submissions)?;
+    let submissions = name_submissions(course)?;
     let temporary = tempfile::tempdir().and_then(|folder| Ok((folder.path().canonicalize()?, folder)));
     let (temporary, _folder) = temporary.map_err(SystemError::while_trying(|| "make a temporary folder".to_owned()))?;
     let _removal = interruption.remove_at_exit(&temporary, "/proc/self/exe".into());
     let mut starter = JobStarter { rules: course.rules.clone(), temporary, processes: ChildProcesses::default() };
     let processes = starter.processes.clone();
     interruption.on_signal(move |_| processes.terminate());
-    starter.test_box(&course.scripts)?;
+    starter.test_box(course)?;
     let results = ResultFolder::open(&course.results, course.earlier)?;
     let hidden = submissions.iter().map(|submission| submission.folder.clone());
     starter.rules.hidden.extend(hidden.chain([results.path.clone(), starter.temporary.clone()]));
-    let conditions = course.scripts.iter().map(|script| conditions_of(course, script)).collect();
-    let grading = Grading { course, submissions, conditions, starter, results, interruption };
+    let inputs = course.scripts.iter().map(|script| inputs_hash(course, script)).collect();
+    let grading = Grading { course, submissions, inputs, starter, results, interruption };
     let book = grading.grade_all(listener)?;
     if interruption.happened() {
         return Ok(None);
     }
     grading.results.write("", course_files(&book))?;
+    let is_left_out = |name: &String| book.submissions.iter().all(|marks| marks.name != *name);
+    let left_out: Vec<_> = grading.results.saved_submissions().into_iter().filter(is_left_out).collect();
+    if !left_out.is_empty() {
+        listener(GradingEvent::LeftOut(&left_out));
+    }
     Ok(Some(book))
 }
 
-fn name_submissions(folders: &[PathBuf]) -> Result<Vec<Submission>, GradeError> {
+fn name_submissions(course: &Course) -> Result<Vec<Submission>, GradeError> {
     let reports = course_files(&Gradebook::default());
     let mut names: BTreeSet<_> = reports.iter().map(|(name, _)| *name).chain([SAVED]).map(str::to_owned).collect();
-    let named = folders.iter().map(|given| {
+    // `--out class/grades class/*` names the results too, from the second time on.
+    let results = course.results.canonicalize().ok();
+    let given = course.submissions.iter().filter(|given| results.is_none() || given.canonicalize().ok() != results);
+    let named = given.map(|given| {
         let Some(folder) = given.canonicalize().ok().filter(|folder| folder.is_dir()) else {
             let hint =
                 if given.exists() { "unpack each archive into a folder of its own" } else { "each submission is one" };
@@ -114,31 +123,48 @@ fn name_submissions(folders: &[PathBuf]) -> Result<Vec<Submission>, GradeError> 
                 given.display()
             ));
         }
+        let folder = only_folder_in(&folder).filter(|inner| !is_named_by(course, inner)).unwrap_or(folder);
         Ok(Submission { name, folder, hash: OnceLock::new(), built: OnceLock::new() })
     });
     named.collect()
 }
 
+/// Returns whether a script or the build has the name of this folder, and so expects the program within it.
+fn is_named_by(course: &Course, folder: &Path) -> bool {
+    let name = folder.file_name().unwrap_or_default().to_string_lossy();
+    let commands = course.scripts.iter().map(|script| &script.text).chain(&course.build);
+    let is_part_of_name = |letter: char| letter.is_alphanumeric() || "-_".contains(letter);
+    commands.flat_map(|text| text.split(|letter| !is_part_of_name(letter))).any(|word| word == name)
+}
+
 /// Returns a hash of all that decides the grade of a script's run, besides the submission and the seed.
-fn conditions_of(course: &Course, script: &GradedScript) -> u128 {
+fn inputs_hash(course: &Course, script: &GradedScript) -> u128 {
     let golden =
         script.golden.as_ref().map(|golden| FileList::of(golden, &[]).ok().and_then(|files| files.hash().ok()));
     let BoxRules { is_on, limits, shared, hidden: _ } = &course.rules;
     // Points are no part of it: a change of them needs no run.
     let commands: Vec<_> = script.text.lines().filter(|line| !line.starts_with('#')).collect();
-    let conditions = (env!("CARGO_PKG_VERSION"), commands, golden, &course.build, is_on, limits, shared);
-    xxh3_128(format!("{conditions:?}").as_bytes())
+    let inputs = (env!("CARGO_PKG_VERSION"), commands, golden, &course.build, is_on, limits, shared);
+    xxh3_128(format!("{inputs:?}").as_bytes())
 }
 
 /// A course while it is graded.
 struct Grading<'c> {
     course: &'c Course,
     submissions: Vec<Submission>,
-    /// The [conditions](conditions_of) of each script.
-    conditions: Vec<u128>,
+    /// The [`inputs_hash`] of each script.
+    inputs: Vec<u128>,
     starter: JobStarter,
     results: ResultFolder,
     interruption: &'c Interruption,
+}
+
+/// A run: the indexes of its submission and its script, and its seed.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct RunId {
+    submission: usize,
+    script: usize,
+    seed: u64,
 }
 
 /// A grade, and whether it was saved before.
@@ -146,30 +172,31 @@ type ResumedGrade = (RunGrade, bool);
 
 impl Grading<'_> {
     fn grade_all(&self, listener: &mut dyn FnMut(GradingEvent<'_>)) -> Result<Gradebook, SystemError> {
-        // Runs are numbered by submission, then by script, then by seed.
-        let of_submission = self.course.scripts.len() * self.course.seeds.len();
-        let (next, count) = (AtomicUsize::new(0), of_submission * self.submissions.len());
-        let (sender, graded) = mpsc::channel();
+        let runs = self.runs();
+        let runs_per_submission = self.course.scripts.len() * self.course.seeds.len();
+        let (next, (sender, graded)) = (AtomicUsize::new(0), mpsc::channel());
         thread::scope(|scope| {
-            for worker in 0..self.course.jobs.get().min(count) {
-                let (sender, next) = (sender.clone(), &next);
+            for worker in 0..self.course.jobs.get().min(runs.len()) {
+                let (sender, next, runs) = (sender.clone(), &next, &runs);
                 scope.spawn(move || {
-                    let numbers = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-                    let numbers = numbers.take_while(|number| *number < count && !self.interruption.happened());
-                    // A worker ends when nobody takes its grades any more.
-                    numbers
-                        .into_iter()
-                        .try_for_each(|number| sender.send((number, self.grade_run(number, worker))).ok())
+                    while let Some(run) = runs.get(next.fetch_add(1, Ordering::Relaxed)) {
+                        // Sending fails when nobody takes grades any more.
+                        if self.interruption.happened() || sender.send((*run, self.grade_run(*run, worker))).is_err() {
+                            break;
+                        }
+                    }
                 });
             }
             drop(sender);
-            let (mut book, mut grades) = (Gradebook::default(), BTreeMap::new());
-            for (number, result) in graded {
+            let (mut book, mut grades) = (Gradebook::default(), vec![BTreeMap::new(); self.submissions.len()]);
+            for (run, result) in graded {
                 let Some((grade, is_resumed)) = result? else { continue };
-                grades.insert(number, grade);
+                grades[run.submission].insert(run, grade);
                 listener(GradingEvent::Run { is_resumed });
-                while grades.range(..(book.submissions.len() + 1) * of_submission).count() == of_submission {
-                    let marks = self.conclude(book.submissions.len(), &mut grades)?;
+                while let Some(next) = grades.get(book.submissions.len())
+                    && next.len() == runs_per_submission
+                {
+                    let marks = self.finish_submission(book.submissions.len(), next)?;
                     listener(GradingEvent::Submission(&marks));
                     book.submissions.push(marks);
                 }
@@ -178,29 +205,50 @@ impl Grading<'_> {
         })
     }
 
-    /// Takes the first grades, which are those of a submission, and writes its reports.
-    fn conclude(&self, index: usize, grades: &mut BTreeMap<usize, RunGrade>) -> Result<SubmissionMarks, SystemError> {
-        let scripts = self.course.scripts.iter().map(|script| {
-            let runs = self.course.seeds.iter().filter_map(|seed| Some((*seed, grades.pop_first()?.1)));
-            ScriptMarks { name: script.name.clone(), points: script.points, runs: runs.collect() }
+    /// Returns all runs, in the order in which they begin.
+    fn runs(&self) -> Vec<RunId> {
+        let mut runs = Vec::new();
+        for submission in 0..self.submissions.len() {
+            for script in 0..self.course.scripts.len() {
+                runs.extend(self.course.seeds.iter().map(|seed| RunId { submission, script, seed: *seed }));
+            }
+        }
+        runs
+    }
+
+    /// Returns the marks of a submission that has all of its grades, and writes its reports.
+    fn finish_submission(
+        &self,
+        index: usize,
+        grades: &BTreeMap<RunId, RunGrade>,
+    ) -> Result<SubmissionMarks, SystemError> {
+        let scripts = self.course.scripts.iter().enumerate().map(|(position, script)| {
+            let grade =
+                |seed: &u64| (*seed, grades[&RunId { submission: index, script: position, seed: *seed }].clone());
+            ScriptMarks {
+                name: script.name.clone(),
+                points: script.points,
+                runs: self.course.seeds.iter().map(grade).collect(),
+            }
         });
         let marks = SubmissionMarks { name: self.submissions[index].name.clone(), scripts: scripts.collect() };
         // An error is ignored: there may have been no build, and the whole temporary folder is removed in the end.
         let _ = fs::remove_dir_all(self.built_folder(index));
+        let current = grades.keys().map(|run| Path::new(&marks.name).join(self.evidence_of(*run))).collect();
+        self.results.forget_all_but(&marks.name, &current);
         self.results.write(&marks.name, submission_files(&marks))?;
         Ok(marks)
     }
 
-    /// Returns the grade of the run with this number; `None` if a signal has interrupted it.
-    fn grade_run(&self, number: usize, worker: usize) -> Result<Option<ResumedGrade>, SystemError> {
-        let Course { scripts, seeds, .. } = self.course;
-        let (index, script) = (number / seeds.len() / scripts.len(), number / seeds.len() % scripts.len());
-        let (submission, seed) = (&self.submissions[index], seeds[number % seeds.len()]);
+    /// Returns the grade of a run; `None` if a signal has interrupted the run.
+    fn grade_run(&self, run: RunId, worker: usize) -> Result<Option<ResumedGrade>, SystemError> {
+        let RunId { submission: index, script, seed } = run;
+        let (scripts, submission) = (&self.course.scripts, &self.submissions[index]);
         let hash = match submission.hash.get_or_init(|| self.hash_of(submission)) {
-            Ok(hash) => format!("{hash:032x}{:032x}", self.conditions[script]),
+            Ok(hash) => format!("{hash:032x}{:032x}", self.inputs[script]),
             Err(grade) => return Ok(Some((grade.clone(), false))),
         };
-        let evidence = Path::new(&scripts[script].name).join(format!("seed-{seed}"));
+        let evidence = self.evidence_of(run);
         let run = Path::new(&submission.name).join(&evidence);
         if let Some(grade) = self.results.saved_grade(&run, &hash) {
             return Ok(Some((grade, true)));
@@ -221,9 +269,15 @@ impl Grading<'_> {
         Ok(Some((grade, false)))
     }
 
+    /// Returns the folder for the evidence of a run, below that of its submission.
+    fn evidence_of(&self, run: RunId) -> PathBuf {
+        Path::new(&self.course.scripts[run.script].name).join(format!("seed-{}", run.seed))
+    }
+
     fn hash_of(&self, submission: &Submission) -> Result<u128, RunGrade> {
         let files = FileList::of(&submission.folder, &self.starter.rules.hidden);
-        files.and_then(|files| Ok(files.hash()?)).map_err(|error| grade_of_listing(&error))
+        let ages = |files: &FileList| if self.course.build.is_some() { files.hash_of_ages() } else { 0 };
+        files.and_then(|files| Ok(files.hash()? ^ ages(&files))).map_err(|error| grade_of_listing(&error))
     }
 
     fn build(&self, index: usize, worker: usize) -> Result<PathBuf, RunGrade> {
@@ -263,8 +317,9 @@ impl JobStarter {
             let job = Job { parent, worker, rules, submission, scratch: scratch.path().to_owned(), task };
             let written = serde_json::to_vec(&job).map_err(Into::into).and_then(|text| fs::write(&file, text));
             written.map_err(SystemError::while_trying(|| "write into the temporary folder".to_owned()))?;
-            let mut command = Command::new("/proc/self/exe");
-            command.args(["node", "--parent", "0", "grade"]).arg(file).current_dir(scratch.path());
+            // The job follows its parent by itself, so that it can end its boxes first.
+            let mut command = node_command("/proc/self/exe", 0);
+            command.arg("grade").arg(file).current_dir(scratch.path());
             let (end, output) = self.processes.output_of(command, "a job")?;
             Ok(serde_json::from_str(&output)
                 .unwrap_or_else(|_| RunGrade::NotGraded { reason: format!("the run {}", end_in_words(end)) }))
@@ -277,8 +332,8 @@ impl JobStarter {
             .map_err(SystemError::while_trying(|| "make a temporary folder".to_owned()))
     }
 
-    /// Checks that this machine has boxes, and that these have the programs which the scripts name.
-    fn test_box(&self, scripts: &[GradedScript]) -> Result<(), GradeError> {
+    /// Checks that this machine has boxes, and that these have the programs which the scripts and the build name.
+    fn test_box(&self, course: &Course) -> Result<(), GradeError> {
         let succeeds = |command: String| {
             let (empty, results) = (self.new_folder()?, self.new_folder()?);
             let task = Task::Build { command, built: results.path().join("built"), log: results.path().join("log") };
@@ -294,7 +349,10 @@ impl JobStarter {
             }
         };
         succeeds("true".to_owned())?;
-        let programs: BTreeSet<_> = scripts.iter().flat_map(|script| &script.programs).collect();
+        let is_name = |word: &&str| word.chars().all(|letter| letter.is_alphanumeric() || "+-._/".contains(letter));
+        let builder = course.build.as_ref().and_then(|build| build.split_whitespace().next()).filter(is_name);
+        let programs = course.scripts.iter().flat_map(|script| &script.programs).map(String::as_str);
+        let programs: BTreeSet<_> = programs.chain(builder).collect();
         // Any other program is a file of the submission.
         for program in programs.into_iter().filter(|program| program.starts_with('/') || !program.contains('/')) {
             if !succeeds(format!("command -v {}", shell_word(Path::new(program))))? {
@@ -320,8 +378,6 @@ fn missing_program(program: &str) -> String {
                 file.display()
             )
         }
-        None => format!(
-            "the scripts run `{program}`, which is not installed; a file of the submission is written ./{program}"
-        ),
+        None => format!("`{program}` is not installed; a file of the submission is written ./{program}"),
     }
 }

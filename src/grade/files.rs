@@ -8,7 +8,7 @@ use std::os::unix::fs::{PermissionsExt as _, lchown, symlink};
 use std::path::{Path, PathBuf};
 
 use rustix::process::geteuid;
-use xxhash_rust::xxh3::Xxh3;
+use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
 use crate::node::NOBODY;
 
@@ -79,6 +79,15 @@ impl FileList {
         Ok(hash.digest128())
     }
 
+    /// Returns a hash of the order of the files by their last change, from which `make` decides what to build.
+    pub fn hash_of_ages(&self) -> u128 {
+        let mut files: Vec<_> = self.entries.iter().filter(|(_, metadata)| metadata.is_file()).collect();
+        files.sort_by_key(|(_, metadata)| metadata.modified().ok());
+        let is_older = |pair: &[&(PathBuf, Metadata)]| pair[0].1.modified().ok() < pair[1].1.modified().ok();
+        let order: Vec<_> = files.windows(2).map(|pair| (&pair[0].0, is_older(pair))).collect();
+        xxh3_128(format!("{order:?}").as_bytes())
+    }
+
     /// Copies everything into a new folder, which a program in a box may change.
     pub fn copy_to(&self, folder: &Path) -> io::Result<()> {
         make_folder_for_program(folder)?;
@@ -103,6 +112,19 @@ impl FileList {
     }
 }
 
+/// Returns the folder within a folder that has nothing else, as many archives do. Hidden files and those that macOS adds
+/// do not count.
+pub(super) fn only_folder_in(folder: &Path) -> Option<PathBuf> {
+    let counts = |entry: &fs::DirEntry| {
+        !entry.file_name().as_encoded_bytes().starts_with(b".") && entry.file_name() != "__MACOSX"
+    };
+    match &fs::read_dir(folder).ok()?.flatten().filter(counts).collect::<Vec<_>>()[..] {
+        // The type of a link is not that of its target, so this never leads out of the submission.
+        [only] if only.file_type().ok()?.is_dir() => Some(only.path()).filter(|path| path.to_str().is_some()),
+        _ => None,
+    }
+}
+
 /// Returns the permissions of a copy. Of the original's only that to execute counts.
 fn mode_of(metadata: &Metadata) -> u32 {
     if metadata.is_dir() || metadata.permissions().mode() & 0o111 != 0 { 0o755 } else { 0o644 }
@@ -114,7 +136,7 @@ pub(super) fn make_folder_for_program(folder: &Path) -> io::Result<()> {
     give_to_program(folder)
 }
 
-/// Makes a file that of the user as which programs run in a box.
+/// Makes the user of the boxes the owner of a file, if this process is root.
 pub(super) fn give_to_program(path: &Path) -> io::Result<()> {
     if geteuid().is_root() { lchown(path, Some(NOBODY), Some(NOBODY)) } else { Ok(()) }
 }

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::traceback::exception_in_file;
 use crate::base::{NodeName, SystemError, Verdict, beginning};
 use crate::cluster::{Interruption, Orphans, Processes, TimeMode, fix_environment, keep_to_processor};
 use crate::diagram::{Diagram, View, page, read_diagram, visible};
@@ -21,7 +22,7 @@ use crate::golden::{TakenSnapshots, end_in_words, first_difference_from};
 use crate::grade::assignment::{GradedScript, parse};
 use crate::grade::boxes::{BoxRules, Boxes, COPY, sandbox_command};
 use crate::grade::files::{FileList, ListError};
-use crate::grade::marks::RunGrade;
+use crate::grade::marks::{PAGE_FILE, RunGrade, SCRIPT_FILE};
 use crate::grade::reason::reason;
 use crate::node::{ExceededLimit, ResourceLimits, Sandbox, SandboxReport, enter_own_mounts, follow_parent};
 use crate::trace::{Event, EventHeader, Memory, NodeEvent, Observer, Sink, TraceLines};
@@ -46,7 +47,7 @@ const KEPT_BYTES: u64 = 256 << 10;
 const DRAWN_BYTES: u64 = 64 << 20;
 
 /// The files of a run that has failed, besides a log for each node.
-pub(super) const EVIDENCE: [&str; 3] = ["script.txt", "output.txt", "run.html"];
+pub(super) const EVIDENCE: [&str; 3] = [SCRIPT_FILE, "output.txt", PAGE_FILE];
 
 /// What a process of `master grade` has to do.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -77,8 +78,10 @@ pub(super) enum Task {
 #[must_use]
 pub fn do_job(file: &Path) -> Option<String> {
     let job = fs::read(file).and_then(|text| Ok(serde_json::from_slice::<Job>(&text)?));
-    let grade = job.map_err(SystemError::while_trying(|| "read a job".to_owned())).and_then(|job| job.grade());
-    let grade = grade.unwrap_or_else(|error| Some(RunGrade::NotGraded { reason: error.to_string() }))?;
+    let grade = match job.map_err(SystemError::while_trying(|| "read a job".to_owned())).and_then(|job| job.grade()) {
+        Ok(grade) => grade?,
+        Err(error) => RunGrade::NotGraded { reason: error.to_string() },
+    };
     Some(serde_json::json!(grade).to_string())
 }
 
@@ -104,7 +107,7 @@ impl Job {
             }
             Task::Run { script, seed, results, evidence } => {
                 let boxes = Rc::new(Boxes::new(rules, submission, folder));
-                let Some(run) = GradedRun::of(script, *seed, boxes, &self.scratch)? else { return Ok(None) };
+                let Some(run) = GradedRun::execute(script, *seed, boxes, &self.scratch)? else { return Ok(None) };
                 let mut grade = run.grade()?;
                 if let RunGrade::Failed { evidence: saved, reason } = &mut grade {
                     let attempt = || format!("write into {}", evidence.display());
@@ -144,7 +147,7 @@ fn build(boxes: &Boxes, command: &str, (built, saved_log): (&Path, &Path)) -> io
     fix_environment(&mut shell);
     shell.args(&words[1..]).args(["sh", "-c", command]).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
     let (end, log) = (shell.status()?, beginning_of(&folder.join("log")));
-    let grade = match boxes.report() {
+    let grade = match boxes.first_violation() {
         Some(report) => grade_of_report(report, "the build", &BUILD_LIMITS),
         None if !end.success() => {
             failed(&failed_build(end, &log.replace(&format!("{}/", folder.join(COPY).display()), "")))
@@ -161,8 +164,11 @@ fn build(boxes: &Boxes, command: &str, (built, saved_log): (&Path, &Path)) -> io
 
 /// Returns why a build has failed: its first line about an error, or else its last line.
 fn failed_build(end: ExitStatus, log: &str) -> String {
-    let error = log.lines().find(|line| line.to_lowercase().contains("error"));
-    let line = error.or_else(|| log.lines().rfind(|line| !line.trim().is_empty()));
+    let is_error =
+        |line: &&str| ["error:", "error[", "undefined"].iter().any(|sign| line.to_lowercase().contains(sign));
+    // The last line of `make` only says that a command has failed.
+    let says_something = |line: &&str| !line.trim().is_empty() && !line.contains("] Error ");
+    let line = log.lines().find(is_error).or_else(|| log.lines().rfind(says_something));
     format!("the build {}{}", end_in_words(end), line.map(|line| format!(": {}", line.trim())).unwrap_or_default())
 }
 
@@ -191,7 +197,12 @@ struct GradedRun<'j> {
 
 impl<'j> GradedRun<'j> {
     /// Runs a script. Returns `None` if a signal has interrupted the run.
-    fn of(script: &'j GradedScript, seed: u64, boxes: Rc<Boxes>, scratch: &Path) -> Result<Option<Self>, SystemError> {
+    fn execute(
+        script: &'j GradedScript,
+        seed: u64,
+        boxes: Rc<Boxes>,
+        scratch: &Path,
+    ) -> Result<Option<Self>, SystemError> {
         let parsed = parse(&format!("{}.txt", script.name), &script.text).expect("the script was parsed before");
         let (interruption, limits) = (Interruption::listen()?, boxes.rules.limits);
         let step_limit = Duration::from_secs(STEP_FACTOR * limits.processor_seconds);
@@ -232,7 +243,7 @@ impl<'j> GradedRun<'j> {
     fn grade(&self) -> Result<RunGrade, SystemError> {
         let sent_too_much = self.output.is_over().then_some(SandboxReport::Exceeded(ExceededLimit::Output));
         // Which of several servers is the first to be found over a limit depends on the machine, so none is named.
-        if let Some(report) = self.boxes.report().into_iter().chain(sent_too_much).min() {
+        if let Some(report) = self.boxes.first_violation().into_iter().chain(sent_too_much).min() {
             return Ok(grade_of_report(report, "a server", &self.boxes.rules.limits));
         }
         match self.outcome.verdict {
@@ -247,8 +258,11 @@ impl<'j> GradedRun<'j> {
                 Ok(RunGrade::NotGraded { reason: self.without_paths(reason.unwrap_or_default()) })
             }
             Verdict::Failed | Verdict::NodeFault | Verdict::Undecided => {
-                let logs = self.logs().into_iter().filter_map(|(name, log)| Some((name.parse().ok()?, log))).collect();
-                Ok(failed(&self.without_paths(&reason(&self.outcome, &self.diagram()?, &logs))))
+                let exception = |(name, folder): (String, PathBuf)| {
+                    Some((name.parse().ok()?, exception_in_file(&folder.join("log"))?))
+                };
+                let exceptions = self.boxes.folders().into_iter().filter_map(exception).collect();
+                Ok(failed(&self.without_paths(&reason(&self.outcome, &self.diagram()?, &exceptions))))
             }
         }
     }
@@ -282,7 +296,7 @@ impl<'j> GradedRun<'j> {
         let mut diagram = if is_drawn { self.diagram().map_err(io::Error::other)? } else { Diagram::default() };
         diagram.missing = diagram.missing.or((!is_drawn).then(|| "the run is too long to be drawn".to_owned()));
         // A server that the box has ended seems to have died by itself, and the trace does not have the limit.
-        if self.boxes.report().is_some() || self.output.is_over() {
+        if self.boxes.first_violation().is_some() || self.output.is_over() {
             diagram.findings.clear();
         }
         diagram.failed_test = Some(reason.to_owned());

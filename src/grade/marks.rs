@@ -9,6 +9,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::decimal;
 
+/// The names of the script and of the page in the evidence of a run that has failed.
+pub(super) const SCRIPT_FILE: &str = "script.txt";
+pub(super) const PAGE_FILE: &str = "run.html";
+
 /// The marks of all submissions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Gradebook {

@@ -4,20 +4,27 @@ use std::collections::BTreeMap;
 
 use crate::base::NodeName;
 use crate::base::traceback::exception_in;
-use crate::diagram::{Diagram, DrawnOperation, Fate, TimePoint, TimedOutcome};
+use crate::diagram::{Diagram, DrawnMessage, DrawnOperation, Fate, TimePoint, TimedOutcome};
 use crate::experiment::{ScriptOutcome, names_a_cause};
 
-/// Returns why a run has not passed. `logs` has the standard error of each node.
-pub(super) fn reason(outcome: &ScriptOutcome, diagram: &Diagram, logs: &BTreeMap<NodeName, String>) -> String {
+/// What a failed start says, each with what the student has to do. Archives from Windows cause both.
+const REMEDIES: [(&str, &str); 2] = [
+    ("to pass options in shebang lines", "the program's lines end with CRLF; save it with LF"),
+    ("Permission denied (os error 13)", "make the program executable with `chmod +x`"),
+];
+
+/// Returns why a run has not passed. `exceptions` has the first one in the log of each node.
+pub(super) fn reason(outcome: &ScriptOutcome, diagram: &Diagram, exceptions: &BTreeMap<NodeName, String>) -> String {
     let Some(finding) = diagram.findings.first() else {
         return format!("no verdict: {}", diagram.undecided.as_deref().unwrap_or("a check could not be decided"));
     };
     let (headline, is_stop) = (finding.headline(diagram), finding.line.is_none());
-    let exception = first_exception(diagram, logs).filter(|(moment, ..)| is_stop || *moment <= finding.moment);
-    if let Some((moment, node, exception)) = exception {
+    let is_before = |raised: &Raised<'_>| is_stop || raised.moment.is_some_and(|moment| moment <= finding.moment);
+    if let Some(raised @ Raised { node, text: exception, .. }) = first_exception(diagram, exceptions).filter(is_before)
+    {
         // A program may print an exception that it has handled, so the line also says what came of it.
-        let effect = match unanswered(diagram, Some((node, moment))) {
-            Some((_, operation)) => format!("did not answer `{}`", kind_of(operation)),
+        let effect = match left_open_by(diagram, &raised) {
+            Some(operation) => format!("did not answer `{}`", kind_of(operation)),
             None if is_stop && headline.starts_with(&format!("{node}: it died")) => "ended".to_owned(),
             None => return format!("{headline}; {node} wrote {exception}"),
         };
@@ -31,9 +38,13 @@ pub(super) fn reason(outcome: &ScriptOutcome, diagram: &Diagram, logs: &BTreeMap
         return hint.split_once(": {").map_or(hint, |(words, _)| words).to_owned();
     }
     if let Some(loss) = finding.unrepaired_loss(diagram) {
+        // No program can send anything across a cut that the script has left.
+        if diagram.faults.iter().any(|fault| fault.kind == "cut" && fault.ended.is_none()) {
+            return format!("{headline}; the script never heals a cut");
+        }
         return format!("{headline}; {loss}");
     }
-    match unanswered(diagram, None).filter(|(_, operation)| operation.begun <= finding.wrong_moment(diagram)) {
+    match unanswered_without_fault(diagram).filter(|(_, operation)| operation.begun <= finding.wrong_moment(diagram)) {
         Some((node, operation)) => {
             format!("{node} did not answer `{}` at {} s; {headline}", operation.text, operation.begun.at)
         }
@@ -45,6 +56,10 @@ pub(super) fn reason(outcome: &ScriptOutcome, diagram: &Diagram, logs: &BTreeMap
 /// which has what a shell or a runtime says.
 fn stop_in_words(reason: &str) -> String {
     let first = reason.lines().next().unwrap_or_default().replacen(": it ", " ", 1);
+    let remedy = REMEDIES.iter().find(|(symptom, _)| reason.contains(symptom));
+    if let Some((_, remedy)) = remedy {
+        return format!("{first}; {remedy}");
+    }
     let last_words = reason.lines().filter_map(|line| line.strip_prefix("  | ")).rfind(|line| !line.trim().is_empty());
     match last_words.filter(|words| first.contains(" died") && !first.contains(words.trim())) {
         Some(words) => format!("{first}; its last line: {}", words.trim()),
@@ -52,44 +67,57 @@ fn stop_in_words(reason: &str) -> String {
     }
 }
 
-/// Returns the first exception that a node has written, with the moment of its step.
-fn first_exception(diagram: &Diagram, logs: &BTreeMap<NodeName, String>) -> Option<(TimePoint, NodeName, String)> {
-    let of_node = |(node, log): (&NodeName, &String)| {
-        let exception = exception_in(log)?;
-        let mut steps = diagram.steps.iter().filter(|step| step.node == *node);
-        // The trace has no step in which a node dies, so that exception comes after all of its steps.
-        let end = TimePoint { event: u64::MAX, at: diagram.end };
-        Some((steps.find(|step| exception_in(&step.log).is_some()).map_or(end, |step| step.moment), *node, exception))
-    };
-    logs.iter().filter_map(of_node).min()
+/// An exception that a node has written.
+struct Raised<'e> {
+    node: NodeName,
+    /// The moment of its step. `None` if the node died in that step, which the trace then does not have.
+    moment: Option<TimePoint>,
+    text: &'e str,
 }
 
-/// Returns the first operation that a server did not answer although no fault was in force, with that server. With
-/// `after`, it is the first that this server left open at this moment or later, whatever the faults.
-fn unanswered(diagram: &Diagram, after: Option<(NodeName, TimePoint)>) -> Option<(NodeName, &DrawnOperation)> {
+fn first_exception<'e>(diagram: &Diagram, exceptions: &'e BTreeMap<NodeName, String>) -> Option<Raised<'e>> {
+    let raised = exceptions.iter().map(|(node, text)| {
+        let step = diagram.steps.iter().find(|step| step.node == *node && exception_in(&step.log).is_some());
+        Raised { node: *node, moment: step.map(|step| step.moment), text }
+    });
+    raised.min_by_key(|raised| (raised.moment.is_none(), raised.moment))
+}
+
+/// Returns the operations that got no answer, each with its first request.
+fn unanswered(diagram: &Diagram) -> impl Iterator<Item = (&DrawnOperation, &DrawnMessage)> {
     let is_silent = |operation: &&DrawnOperation| {
         operation.outcome == TimedOutcome::Unknown && ["no answer", "ERR_TIMEOUT"].contains(&&*operation.answer)
     };
-    diagram.operations.iter().filter(is_silent).find_map(|operation| {
+    diagram.operations.iter().filter(is_silent).filter_map(|operation| {
         let later = &diagram.messages[diagram.messages.partition_point(|message| message.sent < operation.begun)..];
-        let request = later.iter().find(|message| message.from == operation.client)?;
-        let is_open_at = |moment: TimePoint| operation.ended.is_none_or(|ended| ended > moment);
-        let is_meant = match after {
-            // A run that stops leaves other requests open too, but only one is on its way in at that instant.
-            Some((node, moment)) if moment.event == u64::MAX => {
-                request.to == node && request.fate == Fate::Open && is_open_at(moment)
-            }
-            Some((node, moment)) => request.to == node && is_open_at(moment),
-            None => {
-                let is_disturbed = diagram
-                    .faults
-                    .iter()
-                    .any(|fault| fault.ended.is_none_or(|ended| ended > operation.begun) && is_open_at(fault.begun));
-                request.fate == Fate::Arrived && !is_disturbed
-            }
-        };
-        is_meant.then_some((request.to, operation))
+        Some((operation, later.iter().find(|message| message.from == operation.client)?))
     })
+}
+
+/// Returns the first operation that a node has left open at its exception or later.
+fn left_open_by<'d>(diagram: &'d Diagram, raised: &Raised<'_>) -> Option<&'d DrawnOperation> {
+    let mut of_node = unanswered(diagram).filter(|(_, request)| request.to == raised.node);
+    let found = of_node.find(|(operation, request)| match raised.moment {
+        Some(moment) => is_open_at(operation, moment),
+        // A run that stops leaves other requests open too, but only one is on its way in at that instant.
+        None => request.fate == Fate::Open && operation.ended.is_none(),
+    });
+    found.map(|(operation, _)| operation)
+}
+
+/// Returns the first operation that a server did not answer although no fault was in force, with that server.
+fn unanswered_without_fault(diagram: &Diagram) -> Option<(NodeName, &DrawnOperation)> {
+    let is_disturbed = |operation: &DrawnOperation| {
+        let mut faults = diagram.faults.iter().filter(|fault| is_open_at(operation, fault.begun));
+        faults.any(|fault| fault.ended.is_none_or(|ended| ended > operation.begun))
+    };
+    let found =
+        unanswered(diagram).find(|(operation, request)| request.fate == Fate::Arrived && !is_disturbed(operation));
+    found.map(|(operation, request)| (request.to, operation))
+}
+
+fn is_open_at(operation: &DrawnOperation, moment: TimePoint) -> bool {
+    operation.ended.is_none_or(|ended| ended > moment)
 }
 
 fn kind_of(operation: &DrawnOperation) -> &str {

@@ -2,6 +2,7 @@
 //!
 //! A grade is saved under a hash of all that it depends on. So `--resume` also grades again what has changed.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -90,6 +91,21 @@ impl ResultFolder {
         let _ = folder.ancestors().take(2).try_for_each(fs::remove_dir);
     }
 
+    /// Forgets the runs of a submission that are not among `current`, so that no student gets evidence of an old script.
+    pub fn forget_all_but(&self, submission: &str, current: &BTreeSet<PathBuf>) {
+        for script in names_in(&self.path.join(SAVED).join(submission)) {
+            let below = Path::new(submission).join(script);
+            let runs = names_in(&self.path.join(SAVED).join(&below)).into_iter();
+            let runs = runs.map(|file| below.join(file).with_extension(""));
+            runs.filter(|run| !current.contains(run)).for_each(|run| self.forget(&run));
+        }
+    }
+
+    /// Returns the names of the submissions that have saved grades, and still have their reports.
+    pub fn saved_submissions(&self) -> Vec<String> {
+        names_in(&self.path.join(SAVED)).into_iter().filter(|name| self.path.join(name).is_dir()).collect()
+    }
+
     /// Writes reports into a folder below the results.
     pub fn write(&self, below: &str, files: Vec<(&str, String)>) -> Result<(), SystemError> {
         let folder = self.path.join(below);
@@ -101,4 +117,8 @@ impl ResultFolder {
     fn file_of(&self, run: &Path) -> PathBuf {
         self.path.join(SAVED).join(run).with_extension("json")
     }
+}
+
+fn names_in(folder: &Path) -> BTreeSet<String> {
+    fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.file_name().display().to_string()).collect()
 }

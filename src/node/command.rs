@@ -10,6 +10,10 @@ use std::process::Command;
 /// starts. Programs of users do not get these variables.
 pub const SMALL_ALLOCATOR: [(&str, &str); 2] = [("MIMALLOC_ALLOW_THP", "0"), ("MIMALLOC_ARENA_RESERVE", "65536")];
 
+/// The variable of a supervisor's environment that limits a turn of a thread to so many seconds of processor time. Unlike
+/// wall time, that does not depend on the load of the machine.
+pub const TURN_SECONDS: &str = "SPLITBRAIN_TURN_SECONDS";
+
 /// Returns a command that runs the program `master` as a node process, which ends when the process `parent` ends. The
 /// caller appends the role of the process and the arguments of that role.
 pub fn node_command(master: impl AsRef<OsStr>, parent: u32) -> Command {

@@ -37,7 +37,7 @@ pub mod signals;
 mod step;
 
 pub use addresses::{address_of, behind, in_family, ipv6_of, is_stand_in, recipient, stand_in_for};
-pub use command::{SMALL_ALLOCATOR, node_command};
+pub use command::{SMALL_ALLOCATOR, TURN_SECONDS, node_command};
 pub use descriptors::{receive_descriptors, receive_framed, send_descriptors, send_framed};
 pub use fork_server::{ForkAnswer, ForkRequest, serve_forks};
 pub use guard::{

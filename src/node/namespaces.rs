@@ -170,15 +170,20 @@ pub(super) fn enter_new_namespaces(mut kinds: CloneFlags) -> io::Result<()> {
     }
     unshare(kinds).map_err(|error| while_trying("make namespaces")(error.into()))?;
     if !is_root {
-        // The kernel accepts the map of groups only after `setgroups` is denied.
-        let map = |file: &str, text: String| fs::write(file, text).map_err(while_trying("make a user namespace"));
-        map("/proc/self/setgroups", "deny".to_owned())?;
-        map("/proc/self/uid_map", format!("{user} {user} 1"))?;
-        map("/proc/self/gid_map", format!("{group} {group} 1"))?;
+        keep_ids(user, group)?;
     }
     // Mounts that follow must not appear in the mount namespace of this machine.
     let private = MountPropagationFlags::PRIVATE | MountPropagationFlags::REC;
     mount_change("/", private).map_err(|error| while_trying("separate the mounts")(error.into()))
+}
+
+/// Maps the user and the group that this process had outside of its new user namespace to themselves.
+pub(super) fn keep_ids(user: u32, group: u32) -> io::Result<()> {
+    let map = |file: &str, text: String| fs::write(file, text).map_err(while_trying("make a user namespace"));
+    // The kernel accepts the map of groups only after `setgroups` is denied.
+    map("/proc/self/setgroups", "deny".to_owned())?;
+    map("/proc/self/uid_map", format!("{user} {user} 1"))?;
+    map("/proc/self/gid_map", format!("{group} {group} 1"))
 }
 
 /// Gives this process, and all that it starts, the host name, the private folders and the System V memory of a node.

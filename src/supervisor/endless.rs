@@ -80,7 +80,7 @@ impl Supervisor {
                     call.answered(length.cast_signed()).store(thread)?;
                 }
                 libc::SYS_exit | libc::SYS_exit_group => break,
-                // The end of a call that was left out.
+                // The exit stop of a system call that was skipped.
                 number if number < 0 => {}
                 _ => call.answered(0).store(thread)?,
             }

@@ -19,14 +19,14 @@ use seccompiler::{
 };
 
 use crate::base::{Dice, Draw};
-use crate::node::{give_up_rights, node_command, not_started};
+use crate::node::{TURN_SECONDS, give_up_rights, node_command, not_started};
 use crate::supervisor::calls::{CALLS, CALLS_WITH_NETWORK, Stops};
 use crate::supervisor::process::{Process, is_go};
 use crate::supervisor::program_end::EndRequest;
 use crate::supervisor::state::Supervisor;
 use crate::supervisor::streams::Streams;
 use crate::supervisor::thread::Thread;
-use crate::supervisor::watch::{TURN_SECONDS, Watch};
+use crate::supervisor::watch::Watch;
 
 /// How many bytes a program may write before it has taken its first line. One that writes more writes without end.
 pub(super) const OUTPUT_AT_THE_BEGINNING: usize = 1 << 24;

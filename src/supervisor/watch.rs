@@ -12,10 +12,8 @@ use nix::unistd::Pid;
 
 use crate::base::parse_decimal;
 use crate::base::thread_status::ThreadStatus;
+use crate::node::TURN_SECONDS;
 
-/// The variable of the supervisor's environment that limits a turn to so many seconds of processor time. Unlike wall time,
-/// that does not depend on the load of the machine.
-pub(super) const TURN_SECONDS: &str = "SPLITBRAIN_TURN_SECONDS";
 /// The processor time in which a thread that was over its limit has to print its stack.
 const LAST_TURN_MS: u64 = 200;
 /// How often the watch looks at a thread that runs, and how often it looks whether there is one.

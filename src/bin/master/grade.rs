@@ -47,6 +47,15 @@ pub fn grade(arguments: &GradeArguments) -> Result<Verdict, Failure> {
             printed = print_for_reader(fitted(&summary_line(marks, name_width), &std::io::stdout()) + "\n");
         }
         GradingEvent::Submission(_) => {}
+        GradingEvent::LeftOut(names) => {
+            erase_progress();
+            tell(format_args!(
+                "warning: the reports of the course now lack {} graded earlier, such as {}; name all submissions, of which \
+                 unchanged ones take no time",
+                counted(names.len() as u64, "submission"),
+                names[0]
+            ));
+        }
     })?;
     drop(progress);
     let Some(book) = book else {

@@ -6,19 +6,15 @@
 //! Deliberately missing: answers between servers. The master does not know which of their messages are requests.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
-use std::io::Read as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use serde_json::Value as Json;
 
-use crate::base::traceback::exception_in;
+use crate::base::traceback::exception_in_file;
 use crate::base::{NodeKind, NodeName, Span, Time};
 use crate::cluster::protocol_error::Quoted;
 use crate::machine::Payload;
 
-/// How many bytes at the beginning of a log are searched for an exception.
-const SEARCHED_LOG_BYTES: u64 = 8 * 1024 * 1024;
 /// The most types of messages that are remembered for one sender.
 const MOST_TYPES: usize = 64;
 /// A storm is this many messages of one type from one server within [`STORM_WINDOW`], and at least
@@ -51,7 +47,7 @@ struct ProgramConduct {
     sent_in_window: BTreeMap<String, u64>,
 }
 
-/// The requests of a client that the master is itself.
+/// The requests of a client that the master simulates.
 #[derive(Default)]
 struct CallerRequests {
     /// The type of each request without an answer, by its `msg_id`.
@@ -162,7 +158,7 @@ impl Conduct {
     /// Returns the first exception in the log of each server that has one. This is slow, because it reads the logs.
     pub fn exceptions(&self) -> impl Iterator<Item = (NodeName, Quoted)> {
         self.programs.iter().filter_map(|(server, program)| {
-            let exception = exception_in(&beginning_of(program.log.as_ref()?)?)?;
+            let exception = exception_in_file(program.log.as_ref()?)?;
             Some((*server, Quoted::whole(&exception)))
         })
     }
@@ -173,10 +169,4 @@ impl Conduct {
         let silent = self.programs.iter().filter(|(_, program)| !program.has_sent);
         silent.map(move |(server, program)| (*server, was_asked(program)))
     }
-}
-
-fn beginning_of(log: &Path) -> Option<String> {
-    let mut bytes = Vec::new();
-    File::open(log).ok()?.take(SEARCHED_LOG_BYTES).read_to_end(&mut bytes).ok()?;
-    Some(String::from_utf8_lossy(&bytes).into_owned())
 }

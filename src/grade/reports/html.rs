@@ -6,7 +6,7 @@ use std::path::Path;
 
 use crate::base::counted;
 use crate::diagram::{document, escaped};
-use crate::grade::marks::{Gradebook, Points, ScriptMarks, SubmissionMarks};
+use crate::grade::marks::{Gradebook, PAGE_FILE, Points, ScriptMarks, SubmissionMarks};
 use crate::grade::reports::words::{FailedRuns, NO_GRADE, REPORT, columns, failed_runs, has_passed, sign, total};
 
 const STYLE: &str = include_str!("index.css");
@@ -103,7 +103,7 @@ fn reasons(marks: &SubmissionMarks, script: &str, failures: &[FailedRuns<'_>]) -
 /// Makes HTML a link to the page of a run, if the run has evidence.
 fn linked(content: &str, marks: &SubmissionMarks, evidence: Option<&Path>) -> String {
     let Some(evidence) = evidence else { return content.to_owned() };
-    format!("<a href=\"{}\">{content}</a>", address(&Path::new(&marks.name).join(evidence).join("run.html")))
+    format!("<a href=\"{}\">{content}</a>", address(&Path::new(&marks.name).join(evidence).join(PAGE_FILE)))
 }
 
 fn report_address(marks: &SubmissionMarks) -> String {

@@ -8,16 +8,16 @@ use textwrap::core::display_width;
 
 use crate::base::shell_word;
 use crate::diagram::visible;
-use crate::grade::marks::{RunGrade, ScriptMarks, SubmissionMarks};
+use crate::grade::marks::{RunGrade, SCRIPT_FILE, ScriptMarks, SubmissionMarks};
 use crate::grade::reports::words::{NO_GRADE, NO_GRADE_ADVICE, failed_runs, first_reason, seeds_passed, sign, total};
 
 const EVIDENCE_ADVICE: &str = "\
 Each folder of evidence has:
   run.html     a picture of the run, for a browser
   output.txt   what the script printed
-  NODE.log     the log of each node
+  NODE.log     the log of each node that has written one
   script.txt   the script, with the command of your program
-To repeat a run, copy its evidence into the folder of your program under the path above, and type its command there.";
+To repeat a run, copy all of these results into the folder of your program, and type the command after `repeat:` there.";
 
 const BUILD_ADVICE: &str = "A seed without evidence did not run. If the build failed, its output is in build.log.";
 
@@ -71,5 +71,5 @@ fn script_lines(script: &ScriptMarks) -> Vec<String> {
 fn repeat_command(evidence: &Path, seed: u64) -> String {
     // `master` would take a path that begins with a dash for an option.
     let start = if evidence.to_string_lossy().starts_with('-') { "." } else { "" };
-    format!("master {} --seed {seed}", shell_word(&Path::new(start).join(evidence).join("script.txt")))
+    format!("master {} --seed {seed}", shell_word(&Path::new(start).join(evidence).join(SCRIPT_FILE)))
 }

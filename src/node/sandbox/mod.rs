@@ -38,7 +38,7 @@ use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
 use serde::{Deserialize, Serialize};
 
 use crate::node::guard::{end_like, not_started};
-use crate::node::namespaces::{enter_new_namespaces, start_loopback, while_trying};
+use crate::node::namespaces::{enter_new_namespaces, keep_ids, start_loopback, while_trying};
 use crate::node::process_tree::{adopt_orphans, end_children, exit_status, fork_single_thread};
 
 pub use root::{SYSTEM_FOLDERS, SandboxFolders};
@@ -121,14 +121,14 @@ fn start_first_process(sandbox: &Sandbox, words: &[String], report: &File) -> io
         Fork::Parent(first) => Pid::from_raw(first),
     };
     drop(sender);
-    leave_streams(&null)?;
+    close_stdin_and_stdout(&null)?;
     exit_status(first, WaitOptions::empty())?;
     let mut raw = [0; 4];
     Ok(ExitStatus::from_raw(status.read_exact(&mut raw).map_or(libc::SIGKILL, |()| i32::from_ne_bytes(raw))))
 }
 
 /// Closes standard input and output, so that the master sees their ends when the program closes them.
-fn leave_streams(null: &File) -> io::Result<()> {
+fn close_stdin_and_stdout(null: &File) -> io::Result<()> {
     dup2_stdin(null)?;
     Ok(dup2_stdout(null)?)
 }
@@ -137,7 +137,7 @@ fn leave_streams(null: &File) -> io::Result<()> {
 fn be_first_process(sandbox: &Sandbox, words: &[String], (report, null): (&File, &File)) -> io::Result<ExitStatus> {
     set_pdeathsig(Signal::SIGKILL)?;
     adopt_orphans()?;
-    sandbox.folders.iter().try_for_each(SandboxFolders::become_root)?;
+    sandbox.folders.iter().try_for_each(SandboxFolders::mount_as_root_folder)?;
     let program = match fork_single_thread()? {
         Fork::Child => {
             let Err(error) = become_program(sandbox, words, report);
@@ -147,7 +147,7 @@ fn be_first_process(sandbox: &Sandbox, words: &[String], (report, null): (&File,
         Fork::Parent(program) => Pid::from_raw(program),
     };
     set_dumpable(false)?;
-    leave_streams(null)?;
+    close_stdin_and_stdout(null)?;
     let status = sandbox.limits.watch(program, &sandbox.working_folder)?.unwrap_or_else(|limit| {
         SandboxReport::Exceeded(limit).write(report);
         ExitStatus::from_raw(libc::SIGKILL)
@@ -180,7 +180,12 @@ fn confine(sandbox: &Sandbox) -> io::Result<()> {
     // The kernel counts processes for each user namespace. Without one, all boxes of root would share their count.
     let is_counted_alone = !geteuid().is_root() || {
         become_nobody().map_err(while_trying("run a program as the user nobody"))?;
-        unshare(CloneFlags::CLONE_NEWUSER).is_ok()
+        let has_namespace = unshare(CloneFlags::CLONE_NEWUSER).is_ok();
+        if has_namespace {
+            // Without a map `seteuid` fails, which `make` calls for each command.
+            keep_ids(NOBODY, NOBODY)?;
+        }
+        has_namespace
     };
     if is_counted_alone {
         // The watch ends the program at its limit, and names that. This one holds until the watch has looked.

@@ -36,7 +36,7 @@ pub struct SandboxFolders {
 impl SandboxFolders {
     /// Makes these folders the root of this process, which must be the first of a new process namespace, and have mounts
     /// of its own.
-    pub(super) fn become_root(&self) -> io::Result<()> {
+    pub(super) fn mount_as_root_folder(&self) -> io::Result<()> {
         // The program may be another user, who has to reach its folders.
         umask(0o022.into());
         self.mount_all().map_err(while_trying("mount the folders of the box"))?;

@@ -172,7 +172,11 @@ fn own_and_descendants() -> (Option<Usage>, Vec<Usage>) {
     // Children mostly have greater ids than their parents, so few passes are needed.
     loop {
         let known = below.len();
-        all.values().for_each(|process| _ = below.contains(&process.parent) && below.insert(process.id));
+        for process in all.values() {
+            if below.contains(&process.parent) {
+                below.insert(process.id);
+            }
+        }
         if below.len() == known {
             let descendants = all.values().filter(|process| process.id != own && below.contains(&process.id));
             return (all.get(&own).copied(), descendants.copied().collect());
