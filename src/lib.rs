@@ -21,6 +21,9 @@
 //! public items are for the programs `master`, `server` and `client`, and may change. `docs/architecture.md` describes
 //! them.
 
+// Without the programs nobody calls the parts of shared modules that are there for them.
+#![cfg_attr(not(feature = "programs"), allow(dead_code))]
+
 pub mod base;
 pub mod ledger;
 pub mod machine;
@@ -34,6 +37,7 @@ pub mod checker;
 pub mod client;
 #[doc(hidden)]
 pub mod cluster;
+#[cfg(feature = "programs")]
 #[doc(hidden)]
 pub mod console;
 #[doc(hidden)]
@@ -46,8 +50,10 @@ pub mod explore;
 pub mod fault;
 #[doc(hidden)]
 pub mod gateway;
+#[cfg(feature = "programs")]
 #[doc(hidden)]
 pub mod golden;
+#[cfg(feature = "programs")]
 #[doc(hidden)]
 pub mod grade;
 #[doc(hidden)]
@@ -58,11 +64,12 @@ pub mod library;
 pub mod network;
 #[doc(hidden)]
 pub mod node;
+#[cfg(feature = "programs")]
 #[doc(hidden)]
 pub mod realtime;
 #[doc(hidden)]
 pub mod script;
-#[cfg(target_arch = "x86_64")]
+#[cfg(all(feature = "programs", target_arch = "x86_64"))]
 #[doc(hidden)]
 pub mod supervisor;
 #[doc(hidden)]

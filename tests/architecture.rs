@@ -84,7 +84,7 @@ const ENTRANCES: &[(&str, &[&str])] = &[
     (
         "thread::sleep",
         &[
-            "cluster/hosts/interruption.rs",
+            "cluster/hosts/interruption/signals.rs",
             "cluster/hosts/pipes.rs",
             "cluster/hosts/waits.rs",
             "golden/wall_time.rs",
@@ -97,7 +97,7 @@ const ENTRANCES: &[(&str, &[&str])] = &[
         &[
             "bin/master/common.rs",
             "bin/master/search_progress.rs",
-            "cluster/hosts/interruption.rs",
+            "cluster/hosts/interruption/signals.rs",
             "cluster/hosts/pipes.rs",
             "cluster/hosts/process.rs",
             "cluster/hosts/waits.rs",

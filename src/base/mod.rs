@@ -35,6 +35,7 @@ pub mod time;
 pub mod traceback;
 #[doc(hidden)]
 pub mod verdict;
+#[cfg(feature = "programs")]
 #[doc(hidden)]
 pub mod whole_file;
 pub mod wrap;

@@ -20,13 +20,15 @@ mod replay;
 mod run_error;
 mod simulation;
 
+#[cfg(feature = "programs")]
 pub use crate::node::Orphans;
 pub use disk::{FaultSource, NodeFiles};
 pub use hosts::{
-    Cancellation, CommandResult, Confinement, ErrorStream, Host, InMemory, Interruption, LineCapture, NetworkedProgram,
-    NodeCommand, NodeStart, OngoingWait, Processes, ReadinessSigns, Removal, ServerProgram, SignalEffect, Spawner,
-    TimeMode, Waits, WallLimit, fix_environment, keep_to_processor, last_lines,
+    Cancellation, CommandResult, ErrorStream, Host, InMemory, Interruption, LineCapture, NetworkedProgram, NodeCommand,
+    NodeStart, OngoingWait, ReadinessSigns, ServerProgram, SignalEffect, Spawner, Waits,
 };
+#[cfg(feature = "programs")]
+pub use hosts::{Confinement, Processes, Removal, TimeMode, WallLimit, fix_environment, keep_to_processor, last_lines};
 pub use protocol_error::{NodeFailure, ProtocolError, Quoted, log_in_words};
 pub use replay::{ReplayDifference, ReplayStop, TraceReplay, replay};
 pub use run_error::{LimitReached, RunError};

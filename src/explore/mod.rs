@@ -7,7 +7,7 @@
 //! and `faults.rs` its faults, by what `testbed.rs` knows of the cluster and `traffic.rs` has learned of its messages. `schedule.rs` has the
 //! beginning and the end of a schedule for state machines, and `program.rs` those for a program or a script of the user's.
 //!
-//! `run.rs` executes one schedule or script, in memory or with processes, and `search.rs` many of them, on all
+//! `run.rs` executes one schedule or script, `processes.rs` does so with processes, and `search.rs` many of them, on all
 //! processors, until one fails. `shrink.rs` removes what a script does not need to fail, with the proposals of
 //! `simplification.rs`. `repeat.rs` counts how often a script fails if that is not certain, and `headline.rs` says what a
 //! user would see of the failure.
@@ -30,8 +30,12 @@ mod live;
 mod nemesis;
 mod operations;
 pub mod planted;
+#[cfg(feature = "programs")]
+mod processes;
 mod program;
+#[cfg(feature = "programs")]
 mod repeat;
+#[cfg(feature = "programs")]
 mod report;
 mod run;
 mod schedule;
@@ -47,12 +51,16 @@ mod traffic;
 
 pub use coverage::Coverage;
 pub use live::{LiveRun, RunEnd};
+#[cfg(feature = "programs")]
+pub use processes::{ProgramRunner, is_same_on_processes};
 pub use program::{ProgramSchedule, ProgramUnderTest};
+#[cfg(feature = "programs")]
 pub use repeat::{FailureCount, WallRun};
+#[cfg(feature = "programs")]
 pub use report::{MergeError, ReportedSchedule, SearchReport, SearchedPart, merge};
 pub use run::{
-    Driver, FirstFlaw, Flaw, ProgramRunner, Replay, ScheduleOutcome, ServersUnderTest, Watch, draw_schedule,
-    drive_schedule, is_same_on_processes, run_schedule, run_watched_schedule, script_of_seed,
+    Driver, FirstFlaw, Flaw, Replay, ScheduleOutcome, ServersUnderTest, Watch, draw_schedule, drive_schedule,
+    run_schedule, run_watched_schedule, script_of_seed,
 };
 pub use scope::{Scope, ScopeEnd, ScopeOutcome, ScopeProgress, ScopeSearch, ScopeSubject, StateView, search_scope};
 pub use search::{FailingSchedule, FinishedSchedule, ScheduleRunner, Search, SeedRange, search};

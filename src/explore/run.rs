@@ -6,21 +6,20 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 use std::{fmt, io};
 
-use crate::base::{Span, SystemError, Verdict};
-use crate::cluster::{InMemory, Interruption, Processes, Spawner};
+use crate::base::{SystemError, Verdict};
+use crate::cluster::{InMemory, Interruption, Spawner};
 use crate::experiment::{
     OnFinding, OutputForm, RunOptions, Runner, ScriptFinding, ScriptOutcome, SnapshotOutput, run_script,
 };
 use crate::explore::headline::HeadlineRecorder;
 use crate::explore::live::{LiveRun, RunEnd, SCRIPT_NAME, parse_schedule};
 use crate::explore::planted::PlantedBug;
-use crate::explore::program::{ProgramSchedule, replay_prefix};
 use crate::explore::schedule;
 use crate::explore::states::{StateCode, StateObserver};
 use crate::explore::tally::Tally;
 use crate::explore::traffic::TrafficObserver;
 use crate::protocol::Protocol;
-use crate::trace::{Observer, Sink, TraceHash};
+use crate::trace::{Observer, Sink};
 
 /// The included servers to explore, either correct or with a planted bug.
 #[derive(Clone, Copy)]
@@ -50,7 +49,7 @@ impl From<&'static PlantedBug> for ServersUnderTest {
 }
 
 impl ServersUnderTest {
-    fn config<'i>(&self, spawner: impl Spawner + 'static, interruption: &'i Interruption) -> RunConfig<'i> {
+    pub(super) fn config<'i>(&self, spawner: impl Spawner + 'static, interruption: &'i Interruption) -> RunConfig<'i> {
         let right: Box<dyn Spawner> = Box::new(spawner);
         let spawner = match self.bug {
             Some(bug) => (bug.wrap)(right),
@@ -117,21 +116,21 @@ impl From<SystemError> for ScheduleOutcome {
 }
 
 /// The kind of a flaw if one of the included servers panics.
-const KIND_PANIC: &str = "a server panics";
+pub(super) const KIND_PANIC: &str = "a server panics";
 /// The kind of a flaw if a server dies though the script did not end it, or breaks the node protocol.
-const KIND_NODE_FAULT: &str = "a server fails";
+pub(super) const KIND_NODE_FAULT: &str = "a server fails";
 /// The kind of a flaw if a program that talks TCP ends by itself: what [`kind_of`] makes of `s1 ended by itself`.
 const KIND_UNEXPECTED_EXIT: &str = "s ended by itself";
 /// The kind of a flaw if a run reaches a limit instead of its end.
 pub(super) const KIND_LIMIT_REACHED: &str = "the run has no end";
 
 /// The options for executing a script.
-struct RunConfig<'i> {
+pub(super) struct RunConfig<'i> {
     /// The protocol of the servers, if the script does not name it.
-    protocol: Option<&'static Protocol>,
-    on_finding: OnFinding,
-    spawner: Box<dyn Spawner>,
-    interruption: &'i Interruption,
+    pub protocol: Option<&'static Protocol>,
+    pub on_finding: OnFinding,
+    pub spawner: Box<dyn Spawner>,
+    pub interruption: &'i Interruption,
 }
 
 /// A function that chooses the lines of a run while it runs.
@@ -153,7 +152,7 @@ impl RunConfig<'_> {
     }
 
     /// Executes a script. A script with a mistake is a flaw too, because it would prove nothing.
-    fn run_script(self, text: &str, mut observers: Vec<Box<dyn Observer>>) -> Replay {
+    pub(super) fn run_script(self, text: &str, mut observers: Vec<Box<dyn Observer>>) -> Replay {
         let RunConfig { protocol, interruption, .. } = self;
         let script = match parse_schedule(text, protocol) {
             Ok(script) => script,
@@ -169,7 +168,7 @@ impl RunConfig<'_> {
     }
 
     /// Executes the lines that `driver` chooses.
-    fn drive(self, driver: &mut Driver<'_>, mut observers: Vec<Box<dyn Observer>>) -> ScheduleOutcome {
+    pub(super) fn drive(self, driver: &mut Driver<'_>, mut observers: Vec<Box<dyn Observer>>) -> ScheduleOutcome {
         let RunConfig { protocol, interruption, .. } = self;
         // In memory a recorder would slow down the search, and findings are soon executed again with one.
         let recorder = protocol.is_none().then(|| HeadlineRecorder::attach(&mut observers));
@@ -203,7 +202,7 @@ impl RunConfig<'_> {
     }
 
     /// Executes a random schedule, whose lines `driver` chooses.
-    fn draw(self, driver: &RandomDriver<'_>, watch: Option<Box<dyn Observer>>) -> ScheduleOutcome {
+    pub(super) fn draw(self, driver: &RandomDriver<'_>, watch: Option<Box<dyn Observer>>) -> ScheduleOutcome {
         let (traffic, states) = (TrafficObserver::default(), StateObserver::default());
         let observers: [Box<dyn Observer>; 2] = [Box::new(traffic.clone()), Box::new(states.clone())];
         let outcome = self.drive(&mut |run| driver(run, traffic.clone()), observers.into_iter().chain(watch).collect());
@@ -313,79 +312,6 @@ pub fn draw_schedule(
 #[must_use]
 pub fn script_of_seed(protocol: &'static Protocol, seed: u64) -> String {
     draw_schedule(seed, protocol, &Interruption::default(), &|_| None).script
-}
-
-/// Returns whether a script has the same events and the same end with servers as processes as it has in memory.
-#[must_use]
-pub fn is_same_on_processes(
-    text: &str,
-    servers: impl Into<ServersUnderTest>,
-    processes: Processes,
-    interruption: &Interruption,
-) -> bool {
-    let servers = servers.into();
-    let processes = processes.with_planted_bug(servers.bug.map(|bug| bug.name));
-    let hashed = |run: RunConfig<'_>| {
-        let hash = TraceHash::default();
-        (run.run_script(text, vec![Box::new(hash.clone())]).flaw, hash.text())
-    };
-    let in_memory = hashed(servers.config(InMemory, interruption));
-    let on_processes = hashed(servers.config(processes, interruption));
-    // The two texts differ if a server fails: one is a panic message, and the other is about a process that exited.
-    let fails = |(flaw, _): &(Option<Flaw>, _)| {
-        flaw.as_ref().is_some_and(|flaw| [KIND_PANIC, KIND_NODE_FAULT].contains(&&*flaw.kind))
-    };
-    in_memory == on_processes || fails(&in_memory) && fails(&on_processes)
-}
-
-/// Executes scripts that run a user's program, one after the other.
-pub struct ProgramRunner {
-    processes: Processes,
-    interruption: Interruption,
-}
-
-impl ProgramRunner {
-    /// Creates a runner. Its processes are started by the thread that executes scripts, and end with that thread.
-    #[must_use]
-    pub fn new(processes: Processes, interruption: &Interruption) -> Self {
-        Self { processes, interruption: interruption.clone() }
-    }
-
-    /// Executes the random schedule of a seed.
-    pub fn draw(&mut self, schedule: &ProgramSchedule, seed: u64) -> ScheduleOutcome {
-        self.confirm_on_new_processes(&|run| run.draw(&|run, traffic| schedule.drive(run, seed, traffic), None))
-    }
-
-    /// Executes a script.
-    pub fn run(&mut self, text: &str) -> Option<Flaw> {
-        let run =
-            |run: RunConfig<'_>| ScheduleOutcome { flaw: run.run_script(text, Vec::new()).flaw, ..Default::default() };
-        self.confirm_on_new_processes(&run).flaw
-    }
-
-    /// Executes a script up to the first answer that is impossible, and at most until `tail` after its last line.
-    pub fn run_prefix(&mut self, text: &str, tail: Span) -> Option<Flaw> {
-        self.confirm_on_new_processes(&|run| run.drive(&mut |run| replay_prefix(run, text, tail), Vec::new())).flaw
-    }
-
-    /// Calls `execute`. A flaw counts only if it also occurs with newly started processes.
-    fn confirm_on_new_processes(&mut self, execute: &dyn Fn(RunConfig<'_>) -> ScheduleOutcome) -> ScheduleOutcome {
-        if self.interruption.early_end().is_some() {
-            return ScheduleOutcome::default();
-        }
-        let outcome = self.next_run().map_or_else(ScheduleOutcome::from, execute);
-        // A program may say that it can begin anew, and then its processes are used for several runs. If it has kept
-        // something from an earlier run, the flaw would not be one of this schedule.
-        if outcome.flaw.is_some() && self.processes.forget_idle_nodes() {
-            return self.next_run().map_or_else(ScheduleOutcome::from, execute);
-        }
-        outcome
-    }
-
-    fn next_run(&mut self) -> Result<RunConfig<'_>, SystemError> {
-        let spawner = Box::new(self.processes.for_next_run()?);
-        Ok(RunConfig { protocol: None, on_finding: OnFinding::Continue, spawner, interruption: &self.interruption })
-    }
 }
 
 /// Returns the reason why a run did not pass: what stopped it, or else its first finding.

@@ -9,8 +9,10 @@ use std::ops::Range;
 
 use crate::base::Span;
 use crate::cluster::Interruption;
-use crate::explore::program::{ProgramSchedule, TAILS};
-use crate::explore::run::{Flaw, KIND_LIMIT_REACHED, ProgramRunner, ServersUnderTest, run_schedule};
+#[cfg(feature = "programs")]
+use crate::explore::processes::ProgramRunner;
+use crate::explore::program::ProgramSchedule;
+use crate::explore::run::{Flaw, KIND_LIMIT_REACHED, ServersUnderTest, run_schedule};
 use crate::explore::schedule::VERIFY_ALL;
 use crate::explore::search::FailingSchedule;
 use crate::explore::simplification::{
@@ -72,6 +74,7 @@ impl FailingSchedule {
     /// Returns the schedule of a program with the shortest script that was found to fail in the same way, and with the
     /// flaw of that script. Returns `None` if the script does not fail again.
     #[must_use]
+    #[cfg(feature = "programs")]
     pub fn shortened_for_program(
         &self,
         schedule: &ProgramSchedule,
@@ -88,7 +91,7 @@ impl FailingSchedule {
         };
         let script = self.clone().completed(schedule).script;
         // An impossible answer shows long before the run ends.
-        let tails = TAILS.into_iter().map(Some).chain([None]);
+        let tails = crate::explore::program::TAILS.into_iter().map(Some).chain([None]);
         let (tail, flaw) = tails.into_iter().find_map(|tail| Some((tail, run(&script, tail)?)))?;
         let tries = if flaw.kind == KIND_LIMIT_REACHED { TRIES_WITHOUT_END } else { TRIES_WITH_PROCESSES };
         let shorter = Self { flaw, ..self.clone() }.shorten_faults(schedule, tries, &|script| run(script, tail));

@@ -50,5 +50,5 @@ pub use report::{
     WorkflowReporter,
 };
 pub use run::{ChildProcesses, end_in_words};
-pub use snapshots::{TakenSnapshots, first_difference_from};
+pub use snapshots::first_difference_from;
 pub use suite::{Suite, test};

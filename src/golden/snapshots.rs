@@ -3,11 +3,8 @@
 //! This happens after the run, so that the run, its transcript and its trace do not depend on golden files. The caller
 //! accepts snapshots only if the run passed.
 
-use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::rc::Rc;
 
 use crate::base::SystemError;
 use crate::golden::case::{GOLDEN_ENDING, TRANSCRIPT};
@@ -17,38 +14,9 @@ use crate::golden::folder::LockedGolden;
 use crate::golden::header::GoldenKind;
 use crate::golden::outcome::FindingKind;
 use crate::golden::run::ChildProcesses;
-use crate::trace::{Event, EventHeader, Observer, ScriptEvent};
-
-/// The snapshots that a run has taken. Clones share them: one clone observes the run, and another compares at the end.
-#[derive(Clone, Debug, Default)]
-pub struct TakenSnapshots(Rc<RefCell<Vec<Snapshot>>>);
-
-/// A snapshot that a command of the script has taken.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct Snapshot {
-    /// The line number of the command in the script.
-    line: usize,
-    name: String,
-    text: String,
-}
-
-impl Observer for TakenSnapshots {
-    fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
-        if let Event::Script(ScriptEvent::Snapshot { line, name, text }) = event {
-            let (name, text) = ((*name).to_owned(), (*text).to_owned());
-            self.0.borrow_mut().push(Snapshot { line: *line, name, text });
-        }
-        Ok(())
-    }
-}
+use crate::trace::{Snapshot, TakenSnapshots};
 
 impl TakenSnapshots {
-    /// Returns the texts of the snapshots by name.
-    #[must_use]
-    pub fn texts(&self) -> BTreeMap<String, String> {
-        self.0.borrow().iter().map(|Snapshot { name, text, .. }| (name.clone(), text.clone())).collect()
-    }
-
     /// Compares the snapshots with their golden files in `folder`. Returns those that differ, in the order in which
     /// they were taken.
     ///
@@ -56,7 +24,7 @@ impl TakenSnapshots {
     /// If a golden file exists and cannot be read.
     pub fn compare(&self, folder: &Path) -> Result<Vec<SnapshotMismatch>, SystemError> {
         let mut mismatches = Vec::new();
-        for Snapshot { line, name, text } in &*self.0.borrow() {
+        for Snapshot { line, name, text } in &*self.in_order() {
             let path = folder.join(file_name(name));
             if let Some(what) = comparison::compare(read(&path)?.as_deref(), text) {
                 mismatches.push(SnapshotMismatch { line: *line, name: name.clone(), path, what });

@@ -8,11 +8,10 @@ use crate::experiment::{
     self, OnFinding, OutputForm, Script, ScriptOutcome, SnapshotOutput, Statement, TABLE, Transcript, check,
     own_program, run_script,
 };
-use crate::golden::TakenSnapshots;
 use crate::library::Outcome;
 use crate::protocol::Protocol;
 use crate::script::{self, Diagnostic, DiagnosticReport, Source};
-use crate::trace::{Memory, Observer, Sink};
+use crate::trace::{Memory, Observer, Sink, TakenSnapshots};
 
 /// The name in mistakes and warnings of a script that has no name.
 const NAME: &str = "script";

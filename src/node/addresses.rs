@@ -9,6 +9,9 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use crate::base::{NodeKind, NodeName};
 
+/// The address for the first host outside.
+pub const FIRST_RELAY: Ipv4Addr = Ipv4Addr::new(127, 0, 1, 1);
+
 /// The kinds of nodes, and the subnet of `10.0.0.0/8` for each.
 const SUBNETS: [(NodeKind, u32); 3] = [(NodeKind::Server, 0), (NodeKind::Client, 1), (NodeKind::Node, 2)];
 /// Where the kind of a node begins in its address.
@@ -124,6 +127,11 @@ pub fn recipient(packet: &[u8]) -> Option<(NodeName, Cow<'static, str>)> {
         _ => "ip".into(),
     };
     Some((node_at(to)?, kind))
+}
+
+/// Returns whether this is an address for a host outside.
+pub fn is_relay(ip: IpAddr) -> bool {
+    matches!(ip, IpAddr::V4(ip) if ip.is_loopback() && ip >= FIRST_RELAY)
 }
 
 #[cfg(test)]

@@ -18,40 +18,63 @@
 
 mod addresses;
 mod command;
+#[cfg(feature = "programs")]
 mod descriptors;
+#[cfg(feature = "programs")]
 mod fork_server;
+#[cfg(feature = "programs")]
 mod guard;
 mod late_output;
 mod line_node;
 pub mod log;
+#[cfg(feature = "programs")]
 mod name_server;
+#[cfg(feature = "programs")]
 mod namespaces;
+#[cfg(feature = "programs")]
 mod private_folders;
+#[cfg(feature = "programs")]
 mod process_tree;
 mod program;
+#[cfg(feature = "programs")]
 mod relay;
+#[cfg(feature = "programs")]
 mod removal;
+#[cfg(feature = "programs")]
 mod sandbox;
 mod shell;
+#[cfg(feature = "programs")]
 pub mod signals;
 mod step;
 
-pub use addresses::{address_of, behind, in_family, ipv6_of, is_stand_in, recipient, stand_in_for};
+pub use addresses::{
+    FIRST_RELAY, address_of, behind, in_family, ipv6_of, is_relay, is_stand_in, recipient, stand_in_for,
+};
 pub use command::{SMALL_ALLOCATOR, TURN_SECONDS, node_command};
+#[cfg(feature = "programs")]
 pub use descriptors::{receive_descriptors, receive_framed, send_descriptors, send_framed};
+#[cfg(feature = "programs")]
 pub use fork_server::{ForkAnswer, ForkRequest, serve_forks};
+#[cfg(feature = "programs")]
 pub use guard::{
     END, GuardedProgram, JOIN_PROCESSOR, NOT_STARTED, PAUSE, die_of, guard, guard_with_network, not_started,
 };
 pub use late_output::{LateOutput, read_part};
 pub use line_node::{PIPE_BYTES, conclude, refusal_of_message, serve};
+#[cfg(feature = "programs")]
 pub use name_server::{NAME_SERVER_SETTINGS, ORDER_OF_ADDRESSES, SOURCES_OF_NAMES, answer_packet};
+#[cfg(feature = "programs")]
 pub use namespaces::{NetworkPlace, WENT_INTO_BACKGROUND, give_up_rights, run_first_process, run_in_namespaces};
+#[cfg(feature = "programs")]
 pub use private_folders::{FOLDER_OF_NODES, SharedFolders};
+#[cfg(feature = "programs")]
 pub use process_tree::{Orphans, follow_parent};
 pub use program::{client, client_in_session, server};
+#[cfg(feature = "programs")]
 pub use relay::{RelayRoute, relay};
+#[cfg(feature = "programs")]
 pub use removal::remove_after_master;
+#[cfg(feature = "programs")]
 pub use sandbox::{
     ExceededLimit, NOBODY, ResourceLimits, SYSTEM_FOLDERS, Sandbox, SandboxFolders, SandboxReport, enter_own_mounts,
     is_disk_full, limit_folder, run_in_sandbox,

@@ -7,6 +7,7 @@
 //! Deliberately missing: the effects of a line on later lines, which are in `parser`.
 
 mod kind;
+mod pattern;
 mod reader;
 mod reports;
 

@@ -18,6 +18,7 @@ mod packet_log;
 mod problem;
 mod saved_trace;
 mod sink;
+mod snapshots;
 mod statistics;
 
 pub use connections::{ConnectionCounts, ConnectionEvent, ConnectionName, Connections};
@@ -36,4 +37,5 @@ pub use packet_log::PacketLog;
 pub use problem::{Exhibit, LostElement, Problem};
 pub use saved_trace::{Ending, SavedEvent, SavedNodeEvent, SavedTrace, TRACE_VERSION, TraceError, TraceLines};
 pub use sink::{Memory, Sink};
+pub use snapshots::{Snapshot, TakenSnapshots};
 pub use statistics::{Figures, Latencies, Statistics, Traffic};

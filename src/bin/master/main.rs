@@ -40,11 +40,13 @@ use splitbrain::console::{RecordDestination, RecordError, RunRecord, prompt, red
 use splitbrain::experiment::{
     OnFinding, OutputForm, PlainOutput, RunOptions, ScriptOutcome, SnapshotOutput, check, own_program, run_script,
 };
-use splitbrain::golden::{Mode, TakenSnapshots, UNANSWERED};
+use splitbrain::golden::{Mode, UNANSWERED};
 use splitbrain::node::{follow_parent, signals};
 use splitbrain::protocol::{Consistency, Protocol};
 use splitbrain::script::Source;
-use splitbrain::trace::{ConnectionCounts, Observer, PacketCapture, PacketLog, Sink, TraceHash, WRITTEN_BY};
+use splitbrain::trace::{
+    ConnectionCounts, Observer, PacketCapture, PacketLog, Sink, TakenSnapshots, TraceHash, WRITTEN_BY,
+};
 
 use answers::broken_promise;
 use arguments::{MaelstromCommand, MasterArguments, MasterCommand, RunArguments, ShownPackets};

@@ -22,58 +22,83 @@
 //!
 //! Deliberately missing: the event queue and the links between nodes. A host knows no other node.
 
+#[cfg(feature = "programs")]
 mod activity;
 mod cancellation;
+#[cfg(feature = "programs")]
 mod fork_server;
+#[cfg(feature = "programs")]
 mod hash_seed;
+#[cfg(feature = "programs")]
 mod idle;
 mod interruption;
+#[cfg(feature = "programs")]
 mod launcher;
 mod memory;
 mod networked;
+#[cfg(feature = "programs")]
 mod node_line;
+#[cfg(feature = "programs")]
 mod node_process;
+#[cfg(feature = "programs")]
 mod pipes;
 mod placeholders;
+#[cfg(feature = "programs")]
 mod process;
+#[cfg(feature = "programs")]
 mod process_host;
+#[cfg(feature = "programs")]
 mod processors;
+#[cfg(feature = "programs")]
 mod removal;
+#[cfg(feature = "programs")]
 mod shims;
+#[cfg(feature = "programs")]
 mod starting;
+#[cfg(feature = "programs")]
 mod timekeeping;
 mod waits;
 mod wall_clock;
+#[cfg(feature = "programs")]
 mod wall_clock_host;
+#[cfg(feature = "programs")]
 mod wall_limit;
+#[cfg(feature = "programs")]
 mod watchdog;
 
 pub use cancellation::Cancellation;
 pub use interruption::{Interruption, SignalEffect};
+#[cfg(feature = "programs")]
 pub use launcher::{Confinement, fix_environment};
 pub use memory::InMemory;
 #[cfg(test)]
 pub use memory::MemoryHost;
 pub use networked::{
-    CommandResult, ErrorStream, NetworkedHost, NetworkedProgram, NodeCommand, ProgramEnd, ReadinessProbe,
-    ReadinessSigns, SteppedNetwork, cut_packet,
+    CommandResult, ErrorStream, NetworkDevice, NetworkedProgram, NodeCommand, ProgramEnd, ReadinessProbe,
+    ReadinessSigns, SteppedNetwork,
 };
+#[cfg(feature = "programs")]
 pub use pipes::last_lines;
+#[cfg(feature = "programs")]
 pub use process::Processes;
+#[cfg(feature = "programs")]
 pub use processors::keep_to_processor;
+#[cfg(feature = "programs")]
 pub use removal::Removal;
+#[cfg(feature = "programs")]
 pub use timekeeping::TimeMode;
 pub use waits::{OngoingWait, Waits};
 pub use wall_clock::WallClock;
+#[cfg(feature = "programs")]
 pub use wall_limit::WallLimit;
 
 use std::any::Any;
+use std::path::Path;
 
 use nix::poll::PollFd;
 
 use crate::base::{Incarnation, NodeKind, NodeName, SystemError, Time};
 use crate::cluster::disk::NodeFiles;
-use crate::cluster::hosts::pipes::NodePipes;
 use crate::cluster::hosts::placeholders::fill_in;
 use crate::cluster::protocol_error::ProtocolError;
 use crate::gateway::Access;
@@ -143,7 +168,7 @@ pub trait Host {
     }
 
     /// Returns the node if it has a network of its own in virtual time.
-    fn as_stepped_network(&mut self) -> Option<&mut SteppedNetwork> {
+    fn as_stepped_network(&mut self) -> Option<&mut dyn SteppedNetwork> {
         None
     }
 
@@ -167,13 +192,13 @@ pub trait Host {
     fn retire(self: Box<Self>) {}
 
     /// Returns the process of the node, unless the node is in memory.
-    fn pipes(&self) -> Option<&NodePipes> {
+    fn process(&self) -> Option<&dyn HostedProcess> {
         None
     }
 
     /// Returns the last lines of the node's standard error, which messages to the user call its log.
     fn last_stderr_lines(&self) -> Vec<String> {
-        self.pipes().map(|pipes| pipes.last_stderr_lines(0)).unwrap_or_default()
+        self.process().map(HostedProcess::last_log_lines).unwrap_or_default()
     }
 
     /// Returns why the node refused a message of `from`, if the last line of its log says so. Clients exit after a message that
@@ -182,6 +207,24 @@ pub trait Host {
         let last = self.last_stderr_lines().pop()?;
         last.strip_prefix(&refusal_of_message(from)).map(str::to_owned)
     }
+}
+
+/// The process of a node, as the cluster sees it.
+pub trait HostedProcess {
+    /// Returns the file with its standard error.
+    fn log(&self) -> &Path;
+
+    /// Returns the last lines of that file.
+    fn last_log_lines(&self) -> Vec<String>;
+
+    /// Returns the error of this machine if its disk is too full for the node's files. No node can work then.
+    fn full_disk(&self) -> Option<SystemError>;
+
+    /// Stops a program of the user's until [`resume`](Self::resume).
+    fn pause(&self);
+
+    /// Lets a stopped program continue.
+    fn resume(&self);
 }
 
 /// Carries out a step of a node. The first step may replace the host: see [`Host::successor`].
@@ -217,7 +260,7 @@ pub trait WallClockProgram: Host {
     fn poll_fds(&self) -> Vec<PollFd<'_>>;
 
     /// Returns the program if it has a network of its own.
-    fn as_networked(&mut self) -> Option<&mut NetworkedHost> {
+    fn as_networked(&mut self) -> Option<&mut dyn NetworkDevice> {
         None
     }
 }

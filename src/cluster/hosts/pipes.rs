@@ -20,9 +20,11 @@ use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 
 use crate::base::{NodeName, SystemError, limits};
+use crate::cluster::hosts::HostedProcess;
 use crate::cluster::hosts::activity::computes_below;
 use crate::cluster::hosts::fork_server::{PipedProcess, ProcessHandle};
 use crate::cluster::hosts::interruption::Interruption;
+use crate::cluster::hosts::networked::how_it_died;
 use crate::cluster::hosts::node_process::NodeProcess;
 use crate::cluster::hosts::processors::allowed_processors;
 use crate::cluster::hosts::watchdog::Watchdog;
@@ -482,9 +484,23 @@ impl NodePipes {
         text.push_str(&String::from_utf8_lossy(&bytes));
     }
 
-    /// Returns the error of the machine below if its disk is too full for the node's files. No node can work then. This
-    /// writes a file, because quotas and reserved blocks count as well.
-    pub fn full_disk(&self) -> Option<SystemError> {
+    /// Returns the last lines of the log that stand behind the byte `start`.
+    pub fn last_stderr_lines(&self, start: u64) -> Vec<String> {
+        last_lines(&self.stderr, start)
+    }
+}
+
+impl HostedProcess for NodePipes {
+    fn log(&self) -> &Path {
+        &self.stderr
+    }
+
+    fn last_log_lines(&self) -> Vec<String> {
+        self.last_stderr_lines(0)
+    }
+
+    /// This writes a file, because quotas and reserved blocks count as well.
+    fn full_disk(&self) -> Option<SystemError> {
         let folder = self.stderr.parent()?;
         let written = tempfile::tempfile_in(folder).and_then(|mut file| file.write_all(&[0; PROBE_BYTES]));
         let is_full =
@@ -493,9 +509,12 @@ impl NodePipes {
         written.err().filter(is_full).map(SystemError::while_trying(attempt))
     }
 
-    /// Returns the last lines of the log that stand behind the byte `start`.
-    pub fn last_stderr_lines(&self, start: u64) -> Vec<String> {
-        last_lines(&self.stderr, start)
+    fn pause(&self) {
+        self.process.send(node::PAUSE);
+    }
+
+    fn resume(&self) {
+        self.process.send(Signal::SIGCONT);
     }
 }
 
@@ -503,17 +522,6 @@ impl NodePipes {
 impl Drop for NodePipes {
     fn drop(&mut self) {
         self.kill();
-    }
-}
-
-pub(super) fn how_it_died(status: ExitStatus) -> String {
-    match (status.signal(), status.code()) {
-        (Some(signal), _) => {
-            let name = Signal::try_from(signal).map_or("an unknown signal", Signal::as_str);
-            format!("killed by signal {signal} ({name})")
-        }
-        (None, Some(code)) => format!("exit status {code}"),
-        (None, None) => "it stopped".to_owned(),
     }
 }
 

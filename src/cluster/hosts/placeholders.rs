@@ -6,7 +6,6 @@
 use std::path::Path;
 
 use crate::base::NodeName;
-use crate::cluster::hosts::networked::HostsFile;
 use crate::node::address_of;
 
 /// Replaces `{id}` by the number of a server, and `{name}` by its name. `{{id}}` becomes the text `{id}`.
@@ -17,8 +16,8 @@ pub fn fill_in(word: &str, server: NodeName) -> String {
 
 /// Does the same as [`fill_in`] for a server with a network of its own. It also replaces `{address}` by the server's
 /// address, `{data}` by its folder, and `{servers:PATTERN}` by a list of all servers.
-pub(super) fn fill_in_with_network(word: &str, server: NodeName, hosts: &HostsFile, data: &Path) -> String {
-    let word = fill_in_servers(&fill_in(word, server), hosts);
+pub(super) fn fill_in_with_network(word: &str, server: NodeName, servers: &[NodeName], data: &Path) -> String {
+    let word = fill_in_servers(&fill_in(word, server), servers);
     fill_in_places(&word, &[("{address}", address_of(server).to_string()), ("{data}", data.display().to_string())])
 }
 
@@ -32,7 +31,7 @@ fn fill_in_places(word: &str, places: &[(&str, String)]) -> String {
 
 /// Replaces `{servers:PATTERN}` by the pattern for each server, with commas between them. In the pattern `NAME` stands
 /// for the name of the server, `ADDRESS` for its address, and `ID` for its number.
-fn fill_in_servers(word: &str, hosts: &HostsFile) -> String {
+fn fill_in_servers(word: &str, servers: &[NodeName]) -> String {
     const BEGIN: &str = "{servers:";
     let Some((before, rest)) = word.split_once(BEGIN) else { return word.to_owned() };
     let Some((pattern, behind)) = rest.split_once('}') else { return word.to_owned() };
@@ -40,14 +39,12 @@ fn fill_in_servers(word: &str, hosts: &HostsFile) -> String {
         let filled = pattern.replace("NAME", &name.to_string()).replace("ADDRESS", &address_of(name).to_string());
         filled.replace("ID", &name.number.to_string())
     };
-    let servers: Vec<_> = hosts.servers().map(of).collect();
-    format!("{before}{}{}", servers.join(","), fill_in_servers(behind, hosts))
+    let filled: Vec<_> = servers.iter().copied().map(of).collect();
+    format!("{before}{}{}", filled.join(","), fill_in_servers(behind, servers))
 }
 
 #[cfg(test)]
 mod tests {
-    use std::path::PathBuf;
-
     use super::*;
 
     #[test]
@@ -65,9 +62,8 @@ mod tests {
 
     #[test]
     fn a_pattern_is_repeated_for_each_server() {
-        let names = vec![NodeName::server(1), NodeName::server(2), NodeName::client(1)];
-        let hosts = HostsFile { names, ..HostsFile::new(PathBuf::new()) };
-        let filled = |word| fill_in_with_network(word, NodeName::server(2), &hosts, Path::new("/d"));
+        let servers = [NodeName::server(1), NodeName::server(2)];
+        let filled = |word| fill_in_with_network(word, NodeName::server(2), &servers, Path::new("/d"));
         let peers = filled("--peers={servers:NAME=http://NAME:2380},{servers:ADDRESS/ID}! {address} {data}/x {print}");
         assert_eq!(peers, "--peers=s1=http://s1:2380,s2=http://s2:2380,10.0.0.1/1,10.0.0.2/2! 10.0.0.2 /d/x {print}");
         assert_eq!(filled("{servers:x"), "{servers:x");

@@ -21,7 +21,7 @@ use crate::cluster::hosts::idle::IdleNodes;
 use crate::cluster::hosts::interruption::Interruption;
 use crate::cluster::hosts::launcher::{Confinement, Launcher, fix_environment};
 use crate::cluster::hosts::networked::{
-    HostsFile, NetworkedHost, NetworkedProgram, Ports, ReadinessProbe, ReadinessSigns, StartedNode, SteppedNetwork,
+    HostsFile, NetworkedHost, NetworkedProgram, Ports, ReadinessProbe, ReadinessSigns, StartedNode, SteppedHost,
 };
 use crate::cluster::hosts::node_process::NodeProcess;
 use crate::cluster::hosts::pipes::NodePipes;
@@ -279,7 +279,7 @@ impl Spawner for Processes {
         let data = self.data_of(server);
         let renamed = data.strip_prefix(self.absolute_nodes()).map(|data| Path::new(FOLDER_OF_NODES).join(data));
         let data = renamed.ok().filter(|_| self.renames_nodes).unwrap_or(data);
-        fill_in_with_network(word, server, &self.hosts, &data)
+        fill_in_with_network(word, server, &self.hosts.servers(), &data)
     }
 
     fn files(&mut self, name: NodeName) -> NodeFiles {
@@ -406,7 +406,7 @@ impl Processes {
         make_folder(&commands)?;
         let commands = std::path::absolute(&commands).unwrap_or(commands);
         // Whether the folder can be renamed is not known before the start.
-        let fill_in = |word: &String| fill_in_with_network(word, name, &self.hosts, &data);
+        let fill_in = |word: &String| fill_in_with_network(word, name, &self.hosts.servers(), &data);
         let (mut words, mut variables) = (Vec::new(), vec![(DATA_FOLDER.to_owned(), data.display().to_string())]);
         let mut place = vec![
             "--address".to_owned(),
@@ -452,7 +452,7 @@ impl Processes {
         self.private_tmps.extend(private_tmp.map(|folder| (name, folder)));
         let readiness = ReadinessProbe::new(signs, Ports::In(commands.join("ports")), &launcher.log, log_start);
         let host = ProcessHost::new(name, pipes, Timekeeping::Lockstep, lines, None);
-        Ok(Box::new(SteppedNetwork::new(host, readiness, commands)))
+        Ok(Box::new(SteppedHost::new(host, readiness, commands)))
     }
 
     fn absolute_nodes(&self) -> PathBuf {

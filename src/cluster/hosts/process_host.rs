@@ -8,7 +8,7 @@ use crate::cluster::hosts::idle::IdlePlace;
 use crate::cluster::hosts::node_line::{NodeLine, Speaker, malformed, parse, parse_inspection};
 use crate::cluster::hosts::pipes::NodePipes;
 use crate::cluster::hosts::timekeeping::Timekeeping;
-use crate::cluster::hosts::{Host, LineCapture};
+use crate::cluster::hosts::{Host, HostedProcess, LineCapture};
 use crate::cluster::protocol_error::{LineProblem, ProtocolError, Quoted};
 use crate::node::{NodeOutput, StepInput, StepOutput};
 use crate::protocol::Consistency;
@@ -310,7 +310,7 @@ impl Host for ProcessHost {
         }
     }
 
-    fn pipes(&self) -> Option<&NodePipes> {
+    fn process(&self) -> Option<&dyn HostedProcess> {
         Some(&self.pipes)
     }
 }

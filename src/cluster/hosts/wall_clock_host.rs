@@ -10,7 +10,7 @@ use crate::base::NodeName;
 use crate::cluster::hosts::node_line::{NodeLine, Speaker, parse};
 use crate::cluster::hosts::pipes::NodePipes;
 use crate::cluster::hosts::process_host::init_of_maelstrom;
-use crate::cluster::hosts::{Host, ProgramOutput, WallClockProgram};
+use crate::cluster::hosts::{Host, HostedProcess, ProgramOutput, WallClockProgram};
 use crate::cluster::protocol_error::{LineProblem, ProtocolError, Quoted};
 use crate::machine::AnyInput;
 use crate::node::{NodeOutput, StepInput, StepOutput};
@@ -135,7 +135,7 @@ impl Host for WallClockHost {
         self.pipes.kill();
     }
 
-    fn pipes(&self) -> Option<&NodePipes> {
+    fn process(&self) -> Option<&dyn HostedProcess> {
         Some(&self.pipes)
     }
 }

@@ -134,7 +134,7 @@ impl SimulatedCluster {
         self.numbers.control += 1;
         let init = self.init(name, incarnation, config);
         let result = self.step(name, StepInput::Init(&init));
-        if let Some(log) = self.host(name).and_then(|host| Some(host.pipes()?.stderr.clone())) {
+        if let Some(log) = self.host(name).and_then(|host| Some(host.process()?.log().to_owned())) {
             self.conduct.note_log(name, log);
         }
         // By the wall clock, a start is probed for readiness. The first program that cannot run in virtual time changes

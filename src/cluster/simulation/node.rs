@@ -7,7 +7,7 @@ use crate::base::{Incarnation, NodeName, Time};
 use crate::cluster::clock::NodeClock;
 use crate::cluster::crash::PendingCrash;
 use crate::cluster::disk::{FaultSource, NodeDisk};
-use crate::cluster::hosts::{Host, NetworkedHost, ReadinessProbe, ServerProgram, WallClockProgram};
+use crate::cluster::hosts::{Host, NetworkDevice, ReadinessProbe, ServerProgram, WallClockProgram};
 use crate::cluster::queue::EventKey;
 use crate::fault::{TrackedFault, UnusedFault};
 use crate::node::NodeOutput;
@@ -119,7 +119,7 @@ impl SimulatedNode {
     }
 
     /// Returns the program if it is alive and has a network of its own.
-    pub fn as_networked(&mut self) -> Option<&mut NetworkedHost> {
+    pub fn as_networked(&mut self) -> Option<&mut dyn NetworkDevice> {
         self.as_wall_clock_program().and_then(|program| program.as_networked())
     }
 

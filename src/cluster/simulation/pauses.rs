@@ -6,15 +6,13 @@
 //! Deliberately missing: a pause of the node's earlier outputs. Messages that it has sent still arrive, and its slow
 //! disk continues to work.
 
-use nix::sys::signal::Signal;
-
 use crate::base::{NodeName, limits};
+use crate::cluster::hosts::HostedProcess;
 use crate::cluster::queue::{DeferredControl, QueuedEvent};
 use crate::cluster::run_error::{LimitReached, RunError};
 use crate::cluster::simulation::node::unused_pause;
 use crate::cluster::simulation::state::SimulatedCluster;
 use crate::fault::{TrackedFault, UnusedFault};
-use crate::node::PAUSE;
 use crate::trace::{Event, NodeEvent};
 use crate::wire::disk::{DISK, DiskSpace};
 use crate::wire::envelope::{CLOCK, MASTER};
@@ -39,7 +37,7 @@ impl SimulatedCluster {
         let program = node.as_wall_clock_program();
         // A program that runs by the wall clock may work without an input, so a pause always has an effect on it.
         let has_effect = program.is_some();
-        program.and_then(|program| program.pipes()).into_iter().for_each(|pipes| pipes.process.send(PAUSE));
+        program.and_then(|program| program.process()).into_iter().for_each(HostedProcess::pause);
         node.pause = Some(TrackedFault { has_effect, ..TrackedFault::new(line) });
         self.record(Event::Node(name, NodeEvent::Paused))
     }
@@ -54,7 +52,7 @@ impl SimulatedCluster {
     pub fn resume(&mut self, name: NodeName) -> Result<Option<UnusedFault>, RunError> {
         let pause = self.node(name).pause.take().expect("only paused nodes are resumed");
         let program = self.node(name).as_wall_clock_program();
-        program.and_then(|program| program.pipes()).into_iter().for_each(|pipes| pipes.process.send(Signal::SIGCONT));
+        program.and_then(|program| program.process()).into_iter().for_each(HostedProcess::resume);
         let timers = self.queue.resume(name, self.now);
         self.node(name).timers.extend(timers);
         self.record(Event::Node(name, NodeEvent::Resumed))?;

@@ -55,7 +55,7 @@ impl SimulatedCluster {
         if let Some(reason) = self.interruption.early_end() {
             return Err(reason);
         }
-        if let Some(full) = self.host(name).and_then(|host| host.pipes()?.full_disk()) {
+        if let Some(full) = self.host(name).and_then(|host| host.process()?.full_disk()) {
             return Err(full.into());
         }
         let now = self.now;

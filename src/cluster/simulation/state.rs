@@ -325,7 +325,7 @@ impl SimulatedCluster {
             None => {}
         }
         let host = self.host(name);
-        if let Some(full) = host.and_then(|host| host.pipes()?.full_disk()) {
+        if let Some(full) = host.and_then(|host| host.process()?.full_disk()) {
             return full.into();
         }
         NodeFailure { node: name, error, stderr: host.map(|host| host.last_stderr_lines()).unwrap_or_default() }.into()

@@ -1,11 +1,11 @@
 //! The events of a run that goes by the wall clock: the outputs of programs, between the events of the queue.
 
 use crate::base::Time;
-use crate::cluster::hosts::{ProgramOutput, cut_packet};
+use crate::cluster::hosts::ProgramOutput;
 use crate::cluster::protocol_error::Quoted;
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::state::SimulatedCluster;
-use crate::machine::Payload;
+use crate::machine::{Packet, Payload};
 use crate::network::LinkEnds;
 use crate::node::NodeOutput;
 use crate::trace::{MessageEnd, MessageName};
@@ -65,7 +65,8 @@ impl SimulatedCluster {
     fn send_packet(&mut self, link: LinkEnds, payload: Payload) -> Result<(), RunError> {
         match &payload {
             Payload::Packet(packet) if self.switch.picks_messages(link) => {
-                let parts = cut_packet(packet);
+                let device = self.node(link.0).as_networked();
+                let parts = device.map_or_else(|| vec![Packet::clone(packet)], |device| device.cut(packet));
                 parts.into_iter().try_for_each(|part| self.send(link, 0, Payload::packet(part)))
             }
             _ => self.send(link, 0, payload),

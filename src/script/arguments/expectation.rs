@@ -17,10 +17,9 @@
 
 use std::fmt;
 
-use regex::{Regex, RegexBuilder};
-
 use crate::base::NodeKind;
 use crate::script::arguments::kind::{parameter_kinds, with_text};
+use crate::script::arguments::pattern::OutputPattern;
 use crate::script::arguments::reader::ArgumentReader;
 use crate::script::diagnostic::Diagnostic;
 use crate::script::excerpt::in_backquotes;
@@ -101,18 +100,6 @@ pub enum WantedOutput {
     Matching(OutputPattern),
 }
 
-/// A regular expression in which `^` and `$` match at the ends of each line.
-#[derive(Clone, Debug)]
-pub struct OutputPattern(Regex);
-
-impl PartialEq for OutputPattern {
-    fn eq(&self, other: &Self) -> bool {
-        self.0.as_str() == other.0.as_str()
-    }
-}
-
-impl Eq for OutputPattern {}
-
 impl WantedOutput {
     /// Returns whether an output meets the condition.
     #[must_use]
@@ -121,7 +108,7 @@ impl WantedOutput {
         match self {
             Self::Equal(text) => without_last_breaks == text,
             Self::Containing(text) => output.contains(text),
-            Self::Matching(OutputPattern(pattern)) => pattern.is_match(without_last_breaks),
+            Self::Matching(pattern) => pattern.is_match(without_last_breaks),
         }
     }
 }
@@ -173,7 +160,7 @@ impl fmt::Display for Claim {
                 let (relation, text) = match wanted {
                     WantedOutput::Equal(text) => ("==", text.as_str()),
                     WantedOutput::Containing(text) => ("contains", text.as_str()),
-                    WantedOutput::Matching(OutputPattern(pattern)) => ("matches", pattern.as_str()),
+                    WantedOutput::Matching(pattern) => ("matches", pattern.as_str()),
                 };
                 let nodes = in_a_list(nodes, ",");
                 write!(formatter, "exec {nodes} {} {relation} {}", in_quotes(command), in_quotes(text))
@@ -271,16 +258,7 @@ impl<'r> ArgumentReader<'r> {
     }
 
     fn output_pattern(&mut self, word: &Word<'_>, text: &str) -> Option<OutputPattern> {
-        // `crlf` lets `$` match before CRLF too, with which some programs end their lines.
-        match RegexBuilder::new(text).multi_line(true).crlf(true).build() {
-            Ok(pattern) => Some(OutputPattern(pattern)),
-            Err(error) => {
-                // The error's lines before the last one repeat the expression.
-                let error = error.to_string();
-                let reason = error.lines().last().unwrap_or_default().trim_start_matches("error: ");
-                self.refuse(word, "is no regular expression", reason)
-            }
-        }
+        OutputPattern::new(text).map_or_else(|reason| self.refuse(word, "is no regular expression", &reason), Some)
     }
 
     /// Parses `leader count == N` or `leader == S`.

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
 
 use crate::base::{NodeName, OutsideService, SystemError};
-use crate::node::{NAME_SERVER_SETTINGS, ORDER_OF_ADDRESSES, RelayRoute, SOURCES_OF_NAMES, address_of, ipv6_of};
+use crate::node::{
+    FIRST_RELAY, NAME_SERVER_SETTINGS, ORDER_OF_ADDRESSES, RelayRoute, SOURCES_OF_NAMES, address_of, ipv6_of,
+};
 
 /// The file `/etc/hosts` of the nodes, which all of them share.
 pub struct HostsFile {
@@ -71,20 +73,12 @@ impl HostsFile {
     }
 
     /// Returns the servers among the nodes.
-    pub fn servers(&self) -> impl Iterator<Item = NodeName> {
-        self.names.iter().copied().filter(|name| name.is_server())
+    pub fn servers(&self) -> Vec<NodeName> {
+        self.names.iter().copied().filter(|name| name.is_server()).collect()
     }
 }
-
-/// The address for the first host outside.
-const FIRST_RELAY: Ipv4Addr = Ipv4Addr::new(127, 0, 1, 1);
 
 /// Returns the address for a host outside. It is in the loopback network of each node, where a relay listens.
 fn relay_address(number: usize) -> Ipv4Addr {
     Ipv4Addr::from_bits(FIRST_RELAY.to_bits() + u32::try_from(number).expect("as many as a line holds"))
-}
-
-/// Returns whether this is an address for a host outside.
-pub fn is_relay(ip: IpAddr) -> bool {
-    matches!(ip, IpAddr::V4(ip) if ip.is_loopback() && ip >= FIRST_RELAY)
 }

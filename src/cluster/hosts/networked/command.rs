@@ -2,16 +2,15 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Stdio};
+use std::process::Child;
 
 use nix::sys::signal::{Signal, killpg};
 use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
 
 use crate::base::SystemError;
-use crate::node::{LateOutput, node_command, read_part};
+use crate::node::{LateOutput, read_part};
 
 /// A command that runs in the namespaces of a node. Dropping this ends the command with everything that it has started.
 pub struct NodeCommand(Running);
@@ -52,12 +51,18 @@ const OUTPUT_BYTES: u64 = 1 << 20;
 impl NodeCommand {
     /// Starts a command. `executable` is the program `master`, and `first` the first process in the namespaces of the
     /// node.
+    #[cfg(feature = "programs")]
     pub(super) fn start(
         executable: &PathBuf,
         first: i32,
         words: &[String],
         errors: ErrorStream,
     ) -> Result<Self, SystemError> {
+        use std::os::unix::process::CommandExt as _;
+        use std::process::Stdio;
+
+        use crate::node::node_command;
+
         let attempt = || format!("run `{}`", words.join(" "));
         let start = || {
             let mut files = vec![tempfile::tempfile()?];

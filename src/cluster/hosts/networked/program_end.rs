@@ -3,7 +3,7 @@
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 
-use crate::cluster::hosts::pipes::how_it_died;
+use nix::sys::signal::Signal;
 
 /// The end of a program.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,5 +21,17 @@ impl ProgramEnd {
         let mut words = text.split_whitespace();
         let status = ExitStatus::from_raw(words.next()?.parse().ok()?);
         Some(Self { how: how_it_died(status), is_expected: words.next() == Some("true") })
+    }
+}
+
+/// Returns an exit status or a signal in words.
+pub fn how_it_died(status: ExitStatus) -> String {
+    match (status.signal(), status.code()) {
+        (Some(signal), _) => {
+            let name = Signal::try_from(signal).map_or("an unknown signal", Signal::as_str);
+            format!("killed by signal {signal} ({name})")
+        }
+        (None, Some(code)) => format!("exit status {code}"),
+        (None, None) => "it stopped".to_owned(),
     }
 }

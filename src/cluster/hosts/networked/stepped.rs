@@ -3,40 +3,39 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::cluster::hosts::Host;
+use crate::cluster::hosts::networked::SteppedNetwork;
 use crate::cluster::hosts::networked::program_end::ProgramEnd;
 use crate::cluster::hosts::networked::readiness::ReadinessProbe;
-use crate::cluster::hosts::pipes::NodePipes;
 use crate::cluster::hosts::process_host::ProcessHost;
+use crate::cluster::hosts::{Host, HostedProcess};
 use crate::cluster::protocol_error::{ProtocolError, Quoted};
 use crate::node::{StepInput, StepOutput};
 use crate::wire::envelope::StepHeader;
 
 /// A node whose supervisor carries packets and commands in steps.
-pub struct SteppedNetwork {
+pub struct SteppedHost {
     host: ProcessHost,
     readiness: ReadinessProbe,
     /// The folder for what commands print, and how they end.
     commands: PathBuf,
 }
 
-impl SteppedNetwork {
+impl SteppedHost {
     pub(in crate::cluster::hosts) fn new(host: ProcessHost, readiness: ReadinessProbe, commands: PathBuf) -> Self {
         Self { host, readiness, commands }
     }
+}
 
-    /// Returns the probe for the signs that the node has not given yet, or `None` if the node is ready.
-    pub fn readiness(&mut self) -> Option<&mut ReadinessProbe> {
+impl SteppedNetwork for SteppedHost {
+    fn readiness(&mut self) -> Option<&mut ReadinessProbe> {
         Some(&mut self.readiness).filter(|readiness| !readiness.is_ready())
     }
 
-    /// Returns the last lines that the program has written to its log since this start.
-    pub fn log_since_start(&self) -> Vec<String> {
+    fn log_since_start(&self) -> Vec<String> {
         self.host.pipes.last_stderr_lines(self.readiness.log_start)
     }
 
-    /// Returns how the program has ended, if it has since the last call. The supervisor writes that down.
-    pub fn take_program_end(&self) -> Option<ProgramEnd> {
+    fn take_program_end(&self) -> Option<ProgramEnd> {
         let file = self.commands.join("program");
         let text = fs::read_to_string(&file).ok()?;
         // An error is ignored: the folder is the master's own.
@@ -44,12 +43,12 @@ impl SteppedNetwork {
         ProgramEnd::read(&text)
     }
 
-    pub fn commands(&self) -> &Path {
+    fn commands(&self) -> &Path {
         &self.commands
     }
 }
 
-impl Host for SteppedNetwork {
+impl Host for SteppedHost {
     fn step(&mut self, header: StepHeader, input: StepInput<'_>, output: &mut StepOutput) -> Result<(), ProtocolError> {
         self.host.step(header, input, output).map_err(|error| match error {
             // The line was for the supervisor: the program takes none.
@@ -70,7 +69,7 @@ impl Host for SteppedNetwork {
         self.readiness.is_ready()
     }
 
-    fn as_stepped_network(&mut self) -> Option<&mut SteppedNetwork> {
+    fn as_stepped_network(&mut self) -> Option<&mut dyn SteppedNetwork> {
         Some(self)
     }
 
@@ -86,7 +85,7 @@ impl Host for SteppedNetwork {
         self.host.wait()
     }
 
-    fn pipes(&self) -> Option<&NodePipes> {
-        self.host.pipes()
+    fn process(&self) -> Option<&dyn HostedProcess> {
+        self.host.process()
     }
 }

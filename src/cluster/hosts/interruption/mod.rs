@@ -1,0 +1,115 @@
+//! Ends a run early: after SIGINT, SIGTERM or SIGHUP, and at the limit of its wall time.
+//!
+//! A thread waits for the signal (`signals.rs`), and then ends every node. The main thread may be blocked on a node at that time. It
+//! reads the end of that node's pipe, finds that the run is interrupted, and ends the run as usual.
+//!
+//! At the prompt SIGINT may end a single command instead: see [`Cancellation`].
+
+#[cfg(feature = "programs")]
+mod signals;
+
+use std::fmt;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use crate::cluster::hosts::cancellation::Cancellation;
+use crate::cluster::hosts::waits::{OngoingWait, Waits};
+use crate::cluster::run_error::{LimitReached, RunError};
+
+/// The state of an interruption, and the nodes that it has to end. Clones share both.
+#[derive(Clone, Debug, Default)]
+pub struct Interruption {
+    /// Whether a signal has come.
+    happened: Arc<AtomicBool>,
+    /// The limit of wall time of the run, in seconds, or 0.
+    limit: Arc<AtomicU64>,
+    /// The limit of wall time that the run has reached, in seconds, or 0.
+    reached_limit: Arc<AtomicU64>,
+    #[cfg(feature = "programs")]
+    leftovers: Arc<signals::Leftovers>,
+    cancellation: Cancellation,
+    waits: Waits,
+    listener: Arc<OnceLock<SignalListener>>,
+}
+
+/// What a signal ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SignalEffect {
+    /// The current command. The cluster stays.
+    EndsCommand,
+    /// The run, with all nodes.
+    EndsRun,
+}
+
+struct SignalListener(Box<dyn Fn(SignalEffect) + Send + Sync>);
+
+impl fmt::Debug for SignalListener {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("SignalListener")
+    }
+}
+
+impl Interruption {
+    /// Lets the thread that waits for signals call `listener` at each. Only the first listener is kept.
+    pub fn on_signal(&self, listener: impl Fn(SignalEffect) + Send + Sync + 'static) {
+        self.listener.get_or_init(|| SignalListener(Box::new(listener)));
+        // The signal may have come before there was a listener.
+        if self.happened() {
+            self.tell_listener(SignalEffect::EndsRun);
+        }
+    }
+
+    fn tell_listener(&self, effect: SignalEffect) {
+        if let Some(SignalListener(listener)) = self.listener.get() {
+            listener(effect);
+        }
+    }
+
+    /// Returns whether the current command may be cancelled, or is.
+    #[must_use]
+    pub fn cancellation(&self) -> &Cancellation {
+        &self.cancellation
+    }
+
+    /// Returns the waits of the run.
+    #[must_use]
+    pub fn waits(&self) -> &Waits {
+        &self.waits
+    }
+
+    /// Begins a wait that has no limit of its own. Its notice says what ends it.
+    pub fn begin_wait(&self, awaited: impl FnOnce() -> String) -> OngoingWait {
+        self.waits.begin(|| match self.limit.load(Ordering::Acquire) {
+            _ if self.cancellation.is_allowed() => format!("{}; Ctrl-C ends the command", awaited()),
+            0 => format!("{}; Ctrl-C ends the run", awaited()),
+            seconds => format!("{}; the limit is {seconds} s (--wall-limit)", awaited()),
+        })
+    }
+
+    /// Returns whether a signal has interrupted the run.
+    #[must_use]
+    pub fn happened(&self) -> bool {
+        self.happened.load(Ordering::Acquire)
+    }
+
+    /// Returns the reason to end the run early, if there is one.
+    #[must_use]
+    pub fn early_end(&self) -> Option<RunError> {
+        match self.reached_limit.load(Ordering::Acquire) {
+            _ if self.happened() => Some(RunError::Interrupted),
+            0 => None,
+            seconds => Some(LimitReached::WallTime { seconds, busy: None }.into()),
+        }
+    }
+
+    /// Notes that a run with a limit of so many seconds begins. An earlier run may have reached its own.
+    pub(super) fn note_limit(&self, seconds: u64) {
+        self.limit.store(seconds, Ordering::Release);
+        self.reached_limit.store(0, Ordering::Release);
+    }
+
+    /// Notes that the run has reached its limit of so many seconds, so that it ends at its next step.
+    pub(super) fn note_reached_limit(&self, seconds: u64) {
+        self.reached_limit.store(seconds, Ordering::Release);
+    }
+}

@@ -1,0 +1,181 @@
+//! The host of a program with a network device, which runs by the wall clock.
+
+use std::fs::{self, File};
+use std::io::{self, Read as _, Write as _};
+use std::os::fd::AsFd as _;
+use std::path::PathBuf;
+
+use nix::poll::{PollFd, PollFlags};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::{Pid, getpgid};
+use tun_rs::VIRTIO_NET_HDR_LEN;
+
+use crate::base::SystemError;
+use crate::cluster::hosts::networked::device::{NodeNetwork, cut_packet};
+use crate::cluster::hosts::networked::{
+    ErrorStream, NetworkDevice, NodeCommand, Ports, ProgramEnd, ReadinessProbe, ReadinessSigns,
+};
+use crate::cluster::hosts::pipes::NodePipes;
+use crate::cluster::hosts::{Host, HostedProcess, ProgramOutput, WallClockProgram};
+use crate::cluster::protocol_error::ProtocolError;
+use crate::machine::{Packet, Payload};
+use crate::node::{LateOutput, NodeOutput, StepInput, StepOutput, answer_packet, recipient};
+use crate::wire::envelope::StepHeader;
+
+/// The most bytes that the device returns at once: a packet with the header of the device.
+const PACKET_BYTES: usize = 65_536 + VIRTIO_NET_HDR_LEN;
+
+/// A node with a network device.
+pub struct NetworkedHost {
+    pipes: NodePipes,
+    network: NodeNetwork,
+    /// The program `master`, which starts commands in the node.
+    executable: PathBuf,
+    readiness: ReadinessProbe,
+    /// The file with the names and addresses of all nodes.
+    hosts: PathBuf,
+    /// The buffer for packets.
+    packet: Box<[u8]>,
+    /// Whether the node has sent a packet since it was last found silent. Then it is alive, and a look at its pipe is
+    /// spared.
+    has_sent: bool,
+    late_output: Vec<LateOutput>,
+}
+
+impl NetworkedHost {
+    /// Takes over a process with its network. The node is ready when it has given `signs`. `log_start` is the length
+    /// that its log had before this start.
+    pub(in crate::cluster::hosts) fn new(
+        pipes: NodePipes,
+        network: NodeNetwork,
+        executable: PathBuf,
+        (signs, log_start): (ReadinessSigns, u64),
+        hosts: PathBuf,
+    ) -> Self {
+        let readiness = ReadinessProbe::new(signs, Ports::OfProcess(network.first), &pipes.stderr, log_start);
+        let packet = vec![0; PACKET_BYTES].into();
+        Self { pipes, network, executable, readiness, hosts, packet, has_sent: false, late_output: Vec::new() }
+    }
+}
+
+impl NetworkDevice for NetworkedHost {
+    fn take_packet(&mut self, packet: &[u8]) {
+        // An error is ignored: a device without room loses packets, as any device does.
+        let _ = self.network.device.write(packet);
+    }
+
+    fn cut(&self, packet: &Packet) -> Vec<Packet> {
+        cut_packet(packet)
+    }
+
+    fn readiness(&mut self) -> Option<&mut ReadinessProbe> {
+        Some(&mut self.readiness).filter(|readiness| !readiness.is_ready())
+    }
+
+    fn log_since_start(&self) -> Vec<String> {
+        self.pipes.last_stderr_lines(self.readiness.log_start)
+    }
+
+    fn start_command(&self, words: &[String], errors: ErrorStream) -> Result<NodeCommand, SystemError> {
+        NodeCommand::start(&self.executable, self.network.first, words, errors)
+    }
+
+    fn signal_program(&self, signal: Signal) {
+        for process in self.processes_of_program() {
+            // An error is ignored: the process has ended already.
+            let _ = kill(process, signal);
+        }
+    }
+
+    fn processes_of_program(&self) -> Vec<Pid> {
+        let first = Pid::from_raw(self.network.first);
+        let folders = fs::read_dir("/proc").into_iter().flatten().flatten();
+        let processes = folders.filter_map(|folder| Some(Pid::from_raw(folder.file_name().to_str()?.parse().ok()?)));
+        processes.filter(|process| *process != first && getpgid(Some(*process)) == Ok(first)).collect()
+    }
+
+    fn keep_late_output(&mut self, output: LateOutput) {
+        self.late_output.push(output);
+    }
+
+    fn log_late_output(&mut self) {
+        if self.late_output.is_empty() {
+            return;
+        }
+        // Errors are ignored: the log is only shown to people.
+        let Ok(mut log) = File::options().append(true).open(&self.pipes.stderr) else { return };
+        for output in &mut self.late_output {
+            let _ = output.move_to(&mut log);
+        }
+    }
+}
+
+impl WallClockProgram for NetworkedHost {
+    fn read_output(&mut self) -> Result<Option<ProgramOutput>, ProtocolError> {
+        loop {
+            match self.network.device.read(&mut self.packet) {
+                Ok(length) => {
+                    let bytes = &self.packet[..length];
+                    let packet = bytes.get(VIRTIO_NET_HDR_LEN..).unwrap_or_default();
+                    // Any other packet for no node, such as a search for routers, is dropped.
+                    if let Some(answer) = answer_packet(packet, &self.hosts) {
+                        self.take_packet(&[&[0; VIRTIO_NET_HDR_LEN][..], &answer].concat());
+                    } else if let Some((to, kind)) = recipient(packet) {
+                        self.has_sent = true;
+                        let length = length - VIRTIO_NET_HDR_LEN;
+                        let payload = Payload::packet(Packet { kind: kind.into(), length, bytes: bytes.into() });
+                        return Ok(Some(ProgramOutput::Message(NodeOutput::Send { to, payload })));
+                    }
+                }
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                // There is no packet, or the device has ended with its node.
+                Err(_) => break,
+            }
+        }
+        if std::mem::take(&mut self.has_sent) {
+            return Ok(None);
+        }
+        // The pipe has a line when the program has ended. It ends when the node dies, and `try_receive` returns that error.
+        let line = self.pipes.try_receive()?;
+        let end = line.and_then(|line| ProgramEnd::read(&String::from_utf8_lossy(line)));
+        Ok(end.map(ProgramOutput::Ended))
+    }
+
+    fn poll_fds(&self) -> Vec<PollFd<'_>> {
+        let device = PollFd::new(self.network.device.as_fd(), PollFlags::POLLIN);
+        std::iter::once(device).chain(self.pipes.poll_fds(false)).collect()
+    }
+
+    fn as_networked(&mut self) -> Option<&mut dyn NetworkDevice> {
+        Some(self)
+    }
+}
+
+impl Host for NetworkedHost {
+    /// Does nothing: the node gets packets, and takes no steps.
+    fn step(&mut self, _: StepHeader, _: StepInput<'_>, output: &mut StepOutput) -> Result<(), ProtocolError> {
+        output.clear();
+        Ok(())
+    }
+
+    fn speaks_node_protocol(&self) -> bool {
+        false
+    }
+
+    fn is_ready(&self) -> bool {
+        self.readiness.is_ready()
+    }
+
+    fn as_wall_clock_program(&mut self) -> Option<&mut dyn WallClockProgram> {
+        Some(self)
+    }
+
+    fn kill(&mut self) {
+        self.log_late_output();
+        self.pipes.kill();
+    }
+
+    fn process(&self) -> Option<&dyn HostedProcess> {
+        Some(&self.pipes)
+    }
+}

@@ -1,0 +1,81 @@
+//! Executes schedules and scripts with servers as processes.
+
+use crate::base::{Span, SystemError};
+use crate::cluster::{InMemory, Interruption, Processes};
+use crate::experiment::OnFinding;
+use crate::explore::program::{ProgramSchedule, replay_prefix};
+use crate::explore::run::{Flaw, KIND_NODE_FAULT, KIND_PANIC, RunConfig, ScheduleOutcome, ServersUnderTest};
+use crate::trace::TraceHash;
+
+/// Returns whether a script has the same events and the same end with servers as processes as it has in memory.
+#[must_use]
+pub fn is_same_on_processes(
+    text: &str,
+    servers: impl Into<ServersUnderTest>,
+    processes: Processes,
+    interruption: &Interruption,
+) -> bool {
+    let servers = servers.into();
+    let processes = processes.with_planted_bug(servers.bug.map(|bug| bug.name));
+    let hashed = |run: RunConfig<'_>| {
+        let hash = TraceHash::default();
+        (run.run_script(text, vec![Box::new(hash.clone())]).flaw, hash.text())
+    };
+    let in_memory = hashed(servers.config(InMemory, interruption));
+    let on_processes = hashed(servers.config(processes, interruption));
+    // The two texts differ if a server fails: one is a panic message, and the other is about a process that exited.
+    let fails = |(flaw, _): &(Option<Flaw>, _)| {
+        flaw.as_ref().is_some_and(|flaw| [KIND_PANIC, KIND_NODE_FAULT].contains(&&*flaw.kind))
+    };
+    in_memory == on_processes || fails(&in_memory) && fails(&on_processes)
+}
+
+/// Executes scripts that run a user's program, one after the other.
+pub struct ProgramRunner {
+    processes: Processes,
+    interruption: Interruption,
+}
+
+impl ProgramRunner {
+    /// Creates a runner. Its processes are started by the thread that executes scripts, and end with that thread.
+    #[must_use]
+    pub fn new(processes: Processes, interruption: &Interruption) -> Self {
+        Self { processes, interruption: interruption.clone() }
+    }
+
+    /// Executes the random schedule of a seed.
+    pub fn draw(&mut self, schedule: &ProgramSchedule, seed: u64) -> ScheduleOutcome {
+        self.confirm_on_new_processes(&|run| run.draw(&|run, traffic| schedule.drive(run, seed, traffic), None))
+    }
+
+    /// Executes a script.
+    pub fn run(&mut self, text: &str) -> Option<Flaw> {
+        let run =
+            |run: RunConfig<'_>| ScheduleOutcome { flaw: run.run_script(text, Vec::new()).flaw, ..Default::default() };
+        self.confirm_on_new_processes(&run).flaw
+    }
+
+    /// Executes a script up to the first answer that is impossible, and at most until `tail` after its last line.
+    pub fn run_prefix(&mut self, text: &str, tail: Span) -> Option<Flaw> {
+        self.confirm_on_new_processes(&|run| run.drive(&mut |run| replay_prefix(run, text, tail), Vec::new())).flaw
+    }
+
+    /// Calls `execute`. A flaw counts only if it also occurs with newly started processes.
+    fn confirm_on_new_processes(&mut self, execute: &dyn Fn(RunConfig<'_>) -> ScheduleOutcome) -> ScheduleOutcome {
+        if self.interruption.early_end().is_some() {
+            return ScheduleOutcome::default();
+        }
+        let outcome = self.next_run().map_or_else(ScheduleOutcome::from, execute);
+        // A program may say that it can begin anew, and then its processes are used for several runs. If it has kept
+        // something from an earlier run, the flaw would not be one of this schedule.
+        if outcome.flaw.is_some() && self.processes.forget_idle_nodes() {
+            return self.next_run().map_or_else(ScheduleOutcome::from, execute);
+        }
+        outcome
+    }
+
+    fn next_run(&mut self) -> Result<RunConfig<'_>, SystemError> {
+        let spawner = Box::new(self.processes.for_next_run()?);
+        Ok(RunConfig { protocol: None, on_finding: OnFinding::Continue, spawner, interruption: &self.interruption })
+    }
+}

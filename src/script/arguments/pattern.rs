@@ -1,0 +1,55 @@
+//! The regular expression of `expect exec … matches`.
+//!
+//! Only nodes that are processes run commands. So the library without the feature `programs` keeps the text of an
+//! expression, and needs no crate to match it.
+
+/// A regular expression in which `^` and `$` match at the ends of each line.
+#[derive(Clone, Debug)]
+pub struct OutputPattern {
+    text: String,
+    #[cfg(feature = "programs")]
+    compiled: regex::Regex,
+}
+
+impl PartialEq for OutputPattern {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text
+    }
+}
+
+impl Eq for OutputPattern {}
+
+impl OutputPattern {
+    pub(super) fn as_str(&self) -> &str {
+        &self.text
+    }
+}
+
+#[cfg(feature = "programs")]
+impl OutputPattern {
+    /// Compiles an expression, or returns why the text is none.
+    pub(super) fn new(text: &str) -> Result<Self, String> {
+        // `crlf` lets `$` match before CRLF too, with which some programs end their lines.
+        let compiled = regex::RegexBuilder::new(text).multi_line(true).crlf(true).build().map_err(|error| {
+            // The error's lines before the last one repeat the expression.
+            error.to_string().lines().last().unwrap_or_default().trim_start_matches("error: ").to_owned()
+        })?;
+        Ok(Self { text: text.to_owned(), compiled })
+    }
+
+    pub(super) fn is_match(&self, output: &str) -> bool {
+        self.compiled.is_match(output)
+    }
+}
+
+#[cfg(not(feature = "programs"))]
+impl OutputPattern {
+    pub(super) fn new(text: &str) -> Result<Self, String> {
+        Ok(Self { text: text.to_owned() })
+    }
+
+    /// Nodes in memory run no commands, so there is no output that could match.
+    pub(super) fn is_match(&self, _output: &str) -> bool {
+        false
+    }
+}
