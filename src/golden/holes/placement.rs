@@ -131,7 +131,7 @@ impl<'a> LinePlacer<'_, 'a> {
     fn place_line(&mut self, step: AlignmentStep) {
         match step {
             AlignmentStep::Golden(slot) => self.place_missing(slot, None),
-            AlignmentStep::Found(found) => self.place_extra(found, None),
+            AlignmentStep::Found(found) => self.place_extra(self.found[found], None),
             AlignmentStep::Both { golden: slot, found } => {
                 let TemplateLine { line, pattern, block: _ } = &self.template.slots[slot];
                 if pattern.bind(self.found[found], *line, &mut self.bindings).is_some() {
@@ -139,7 +139,7 @@ impl<'a> LinePlacer<'_, 'a> {
                 } else {
                     // The shapes match, but a name has another value.
                     self.place_missing(slot, self.bindings.describe(pattern.names()));
-                    self.place_extra(found, None);
+                    self.place_extra(self.found[found], None);
                 }
             }
         }
@@ -148,17 +148,17 @@ impl<'a> LinePlacer<'_, 'a> {
     fn place_block(&mut self, block: usize, steps: &[AlignmentStep]) -> Result<(), HoleFault> {
         let Self { template, found, .. } = *self;
         let of_block = &template.blocks[block];
-        let lines: Vec<_> = steps.iter().filter_map(|step| found_of(*step)).map(|at| (at, found[at])).collect();
-        let slots: Vec<_> = of_block.slots.clone().map(|at| (at, &template.slots[at])).collect();
-        let matched = match_block(&slots, &lines, &mut self.bindings)
+        let lines: Vec<_> = steps.iter().filter_map(|step| found_of(*step)).map(|at| found[at]).collect();
+        let unmatched = match_block(&template.slots[of_block.slots.clone()], &lines, &mut self.bindings)
             .map_err(|ways| HoleFault { line: of_block.line, what: ways.to_string() })?;
         for slot in of_block.slots.clone() {
-            match matched.kept.contains(&slot) {
-                true => self.place_kept(slot),
-                false => self.place_missing(slot, self.bindings.describe(template.slots[slot].pattern.names())),
+            let TemplateLine { line, pattern, block: _ } = &template.slots[slot];
+            match unmatched.missing.contains(line) {
+                true => self.place_missing(slot, self.bindings.describe(pattern.names())),
+                false => self.place_kept(slot),
             }
         }
-        matched.extra.into_iter().for_each(|found| self.place_extra(found, Some(block)));
+        unmatched.extra.into_iter().for_each(|line| self.place_extra(line, Some(block)));
         Ok(())
     }
 
@@ -173,13 +173,13 @@ impl<'a> LinePlacer<'_, 'a> {
     }
 
     /// Records a line of the run that matches nothing. `block` is the unordered block in which it occurred.
-    fn place_extra(&mut self, found: usize, block: Option<usize>) {
+    fn place_extra(&mut self, line: &'a str, block: Option<usize>) {
         // An extra line from outside the last block must not end up inside it.
         let blocks = self.template.blocks.iter().enumerate();
         let others = blocks.filter(|(at, one)| Some(*at) != block && one.holds(self.next));
         let end = others.map(|(_, block)| block.end).max().unwrap_or(self.next);
         self.place_comments(end);
-        self.placed.push(PlacedLine::Extra(self.found[found]));
+        self.placed.push(PlacedLine::Extra(line));
     }
 
     /// Records the comments before a compared line of the golden file, and returns that line.

@@ -1,10 +1,9 @@
 //! Matches an unordered block of a golden with lines of a run.
 //!
-//! Lines without holes are counted by text. Lines with holes but without names need a maximum bipartite matching
-//! (augmenting paths). Only lines with names need a search with backtracking, because a name that one line binds must
-//! fit the others. The work is bounded, and a golden file that exceeds the bound is refused.
+//! Lines without holes are counted by text. Lines with names need a search with backtracking, because a name that one
+//! line binds must fit the others. The rest needs a maximum bipartite matching: `* a` must leave `1 a` to `1 *` if it
+//! can have `2 a`. The work is bounded, and a golden file that exceeds the bound is refused.
 
-use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use crate::base::limits::{UNORDERED_COMPARISONS, UNORDERED_LOOKS, UNORDERED_PATTERNS, UNORDERED_TRIES};
@@ -50,13 +49,13 @@ impl<'a> Shapes<'a> {
     }
 }
 
-/// The result of matching a block.
+/// The lines that are left when a block is matched.
 #[derive(Debug, Default)]
-pub(super) struct BlockMatch {
-    /// The indices of the lines of the golden file that match a line of the run.
-    pub(super) kept: BTreeSet<usize>,
-    /// The indices of the lines of the run that match nothing.
-    pub(super) extra: Vec<usize>,
+pub(super) struct Unmatched<'a> {
+    /// The numbers of the lines of the golden file.
+    pub(super) missing: BTreeSet<usize>,
+    /// The lines of the run, in their order.
+    pub(super) extra: Vec<&'a str>,
 }
 
 /// The error of a block for which a limit was reached before the best match was known.
@@ -64,162 +63,99 @@ pub(super) struct BlockMatch {
 #[error("the unordered lines behind it can be matched in too many ways; have fewer holes in them")]
 pub(super) struct TooManyWays;
 
-/// Matches the lines of a block with lines of the run, both given with their indices, and binds names. Matches all
-/// lines if that is possible, and otherwise as many as a greedy search finds.
+/// Matches the lines of a block with lines of the run, and binds names. Matches all lines if that is possible.
+/// Otherwise each line with names takes the first text that it can have.
 ///
 /// # Errors
 /// If a limit is reached before it is known whether all lines match.
-pub(super) fn match_block(
-    slots: &[(usize, &TemplateLine)],
-    lines: &[(usize, &str)],
+pub(super) fn match_block<'a>(
+    slots: &[TemplateLine],
+    lines: &[&'a str],
     bindings: &mut Bindings,
-) -> Result<BlockMatch, TooManyWays> {
-    let mut texts = Texts::of(lines);
-    let mut matched = BlockMatch::default();
-    let open = match_closed(slots, &mut texts, &mut matched);
-    // Only if both sides have the same number of lines left can all of them match.
-    let may_be_all = open.len() == texts.room.iter().sum::<usize>();
-    let mut search = Search::new(&open, &mut texts, bindings);
-    if may_be_all && search.is_cut {
-        return Err(TooManyWays);
-    }
-    if may_be_all && search.match_all()? {
-        matched.kept.extend(open.iter().map(|(position, _)| *position));
-    } else {
-        search.tries = 0;
-        search.match_greedily(&mut matched.kept);
-    }
-    matched.extra = texts.unmatched_lines();
-    Ok(matched)
-}
-
-/// The lines of the run, grouped by their text.
-#[derive(Debug)]
-struct Texts<'a> {
-    /// The different texts, in the order of their first appearance.
-    texts: Vec<&'a str>,
-    /// The indices of the lines with each text.
-    lines: Vec<Vec<usize>>,
-    /// How many lines with each text are still unmatched.
-    room: Vec<usize>,
-    /// The index of each text in `texts`.
-    position: BTreeMap<&'a str, usize>,
-}
-
-impl<'a> Texts<'a> {
-    fn of(all: &[(usize, &'a str)]) -> Self {
-        let (mut texts, mut lines, mut position) = (Vec::new(), Vec::<Vec<usize>>::new(), BTreeMap::new());
-        for &(line, text) in all {
-            let at = *position.entry(text).or_insert(texts.len());
-            if at == texts.len() {
-                texts.push(text);
-                lines.push(Vec::new());
-            }
-            lines[at].push(line);
-        }
-        let room = lines.iter().map(Vec::len).collect();
-        Self { texts, lines, room, position }
-    }
-
-    /// Returns the unmatched lines. Of several lines with the same text these are the last ones.
-    fn unmatched_lines(&self) -> Vec<usize> {
-        let of_text = |(lines, room): (&Vec<usize>, &usize)| lines[lines.len() - room..].to_vec();
-        let mut left: Vec<_> = self.lines.iter().zip(&self.room).flat_map(of_text).collect();
-        left.sort_unstable();
-        left
-    }
-}
-
-/// Matches the lines without holes. Returns those with holes: lines with names first, and among them the most specific
-/// first, because they leave the search the fewest choices.
-fn match_closed<'a>(
-    slots: &[(usize, &'a TemplateLine)],
-    texts: &mut Texts<'_>,
-    matched: &mut BlockMatch,
-) -> Vec<(usize, &'a TemplateLine)> {
-    let mut open = Vec::new();
-    for &(position, slot) in slots {
-        let Some(text) = slot.pattern.text() else {
-            open.push((position, slot));
-            continue;
-        };
+) -> Result<Unmatched<'a>, TooManyWays> {
+    let mut left = BTreeMap::<&str, usize>::new();
+    lines.iter().for_each(|line| *left.entry(line).or_default() += 1);
+    let (mut open, mut missing) = (Vec::new(), BTreeSet::new());
+    for slot in slots {
         // A line without holes matches only its own text, so taking that text cannot prevent a better match.
-        if let Some(room) = texts.position.get(text).map(|&at| &mut texts.room[at]).filter(|room| **room > 0) {
-            *room -= 1;
-            matched.kept.insert(position);
+        match slot.pattern.text().map(|text| take(&mut left, text)) {
+            Some(true) => {}
+            Some(false) => drop(missing.insert(slot.line)),
+            None => open.push(slot),
         }
     }
-    open.sort_by_key(|(_, slot)| (!slot.pattern.has_names(), slot.pattern.has_any()));
-    open
+    let (texts, room): (Vec<_>, _) =
+        lines.iter().filter_map(|line| left.remove_entry(line)).filter(|(_, count)| *count > 0).unzip();
+    let mut search = Search::new(open, &texts, room, bindings);
+    if search.match_all()? {
+        return Ok(Unmatched { missing, extra: Vec::new() });
+    }
+    let mut left = texts.iter().copied().zip(search.match_greedily(&mut missing)).collect();
+    // Of several lines with one text, the last ones are extra.
+    let mut extra: Vec<_> = lines.iter().copied().rev().filter(|line| take(&mut left, line)).collect();
+    extra.reverse();
+    Ok(Unmatched { missing, extra })
 }
 
-/// A backtracking search that matches the lines with holes.
-struct Search<'a, 'b> {
-    /// The lines with holes. Lines with names come first.
-    slots: &'a [(usize, &'a TemplateLine)],
-    /// The kind of each line. Lines of one kind have the same pattern.
-    kinds: Vec<usize>,
-    /// The texts that match the pattern of each kind, if names may have any value.
-    fits: Vec<Vec<usize>>,
-    /// Whether there were too many texts to compare all of them with all patterns.
-    is_cut: bool,
-    /// How many lines have names.
+/// Takes one from the count of a text. Returns whether there was one.
+fn take(counts: &mut BTreeMap<&str, usize>, text: &str) -> bool {
+    counts.get_mut(text).filter(|count| **count > 0).map(|count| *count -= 1).is_some()
+}
+
+/// A search that matches the lines with holes. Lines with the same pattern are of one kind. Kinds and texts are given
+/// by their indices.
+struct Search<'a> {
+    /// The lines with their kinds. The most specific come first, because they leave the search the fewest choices.
+    slots: Vec<(&'a TemplateLine, usize)>,
+    /// How many of the first lines have names. The others have none.
     named: usize,
-    texts: &'a mut Texts<'b>,
+    /// The different texts of the run, in the order of their first appearance.
+    texts: &'a [&'a str],
+    /// How many lines of the run with each text are unmatched.
+    room: Vec<usize>,
+    /// The texts that fit each kind, if names may have any value.
+    fits: Vec<Vec<usize>>,
     bindings: &'a mut Bindings,
-    /// How many times a text was tried for a line with names.
+    /// How many more times a text may be tried for a line with names.
     tries: usize,
-    /// How many further steps the search for augmenting paths may take.
+    /// How many more steps matchings may take.
     looks: usize,
 }
 
-/// A text that was chosen for a line with names.
-struct Choice {
-    /// The position of the text among the texts that fit the line.
-    at: usize,
-    /// The index of the text.
-    text: usize,
-    /// The names that this choice has bound. They are unbound when the search goes back.
-    names: Vec<String>,
-}
-
-impl<'a, 'b> Search<'a, 'b> {
-    fn new(slots: &'a [(usize, &'a TemplateLine)], texts: &'a mut Texts<'b>, bindings: &'a mut Bindings) -> Self {
-        let patterns: BTreeSet<_> = slots.iter().map(|(_, slot)| &slot.pattern).collect();
-        let kind_of: BTreeMap<_, _> = patterns.iter().copied().zip(0..).collect();
-        let free: Vec<_> = (0..texts.texts.len()).filter(|&text| texts.room[text] > 0).collect();
-        let compared = free.len().min(UNORDERED_COMPARISONS / patterns.len().max(1));
-        let fits = |pattern: &Pattern| {
-            free[..compared].iter().copied().filter(|&text| pattern.has_shape_of(texts.texts[text])).collect()
-        };
-        Self {
-            slots,
-            kinds: slots.iter().map(|(_, slot)| kind_of[&slot.pattern]).collect(),
-            fits: patterns.into_iter().map(fits).collect(),
-            is_cut: compared < free.len(),
-            named: slots.iter().filter(|(_, slot)| slot.pattern.has_names()).count(),
-            texts,
-            bindings,
-            tries: 0,
-            looks: UNORDERED_LOOKS,
-        }
+impl<'a> Search<'a> {
+    fn new(
+        mut open: Vec<&'a TemplateLine>,
+        texts: &'a [&'a str],
+        room: Vec<usize>,
+        bindings: &'a mut Bindings,
+    ) -> Self {
+        open.sort_by_key(|slot| (!slot.pattern.has_names(), slot.pattern.has_any()));
+        let named = open.partition_point(|slot| slot.pattern.has_names());
+        let patterns: BTreeSet<_> = open.iter().map(|slot| &slot.pattern).collect();
+        let kinds: BTreeMap<_, _> = patterns.iter().copied().zip(0..).collect();
+        let slots = open.iter().map(|&slot| (slot, kinds[&slot.pattern])).collect();
+        let compared = texts.len().min(UNORDERED_COMPARISONS / patterns.len().max(1));
+        let fits = |pattern: &Pattern| (0..compared).filter(|&text| pattern.has_shape_of(texts[text])).collect();
+        let fits = patterns.into_iter().map(fits).collect();
+        Self { slots, named, texts, room, fits, bindings, tries: UNORDERED_TRIES, looks: UNORDERED_LOOKS }
     }
 
-    /// Finds a text for every line. Returns whether that is possible.
+    /// Returns whether each line can have a text, with no text left over. Only then are names bound.
     fn match_all(&mut self) -> Result<bool, TooManyWays> {
-        // If names may have any value, the problem is a bipartite matching. Most blocks that do not match fail already
-        // here, without a search.
-        if !self.matching(0)?.iter().all(Option::is_some) {
+        if self.slots.len() != self.room.iter().sum::<usize>() {
             return Ok(false);
         }
-        let mut choices: Vec<Choice> = Vec::new();
-        let mut from = 0;
+        if self.fits.len() * self.texts.len() > UNORDERED_COMPARISONS {
+            return Err(TooManyWays);
+        }
+        // Most blocks that differ do so whatever their names are, and need no search.
+        if !self.shapes_match(0)? {
+            return Ok(false);
+        }
+        let (mut choices, mut from) = (Vec::new(), 0);
         loop {
-            // All names are bound. The other lines do not influence each other, so a matching decides.
             if choices.len() == self.named {
-                let texts = self.matching(self.named)?;
-                if texts.iter().all(Option::is_some) {
-                    self.use_up(&texts);
+                if self.shapes_match(self.named)? {
                     return Ok(true);
                 }
             } else if let Some(choice) = self.choose(choices.len(), from)? {
@@ -227,205 +163,153 @@ impl<'a, 'b> Search<'a, 'b> {
                 from = 0;
                 continue;
             }
-            // Backtracking: the last choice is undone, and the next text is tried for its line.
-            let Some(last) = choices.pop() else { return Ok(false) };
-            self.texts.room[last.text] += 1;
-            self.bindings.unbind(&last.names);
-            from = last.at + 1;
+            let Some((text, names)) = choices.pop() else { return Ok(false) };
+            self.room[text] += 1;
+            self.bindings.unbind(&names);
+            from = text + 1;
         }
     }
 
-    /// Matches as many lines as a greedy search finds within the limits.
-    fn match_greedily(&mut self, kept: &mut BTreeSet<usize>) {
-        for line in 0..self.named {
-            if let Ok(Some(_)) = self.choose(line, 0) {
-                kept.insert(self.slots[line].0);
+    /// Matches without going back, and adds the lines that get no text to `missing`. Returns the room that is left.
+    /// The run is known to differ, so reaching a limit only makes the difference longer.
+    fn match_greedily(mut self, missing: &mut BTreeSet<usize>) -> Vec<usize> {
+        self.tries = UNORDERED_TRIES;
+        for at in 0..self.named {
+            if !matches!(self.choose(at, 0), Ok(Some(_))) {
+                missing.insert(self.slots[at].0.line);
             }
         }
-        let mut matching = Matching::new(&self.kinds[self.named..], &self.fits, &self.texts.room);
-        // If the limit is reached, the partial matching is still worth showing.
-        let _ = matching.fill(&mut self.looks);
-        let texts = matching.texts;
-        let positions = self.slots[self.named..].iter().map(|(position, _)| *position);
-        kept.extend(positions.zip(&texts).filter(|(_, text)| text.is_some()).map(|(position, _)| position));
-        self.use_up(&texts);
+        let mut matching = Matching::new(&self.fits, &self.room, &mut self.looks);
+        let unmatched = self.slots[self.named..].iter().filter(|(_, kind)| matching.add(*kind) != Ok(true));
+        missing.extend(unmatched.map(|(slot, _)| slot.line));
+        self.room.iter().zip(&matching.holders).map(|(room, holders)| room - holders.len()).collect()
     }
 
-    /// Returns a text for each line from the index `first` on, for as many lines as possible.
-    fn matching(&mut self, first: usize) -> Result<Vec<Option<usize>>, TooManyWays> {
-        let mut matching = Matching::new(&self.kinds[first..], &self.fits, &self.texts.room);
-        matching.fill(&mut self.looks)?;
-        Ok(matching.texts)
+    /// Returns whether each line from the index `first` on can have a text, if names may have any value.
+    fn shapes_match(&mut self, first: usize) -> Result<bool, TooManyWays> {
+        let mut matching = Matching::new(&self.fits, &self.room, &mut self.looks);
+        self.slots[first..].iter().try_fold(true, |all, (_, kind)| Ok(all && matching.add(*kind)?))
     }
 
-    /// Marks texts as matched.
-    fn use_up(&mut self, texts: &[Option<usize>]) {
-        texts.iter().flatten().for_each(|&text| self.texts.room[text] -= 1);
-    }
-
-    /// Takes the first text that matches a line and its bound names, among the texts that fit it from position `from`
-    /// on.
-    fn choose(&mut self, line: usize, from: usize) -> Result<Option<Choice>, TooManyWays> {
-        let TemplateLine { line: number, pattern, block: _ } = self.slots[line].1;
-        for (at, &text) in self.fits[self.kinds[line]].iter().enumerate().skip(from) {
-            if self.texts.room[text] == 0 {
-                continue;
-            }
-            if self.tries == UNORDERED_TRIES {
-                return Err(TooManyWays);
-            }
-            self.tries += 1;
-            if let Some(names) = pattern.bind(self.texts.texts[text], *number, self.bindings) {
-                self.texts.room[text] -= 1;
-                return Ok(Some(Choice { at, text, names }));
+    /// Takes the first text from the index `from` on that matches a line and its bound names. Returns it with the names
+    /// that it has bound.
+    fn choose(&mut self, at: usize, from: usize) -> Result<Option<(usize, Vec<String>)>, TooManyWays> {
+        let (slot, kind) = self.slots[at];
+        let fits = &self.fits[kind];
+        for &text in fits[fits.partition_point(|&text| text < from)..].iter().filter(|&&text| self.room[text] > 0) {
+            self.tries = self.tries.checked_sub(1).ok_or(TooManyWays)?;
+            if let Some(names) = slot.pattern.bind(self.texts[text], slot.line, self.bindings) {
+                self.room[text] -= 1;
+                return Ok(Some((text, names)));
             }
         }
         Ok(None)
     }
 }
 
-/// A maximum matching of lines with texts in a bipartite graph. Lines, kinds and texts are given by their indices.
-#[derive(Debug)]
+/// A bipartite matching of kinds with texts, which grows by augmenting paths.
 struct Matching<'a> {
-    /// The kind of each line. Lines of one kind fit the same texts.
-    kinds: &'a [usize],
-    /// The texts that fit each kind.
     fits: &'a [Vec<usize>],
-    /// The capacity of each text: how many lines may be matched with it.
     room: &'a [usize],
-    /// The text that each line is matched with.
-    texts: Vec<Option<usize>>,
-    /// The lines that are matched with each text.
-    holders: Vec<BTreeSet<usize>>,
-    /// For each kind, how many of the first texts in `fits` are known to be full. A full text stays full, because an
-    /// augmenting path only exchanges its lines.
+    looks: &'a mut usize,
+    /// The kinds of the lines that have each text.
+    holders: Vec<Vec<usize>>,
+    /// How many of the first texts that fit each kind are known to be full. A full text stays full.
     full: Vec<usize>,
-    /// Kinds from which no augmenting path starts. Later paths need not visit them again.
+    /// The kinds from which no path leads to a free text. That stays so, too.
     dead: BTreeSet<usize>,
 }
 
 impl<'a> Matching<'a> {
-    /// Creates an empty matching.
-    fn new(kinds: &'a [usize], fits: &'a [Vec<usize>], room: &'a [usize]) -> Self {
-        Self {
-            kinds,
-            fits,
-            room,
-            texts: vec![None; kinds.len()],
-            holders: vec![BTreeSet::new(); room.len()],
-            full: vec![0; fits.len()],
-            dead: BTreeSet::new(),
-        }
+    fn new(fits: &'a [Vec<usize>], room: &'a [usize], looks: &'a mut usize) -> Self {
+        let (holders, full) = (vec![Vec::new(); room.len()], vec![0; fits.len()]);
+        Self { fits, room, looks, holders, full, dead: BTreeSet::new() }
     }
 
-    /// Matches as many lines as possible. `looks` is the number of steps that are left, and is reduced.
-    ///
-    /// # Errors
-    /// If no steps are left. The matching is partial then.
-    fn fill(&mut self, looks: &mut usize) -> Result<(), TooManyWays> {
-        (0..self.kinds.len()).try_for_each(|line| self.place(line, looks))
-    }
-
-    /// Matches a line by searching for an augmenting path, breadth-first.
-    fn place(&mut self, start: usize, looks: &mut usize) -> Result<(), TooManyWays> {
-        // `reached` has the line from which each text was reached, and `kinds` those that were already searched.
-        let (mut reached, mut kinds) = (BTreeMap::new(), BTreeSet::new());
-        let mut waiting = VecDeque::from([start]);
-        while let Some(line) = waiting.pop_front() {
-            let kind = self.kinds[line];
-            if self.dead.contains(&kind) || !kinds.insert(kind) {
-                continue;
-            }
-            let fits = &self.fits[kind];
+    /// Finds a text for one more line of a kind, breadth-first. Other lines may move on for it. Returns whether there
+    /// is one.
+    fn add(&mut self, start: usize) -> Result<bool, TooManyWays> {
+        // For each kind that was reached: the kind that wants its text, and where it is among the holders.
+        let mut reached = BTreeMap::from([(start, None)]);
+        let (mut waiting, mut seen) = (VecDeque::from([start]), BTreeSet::new());
+        while let Some(mut kind) = waiting.pop_front() {
+            let fits = if self.dead.contains(&kind) { continue } else { &self.fits[kind] };
             let is_full = |text: &&usize| self.holders[**text].len() == self.room[**text];
             self.full[kind] += fits[self.full[kind]..].iter().take_while(is_full).count();
-            if let Some(&text) = fits.get(self.full[kind]) {
-                reached.insert(text, line);
-                self.flip_path(text, &reached);
-                return Ok(());
+            if let Some(&free) = fits.get(self.full[kind]) {
+                self.holders[free].push(kind);
+                while let Some((wanting, text, at)) = reached[&kind] {
+                    let holders: &mut Vec<_> = &mut self.holders[text];
+                    (holders[at], kind) = (wanting, wanting);
+                }
+                return Ok(true);
             }
-            *looks = looks.checked_sub(fits.len()).ok_or(TooManyWays)?;
-            for &text in fits {
-                if let Entry::Vacant(new) = reached.entry(text) {
-                    new.insert(line);
-                    waiting.extend(&self.holders[text]);
+            *self.looks = self.looks.checked_sub(fits.len()).ok_or(TooManyWays)?;
+            for &text in fits.iter().filter(|&&text| seen.insert(text)) {
+                for (at, &holder) in self.holders[text].iter().enumerate() {
+                    reached.entry(holder).or_insert_with(|| {
+                        waiting.push_back(holder);
+                        Some((kind, text, at))
+                    });
                 }
             }
         }
-        // No kind that was visited leads to a free text, and that stays so.
-        self.dead.extend(kinds);
-        Ok(())
-    }
-
-    /// Flips an augmenting path, from its free text back to the unmatched line.
-    fn flip_path(&mut self, free: usize, reached: &BTreeMap<usize, usize>) {
-        let mut next = Some(free);
-        while let Some(text) = next {
-            let line = reached[&text];
-            self.holders[text].insert(line);
-            next = self.texts[line].replace(text);
-            if let Some(left) = next {
-                self.holders[left].remove(&line);
-            }
-        }
+        self.dead.extend(reached.keys());
+        Ok(false)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use proptest::collection::vec;
     use proptest::prelude::*;
 
     use super::*;
 
-    /// Returns how many lines a maximum matching covers, and checks that it is valid.
-    fn size(kinds: &[usize], fits: &[Vec<usize>], room: &[usize]) -> usize {
-        let mut matching = Matching::new(kinds, fits, room);
-        matching.fill(&mut { UNORDERED_LOOKS }).unwrap();
-        for (line, text) in matching.texts.iter().enumerate() {
-            assert!(text.is_none_or(|text| fits[kinds[line]].contains(&text)));
-        }
-        for (text, room) in room.iter().enumerate() {
-            assert!(matching.texts.iter().filter(|&&has| has == Some(text)).count() <= *room);
-        }
-        matching.texts.iter().flatten().count()
-    }
-
-    /// Returns how many lines can be matched at most, by exhaustive search.
-    fn size_by_trying(kinds: &[usize], fits: &[Vec<usize>], room: &mut Vec<usize>) -> usize {
-        let Some((first, rest)) = kinds.split_first() else { return 0 };
-        let mut best = size_by_trying(rest, fits, room);
-        for &text in &fits[*first] {
-            if room[text] > 0 {
-                room[text] -= 1;
-                best = best.max(1 + size_by_trying(rest, fits, room));
-                room[text] += 1;
-            }
-        }
-        best
+    /// Returns how many lines can be matched at most, by trying every order.
+    fn most_matched(slots: &[TemplateLine], lines: &[&str], bindings: &Bindings) -> usize {
+        let Some((first, rest)) = slots.split_first() else { return 0 };
+        let with_line = |at: usize| {
+            let mut bindings = bindings.clone();
+            first.pattern.bind(lines[at], first.line, &mut bindings)?;
+            Some(1 + most_matched(rest, &[&lines[..at], &lines[at + 1..]].concat(), &bindings))
+        };
+        (0..lines.len()).filter_map(with_line).fold(most_matched(rest, lines, bindings), usize::max)
     }
 
     #[test]
-    fn a_line_moves_on_for_another() {
-        assert_eq!(size(&[0, 1], &[vec![0, 1], vec![0]], &[1, 1]), 2);
-        assert_eq!(size(&[0, 0, 0], &[vec![0]], &[2]), 2);
-        assert_eq!(size(&[0, 1], &[vec![], vec![0]], &[1]), 1);
+    fn a_line_moves_on_for_another_only_once() {
+        let mut looks = UNORDERED_LOOKS;
+        let fits = [vec![0, 1, 2], vec![0]];
+        let mut matching = Matching::new(&fits, &[1, 1, 1], &mut looks);
+        assert_eq!([0, 1, 1].map(|kind| matching.add(kind)), [Ok(true), Ok(true), Ok(false)]);
     }
 
     #[test]
     fn looking_has_a_limit() {
-        assert_eq!(Matching::new(&[0, 0], &[vec![0]], &[1]).fill(&mut 0), Err(TooManyWays));
+        let mut looks = 0;
+        let fits = [vec![0]];
+        let mut matching = Matching::new(&fits, &[1], &mut looks);
+        assert_eq!([matching.add(0), matching.add(0)], [Ok(true), Err(TooManyWays)]);
     }
 
     proptest! {
         #[test]
-        fn no_matching_is_larger(
-            kinds in proptest::collection::vec(0_usize..4, 0..7),
-            fits in proptest::collection::vec(proptest::collection::btree_set(0_usize..4, 0..4), 4),
-            room in proptest::collection::vec(0_usize..3, 4),
+        fn a_block_matches_if_any_order_does(
+            pairs in prop_oneof![
+                vec(("[12*] [12*]", "[12] [12]"), 0..7),
+                vec((r"([1*]|\{[xy]\}) ([1*]|\{[xy]\})", "[12] [12]"), 0..6),
+            ],
         ) {
-            let mut room = room;
-            let fits: Vec<Vec<usize>> = fits.into_iter().map(|texts| texts.into_iter().collect()).collect();
-            prop_assert_eq!(size(&kinds, &fits, &room), size_by_trying(&kinds, &fits, &mut room));
+            let golden: String = pairs.iter().map(|(pattern, _)| format!("{pattern}\n")).collect();
+            let lines: Vec<_> = pairs.iter().map(|(_, line)| line.as_str()).collect();
+            let slots = Template::read(&golden).unwrap().slots;
+            let fewest = slots.len() - most_matched(&slots, &lines, &Bindings::default());
+            let Unmatched { missing, extra } = match_block(&slots, &lines, &mut Bindings::default()).unwrap();
+            prop_assert_eq!(missing.len(), extra.len());
+            prop_assert_eq!(missing.is_empty(), fewest == 0);
+            // Without names, the difference is also the shortest.
+            prop_assert!(slots.iter().any(|slot| slot.pattern.has_names()) || missing.len() == fewest);
         }
     }
 }
