@@ -534,3 +534,17 @@ fn what_cannot_be_explored() {
     .map(|[option, value]| golden(&Run::start(&["explore", option, value], "").end()));
     insta::assert_snapshot!(said.join("\n"));
 }
+
+/// Slurm counts only the tasks that were submitted together, so a task that is done again is one of one.
+#[test]
+fn one_task_of_the_recipe_for_slurm_can_be_done_again() {
+    let recipe = include_str!("../docs/campaigns.md").split("```").nth(1).expect("a block").trim_start_matches("bash");
+    let folder = tempfile::tempdir().expect("a folder");
+    fs::create_dir(folder.path().join("results")).expect("a folder");
+    let script = format!("master() {{ echo \"$@\"; }}\n{recipe}");
+    let mut shell = std::process::Command::new("sh");
+    shell.args(["-c", &script]).envs([("SLURM_ARRAY_TASK_ID", "3"), ("SLURM_ARRAY_TASK_COUNT", "1")]);
+    assert!(shell.current_dir(folder.path()).status().expect("a shell").success());
+    let words = fs::read_to_string(folder.path().join("results/3.json")).expect("the result");
+    assert!(recipe.contains("--array=1-4\n") && words.contains(" --shard 3/4 "), "{words}");
+}
