@@ -12,6 +12,7 @@
 //!   these addresses.
 //! - `fork_server.rs` starts most of these processes. `removal.rs` removes the temporary folder of a master that was
 //!   killed.
+//! - `open_files.rs` raises the limit on open files.
 //! - `signals.rs` lists the signals that end a program, and reproduces the way in which a program ends by one.
 //!
 //! Deliberately missing: nodes on sockets, in real time; they are in [`crate::realtime`].
@@ -26,6 +27,7 @@ mod line_node;
 pub mod log;
 mod name_server;
 mod namespaces;
+pub mod open_files;
 mod private_folders;
 mod process_tree;
 mod program;

@@ -16,6 +16,7 @@ use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep_until};
 
 use crate::base::{Span, SystemError, Time};
+use crate::node::open_files;
 use crate::node::signals::{ending_signals, note_signal};
 use crate::realtime::cluster::ServerAddress;
 
@@ -141,6 +142,7 @@ const TASKS_BETWEEN_POLLS: u32 = 1024;
 /// # Panics
 /// If `main` panics.
 pub fn run<T: 'static>(main: impl Future<Output = T> + 'static) -> Result<T, SystemError> {
+    open_files::raise_limit();
     let runtime = Builder::new_current_thread()
         .enable_all()
         .event_interval(TASKS_BETWEEN_POLLS)

@@ -316,3 +316,13 @@ fn a_long_run_that_fails_leaves_its_beginning_and_its_end() {
     assert_eq!(left.lines().count() - 1 + omitted.parse::<usize>().expect("a number"), whole.lines().count());
     assert!(end.len() > 1_000_000 && whole.contains(end.lines().next().expect("lines")));
 }
+
+#[test]
+fn a_run_has_more_pipes_than_the_soft_limit_on_open_files() {
+    let place = Place::new();
+    place.write("script", "cluster servers=1 clients=40\n");
+    let mut command = Command::new("prlimit");
+    command.args(["--nofile=64:", env!("CARGO_BIN_EXE_master")]).arg(place.path("script"));
+    let output = command.env("TMPDIR", place.0.path()).output().expect("it ends");
+    assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
+}

@@ -36,7 +36,7 @@ use crate::cluster::hosts::timekeeping::{ProgramTimekeeping, TimeMode, Timekeepi
 use crate::cluster::hosts::watchdog::Watchdog;
 use crate::cluster::hosts::{Beginning, Host, LineCapture, NodeStart, ServerProgram, Spawner};
 use crate::gateway::{Access, ClientCommands};
-use crate::node::{DATA_FOLDER, FOLDER_OF_NODES, address_of, node_command};
+use crate::node::{DATA_FOLDER, FOLDER_OF_NODES, address_of, node_command, open_files};
 
 /// Starts nodes as processes.
 pub struct Processes {
@@ -220,6 +220,7 @@ impl Processes {
         program: &ServerProgram,
         beginning: Beginning,
     ) -> Result<Launcher, SystemError> {
+        open_files::raise_limit_if_near();
         let folder = self.folder_of(name);
         // Clients are splitbrain's own, unless they have a network, in which they run commands of the user's.
         let is_of_user = name.is_server() || matches!(program, ServerProgram::Networked(_));

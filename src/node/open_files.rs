@@ -1,0 +1,23 @@
+//! Raises the soft limit on open files to the hard one. The soft limit is often 1,024, and each connection or pipe is a
+//! file.
+
+use std::fs;
+
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+/// Raises the limit of this process.
+pub fn raise_limit() {
+    let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
+    // An error is ignored: the old limit may be enough, and otherwise the file that cannot be opened says so.
+    let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
+}
+
+/// Raises the limit once half of it is used. This is for a process that starts programs of the user's: they inherit the
+/// limit, and some close every possible file when they start, or size a table by it.
+pub fn raise_limit_if_near() {
+    let Some(limit) = getrlimit(Resource::Nofile).current else { return };
+    let has_room = fs::read_dir("/proc/self/fd").is_ok_and(|files| (files.count() as u64) < limit / 2);
+    if !has_room {
+        raise_limit();
+    }
+}
