@@ -59,6 +59,8 @@ pub(super) enum ServerNotice {
     Absent(NodeName),
     /// The server claims to lead, in this term or ballot.
     Leads(NodeName, u64),
+    /// Messages take this long.
+    Delay(Span),
 }
 
 /// Receives the notices of a client.
@@ -299,6 +301,7 @@ impl Client {
 
     fn start_machine(&mut self, delay: Span) -> Result<(), FatalError> {
         self.peers.delay = delay;
+        (self.watcher)(ServerNotice::Delay(delay));
         let NodeOptions { node, cluster, protocol, .. } = &self.options;
         let mut program = node::client_in_session(protocol.consistency, self.session);
         if let Some(recorder) = self.recorder.take() {

@@ -10,7 +10,8 @@ use tokio::task::spawn_local;
 
 use crate::base::{Draw, NodeName, Span, Time};
 use crate::diagram::{TimedOutcome, Timeline};
-use crate::realtime::client::{ClientHandle, ServerWatcher, run_watched};
+use crate::realtime::bounds;
+use crate::realtime::client::{ClientHandle, ServerNotice, ServerWatcher, run_watched};
 use crate::realtime::engine::FatalError;
 use crate::realtime::load_timeline::LoadTimeline;
 use crate::realtime::options::{NodeOptions, RemarkPrinter};
@@ -24,9 +25,10 @@ const KEYS: u64 = 16;
 const FIRST_CLIENT: u32 = 1_000_000;
 /// The longest latency that is measured, in microseconds: one hour. Longer ones count as this.
 const LONGEST_US: u64 = 3_600_000_000;
-/// The time that all clients have to get their first answers, and the time without any answer after which the load is
-/// given up.
+/// The time without any answer after which a load is given up.
 const PATIENCE: Span = Span::seconds(30);
+/// The interval at which a load checks whether answers still come.
+const CHECK_INTERVAL: Span = Span::milliseconds(100);
 /// The largest number of clients in one load.
 pub const CLIENTS: u32 = 1000;
 
@@ -143,6 +145,10 @@ struct LoadRun {
 struct LoadState {
     began: Option<Time>,
     ended: Time,
+    /// The time of the last answer, also of one that is not measured.
+    last_answer: Time,
+    /// The delay of messages, as the servers have it.
+    delay: Span,
     begun: u64,
     errors: u64,
     latencies: Histogram<u64>,
@@ -150,6 +156,34 @@ struct LoadState {
 }
 
 impl LoadState {
+    fn new() -> Self {
+        let latencies = Histogram::new_with_max(LONGEST_US, 3).expect("a range that can be held");
+        let timeline = LoadTimeline::default();
+        Self {
+            began: None,
+            ended: Time(0),
+            last_answer: Time(0),
+            delay: Span(0),
+            begun: 0,
+            errors: 0,
+            latencies,
+            timeline,
+        }
+    }
+
+    /// Returns whether the operations in progress are no longer waited for. As long as answers come, they are.
+    fn is_given_up(&self, end: LoadEnd, now: Time) -> bool {
+        let is_over = matches!(end, LoadEnd::After(span) if now - self.began.unwrap_or_default() >= span);
+        let patience = match (is_over, self.began) {
+            (false, _) => PATIENCE,
+            // Servers may still elect a leader. The first client also says what it waits for within this time.
+            (true, None) => bounds::remark_after(self.delay) + CHECK_INTERVAL,
+            // The last operations of a sound cluster must not count as unanswered.
+            (true, Some(_)) => Span::seconds(1).max(self.delay.times(8)),
+        };
+        now - self.last_answer >= patience.min(PATIENCE)
+    }
+
     /// Converts a time of the clock to one of the timeline, on which all before the first operation is at 0.
     fn since_beginning(&self, time: Time) -> Time {
         Time(self.began.map_or(0, |began| (time - began).0))
@@ -160,10 +194,7 @@ impl LoadRun {
     fn new(load: Load, seed: u64, progress: Box<dyn Fn(u64, Span)>) -> Self {
         let value = Value::text(&"x".repeat(load.value_bytes));
         let ready = Barrier::new(load.clients as usize);
-        let latencies = Histogram::new_with_max(LONGEST_US, 3).expect("a range that can be held");
-        let timeline = LoadTimeline::default();
-        let state = LoadState { began: None, ended: Time(0), begun: 0, errors: 0, latencies, timeline };
-        Self { load, seed, value, ready, clock: RealClock::begin(), progress, state: state.into() }
+        Self { load, seed, value, ready, clock: RealClock::begin(), progress, state: LoadState::new().into() }
     }
 
     /// Runs one client, until its part of the load is done or it fails.
@@ -187,6 +218,9 @@ impl LoadRun {
         let run = Rc::clone(self);
         let watcher = move |notice| {
             let mut state = run.state.borrow_mut();
+            if let ServerNotice::Delay(delay) = notice {
+                state.delay = delay;
+            }
             let at = state.since_beginning(run.clock.now());
             state.timeline.take_notice(at, notice);
         };
@@ -198,6 +232,7 @@ impl LoadRun {
         // The answer to this operation proves that the client is connected. It is not measured.
         let first = Operation::Put { key: self.key(client, 0), value: self.value.clone() };
         handle.invoke(first).await;
+        self.state.borrow_mut().last_answer = self.clock.now();
         self.ready.wait().await;
         for number in 0.. {
             let Some(begun) = self.begin() else { return };
@@ -207,16 +242,10 @@ impl LoadRun {
         }
     }
 
-    /// Waits until the clients have got no answers for [`PATIENCE`].
+    /// Waits until the load is given up.
     async fn patience_ends(&self) {
-        system::pause(PATIENCE).await;
-        // As long as operations are answered, the load continues, however many there are.
-        while self.state.borrow().began.is_some() {
-            let before = self.state.borrow().latencies.len();
-            system::pause(PATIENCE).await;
-            if self.state.borrow().latencies.len() == before {
-                return;
-            }
+        while !self.state.borrow().is_given_up(self.load.end, self.clock.now()) {
+            system::pause(CHECK_INTERVAL).await;
         }
     }
 
@@ -253,7 +282,7 @@ impl LoadRun {
         let now = self.clock.now();
         let (count, elapsed) = {
             let mut state = self.state.borrow_mut();
-            state.ended = now;
+            (state.ended, state.last_answer) = (now, now);
             state.latencies.saturating_record((now - begun).0);
             let (at, outcome) = (state.since_beginning(now), outcome_of(completion));
             state.errors += u64::from(outcome != TimedOutcome::Succeeded);
@@ -265,7 +294,7 @@ impl LoadRun {
 
     fn figures(&self, was_interrupted: bool) -> LoadFigures {
         let state = self.state.borrow();
-        let LoadState { began, ended, begun, errors, latencies, timeline } = &*state;
+        let LoadState { began, ended, begun, errors, latencies, timeline, .. } = &*state;
         let (clients, operations) = (self.load.clients, latencies.len());
         let elapsed_us = began.map_or(0, |began| (*ended - began).0);
         let at = |quantile| latencies.value_at_quantile(quantile);
@@ -299,5 +328,34 @@ fn outcome_of(completion: Option<&Completion>) -> TimedOutcome {
         Some(Completion::Error(error)) if error.code == ErrorCode::KEY_DOES_NOT_EXIST => TimedOutcome::Succeeded,
         Some(Completion::Error(error)) if error.code.is_definite() => TimedOutcome::Failed,
         Some(Completion::Error(_)) | None => TimedOutcome::Unknown,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_load_is_given_up_when_its_time_is_over_and_no_answers_come() {
+        let after = |milliseconds| LoadEnd::After(Span::milliseconds(milliseconds));
+        let at = |milliseconds: u64| Time(milliseconds * 1000);
+        // The end, the beginning, the last answer, the delay, and when the load is given up; all in milliseconds.
+        for (end, began, last_answer, delay, expected) in [
+            (after(2000), None, 0, 0, 2100),
+            (after(300), None, 0, 0, 2100),
+            (after(5000), None, 0, 0, 5000),
+            (after(2000), None, 1500, 0, 3600),
+            (after(2000), None, 0, 1000, 8100),
+            (after(2000), Some(100), 500, 0, 2100),
+            (after(2000), Some(100), 2000, 0, 3000),
+            (after(2000), Some(4000), 4000, 1000, 12_000),
+            (after(100_000), Some(100), 500, 0, 30_500),
+            (LoadEnd::Operations(5), None, 0, 0, 30_000),
+        ] {
+            let (began, last_answer, delay) = (began.map(at), at(last_answer), Span::milliseconds(delay));
+            let state = LoadState { began, last_answer, delay, ..LoadState::new() };
+            let is_given_up = [expected - 1, expected].map(|now| state.is_given_up(end, at(now)));
+            assert_eq!(is_given_up, [false, true], "{end:?} {began:?} {last_answer:?} {delay:?}");
+        }
     }
 }

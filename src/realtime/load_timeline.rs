@@ -35,6 +35,7 @@ impl LoadTimeline {
                     self.add_absence(server, since, at);
                 }
             }
+            ServerNotice::Delay(_) => {}
             // A leader repeats its claim, and one that was replaced may not know it yet.
             ServerNotice::Leads(_, term) if Some(term) <= self.term => {}
             ServerNotice::Leads(server, term) => {

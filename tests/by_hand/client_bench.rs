@@ -165,3 +165,25 @@ fn a_load_that_cannot_be_is_a_mistake() {
         assert_eq!(output.status.code(), Some(2), "{arguments:?}: {output:?}");
     }
 }
+
+#[test]
+fn a_load_ends_after_its_duration_without_a_majority() {
+    let mut cluster = Cluster::of_three("raft");
+    cluster.kill(2);
+    cluster.kill(3);
+    let output = bench(&cluster, &["--duration", "300ms", "--clients", "2"]);
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "no operation was answered; 2 wait\n");
+    // The client says every two seconds what it waits for.
+    assert!(String::from_utf8_lossy(&output.stderr).matches(" waits: ").count() < 5, "{output:?}");
+}
+
+#[test]
+fn a_load_has_more_connections_than_the_soft_limit_on_open_files() {
+    let cluster = Cluster::of_three(PAXOS);
+    let load = cluster.client_command(&["bench", "--operations", "40", "--clients", "40"]);
+    let mut limited = Command::new("prlimit");
+    limited.arg("--nofile=24:").arg(load.get_program()).args(load.get_args());
+    let output = ended(limited, "");
+    assert_eq!(output.status.code(), Some(0), "{output:?}");
+}
