@@ -632,7 +632,10 @@ fn more_mistakes_than_are_shown() {
 
 #[test]
 fn a_script_that_is_a_directory() {
-    insta::assert_snapshot!(unreadable("."));
+    insta::assert_snapshot!(refused_use(&["."], ""));
+    for words in [&["show", "scripts"][..], &["fmt", "scripts"], &["explore", "--script", "scripts"]] {
+        assert!(refused_use(words, "").contains("scripts is a folder, and no script"), "{words:?}");
+    }
 }
 
 #[test]
@@ -643,14 +646,6 @@ fn a_script_that_is_missing() {
 #[test]
 fn a_subcommand_that_is_misspelt() {
     insta::assert_snapshot!(refused_use(&["tset"], ""));
-}
-
-/// Returns what `master` prints for a file that it cannot read.
-fn unreadable(path: &str) -> String {
-    let output = master(&[path], "");
-    assert_eq!(output.status.code(), Some(4), "{}", golden(&output));
-    assert!(output.stdout.is_empty());
-    golden(&output)
 }
 
 #[test]

@@ -773,6 +773,10 @@ fn how_a_node_fails_is_said() {
     let silent = run_line(&["sleep", "600"]) + "joinServer 0\n";
     let given = "it did not end its answer within 1 s (--step-limit)\n  it was given: {\"src\":\"master\"";
     run_with(&["--step-limit", "1"], &silent).assert(3, given);
+    let half = run_line(&["sh", "-c", "read -r line; printf '{}'; read -r line"]) + "joinServer 0\n";
+    let half = run_with(&["--step-limit", "1"], &half);
+    half.assert(3, "it put out half a line");
+    assert!(!half.err.contains("it put out nothing"), "{half:?}");
 }
 
 /// The time limit also applies to steps after one that a node did not end because of a disk fault.

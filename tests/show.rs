@@ -111,6 +111,25 @@ fn a_picture_of_the_past_of_an_answer_has_the_verdict_and_the_fault_and_nothing_
     );
 }
 
+/// The warning at the end of the script is not reached, and the bad line at the end of the trace is not read.
+#[test]
+fn the_picture_of_a_long_run_is_refused_by_its_beginning() {
+    let script = "cluster servers=3 protocol=raft\nworkload lin-kv rate=200 time=5s\nwait 6s\nkill s1\nkill s1\n";
+    let refusal = "stderr:\nerror: the picture would be more than 10000 pixels high";
+    let refused = picture(script, &[]);
+    assert!(refused.starts_with("exit code: 2\n") && refused.contains(refusal), "{refused}");
+    assert!(picture(script, &["--from", "4s", "--to", "4050ms"]).starts_with("<svg "));
+
+    let folder = tempfile::tempdir().expect("a folder");
+    fs::write(folder.path().join("run.txt"), script).expect("a file");
+    let master = |words: &[&str]| golden(&master_in(folder.path()).args(words).output().expect("the master"));
+    master(&["--in-process", "--out", "out", "run.txt"]);
+    let trace = folder.path().join("out/trace.jsonl");
+    fs::write(&trace, fs::read_to_string(&trace).expect("a trace") + "no event\n").expect("a file");
+    let refused = master(&["show", "out", "--svg", "run.svg"]);
+    assert!(refused.contains(refusal), "{refused}");
+}
+
 #[test]
 fn a_picture_that_is_too_high_is_refused() {
     let script = "cluster servers=3 protocol=raft\nworkload lin-kv rate=50 time=3s\n";

@@ -93,4 +93,10 @@ impl SystemError {
     pub fn while_trying<E: Into<io::Error>>(attempt: impl FnOnce() -> String) -> impl FnOnce(E) -> Self {
         move |error| Self { attempt: attempt(), source: error.into() }
     }
+
+    /// Returns whether the reader of standard output has left, as `head` or a pager does. The user needs no message then.
+    #[must_use]
+    pub fn is_closed_output(&self) -> bool {
+        self.source.kind() == io::ErrorKind::BrokenPipe && self.attempt.ends_with("standard output")
+    }
 }

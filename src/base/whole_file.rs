@@ -39,6 +39,14 @@ pub fn write_whole(path: &Path, text: &str) -> Result<(), SystemError> {
     write().map_err(SystemError::while_trying(|| format!("write {}", path.display())))
 }
 
+/// Makes the folder of a file, with its parents, if it is absent.
+///
+/// # Errors
+/// If the folder cannot be made.
+pub fn make_folder_of(path: &Path) -> Result<(), SystemError> {
+    fs::create_dir_all(folder_of(path)).map_err(SystemError::while_trying(|| format!("write {}", path.display())))
+}
+
 /// Checks that a file can be written atomically at this path. Nothing is left behind.
 ///
 /// # Errors

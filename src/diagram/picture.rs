@@ -74,6 +74,18 @@ pub fn picture(diagram: &Diagram, title: &str, view: &View) -> Result<String, us
     ))
 }
 
+/// Returns whether the beginning of a run proves that its picture is too high, whatever follows.
+#[must_use]
+pub fn is_far_too_high(mut beginning: Diagram, view: &View) -> bool {
+    if view.past.is_some() {
+        return false;
+    }
+    // A message that is under way may arrive outside of the view.
+    beginning.messages.retain(|message| message.fate != Fate::Open);
+    // Later events let a few labels share their rows. The factor is a wide margin for that.
+    Layout::of(&beginning, view).height > 2 * MOST_PICTURE_HEIGHT
+}
+
 /// The elements of a picture so far.
 struct Canvas<'l> {
     layout: &'l Layout<'l>,

@@ -111,8 +111,9 @@ pub fn run_script<R: Observer + 'static>(
     }
     runner.prepare(&script.statements);
     let result = runner.run_all(&script.statements, on_finding, &err).and_then(|()| runner.end());
+    let has_reader_left = matches!(&result, Err(RunError::System(error)) if error.is_closed_output());
     let outcome = runner.outcome(result);
-    if let Some(reason) = &outcome.stopped {
+    if let Some(reason) = outcome.stopped.as_ref().filter(|_| !has_reader_left) {
         // An error is ignored here: if standard error is closed, nobody can be told.
         let _ = err.line(format_args!("error: {reason}"));
     }

@@ -15,6 +15,7 @@ use crate::golden::discovery::ScriptSelection;
 use crate::golden::evidence::RunEvidence;
 use crate::golden::folder::{LockedGolden, golden_files, interrupted};
 use crate::golden::header::GoldenKind;
+use crate::golden::message_count::explain_count;
 use crate::golden::mode::Mode;
 use crate::golden::outcome::{CaseOutcome, CaseStatus, Finding, FindingKind, GoldenFault};
 use crate::golden::run::{GoldenFiles, RunResult, RunStarter, end_in_words};
@@ -51,7 +52,7 @@ pub(super) enum Progress {
 }
 
 impl CaseRunner<'_> {
-    /// Runs and compares one case. `position` must be unique among all cases, because it names the temporary files.
+    /// Runs and compares one case. `position` is its place among all cases.
     pub(super) fn run(&self, case: &Case, position: usize) -> CaseOutcome {
         let mut outcome = CaseOutcome {
             case: case.clone(),
@@ -66,7 +67,7 @@ impl CaseRunner<'_> {
             accept: None,
             repeat: self.command_line(["master -v".to_owned()], case, ""),
         };
-        match self.run_and_compare(&mut outcome, position) {
+        match self.run_and_compare(&mut outcome) {
             Ok(record) if outcome.status.needs_evidence() && !self.starter.processes.is_shutting_down() => {
                 outcome.evidence.page =
                     self.pages.map(|pages| pages.draw(self.starter, (position, case), (record.path(), &outcome)));
@@ -84,13 +85,13 @@ impl CaseRunner<'_> {
     }
 
     /// Returns the record of the run that the outcome is about.
-    fn run_and_compare(&self, outcome: &mut CaseOutcome, position: usize) -> Result<TempDir, SystemError> {
-        let mut first = self.run_once(outcome, position, 1)?;
+    fn run_and_compare(&self, outcome: &mut CaseOutcome) -> Result<TempDir, SystemError> {
+        let mut first = self.run_once(outcome)?;
         outcome.end = Some(first.end);
         outcome.run.clone_from(&first.outcome);
         let files = self.compared_files(outcome, &mut first)?;
         for number in 2..=self.repeat.get() {
-            let mut run = self.run_once(outcome, position, number)?;
+            let mut run = self.run_once(outcome)?;
             let again = self.compared_files(outcome, &mut run)?;
             outcome.findings = variations(&outcome.case, number, [(first.end, &files), (run.end, &again)])?;
             if !outcome.findings.is_empty() {
@@ -111,6 +112,11 @@ impl CaseRunner<'_> {
         match outcome.status {
             CaseStatus::Passed => self.compare_files(outcome, &files)?,
             _ => self.add_differences(outcome, &files)?,
+        }
+        if let [Finding { path, what: FindingKind::Differs(difference) }, ..] = &mut outcome.findings[..]
+            && path.ends_with(TRANSCRIPT)
+        {
+            outcome.evidence.new_types = first.sent.and_then(|sent| explain_count(difference, &sent));
         }
         outcome.evidence.moment = moment_of_difference(outcome, &files);
         Ok(first.record)
@@ -147,8 +153,8 @@ impl CaseRunner<'_> {
         Ok(files)
     }
 
-    fn run_once(&self, outcome: &mut CaseOutcome, position: usize, number: u32) -> Result<RunResult, SystemError> {
-        let run = self.starter.run(&outcome.case, &self.temporary.join(format!("{position}-{number}")))?;
+    fn run_once(&self, outcome: &mut CaseOutcome) -> Result<RunResult, SystemError> {
+        let run = self.starter.run(&outcome.case, self.temporary)?;
         outcome.wall += run.wall_time;
         Ok(run)
     }
@@ -236,7 +242,7 @@ impl CaseRunner<'_> {
                         if !matches!(what, FindingKind::Fault(_)) {
                             outcome.findings.push(Finding { path: path.clone(), what: what.clone() });
                         }
-                        cannot_be_accepted(fault)
+                        FindingKind::Fault(fault)
                     }
                 },
             };
@@ -277,16 +283,6 @@ impl CaseRunner<'_> {
 pub const SCRIPTS: &str = "scripts";
 /// The default folder of golden files, and the name of the option that changes it.
 pub const SNAPSHOTS: &str = "snapshots";
-
-/// Describes why a golden file with holes could not be accepted.
-fn cannot_be_accepted(fault: GoldenFault) -> FindingKind {
-    match fault {
-        fault if fault.must_be_edited() => FindingKind::Fault(fault),
-        fault => FindingKind::Problem(format!(
-            "the holes of a golden are kept when it is accepted, and this one cannot be read: {fault}"
-        )),
-    }
-}
 
 fn problem(path: &Path, words: String) -> Finding {
     Finding { path: path.to_owned(), what: FindingKind::Problem(words) }

@@ -76,7 +76,7 @@ pub(super) fn accepted(name: &str, golden: Option<&[u8]>, found: &str) -> Result
     let text = match text_of(golden) {
         Ok((text, _)) => text,
         // The file may contain comments and holes, which replacing it would delete.
-        Err(fault) if without_mark(golden).starts_with(b"#") => return Err(fault),
+        Err(fault) if fault.must_be_edited() => return Err(fault),
         Err(_) => return Ok(found.to_owned()),
     };
     let header = Header::of(&text);
@@ -111,12 +111,15 @@ pub(super) fn expect_own(name: &str, file: &[u8]) -> Result<(), GoldenFault> {
 
 /// Returns a golden file as text with LF line ends, and whether all its lines ended with CRLF.
 fn text_of(golden: &[u8]) -> Result<(String, bool), GoldenFault> {
+    // A conflict may begin before the header, so every line counts.
+    let has_comments = |text: &[u8]| text.split(|byte| *byte == b'\n').any(|line| line.starts_with(b"#"));
     let text = decode(golden.to_vec()).map_err(|_| {
         let byte = std::str::from_utf8(golden).map_or_else(|error| error.valid_up_to(), |_| 0);
-        GoldenFault::NotUtf8 { byte, line: golden[..byte].iter().filter(|&&byte| byte == b'\n').count() + 1 }
+        let line = golden[..byte].iter().filter(|&&byte| byte == b'\n').count() + 1;
+        GoldenFault::NotUtf8 { byte, line, has_comments: has_comments(without_mark(golden)) }
     })?;
     if let Some(line) = text.lines().position(is_conflict_marker) {
-        return Err(GoldenFault::ConflictMarkers { line: line + 1 });
+        return Err(GoldenFault::ConflictMarkers { line: line + 1, has_comments: has_comments(text.as_bytes()) });
     }
     let has_crlf = !text.is_empty() && text.split_inclusive('\n').all(|line| line.ends_with("\r\n"));
     let text = if has_crlf { text.replace("\r\n", "\n") } else { text };
@@ -165,7 +168,10 @@ mod tests {
         assert_eq!(accepted(TRANSCRIPT, None, "a\n"), Ok("a\n".to_owned()));
         assert_eq!(accept(b"\xff<<<<<<< \n", "a\n"), Ok("a\n".to_owned()));
         assert_eq!(accept(b"# with holes\r\n*\r\n", "a\n"), Ok("# with holes\n*\n".to_owned()));
-        assert!(matches!(accept(b"# with holes\n<<<<<<< a\n", "a\n"), Err(GoldenFault::ConflictMarkers { line: 2 })));
+        assert!(matches!(
+            accept(b"# with holes\n<<<<<<< a\n", "a\n"),
+            Err(GoldenFault::ConflictMarkers { line: 2, .. })
+        ));
         assert!(matches!(accept(b"# with holes\n# end\n", "a\n"), Err(GoldenFault::Holes(_))));
         for golden in ["\u{feff}# with holes\n*\n", "# with holes \t\n*\n"] {
             assert_eq!(compare(Some(golden.as_bytes()), "a\n"), None, "{golden}");

@@ -64,8 +64,8 @@ pub(super) struct FoundScripts {
     /// The selected cases, in the byte order of the scripts' paths. Cases of one script are in the order of the
     /// protocols that the script lists.
     pub(super) cases: Vec<Case>,
-    /// The folders of the golden files of all scripts. `None` unless all scripts are selected: otherwise it is not
-    /// known which golden files no script produces.
+    /// The folders of the golden files of all scripts. `None` if only some scripts are selected, and in every shard
+    /// but the first.
     pub(super) goldens: Option<BTreeSet<PathBuf>>,
     /// Scripts that are not run, because of their extensions.
     pub(super) left_out: Vec<PathBuf>,
@@ -98,8 +98,9 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Disc
     }
     let is_named = |script: &Path| named.is_empty() || named.iter().any(|path| script.starts_with(path));
     // Paths that were named may cover all scripts, so this does not depend on whether any were named.
-    let is_everything =
-        all.iter().all(|script| is_named(script)) && filters.is_empty() && protocol.is_none() && shard.is_none();
+    let is_everything = all.iter().all(|script| is_named(script)) && filters.is_empty() && protocol.is_none();
+    // Every shard sees all scripts. Only the first one reports files that belong to no case, so they are named once.
+    let reports_strays = is_everything && shard.is_none_or(|shard| shard.index() == 1);
     let script_cases: Vec<_> = all.iter().map(|script| ScriptCases::of(case(script))).collect();
     let is_selected =
         |(script, cases): &(&PathBuf, &ScriptCases)| is_named(script) && matches_filters(&cases.base, filters);
@@ -116,8 +117,8 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Disc
     }
     let mut position = 0..;
     cases.retain(|_| shard.is_none_or(|shard| position.next().is_some_and(|position| shard.holds(position))));
-    let goldens = is_everything.then(|| script_cases.iter().flat_map(ScriptCases::goldens).collect());
-    Ok(FoundScripts { cases, goldens, left_out: if is_everything { left_out } else { Vec::new() } })
+    let goldens = reports_strays.then(|| script_cases.iter().flat_map(ScriptCases::goldens).collect());
+    Ok(FoundScripts { cases, goldens, left_out: if reports_strays { left_out } else { Vec::new() } })
 }
 
 /// Divides the files that were found into scripts, and files that are left out. A file is left out if it has an unusual

@@ -1,6 +1,7 @@
 //! What explains a case that did not pass, beside its output: the record of the run, its page, and the end of the
 //! servers' logs.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use crate::base::counted;
@@ -26,6 +27,8 @@ pub struct RunEvidence {
     pub page: Option<RunPage>,
     /// The virtual time in seconds at which the transcript first differs, if the run passed otherwise.
     pub moment: Option<String>,
+    /// The types of messages that may be new, if the transcript differs only in that it counts more messages.
+    pub new_types: Option<BTreeSet<String>>,
 }
 
 impl RunEvidence {

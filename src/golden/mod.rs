@@ -27,6 +27,7 @@ mod evidence;
 mod folder;
 mod header;
 mod holes;
+mod message_count;
 mod mode;
 mod outcome;
 mod report;
@@ -43,6 +44,7 @@ pub use case_runner::{SCRIPTS, SNAPSHOTS};
 pub use discovery::{DiscoveryError, ScriptSelection};
 pub use evidence::RunEvidence;
 pub use header::GoldenKind;
+pub use message_count::SentTypes;
 pub use mode::Mode;
 pub use outcome::UNANSWERED;
 pub use report::{

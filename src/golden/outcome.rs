@@ -179,18 +179,22 @@ pub enum FindingKind {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum GoldenFault {
     /// The file has conflict markers of version control.
-    #[error("golden has conflict markers at line {line}; resolve them, or accept anew")]
+    #[error("golden has conflict markers at line {line}; resolve them{}", or_accept(*has_comments))]
     ConflictMarkers {
         /// The number of the first line with a marker.
         line: usize,
+        /// Whether lines begin with `#`.
+        has_comments: bool,
     },
     /// The file is not UTF-8.
-    #[error("golden is not UTF-8 at byte {byte}, in line {line}; put the file right, or accept anew")]
+    #[error("golden is not UTF-8 at byte {byte}, in line {line}; put the file right{}", or_accept(*has_comments))]
     NotUtf8 {
         /// The position of the first invalid byte, from 0.
         byte: usize,
         /// The number of the line with that byte.
         line: usize,
+        /// Whether lines begin with `#`.
+        has_comments: bool,
     },
     /// The file has CRLF line ends, and equals the output otherwise.
     #[error(
@@ -231,7 +235,7 @@ impl GoldenFault {
     #[must_use]
     pub fn line(&self) -> usize {
         match self {
-            Self::ConflictMarkers { line }
+            Self::ConflictMarkers { line, .. }
             | Self::NotUtf8 { line, .. }
             | Self::Slip { line, .. }
             | Self::Holes(HoleFault { line, .. }) => *line,
@@ -244,9 +248,15 @@ impl GoldenFault {
     pub(super) fn must_be_edited(&self) -> bool {
         match self {
             Self::Comment | Self::Slip { .. } | Self::ChecksNothing | Self::Foreign | Self::Holes(_) => true,
-            Self::ConflictMarkers { .. } | Self::NotUtf8 { .. } | Self::LineEnds => false,
+            Self::ConflictMarkers { has_comments, .. } | Self::NotUtf8 { has_comments, .. } => *has_comments,
+            Self::LineEnds => false,
         }
     }
+}
+
+/// Returns the end of the advice for a golden file that cannot be read.
+fn or_accept(has_comments: bool) -> &'static str {
+    if has_comments { " by hand, for --accept would lose its holes and the lines with `#`" } else { ", or accept anew" }
 }
 
 /// How two runs differ.

@@ -19,12 +19,14 @@ use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::Pid;
+use serde::de::DeserializeOwned;
 use tempfile::TempDir;
 
 use crate::base::SystemError;
 use crate::experiment::ScriptOutcome;
 use crate::golden::case::{Case, TRANSCRIPT};
 use crate::golden::folder::golden_files;
+use crate::golden::message_count::TypeCounts;
 use crate::golden::mode::CI_VARIABLES;
 use crate::golden::wall_time::{WallTime, now};
 
@@ -32,6 +34,11 @@ use crate::golden::wall_time::{WallTime, now};
 const TRANSCRIPT_LIMIT: CaptureLimit = CaptureLimit { head: 64 * 1024 * 1024, tail: 0 };
 /// The parts of standard error that are kept. Mistakes come first, and the reason for an early end last.
 const STDERR_LIMIT: CaptureLimit = CaptureLimit { head: 32 * 1024, tail: 32 * 1024 };
+
+/// The files that a run writes beside its snapshots, each named as its option of `master run`.
+const PRINTED: &str = "printed";
+const OUTCOME: &str = "outcome";
+const SENT: &str = "sent";
 
 /// The result of a run.
 #[derive(Debug)]
@@ -43,6 +50,8 @@ pub(super) struct RunResult {
     pub(super) printed: Option<Vec<u8>>,
     /// The verdict and the findings of the run. `None` if the script was not executed, because it has a mistake.
     pub(super) outcome: Option<ScriptOutcome>,
+    /// How many messages of each type the run has sent. `None` if the script was not executed.
+    pub(super) sent: Option<TypeCounts>,
     /// The standard error of the run.
     pub(super) stderr: Capture,
     /// The folder with the record of the run.
@@ -64,33 +73,35 @@ pub(super) struct RunStarter {
 }
 
 impl RunStarter {
-    /// Runs a script to its end. Its snapshots are written to the folder `snapshots`, which must not exist yet.
+    /// Runs a script to its end. Its files are written below `temporary`, and only its record stays there.
     ///
     /// # Errors
     /// The process cannot be started, or its output cannot be read.
-    pub(super) fn run(&self, case: &Case, snapshots: &Path) -> Result<RunResult, SystemError> {
-        fs::create_dir(snapshots)
-            .map_err(SystemError::while_trying(|| format!("make the folder {}", snapshots.display())))?;
-        let record = tempfile::tempdir_in(snapshots.parent().expect("it is in the runner's folder"))
-            .map_err(SystemError::while_trying(|| "make a folder for the record of a run".to_owned()))?;
+    pub(super) fn run(&self, case: &Case, temporary: &Path) -> Result<RunResult, SystemError> {
+        let new_folder = || {
+            let attempt = || format!("make a folder for a run in {}", temporary.display());
+            tempfile::tempdir_in(temporary).map_err(SystemError::while_trying(attempt))
+        };
+        let (output, record) = (new_folder()?, new_folder()?);
+        let output = output.path();
         let start = now();
         let name = format!("the run of {}", case.shown());
-        let (end, transcript, stderr) =
-            self.processes.run_to_end(self.command(case, snapshots, record.path()), &name)?;
-        let mut files = read_files(snapshots)?;
+        let (end, transcript, stderr) = self.processes.run_to_end(self.command(case, output, record.path()), &name)?;
+        let mut files = read_files(output)?;
         files.insert(TRANSCRIPT.to_owned(), transcript.whole());
-        let printed = read_printed(&printed_file(snapshots))?;
-        // A script with a mistake is not executed.
-        let outcome = fs::read(outcome_file(snapshots)).ok().and_then(|json| serde_json::from_slice(&json).ok());
-        Ok(RunResult { end, files, printed, outcome, stderr, record, wall_time: start.elapsed() })
+        let printed = read_printed(&output.join(PRINTED))?;
+        let (outcome, sent) = (read_json(&output.join(OUTCOME)), read_json(&output.join(SENT)));
+        Ok(RunResult { end, files, printed, outcome, sent, stderr, record, wall_time: start.elapsed() })
     }
 
-    fn command(&self, case: &Case, snapshots: &Path, record: &Path) -> Command {
+    fn command(&self, case: &Case, output: &Path, record: &Path) -> Command {
         let mut command = Command::new(&self.program);
         // A transcript and snapshots are compared by the runner. The run itself always accepts, into a temporary
         // folder.
-        command.args(["run", "--transcript", "--accept", "--snapshots"]).arg(snapshots);
-        command.arg("--printed").arg(printed_file(snapshots)).arg("--outcome").arg(outcome_file(snapshots));
+        command.args(["run", "--transcript", "--accept", "--snapshots"]).arg(output);
+        for name in [PRINTED, OUTCOME, SENT] {
+            command.arg(format!("--{name}")).arg(output.join(name));
+        }
         command.arg("--record").arg(record);
         command.arg("--parent").arg(std::process::id().to_string());
         command.args(self.options.iter().flat_map(|option| option.split(' ')));
@@ -136,14 +147,9 @@ fn await_end(process: Pid) -> io::Result<()> {
     }
 }
 
-/// Returns the path of the file in which a run writes what its commands print. It lies beside the folder of snapshots.
-fn printed_file(snapshots: &Path) -> PathBuf {
-    snapshots.with_extension("printed")
-}
-
-/// Returns the path of the file in which a run writes its [`ScriptOutcome`]. It lies beside the folder of snapshots.
-fn outcome_file(snapshots: &Path) -> PathBuf {
-    snapshots.with_extension("outcome")
+/// Reads a file of a run. Returns `None` if there is none: a script with a mistake is not executed.
+fn read_json<T: DeserializeOwned>(path: &Path) -> Option<T> {
+    serde_json::from_slice(&fs::read(path).ok()?).ok()
 }
 
 fn read_printed(path: &Path) -> Result<Option<Vec<u8>>, SystemError> {

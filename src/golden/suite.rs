@@ -53,10 +53,10 @@ pub struct Summary {
     pub cases: usize,
     /// How many cases ended with each status.
     pub counts: BTreeMap<CaseStatus, usize>,
-    /// Golden files that no script produces. They are searched for only if all scripts were run.
+    /// Golden files that no script produces. They are searched for only if all scripts are selected, and by the first shard.
     pub unreferenced: Vec<PathBuf>,
-    /// Scripts that were not run because of their extensions, such as `A.TXT`. They are listed only if all scripts were
-    /// run.
+    /// Scripts that were not run because of their extensions, such as `A.TXT`. They are listed where unreferenced
+    /// golden files are.
     pub left_out: Vec<PathBuf>,
     /// The wall time of the suite.
     pub wall: WallTime,

@@ -101,7 +101,7 @@ fn a_closed_standard_output_ends_the_runner() {
     drop(runner.stdout.take());
     let said = waiting.folder.said(&runner.wait_with_output().unwrap());
     assert_eq!(said.code, 4, "{said:?}");
-    assert!(said.err.contains("could not write to standard output"), "{}", said.err);
+    assert_eq!(said.err, "", "a reader that leaves needs no message");
     assert_eq!(waiting.processes(), [""; 0]);
 }
 

@@ -239,3 +239,28 @@ fn a_golden_with_holes_matches_what_is_free_and_nothing_else() {
     assert_eq!(said.code, 1);
     assert!(said.out.contains("golden with holes, line 7: `# unordered` without `# end` behind it"), "{}", said.out);
 }
+
+#[test]
+fn nobody_is_told_to_accept_what_would_lose_holes() {
+    let folder = Folder::accepted(&[("a.txt", SMALL)]);
+    for golden in [&b"# with holes\n<<<<<<< HEAD\n"[..], b"<<<<<<< HEAD\n# with holes\n", b"# with holes\n\xe9\n"] {
+        folder.write("snapshots/a/transcript.txt", golden);
+        for arguments in [&[][..], &["--accept"]] {
+            let said = folder.test(arguments);
+            assert!(said.code == 1 && said.out.contains(" by hand, "), "{said:?}");
+            assert!(!said.out.contains("accept anew") && !said.out.contains("accept: "), "{said:?}");
+        }
+        assert_eq!(std::fs::read(folder.path().join("snapshots/a/transcript.txt")).unwrap(), golden);
+    }
+}
+
+/// The node of the second script looks at what the first has left in the runner's folder.
+#[test]
+fn a_script_that_has_passed_leaves_no_file_to_later_ones() {
+    let folder =
+        Folder::accepted(&[("a.txt", "joinServer 0\njoinClient 1 0\nput 1 a unusual\nget 1 a\nsnapshot end\n")]);
+    folder.write("look.sh", "echo \"$(grep -rl unusual \"$TMPDIR\" | wc -l) files are left\" >&2\nexit 1\n");
+    folder.write("scripts/b.txt", "run \"sh look.sh\"\njoinServer 0\n");
+    let said = folder.test(&["-j", "1"]).out;
+    assert!(said.contains("| 0 files are left"), "{said}");
+}

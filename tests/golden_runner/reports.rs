@@ -85,7 +85,7 @@ fn the_xml_of_junit_stands_in_a_file_beside_another_report() {
 fn a_report_that_cannot_be_written_is_known_before_anything_is_run() {
     let folder = mixed();
     folder.write("folder/file", "");
-    for path in ["nowhere/report.xml", "folder", "folder/file/report.xml"] {
+    for path in ["folder", "folder/file/report.xml"] {
         let said = folder.test(&["--junit", path, "--accept"]);
         assert_eq!((said.code, said.out.as_str()), (4, ""), "{}", said.err);
         assert!(said.err.contains(&format!("could not write {path}: ")), "{}", said.err);
@@ -208,4 +208,44 @@ fn colours_are_for_those_who_want_them() {
 #[test]
 fn nothing_is_said_on_standard_error() {
     assert_eq!(mixed().test(&[]).err, "");
+}
+
+#[test]
+fn reports_make_their_folders() {
+    let folder = Folder::accepted(&[("a.txt", SMALL)]);
+    assert_eq!(folder.test(&["--junit", "a/b/report.xml", "--summary", "c/d/summary.md"]).code, 0);
+    assert!(folder.has("a/b/report.xml") && folder.has("c/d/summary.md"));
+}
+
+#[test]
+fn the_tenth_annotation_says_how_many_more_there_are() {
+    for (orphans, more) in [(0, None), (1, Some("1 more failure,")), (3, Some("3 more failures,"))] {
+        let folder = Folder::with(&[]);
+        (0..10).for_each(|number| folder.write(&format!("scripts/{number}.txt"), "putt\n"));
+        (0..orphans).for_each(|number| folder.write(&format!("snapshots/gone{number}/transcript.txt"), ""));
+        let said = folder.test(&["--format", "github"]).out;
+        let annotations: Vec<_> = said.lines().filter(|line| line.starts_with("::error ")).collect();
+        assert_eq!(annotations.len(), 10 + orphans, "{said}");
+        assert_eq!(said.matches(" more failure").count(), usize::from(more.is_some()), "{said}");
+        assert!(more.is_none_or(|more| annotations[9].contains(more)), "{said}");
+    }
+}
+
+/// The goldens are those of servers that sent no `write_ok`.
+#[test]
+fn a_new_type_of_message_is_named() {
+    let two = "cluster servers=2 clients=1\nput c1 a 1\nput c1 b 1\nget c1 a\n";
+    let folder = Folder::accepted(&[("a.txt", SMALL), ("b.txt", two)]);
+    for (name, new) in [("a", 1), ("b", 2)] {
+        let path = format!("snapshots/{name}/transcript.txt");
+        let golden = folder.read(&path);
+        let (before, end) = golden.rsplit_once(" end: ").unwrap();
+        let (count, rest) = end.split_once(' ').unwrap();
+        folder.write(&path, format!("{before} end: {} {rest}", count.parse::<u64>().unwrap() - new));
+    }
+    let said = folder.test(&[]).out;
+    assert!(said.contains("\\ 1 message more, as many as there are of `write` or `write_ok`\n"), "{said}");
+    assert!(said.contains("\\ the run sent 1 write, 1 write_ok\n"), "{said}");
+    let common = "\n2 transcripts differ only by more messages, each by as many as it has of `write_ok`\n";
+    assert!(said.contains(common), "{said}");
 }

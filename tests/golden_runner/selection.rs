@@ -149,10 +149,10 @@ fn goldens_that_no_script_makes_are_found_when_all_scripts_were_run() {
     folder.write("snapshots/note.txt", "");
     folder.write("snapshots/note.md", "");
     folder.write("snapshots/a/.transcript.txt.left.partial", "");
-    for arguments in [&["scripts/a.txt"][..], &["--filter", "txt"], &["--shard", "1/1"]] {
+    for arguments in [&["scripts/a.txt"][..], &["--filter", "txt"], &["--shard", "2/2"]] {
         assert_eq!(folder.test(arguments).code, 0, "{arguments:?}");
     }
-    for arguments in [&[][..], &["scripts"], &["--accept"]] {
+    for arguments in [&[][..], &["scripts"], &["--accept"], &["--shard", "1/2"]] {
         let said = folder.test(arguments);
         assert_eq!(said.code, 1, "{arguments:?}");
         assert!(

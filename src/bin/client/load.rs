@@ -91,7 +91,8 @@ pub fn put_load(arguments: &BenchArguments) -> Result<Verdict, FatalError> {
     if let Some(file) = &arguments.html {
         page::write(file, &page::load_page(&figures, &setting))?;
     }
-    printed.map_err(SystemError::while_trying(|| "write to standard output".to_owned()))?;
+    let printed = printed.map_err(SystemError::while_trying(|| "write to standard output".to_owned()));
+    printed.or_else(|error| if error.is_closed_output() { Ok(()) } else { Err(error) })?;
     Ok(match figures {
         LoadFigures { was_interrupted: true, .. } => Verdict::Interrupted,
         LoadFigures { errors: 0, unanswered: 0, .. } => Verdict::Passed,

@@ -149,6 +149,9 @@ pub struct RunArguments {
     /// Writes what came of the script into this file, as JSON: for `master test`.
     #[arg(long, value_name = "FILE", hide = true)]
     pub outcome: Option<PathBuf>,
+    /// Writes how many messages of each type were sent into this file, as JSON: for `master test`.
+    #[arg(long, value_name = "FILE", hide = true)]
+    pub sent: Option<PathBuf>,
     /// Writes the record that a failed run leaves into this folder, however the run ends: for `master test`.
     #[arg(long, value_name = "DIR", hide = true, conflicts_with = "out")]
     pub record: Option<PathBuf>,

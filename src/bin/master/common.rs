@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use clap::CommandFactory as _;
 use splitbrain::base::input_text::without_mark;
-use splitbrain::base::{SystemError, Verdict, limits};
+use splitbrain::base::{SystemError, Verdict, limits, shell_word};
 use splitbrain::cluster::{InMemory, Interruption, Processes, Removal, Spawner, TimeMode, Waits};
 use splitbrain::console::colour::standard_error;
-use splitbrain::console::fitted;
+use splitbrain::console::{TRACE, fitted};
 use splitbrain::experiment::{Script, Statement, TABLE};
 use splitbrain::golden::Mode;
 use splitbrain::script::{self, Diagnostic, DiagnosticReport, Notation, Source, nearest};
@@ -82,6 +82,7 @@ pub fn read_source(
     let _wait = waits.begin(|| format!("the end of the script from {name}; there is no limit"));
     let result = match path.filter(|path| !is_standard_input(Some(path))) {
         Some(path) if !path.exists() => return Err(missing(&name)),
+        Some(path) if path.is_dir() => return Err(folder(path)),
         Some(path) => fs::File::open(path).and_then(|file| read(&mut BufReader::new(file))),
         None => read(&mut io::stdin().lock()),
     };
@@ -119,6 +120,16 @@ fn missing(name: &str) -> Failure {
     let meant = nearest(name, command.get_subcommands().filter(|one| !one.is_hide_set()).map(clap::Command::get_name));
     let meant = meant.map_or_else(String::new, |meant| format!("; did you mean `master {meant}`?"));
     Failure::Mistake(format!("error: there is no script {name}{meant}"))
+}
+
+/// Returns the mistake that a folder was named in place of a script, with the subcommand that takes this folder.
+fn folder(path: &Path) -> Failure {
+    let word = shell_word(path);
+    let advice = match path.join(TRACE).exists() {
+        true => format!("it is the record of a run, which `master show {word}` shows"),
+        false => format!("name a script in it, or run all with `master test {word}`"),
+    };
+    Failure::Mistake(format!("error: {} is a folder, and no script; {advice}", path.display()))
 }
 
 /// Parses a script. Returns the mistakes that the grammar or `check` finds.
@@ -171,12 +182,9 @@ pub fn prose(text: &str) -> String {
     fitted(text, &io::stdout())
 }
 
-/// Prints a text on standard output.
+/// Prints the result of a subcommand, as [`print_for_reader`] does.
 pub fn print(text: impl AsRef<[u8]>) -> Result<Verdict, Failure> {
-    let mut out = io::stdout().lock();
-    let printed = out.write_all(text.as_ref()).and_then(|()| out.flush());
-    printed.map_err(SystemError::while_trying(|| "write to standard output".to_owned()))?;
-    Ok(Verdict::Passed)
+    print_for_reader(text).map(|()| Verdict::Passed)
 }
 
 /// Prints a text on standard output. A reader such as `head` may close the output early, which is not an error.

@@ -18,6 +18,7 @@ mod history;
 mod maelstrom;
 mod merge;
 mod node;
+mod picture_watch;
 mod repeat;
 mod replay;
 mod search_progress;
@@ -40,7 +41,7 @@ use splitbrain::console::{RecordDestination, RecordError, RunRecord, prompt, red
 use splitbrain::experiment::{
     OnFinding, OutputForm, PlainOutput, RunOptions, ScriptOutcome, SnapshotOutput, check, own_program, run_script,
 };
-use splitbrain::golden::{Mode, TakenSnapshots, UNANSWERED};
+use splitbrain::golden::{Mode, SentTypes, TakenSnapshots, UNANSWERED};
 use splitbrain::node::{follow_parent, signals};
 use splitbrain::protocol::{Consistency, Protocol};
 use splitbrain::script::Source;
@@ -88,12 +89,18 @@ fn main() -> ExitCode {
             tell(text);
             Verdict::Mistake
         }
-        Failure::Environment(error) => {
-            tell(format_args!("error: {error}"));
-            Verdict::Environment
-        }
+        Failure::Environment(error) => explain(error),
     });
     signals::exit_code(verdict)
+}
+
+/// Prints a failure of the environment, and returns its verdict.
+#[expect(clippy::needless_pass_by_value, reason = "it is given to `unwrap_or_else`")]
+fn explain(failure: SystemError) -> Verdict {
+    if !failure.is_closed_output() {
+        tell(format_args!("error: {failure}"));
+    }
+    Verdict::Environment
 }
 
 /// Prints what is wrong with the command line, and exits.
@@ -185,7 +192,12 @@ fn run_parsed(
         if options.form == OutputForm::Transcript {
             options.out = transcript_sink(&options.out);
         }
-        let outcome = run_script(&script, options, recording.readers()?);
+        let (mut readers, sent) = (recording.readers()?, SentTypes::default());
+        readers.extend(arguments.sent.is_some().then(|| Box::new(sent.clone()) as Box<dyn Observer>));
+        let outcome = run_script(&script, options, readers);
+        if let Some(path) = &arguments.sent {
+            create(path)?.bytes(sent.to_json().as_bytes())?;
+        }
         if let Some(path) = &arguments.outcome {
             let json = serde_json::to_string(&outcome).expect("an outcome has text keys only");
             create(path)?.bytes(json.as_bytes())?;
@@ -322,10 +334,6 @@ fn recorded(
     let connections = arguments.connections.then(ConnectionCounts::default);
     let (packets, snapshots) = (arguments.packets, TakenSnapshots::default());
     let recording = Recording { record, hash, packets, pcap, connections, printed, snapshots, mode, interruption, out };
-    let explain = |failure: SystemError| {
-        tell(format_args!("error: {failure}"));
-        Verdict::Environment
-    };
     let verdict = run(&recording).unwrap_or_else(explain);
     // This ends all processes of the run.
     drop((removal, orphans));
@@ -334,7 +342,8 @@ fn recorded(
     if let Some(hash) = &recording.hash {
         tell(format_args!("trace hash: {}", hash.text()));
     }
-    if matches!(source, RunSource::Script { .. }) && (verdict != Verdict::Passed || arguments.transcript) {
+    let is_worth_repeating = (verdict != Verdict::Passed || arguments.transcript) && !recording.out.is_closed();
+    if matches!(source, RunSource::Script { .. }) && is_worth_repeating {
         tell(format_args!("repeat: {}", repeat_line(arguments)));
     }
     // A reader that closes standard output early does not need the record.

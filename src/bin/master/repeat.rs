@@ -47,6 +47,7 @@ fn run_line(arguments: &RunArguments, out: Option<String>) -> String {
         parent: _,
         printed: _,
         outcome: _,
+        sent: _,
         record: _,
         packets: _,
         format,

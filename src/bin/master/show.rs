@@ -9,7 +9,7 @@ use splitbrain::base::whole_file::may_be_replaced;
 use splitbrain::base::wrap::wrapped;
 use splitbrain::base::{NodeName, SystemError, Time, Verdict};
 use splitbrain::cluster::{Interruption, Orphans, Spawner, TimeMode};
-use splitbrain::console::colour::has_colours;
+use splitbrain::console::colour::{has_colours, standard_error};
 use splitbrain::console::{TRACE, width};
 use splitbrain::diagram::{
     Diagram, DiagramLength, DrawnOperation, Judgement, MOST_PICTURE_HEIGHT, PAGE_MARK, PICTURE_MARK, Tone, View,
@@ -24,6 +24,7 @@ use crate::arguments::ShowArguments;
 use crate::common::{
     Extent, Failure, listen, open_trace, parse, print_for_reader, read_source, remove_at_exit, spawner, tell, warn_of,
 };
+use crate::picture_watch::PictureWatch;
 
 /// The width of lines that no terminal shows, in characters.
 const WIDTH: usize = 120;
@@ -86,12 +87,7 @@ fn show_one(
     let DrawnRun { name, trace, diagram, verdict, errors } = run;
     let view = view(arguments, &[diagram])?;
     if let Some(file) = &arguments.svg {
-        let picture = picture(diagram, name, &view).map_err(|height| {
-            let hint = "--html FILE shows all; --why, --around, --from and --to, --node or --type a part";
-            Failure::Mistake(format!(
-                "error: the picture would be {height} pixels high, and the limit is {MOST_PICTURE_HEIGHT}; {hint}"
-            ))
-        })?;
+        let picture = picture(diagram, name, &view).map_err(too_high)?;
         write(file, &picture)?;
     }
     if let Some(file) = &arguments.html {
@@ -106,6 +102,13 @@ fn show_one(
         print_for_reader(as_text(diagram, &view, paint) + errors)?;
     }
     Ok(*verdict)
+}
+
+fn too_high(height: impl std::fmt::Display) -> Failure {
+    let hint = "--html FILE shows all; --why, --around, --from and --to, --node or --type a part";
+    Failure::Mistake(format!(
+        "error: the picture would be {height} pixels high, and the limit is {MOST_PICTURE_HEIGHT}; {hint}"
+    ))
 }
 
 /// Returns a run as text. The verdict of a failed run stands where its reader looks first: at the end on a terminal, and
@@ -169,15 +172,24 @@ fn draw(
     // Standard error would write over the screen of a pager.
     let is_paged = arguments.html.is_none() && arguments.svg.is_none() && !io::stdout().is_terminal();
     let errors = (is_paged && io::stderr().is_terminal()).then(Memory::default);
+    // Which operation `--why` and `--around` mean is known only at the end of the run.
+    let is_watched = arguments.svg.is_some() && arguments.why.is_none() && arguments.around.is_none();
+    let watch = is_watched.then(|| PictureWatch::new(chosen_part(arguments)));
     let (trace, verdict) = match saved_trace(run.source) {
-        Some(trace) => (trace, Verdict::Passed),
+        Some(trace) => {
+            watch.iter().for_each(|watch| watch.read(&trace));
+            (trace, Verdict::Passed)
+        }
         None => {
             fs::create_dir(folder).map_err(SystemError::while_trying(|| format!("make {}", folder.display())))?;
             let trace = folder.join(TRACE);
-            let verdict = record(run, (arguments, errors.clone()), (&trace, folder), interruption)?;
+            let verdict = record(run, (arguments, errors.clone(), watch.as_ref()), (&trace, folder), interruption)?;
             (trace, verdict)
         }
     };
+    if watch.is_some_and(|watch| watch.is_too_high()) {
+        return Err(too_high(format_args!("more than {MOST_PICTURE_HEIGHT}")));
+    }
     let mut diagram = read_diagram(open_trace(&trace)?)
         .map_err(|error| Failure::Mistake(format!("error: {}: {error}", trace.display())))?;
     let servers = arguments.plant.as_deref().or(run.protocol.map(|protocol| protocol.name));
@@ -190,10 +202,10 @@ fn draw(
     Ok(DrawnRun { name, trace, diagram, verdict, errors })
 }
 
-/// Returns the trace of a recorded run, or `None` if the path is a script.
+/// Returns the trace of a recorded run, or `None` if the path is none.
 fn saved_trace(path: &Path) -> Option<PathBuf> {
     if path.is_dir() {
-        return Some(path.join(TRACE));
+        return Some(path.join(TRACE)).filter(|trace| trace.exists());
     }
     let mut first_line = String::new();
     let _ = BufReader::new(File::open(path).ok()?).read_line(&mut first_line);
@@ -203,7 +215,7 @@ fn saved_trace(path: &Path) -> Option<PathBuf> {
 /// Runs a script, and writes its trace. Warnings and errors go to `errors`, or else to standard error.
 fn record(
     run: &ChosenRun<'_>,
-    (arguments, errors): (&ShowArguments, Option<Memory>),
+    (arguments, errors, watch): (&ShowArguments, Option<Memory>, Option<&PictureWatch>),
     (trace, folder): (&Path, &Path),
     interruption: &Interruption,
 ) -> Result<Verdict, Failure> {
@@ -219,7 +231,10 @@ fn record(
     }
     let nodes = folder.join("nodes");
     let file = File::create(trace).map_err(SystemError::while_trying(|| format!("write {}", trace.display())))?;
-    let lines = TraceLines::new(Sink::new("a file", BufWriter::new(file)))?;
+    let lines = TraceLines::new(match watch {
+        Some(watch) => Sink::new("a file", watch.trace(BufWriter::new(file), trace)),
+        None => Sink::new("a file", BufWriter::new(file)),
+    })?;
     let options = RunOptions {
         seed: run.seed,
         protocol: run.protocol,
@@ -229,9 +244,10 @@ fn record(
         spawner: nodes_of(arguments, in_process, nodes, interruption),
         interruption: interruption.clone(),
         out: Sink::new("nowhere", io::sink()),
-        err: match errors {
-            Some(errors) => Sink::new("memory", errors),
-            None => Sink::new("standard error", splitbrain::console::colour::standard_error()),
+        err: match (errors, watch) {
+            (Some(errors), _) => Sink::new("memory", errors),
+            (None, Some(watch)) => Sink::new("standard error", watch.errors(standard_error())),
+            (None, None) => Sink::new("standard error", standard_error()),
         },
     };
     let _limit = arguments.limits.limit(interruption)?;
@@ -291,16 +307,21 @@ fn write(file: &Path, text: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-fn view(arguments: &ShowArguments, diagrams: &[&Diagram]) -> Result<View, Failure> {
-    let [diagram, ..] = diagrams else { unreachable!("at least one run is shown") };
-    let mut view = View {
+/// Returns the view of the options that do not depend on the run.
+fn chosen_part(arguments: &ShowArguments) -> View {
+    View {
         width: width().unwrap_or(WIDTH),
         nodes: arguments.node.iter().copied().collect(),
         types: arguments.message_type.clone(),
         from: Time(0) + arguments.from.unwrap_or_default(),
         to: arguments.to.map_or(Time(u64::MAX), |to| Time(0) + to),
         past: None,
-    };
+    }
+}
+
+fn view(arguments: &ShowArguments, diagrams: &[&Diagram]) -> Result<View, Failure> {
+    let [diagram, ..] = diagrams else { unreachable!("at least one run is shown") };
+    let mut view = chosen_part(arguments);
     let end = diagrams.iter().map(|diagram| diagram.end).max().unwrap_or_default();
     if view.from > end {
         return Err(Failure::Mistake(format!("error: --from: the run ends at {end} s")));

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use anstream::AutoStream;
 use clap::ColorChoice;
 use splitbrain::base::Verdict;
+use splitbrain::base::whole_file::make_folder_of;
 use splitbrain::cluster::{Interruption, Orphans};
 use splitbrain::console::terminal_width;
 use splitbrain::golden::{
@@ -80,11 +81,11 @@ fn reports(arguments: &TestArguments) -> Result<Reporters, ReportError> {
     if let Some(path) = &arguments.junit {
         reports.push(Box::new(JunitReporter::new(path.clone(), arguments.suite.as_deref())?));
     }
-    // The folder is made before the summary is opened, which may be in it.
     if let Some(folder) = &arguments.html {
         reports.push(Box::new(HtmlReporter::new(folder.clone(), arguments.shard)?));
     }
     if let Some(path) = &arguments.summary {
+        make_folder_of(path)?;
         reports.push(Box::new(MarkdownReporter::new(path.clone(), arguments.shard)?));
     }
     match step_summary(arguments).map(|path| MarkdownReporter::new(path, arguments.shard)) {

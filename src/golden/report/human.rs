@@ -1,5 +1,7 @@
 //! Writes the report for people: a line for each case, then details of every failure, then totals.
 
+use std::collections::BTreeSet;
+
 use anstyle::{AnsiColor, Style};
 use textwrap::core::display_width;
 use textwrap::{Options, WordSplitter};
@@ -8,6 +10,7 @@ use crate::base::SystemError;
 use crate::golden::case::Case;
 use crate::golden::difference::DiffSide;
 use crate::golden::header::GoldenKind;
+use crate::golden::message_count::in_words;
 use crate::golden::outcome::{CaseOutcome, CaseStatus, Finding, UNANSWERED};
 use crate::golden::report::Reporter;
 use crate::golden::report::description::{
@@ -37,6 +40,8 @@ pub struct HumanReporter {
     name_width: usize,
     /// Details of the failures, printed at the end.
     problems: Vec<String>,
+    /// The types of messages that may be new, for each transcript that differs only by more messages.
+    new_types: Vec<BTreeSet<String>>,
 }
 
 impl HumanReporter {
@@ -44,7 +49,7 @@ impl HumanReporter {
     /// not wanted.
     #[must_use]
     pub fn new(out: Sink) -> Self {
-        Self { out, width: usize::MAX, name_width: 0, problems: Vec::new() }
+        Self { out, width: usize::MAX, name_width: 0, problems: Vec::new(), new_types: Vec::new() }
     }
 
     /// Wraps sentences between words for a terminal of this width. Commands and differences stay whole, so that they
@@ -68,6 +73,14 @@ impl HumanReporter {
         let show = outcome.evidence.show.as_deref().map(|show| ("show", show));
         lines.extend(commands(outcome).chain(show).map(|(label, command)| format!("  {label}: {command}")));
         lines.join("\n")
+    }
+
+    /// Names the type of message that explains all transcripts with more messages, if there are several.
+    fn common_new_type(&self) -> Option<String> {
+        let count = self.new_types.len();
+        let common = self.new_types.iter().cloned().reduce(|common, next| &common & &next)?;
+        let types = (count > 1 && !common.is_empty()).then(|| in_words(&common))?;
+        Some(format!("{count} transcripts differ only by more messages, each by as many as it has of {types}"))
     }
 
     /// Returns a text with `margin` before each of its lines. Paths are not divided.
@@ -121,6 +134,7 @@ impl Reporter for HumanReporter {
         }
         if !status.is_passed() {
             self.problems.push(self.problem(outcome));
+            self.new_types.extend(outcome.evidence.new_types.clone());
         }
         self.out.flush()
     }
@@ -128,6 +142,9 @@ impl Reporter for HumanReporter {
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
         for problem in &self.problems {
             self.out.line(format_args!("\n{problem}"))?;
+        }
+        if let Some(sentence) = self.common_new_type() {
+            self.out.line(format_args!("\n{}", self.wrapped("", &sentence)))?;
         }
         if let Some(lines) = unreferenced_goldens(&summary.unreferenced) {
             self.out.line(format_args!("\n{BOLD}{UNREFERENCED}:{BOLD:#}\n  {}", lines.join("\n  ")))?;

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 
-use crate::base::whole_file::{expect_writable, may_be_replaced, write_whole};
+use crate::base::whole_file::{expect_writable, make_folder_of, may_be_replaced, write_whole};
 use crate::base::{SystemError, Verdict};
 use crate::golden::case::Case;
 use crate::golden::cause::cause;
@@ -23,8 +23,8 @@ pub struct JunitReporter {
 }
 
 impl JunitReporter {
-    /// Creates a report that is written to `path` at the end of the suite. The folder must exist. An earlier report is
-    /// replaced. `name` is the name of the suite.
+    /// Creates a report that is written to `path` at the end of the suite. An absent folder is made, and an earlier
+    /// report is replaced. `name` is the name of the suite.
     ///
     /// # Errors
     /// If the file exists, and is no report.
@@ -39,6 +39,7 @@ impl JunitReporter {
 impl Reporter for JunitReporter {
     /// Checks that the report can be written before any script is run for it.
     fn begin(&mut self, _cases: &[Case]) -> Result<(), SystemError> {
+        make_folder_of(&self.path)?;
         expect_writable(&self.path)
     }
 

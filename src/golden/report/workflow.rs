@@ -6,10 +6,9 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use crate::base::SystemError;
+use crate::base::{SystemError, counted};
 use crate::golden::case::Case;
 use crate::golden::cause::explanation;
-use crate::golden::evidence::RunEvidence;
 use crate::golden::outcome::CaseOutcome;
 use crate::golden::report::Reporter;
 use crate::golden::report::description::commands;
@@ -18,23 +17,50 @@ use crate::trace::Sink;
 
 /// The longest message, in UTF-16 units. GitHub omits the rest of a longer one.
 const MESSAGE_LENGTH: usize = 4096;
+/// How many errors of a step GitHub shows as annotations. Later ones are only in its log.
+const ANNOTATIONS_SHOWN: usize = 10;
 
 /// The report for GitHub Actions.
 pub struct WorkflowReporter {
     out: Sink,
     checkout: Checkout,
+    /// How many annotations were written.
+    written: usize,
+    /// The last annotation that GitHub shows, and all later ones. They wait until their number is known.
+    waiting: Vec<Annotation>,
+}
+
+/// An error at a file.
+struct Annotation {
+    path: PathBuf,
+    /// The properties after the file, each with a comma before it.
+    properties: String,
+    /// The beginning of the message, which is shortened if there is no room.
+    explanation: String,
+    /// The end of the message, which stays whole.
+    end: String,
 }
 
 impl WorkflowReporter {
     /// Creates a report that is written to `out`.
     #[must_use]
     pub fn new(out: Sink) -> Self {
-        Self { out, checkout: Checkout::find() }
+        Self { out, checkout: Checkout::find(), written: 0, waiting: Vec::new() }
     }
 
-    fn annotate(&self, path: &Path, properties: &str, message: &str) -> Result<(), SystemError> {
-        let file = property(&self.checkout.path_within(path).display().to_string());
-        self.out.line(format_args!("::error file={file}{properties}::{}", data(message)))
+    fn annotate(&mut self, annotation: Annotation) -> Result<(), SystemError> {
+        if self.written + 1 < ANNOTATIONS_SHOWN {
+            return self.write(annotation);
+        }
+        self.waiting.push(annotation);
+        Ok(())
+    }
+
+    fn write(&mut self, Annotation { path, properties, explanation, end }: Annotation) -> Result<(), SystemError> {
+        self.written += 1;
+        let file = property(&self.checkout.path_within(&path).display().to_string());
+        let message = shortened(explanation, MESSAGE_LENGTH.saturating_sub(end.encode_utf16().count())) + &end;
+        self.out.line(format_args!("::error file={file}{properties}::{}", data(&message)))
     }
 }
 
@@ -43,17 +69,32 @@ impl Reporter for WorkflowReporter {
         if outcome.status.is_passed() {
             return Ok(());
         }
-        let CaseOutcome { case, status, stderr, .. } = outcome;
+        let CaseOutcome { case, status, stderr, evidence, .. } = outcome;
         let line = line_named(case, stderr).map(|line| format!(",line={line}")).unwrap_or_default();
         let protocol = case.protocol.map(|protocol| format!(" under {}", protocol.name)).unwrap_or_default();
         let title = property(&format!("{}{protocol}", status.words()));
-        self.annotate(&case.script, &format!("{line},title={title}"), &message(outcome))
+        let commands = evidence.show.as_deref().map(|show| ("show", show)).into_iter().chain(commands(outcome));
+        self.annotate(Annotation {
+            path: case.script.clone(),
+            properties: format!("{line},title={title}"),
+            explanation: shortened(explanation(outcome) + &evidence.logs, MESSAGE_LENGTH),
+            end: commands.map(|(label, command)| format!("{label}: {command}")).collect::<Vec<_>>().join("\n"),
+        })
     }
 
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
         for path in &summary.unreferenced {
-            self.annotate(path, ",title=unreferenced", "no script makes this golden")?;
+            let (properties, end) = (",title=unreferenced".to_owned(), "no script makes this golden".to_owned());
+            self.annotate(Annotation { path: path.clone(), properties, explanation: String::new(), end })?;
         }
+        let mut waiting = std::mem::take(&mut self.waiting);
+        if let [last, hidden @ ..] = &mut waiting[..]
+            && !hidden.is_empty()
+        {
+            let more = counted(hidden.len() as u64, "more failure");
+            last.end.push_str(&format!("\n… and {more}, in the log of this step: GitHub shows {ANNOTATIONS_SHOWN}"));
+        }
+        waiting.into_iter().try_for_each(|annotation| self.write(annotation))?;
         self.out.flush()
     }
 }
@@ -84,15 +125,6 @@ impl Checkout {
         let within = self.0.as_ref().and_then(|checkout| whole.strip_prefix(checkout).ok());
         within.unwrap_or(path).to_owned()
     }
-}
-
-/// Returns why a case did not pass, and the commands that show, accept and repeat it.
-fn message(outcome: &CaseOutcome) -> String {
-    let RunEvidence { show, logs, .. } = &outcome.evidence;
-    let commands = show.as_deref().map(|show| ("show", show)).into_iter().chain(commands(outcome));
-    let commands = commands.map(|(label, command)| format!("{label}: {command}")).collect::<Vec<_>>().join("\n");
-    let room = MESSAGE_LENGTH.saturating_sub(commands.encode_utf16().count());
-    format!("{}{commands}", shortened(explanation(outcome) + logs, room))
 }
 
 /// Returns the text if it has at most `room` UTF-16 units, and otherwise its beginning and a line with `…`.

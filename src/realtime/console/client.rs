@@ -181,6 +181,8 @@ fn print_answers(pending: blocking::Receiver<PendingAnswer>, printer: &Printer, 
 
 /// Ends the client because answers cannot be printed.
 fn leave_without_output(client: &ClientHandle, printer: &Printer, error: &SystemError) {
-    printer.remark(&format!("error: {error}"));
+    if !error.is_closed_output() {
+        printer.remark(&format!("error: {error}"));
+    }
     client.give(ClientCommand::Leave(Verdict::Environment));
 }
