@@ -96,7 +96,7 @@ fn nothing_is_run_if_a_report_would_replace_a_file_or_cannot_be_written() {
         ("--html", "notes", 2, "--html notes/failure-07-x.html: this file is there"),
         ("--html", "linked", 2, "--html linked/index.html: this file is there"),
         ("--html", "site/index.html", 4, "could not make the folder site/index.html: "),
-        ("--summary", "nowhere/summary.md", 4, "could not write nowhere/summary.md: "),
+        ("--summary", "site/index.html/summary.md", 4, "could not write site/index.html/summary.md: "),
     ] {
         let said = folder.test(&[option, path, "--accept"]);
         assert_eq!((said.code, said.out.as_str()), (code, ""), "{}", said.err);
