@@ -12,6 +12,7 @@
 //!   these addresses.
 //! - `fork_server.rs` starts most of these processes. `removal.rs` removes the temporary folder of a master that was
 //!   killed.
+//! - `open_files.rs` raises the limit on open files.
 //! - `signals.rs` lists the signals that end a program, and reproduces the way in which a program ends by one.
 //!
 //! Deliberately missing: nodes on sockets, in real time; they are in [`crate::realtime`].
@@ -31,6 +32,8 @@ pub mod log;
 mod name_server;
 #[cfg(feature = "programs")]
 mod namespaces;
+#[cfg(feature = "programs")]
+pub mod open_files;
 #[cfg(feature = "programs")]
 mod private_folders;
 #[cfg(feature = "programs")]
