@@ -2,8 +2,15 @@
 //! documents of a usual size and of ten times that size, and scripts also of a hundred times. It fails if ten times the
 //! work takes more than twenty times as long.
 //!
+//! Then it runs the programs on large histories and on small machines, each against a goal: see `growth/programs.rs`.
+//!
 //! The documents are hostile: YAML that is nested, repeated or left open. Each figure is the minimum of several runs,
 //! because other work on the machine can only lengthen a run.
+
+#[path = "growth/histories.rs"]
+mod histories;
+#[path = "growth/programs.rs"]
+mod programs;
 
 use std::time::{Duration, Instant};
 
@@ -99,7 +106,9 @@ fn main() {
             too_dear.push(name);
         }
     }
+    let missed = programs::missed_goals();
     assert!(too_dear.is_empty(), "cost grows faster than the input: {too_dear:?}");
+    assert!(missed.is_empty(), "goals are missed: {missed:?}");
 }
 
 /// Returns how long a script takes in memory.

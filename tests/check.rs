@@ -217,3 +217,25 @@ fn histories_of_others() {
     let plain = "0\t:invoke\t:write\t1\n:nemesis\t:info\t:start\tnil\n0\t:ok\t:write\t1\n1\t:invoke\t:read\tnil\n1\t:ok\t:read\tnil\n";
     assert!(said(plain, &[]).contains("nothing explains the answer in line 5"), "{}", said(plain, &[]));
 }
+
+/// The history never ends here, so only the limit can bring a verdict. The next history is judged all the same.
+#[test]
+fn the_wall_limit_ends_a_check_with_a_verdict() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let write = "{:process 0, :type :invoke, :f :write, :value 1}\n{:process 0, :type :ok, :f :write, :value 1}\n";
+    fs::write(folder.path().join("history"), write).expect("a file");
+    let (input, _open) = std::io::pipe().expect("a pipe");
+    let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
+    master.args(["check", "-", "history", "--wall-limit", "2"]).current_dir(folder.path()).stdin(input);
+    let said = golden(&master.output().expect("the master"));
+    assert!(said.starts_with("exit code: 5\n") && said.contains("-: undecided: the check took 2 s"), "{said}");
+    assert!(said.contains("history: holds: 1 operation"), "{said}");
+}
+
+#[test]
+fn a_history_that_does_not_fit_into_memory_is_undecided() {
+    let mut master = Command::new("prlimit");
+    master.args(["--data=200000000", "--core=0", env!("CARGO_BIN_EXE_master"), "check", "/dev/zero"]);
+    let said = golden(&master.output().expect("the program prlimit, of util-linux"));
+    assert!(said.starts_with("exit code: 5\n") && said.contains("undecided: the check ran out of memory"), "{said}");
+}

@@ -3,6 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use xxhash_rust::xxh3::xxh3_128;
+
 use crate::checker::operation::{HistoryAction, ModelName};
 use crate::checker::word::TextHash;
 
@@ -35,9 +37,9 @@ pub(super) enum ModelState {
 
 impl Effect {
     /// Returns the effect of an action under a model.
-    pub fn of(action: &HistoryAction, model: ModelName) -> Self {
-        let number = |text: &String, effect: fn(i64) -> Self| text.parse().map_or(Self::Impossible, effect);
-        match (model, action) {
+    pub fn of(action: &HistoryAction<impl AsRef<str>>, model: ModelName) -> Self {
+        let number = |text: &&str, effect: fn(i64) -> Self| text.parse().map_or(Self::Impossible, effect);
+        match (model, &action.map(AsRef::as_ref)) {
             (ModelName::Register | ModelName::Text, HistoryAction::Read(found)) => {
                 Self::Find(found.as_ref().map(|found| TextHash::of(found)))
             }
@@ -92,6 +94,17 @@ impl ModelState {
         size_of::<Self>() + elements * 2 * size_of::<TextHash>()
     }
 
+    /// Returns a number that differs for different states of one key, as far as their hashes do.
+    pub fn fingerprint(&self) -> u128 {
+        match self {
+            Self::Value(Some(value)) => value.fingerprint(),
+            Self::Value(None) => u128::MAX,
+            Self::Unseen => u128::MAX - 1,
+            Self::Number(number) => u128::from(number.cast_unsigned()),
+            Self::Elements(elements) => elements.iter().fold(0, |all, element| all ^ scattered(element.fingerprint())),
+        }
+    }
+
     /// Returns the state that an operation leaves; `None` if its answer is impossible in this state.
     pub fn after(&self, effect: &Effect) -> Option<Self> {
         match (self, effect) {
@@ -122,34 +135,62 @@ impl ModelState {
     }
 }
 
+/// Returns a hash of a number. Such hashes, joined by exclusive or, stand for a set of numbers.
+pub(super) fn scattered(number: u128) -> u128 {
+    xxh3_128(&number.to_le_bytes())
+}
+
 /// The states that a key may have before a read, if until then operations only add to it.
-pub(super) struct Beginnings(BTreeSet<TextHash>);
+pub(super) enum Beginnings {
+    /// One value, or none.
+    Value(TextHash),
+    /// The beginnings of a text, or the elements of a set, in ascending order. Each is half of a fingerprint: to take a
+    /// state for possible that is not only costs time.
+    Parts(Vec<u64>),
+    /// The numbers up to this one.
+    UpTo(i64),
+}
 
 impl Beginnings {
-    /// Returns the beginnings of the text that was read, or the elements of the set.
-    pub fn of(action: &HistoryAction) -> Self {
-        Self(match action {
-            HistoryAction::Read(found) => {
-                let text = found.as_deref().unwrap_or_default();
+    /// Returns the beginnings of what was read.
+    pub fn of(action: &HistoryAction<&str>, model: ModelName) -> Self {
+        let mut parts: Vec<_> = match (model, action) {
+            (ModelName::Register, HistoryAction::Read(found)) => {
+                return Self::Value(TextHash::of(found.unwrap_or_default()));
+            }
+            (ModelName::Counter, HistoryAction::Read(found)) => {
+                return Self::UpTo(found.and_then(|found| found.parse().ok()).unwrap_or(0));
+            }
+            (_, HistoryAction::Read(found)) => {
+                let text = found.unwrap_or_default();
                 let mut word = TextHash::EMPTY;
                 let longer = text.char_indices().map(|(at, letter)| {
                     word = word.then(TextHash::of(&text[at..at + letter.len_utf8()]));
                     word
                 });
-                longer.chain([TextHash::EMPTY]).collect()
+                longer.chain([TextHash::EMPTY]).map(half).collect()
             }
-            HistoryAction::ReadAll(found) => found.iter().map(|element| TextHash::of(element)).collect(),
-            _ => BTreeSet::new(),
-        })
+            (_, HistoryAction::ReadAll(found)) => found.iter().map(|element| half(TextHash::of(element))).collect(),
+            _ => Vec::new(),
+        };
+        parts.sort_unstable();
+        Self::Parts(parts)
     }
 
     /// Returns whether the key may have this state before the read.
     pub fn contains(&self, state: &ModelState) -> bool {
-        match state {
-            ModelState::Value(value) => value.is_none_or(|value| self.0.contains(&value)),
-            ModelState::Elements(elements) => elements.is_subset(&self.0),
-            ModelState::Number(_) => true,
-            ModelState::Unseen => false,
+        let has = |parts: &[u64], part: &TextHash| parts.binary_search(&half(*part)).is_ok();
+        match (self, state) {
+            (_, ModelState::Value(None)) => true,
+            (Self::Value(found), ModelState::Value(Some(value))) => found == value,
+            (Self::Parts(parts), ModelState::Value(Some(value))) => has(parts, value),
+            (Self::Parts(parts), ModelState::Elements(elements)) => elements.iter().all(|element| has(parts, element)),
+            (Self::UpTo(found), ModelState::Number(number)) => number <= found,
+            _ => false,
         }
     }
+}
+
+fn half(text: TextHash) -> u64 {
+    text.fingerprint() as u64
 }

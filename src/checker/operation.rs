@@ -35,23 +35,23 @@ pub(super) struct Command {
     pub ended: Time,
 }
 
-/// What an operation did, or found. Values are texts, as written in the history.
+/// What an operation did, or found. Values are texts, as written in the history, or numbers that stand for these.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum HistoryAction {
+pub(super) enum HistoryAction<V = String> {
     /// A read found this value, or no value.
-    Read(Option<String>),
+    Read(Option<V>),
     /// A read of a set found exactly these elements.
-    ReadAll(Vec<String>),
+    ReadAll(Vec<V>),
     /// A write of this value.
-    Write(String),
+    Write(V),
     /// A compare-and-set replaced the first value by the second.
-    Replace(String, String),
+    Replace(V, V),
     /// A compare-and-set failed, because the key did not hold this value.
-    Differs(String),
+    Differs(V),
     /// An append of this text to the value.
-    Append(String),
+    Append(V),
     /// An addition of this element to a set, or of this number to a counter.
-    Add(String),
+    Add(V),
 }
 
 /// Returns what calls did to their keys, in the order of their invocations. Left out are calls that show nothing about
@@ -93,6 +93,11 @@ impl CheckedOperation {
         let shift = u64::from(command.is_none());
         let (begun, ended) = (call.begun.number + shift, call.decided().map(|ended| ended.number + shift));
         Ok(action.map(|action| Self { process, key, action, command, begun, ended }))
+    }
+
+    /// Returns an operation that ends before all others begin, see [`Self::of`].
+    pub fn before_all(key: Option<String>, action: HistoryAction) -> Self {
+        Self { process: BEFORE_ALL.to_owned(), key, action, command: None, begun: 0, ended: Some(1) }
     }
 
     /// Returns when the operation began: its time in a run, and else its line.
@@ -207,17 +212,9 @@ pub(super) const BEFORE_ALL: &str = "before all";
 /// Lets these actions happen to every key before all operations.
 pub(super) fn begin_with(operations: &mut Vec<CheckedOperation>, actions: &[HistoryAction]) {
     let keys: BTreeSet<_> = operations.iter().map(|operation| operation.key.clone()).collect();
-    let first = keys.into_iter().flat_map(|key| {
-        actions.iter().map(move |action| CheckedOperation {
-            process: BEFORE_ALL.to_owned(),
-            key: key.clone(),
-            action: action.clone(),
-            command: None,
-            // All other operations begin later, see [`CheckedOperation::of`].
-            begun: 0,
-            ended: Some(1),
-        })
-    });
+    let first = keys
+        .into_iter()
+        .flat_map(|key| actions.iter().map(move |action| CheckedOperation::before_all(key.clone(), action.clone())));
     let first: Vec<_> = first.collect();
     operations.splice(0..0, first);
 }
@@ -307,12 +304,27 @@ impl ModelName {
     }
 }
 
-impl HistoryAction {
+impl<V> HistoryAction<V> {
     /// Returns whether the operation changes nothing.
     pub fn is_read(&self) -> bool {
         matches!(self, Self::Read(_) | Self::ReadAll(_) | Self::Differs(_))
     }
 
+    /// Returns the same action with other values.
+    pub fn map<'a, W>(&'a self, mut other: impl FnMut(&'a V) -> W) -> HistoryAction<W> {
+        match self {
+            Self::Read(found) => HistoryAction::Read(found.as_ref().map(other)),
+            Self::ReadAll(found) => HistoryAction::ReadAll(found.iter().map(other).collect()),
+            Self::Write(value) => HistoryAction::Write(other(value)),
+            Self::Replace(from, to) => HistoryAction::Replace(other(from), other(to)),
+            Self::Differs(from) => HistoryAction::Differs(other(from)),
+            Self::Append(value) => HistoryAction::Append(other(value)),
+            Self::Add(value) => HistoryAction::Add(other(value)),
+        }
+    }
+}
+
+impl HistoryAction {
     /// Describes the operation with its result. `is_known` tells whether it certainly took effect.
     pub fn in_words(&self, is_known: bool) -> String {
         let asked = match self {

@@ -7,8 +7,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::checker::key::{Action, Candidate, Found, KeyHistory};
 use crate::checker::operation::HistoryAction;
-use crate::checker::search::{Candidate, Found};
 
 /// The position of an operation: how long the text or how large the set was before it, and whether the operation adds
 /// to that. So a read comes before the change at the same length.
@@ -16,14 +16,15 @@ type Position = (usize, bool);
 
 /// Searches for an order. Returns `None` if there are other operations, or two equal changes: then another search must
 /// judge them.
-pub(super) fn search(operations: &[Candidate<'_>]) -> Option<Found> {
-    let is = |is_it: fn(&HistoryAction) -> bool| operations.iter().all(|operation| is_it(operation.action));
+pub(super) fn search(history: &KeyHistory<'_>) -> Option<Found> {
+    let operations = history.operations.as_slice();
+    let is = |is_it: fn(&Action) -> bool| operations.iter().all(|operation| is_it(operation.action));
     let positions = if is(|action| matches!(action, HistoryAction::Append(_) | HistoryAction::Read(_))) {
-        positions_in_text(operations)?
+        positions_in_text(history)?
     } else if is(|action| {
         matches!(action, HistoryAction::Add(_) | HistoryAction::ReadAll(_) | HistoryAction::Read(None))
     }) {
-        positions_in_set(operations)?
+        positions_in_set(history)?
     } else {
         return None;
     };
@@ -55,24 +56,29 @@ fn order(operations: &[Candidate<'_>], positions: Vec<Option<Position>>) -> Foun
 ///
 /// Returns `Some(None)` if no order explains a read, and `None` if reads do not show the order: then another search
 /// must judge the text.
-fn positions_in_text(operations: &[Candidate<'_>]) -> Option<Option<Vec<Option<Position>>>> {
-    let found = |action: &HistoryAction| if let HistoryAction::Read(found) = action { found.clone() } else { None };
-    let longest = operations.iter().filter_map(|operation| found(operation.action)).max_by_key(String::len);
+fn positions_in_text(history: &KeyHistory<'_>) -> Option<Option<Vec<Option<Position>>>> {
+    let KeyHistory { operations, texts, .. } = history;
+    let found = |action: &Action| if let HistoryAction::Read(Some(found)) = action { texts[*found] } else { "" };
+    let longest = operations.iter().map(|operation| found(operation.action)).max_by_key(|found| found.len());
     let longest = longest.unwrap_or_default();
-    let mut pieces: BTreeMap<&str, usize> = BTreeMap::new();
-    for (index, operation) in operations.iter().enumerate() {
-        if let HistoryAction::Append(piece) = operation.action
-            && (piece.is_empty() || pieces.insert(piece, index).is_some())
-        {
-            return None;
-        }
+    let piece = |(index, operation): (usize, &Candidate<'_>)| match operation.action {
+        HistoryAction::Append(piece) => Some(((texts[*piece].len(), texts[*piece]), index)),
+        _ => None,
+    };
+    // Pieces are often counted up. By their lengths first they are nearly in order then, which is the fastest.
+    let appends: Vec<_> = operations.iter().enumerate().filter_map(piece).collect();
+    let count = appends.len();
+    let pieces = BTreeMap::from_iter(appends);
+    let mut lengths: Vec<_> = pieces.keys().map(|(length, _)| *length).collect();
+    lengths.dedup();
+    if pieces.len() < count || lengths.contains(&0) {
+        return None;
     }
-    let lengths: BTreeSet<_> = pieces.keys().map(|piece| piece.len()).collect();
     let mut positions = vec![None; operations.len()];
     let mut at = 0;
     // Divides the longest read into the pieces that were appended.
     while at < longest.len() {
-        let begins = lengths.iter().filter_map(|length| pieces.get(longest.get(at..at + length)?));
+        let begins = lengths.iter().filter_map(|length| pieces.get(&(*length, longest.get(at..at + length)?)));
         let begins: Vec<_> = begins.collect();
         match begins.as_slice() {
             // No append explains the rest of the text.
@@ -80,7 +86,7 @@ fn positions_in_text(operations: &[Candidate<'_>]) -> Option<Option<Vec<Option<P
             [index] if positions[**index].is_none() => {
                 positions[**index] = Some((at, true));
                 let HistoryAction::Append(piece) = operations[**index].action else { unreachable!("a piece") };
-                at += piece.len();
+                at += texts[*piece].len();
             }
             // The piece is there twice, and was appended once.
             [_] => return Some(None),
@@ -90,8 +96,8 @@ fn positions_in_text(operations: &[Candidate<'_>]) -> Option<Option<Vec<Option<P
     }
     for (index, operation) in operations.iter().enumerate() {
         match operation.action {
-            HistoryAction::Read(found) => {
-                let found = found.as_deref().unwrap_or_default();
+            HistoryAction::Read(_) => {
+                let found = found(operation.action);
                 if !longest.starts_with(found) {
                     return Some(None);
                 }
@@ -115,16 +121,17 @@ fn positions_in_text(operations: &[Candidate<'_>]) -> Option<Option<Vec<Option<P
 ///
 /// Returns `Some(None)` if no order explains a read, and `None` if two operations add the same element: then another
 /// search must judge the set.
-fn positions_in_set(operations: &[Candidate<'_>]) -> Option<Option<Vec<Option<Position>>>> {
-    let mut added: BTreeMap<&str, usize> = BTreeMap::new();
+fn positions_in_set(history: &KeyHistory<'_>) -> Option<Option<Vec<Option<Position>>>> {
+    let operations = &history.operations;
+    let mut added = vec![None; history.texts.len()];
     for (index, operation) in operations.iter().enumerate() {
         if let HistoryAction::Add(element) = operation.action
-            && added.insert(element, index).is_some()
+            && added[*element].replace(index).is_some()
         {
             return None;
         }
     }
-    let found = |action: &'_ HistoryAction| match action {
+    let found = |action: &Action| match action {
         HistoryAction::ReadAll(found) => found.len(),
         _ => 0,
     };
@@ -132,19 +139,22 @@ fn positions_in_set(operations: &[Candidate<'_>]) -> Option<Option<Vec<Option<Po
     // Sets only grow, so a larger read comes later, and has all that the smaller ones have.
     reads.sort_by_key(|read| found(operations[*read].action));
     let mut positions = vec![None; operations.len()];
-    let mut known: BTreeSet<&str> = BTreeSet::new();
+    let (mut last_found_by, mut known) = (vec![None; added.len()], 0);
     for read in reads {
-        let before = known.len();
+        let before = known;
         let elements = if let HistoryAction::ReadAll(found) = operations[read].action { found.as_slice() } else { &[] };
         for element in elements {
             // Nobody added the element.
-            let Some(add) = added.get(element.as_str()) else { return Some(None) };
-            if known.insert(element) {
-                positions[*add] = Some((before, true));
+            let Some(add) = added[*element] else { return Some(None) };
+            match last_found_by[*element].replace(read) {
+                None => (positions[add], known) = (Some((before, true)), known + 1),
+                // The read has the element twice.
+                Some(last) if last == read => return Some(None),
+                Some(_) => {}
             }
         }
-        // The read lacks an element that a read of no more elements found, or has one twice.
-        if known.len() != elements.len() {
+        // The read lacks an element that a read of no more elements found.
+        if known != elements.len() {
             return Some(None);
         }
         positions[read] = Some((elements.len(), false));
@@ -152,7 +162,7 @@ fn positions_in_set(operations: &[Candidate<'_>]) -> Option<Option<Vec<Option<Po
     for (index, operation) in operations.iter().enumerate() {
         // An addition that nobody read comes behind everything that was read.
         if positions[index].is_none() && operation.ended.is_some() {
-            positions[index] = Some((known.len(), true));
+            positions[index] = Some((known, true));
         }
     }
     Some(Some(positions))

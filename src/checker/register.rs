@@ -1,22 +1,33 @@
-//! Judges registers whose writes all have different values. A read then shows which write it found, and no order has to
-//! be tried.
+//! Judges registers whose writes all have different values. A read then shows which write it found, a compare-and-set
+//! shows which one it replaced, and no order has to be tried.
 //!
-//! A write and the reads of its value take effect together. If one of them has ended before another one began, the
-//! register certainly held the value from the first end to the last invocation, and no two such intervals may overlap.
-//! Otherwise there is a time at which the write and all of its reads were in progress, and a part of that time must lie
-//! outside the intervals of other values.
+//! A write, the compare-and-sets that follow on it and the reads of their values are a chain: they take effect in a known
+//! order, with nothing between them. If one of them has ended before another one began, the register certainly held the
+//! chain from the first end to the last invocation, and no two such intervals may overlap. Otherwise there is a time at
+//! which all of them were in progress, and a part of that time must lie outside the intervals of other chains.
 //! Source: Gibbons and Korach 1997, "Testing Shared Memories".
+//!
+//! Deliberately missing: compare-and-sets that failed. They do not show which value they found.
 
-use std::collections::BTreeMap;
-
+use crate::checker::key::{Candidate, Found, KeyHistory};
 use crate::checker::operation::HistoryAction;
-use crate::checker::search::{Candidate, Found};
 
-/// A write and the reads of its value.
-#[derive(Default)]
-struct ValueGroup {
-    write: Option<usize>,
-    reads: Vec<usize>,
+/// What operations do with one value.
+#[derive(Clone, Default)]
+struct ValueUse {
+    /// The operation that writes the value.
+    writer: Option<usize>,
+    /// Whether that has certainly taken effect.
+    is_held: bool,
+    /// The value that replaces this one by a compare-and-set.
+    successor: Option<usize>,
+    /// The first read of the value. Each read names the next one.
+    first_read: Option<usize>,
+}
+
+/// A chain, with its operations as a range of a list.
+struct Chain {
+    operations: std::ops::Range<usize>,
     /// The line of the first end among these operations; `None` for the initial value, which was there before
     /// everything else.
     first_end: Option<u64>,
@@ -24,99 +35,122 @@ struct ValueGroup {
     last_begin: Option<u64>,
 }
 
-impl ValueGroup {
-    /// Returns whether the register certainly held the value for some time: from the first end to the last invocation.
+impl Chain {
+    /// Returns whether the register certainly held the chain for some time: from the first end to the last invocation.
     fn is_held(&self) -> bool {
         self.first_end <= self.last_begin
     }
-
-    fn add(&mut self, operation: &Candidate<'_>) {
-        let end = Some(operation.ended.unwrap_or(u64::MAX));
-        self.first_end = self.first_end.min(end);
-        self.last_begin = self.last_begin.max(Some(operation.begun));
-    }
 }
 
-/// Searches for an order. Returns `None` if there are other operations than reads and writes, or writes of the same
-/// value: then another search must judge them.
-pub(super) fn search(operations: &[Candidate<'_>]) -> Option<Found> {
-    let mut groups: BTreeMap<&str, ValueGroup> = BTreeMap::new();
-    for (place, operation) in operations.iter().enumerate() {
+/// Searches for an order of all operations but the compare-and-sets that failed. Returns `None` if there are appends or
+/// additions, or writes of the same value: then another search must judge them.
+pub(super) fn search(history: &KeyHistory<'_>) -> Option<Found> {
+    let operations = history.operations.as_slice();
+    // The last entry is that of the initial value.
+    let initial = history.texts.len();
+    let mut uses = vec![ValueUse::default(); initial + 1];
+    for (index, operation) in operations.iter().enumerate() {
         match operation.action {
-            HistoryAction::Write(value) => {
-                let is_new = groups.insert(value, ValueGroup { write: Some(place), ..ValueGroup::default() }).is_none();
-                if !is_new {
+            HistoryAction::Write(value) | HistoryAction::Replace(_, value) => {
+                if uses[*value].writer.replace(index).is_some() {
                     return None;
                 }
             }
-            HistoryAction::Read(_) => {}
-            _ => return None,
+            HistoryAction::Read(_) | HistoryAction::Differs(_) => {}
+            HistoryAction::ReadAll(_) | HistoryAction::Append(_) | HistoryAction::Add(_) => return None,
         }
     }
-    let mut first = ValueGroup::default();
-    for (place, operation) in operations.iter().enumerate() {
+    let mut next_read = vec![None; operations.len()];
+    for (index, operation) in operations.iter().enumerate().rev() {
         let HistoryAction::Read(found) = operation.action else { continue };
-        match found.as_deref().map(|found| (found, groups.get_mut(found))) {
+        let value = match found.map(|found| (found, history.texts[found].is_empty())) {
             // An empty text may be the initial value or a written one, so this read does not show which.
-            Some(("", Some(_))) => return None,
-            None | Some(("", None)) => first.reads.push(place),
-            // Nobody wrote the value.
-            Some((_, None)) => return Some(Found::Nothing),
-            Some((_, Some(group))) => group.reads.push(place),
-        }
+            Some((found, true)) if uses[found].writer.is_some() => return None,
+            None | Some((_, true)) => initial,
+            Some((found, false)) => found,
+        };
+        next_read[index] = uses[value].first_read.replace(index);
     }
-    // A write of unknown outcome whose value nobody read may never have taken effect.
-    let is_needed = |group: &ValueGroup| {
-        group.write.is_some_and(|write| operations[write].ended.is_some()) || !group.reads.is_empty()
-    };
-    let mut groups: Vec<_> = groups.into_values().filter(is_needed).collect();
-    for group in &mut groups {
-        let write = &operations[group.write.expect("each has one")];
-        // A read cannot end before the write of its value begins.
-        if group.reads.iter().any(|read| operations[*read].ended < Some(write.begun)) {
-            return Some(Found::Nothing);
-        }
-        // Only the initial value keeps `None`, which is less than every line.
-        group.first_end = Some(u64::MAX);
-        group.add(write);
-    }
-    for group in groups.iter_mut().chain([&mut first]) {
-        let reads = std::mem::take(&mut group.reads);
-        reads.iter().for_each(|read| group.add(&operations[*read]));
-        group.reads = reads;
-    }
-    groups.push(first);
-    Some(order(groups))
+    let chains = link(operations, &mut uses[..initial]).and_then(|()| chains(operations, &uses, &next_read));
+    Some(chains.and_then(|(chains, list)| order(chains, &list)).map_or(Found::Nothing, Found::Order))
 }
 
-/// Returns an order of these values, if there is one.
-fn order(groups: Vec<ValueGroup>) -> Found {
-    let (mut held, others): (Vec<_>, Vec<_>) = groups.into_iter().partition(ValueGroup::is_held);
-    held.sort_by_key(|group| group.first_end);
+/// Notes which values were certainly held, and their successors. A write of unknown outcome whose value nobody found may
+/// never have taken effect. Returns `None` if a value was found that nobody wrote, or was replaced twice.
+fn link(operations: &[Candidate<'_>], uses: &mut [ValueUse]) -> Option<()> {
+    for mut value in 0..uses.len() {
+        let is_acknowledged = uses[value].writer.is_some_and(|writer| operations[writer].ended.is_some());
+        if !is_acknowledged && uses[value].first_read.is_none() {
+            continue;
+        }
+        while !std::mem::replace(&mut uses[value].is_held, true) {
+            let HistoryAction::Replace(from, _) = operations[uses[value].writer?].action else { break };
+            if uses[*from].successor.replace(value).is_some() {
+                return None;
+            }
+            value = *from;
+        }
+    }
+    Some(())
+}
+
+/// Returns all chains, and the list of their operations. Returns `None` if the order within a chain contradicts real
+/// time, or if compare-and-sets replace each other's values in a circle.
+fn chains(
+    operations: &[Candidate<'_>],
+    uses: &[ValueUse],
+    next_read: &[Option<usize>],
+) -> Option<(Vec<Chain>, Vec<usize>)> {
+    let (mut chains, mut list) = (Vec::new(), Vec::with_capacity(operations.len()));
+    let mut unchained = uses.iter().filter(|value| value.is_held).count();
+    for (number, first) in uses.iter().enumerate() {
+        let is_initial = number == uses.len() - 1;
+        let is_written = first.writer.is_some_and(|one| matches!(operations[one].action, HistoryAction::Write(_)));
+        if !(is_initial || first.is_held && is_written) {
+            continue;
+        }
+        let start = list.len();
+        for value in std::iter::successors(Some(first), |value| Some(&uses[value.successor?])) {
+            unchained -= usize::from(value.is_held);
+            list.extend(value.writer);
+            list.extend(std::iter::successors(value.first_read, |read| next_read[*read]));
+        }
+        // Only the initial value keeps `None`, which is less than every line.
+        let (mut first_end, mut last_begin) = ((!is_initial).then_some(u64::MAX), None);
+        for operation in list[start..].iter().map(|index| &operations[*index]) {
+            let end = Some(operation.ended.unwrap_or(u64::MAX));
+            if end < last_begin {
+                return None;
+            }
+            (first_end, last_begin) = (first_end.min(end), last_begin.max(Some(operation.begun)));
+        }
+        chains.push(Chain { operations: start..list.len(), first_end, last_begin });
+    }
+    (unchained == 0).then_some((chains, list))
+}
+
+/// Returns an order of the operations of these chains, if there is one.
+fn order(chains: Vec<Chain>, list: &[usize]) -> Option<Vec<usize>> {
+    let (mut held, mut others): (Vec<_>, Vec<_>) = chains.into_iter().partition(Chain::is_held);
+    held.sort_by_key(|chain| chain.first_end);
     // The register cannot hold two values at once.
     if held.windows(2).any(|pair| pair[1].first_end < pair[0].last_begin) {
-        return Found::Nothing;
+        return None;
     }
-    // Each of the other values, with the number of held values that come before it.
-    let mut places = Vec::new();
-    for group in others {
-        let before = held.partition_point(|held| held.first_end < group.last_begin);
-        // While this write and its reads could take effect, the register always held another value.
-        if held[..before].last().is_some_and(|held| group.first_end < held.last_begin) {
-            return Found::Nothing;
+    others.sort_by_key(|chain| chain.last_begin);
+    let mut order = Vec::with_capacity(list.len());
+    let (mut held, mut held_until) = (held.into_iter().peekable(), None);
+    for chain in others {
+        while let Some(earlier) = held.next_if(|held| held.first_end < chain.last_begin) {
+            held_until = earlier.last_begin;
+            order.extend(&list[earlier.operations]);
         }
-        places.push((before, group));
+        // While this chain could take effect, the register always held another one.
+        if chain.first_end < held_until {
+            return None;
+        }
+        order.extend(&list[chain.operations]);
     }
-    places.sort_by_key(|(before, group)| (*before, group.last_begin));
-    let mut others = places.into_iter().peekable();
-    let mut order = Vec::new();
-    for place in 0..=held.len() {
-        while let Some((_, group)) = others.next_if(|(before, _)| *before == place) {
-            order.extend(group.write.into_iter().chain(group.reads));
-        }
-        if let Some(group) = held.get(place) {
-            order.extend(group.write.iter().chain(&group.reads).copied());
-        }
-    }
-    Found::Order(order)
+    order.extend(held.flat_map(|chain| &list[chain.operations]));
+    Some(order)
 }

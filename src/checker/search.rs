@@ -13,289 +13,312 @@
 //!    state that a read can find.
 //! 4. Operations of unknown outcome take effect only where the others lead to no order. The fewer of them have taken
 //!    effect, the more is still possible.
+//!
+//! No rule gives up a path that would explain more answers than the others. So if there is no order, the last answer at
+//! which a path ended is the first that nothing explains.
+
+mod open;
 
 use std::collections::BTreeMap;
 
-use crate::checker::model::{Beginnings, Effect, ModelState};
-use crate::checker::operation::HistoryAction;
-use crate::checker::operation::ModelName;
+use crate::checker::key::{Budget, Candidate, Found, KeyHistory, STEPS_BETWEEN_LOOKS};
+use crate::checker::model::{Beginnings, Effect, ModelState, scattered};
+use crate::checker::operation::{HistoryAction, ModelName};
+use crate::checker::search::open::{OpenList, OpenUnknown};
 
-/// An operation, with what the search needs of it.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Candidate<'h> {
-    pub action: &'h HistoryAction,
-    /// The line of the invocation.
-    pub begun: u64,
-    /// The line of the end; `None` if the operation may take effect at any time after its invocation, or never.
-    pub ended: Option<u64>,
-}
+/// Among how many operations rule 3 looks for a write. If the next read is further away, one is taken to be there.
+const LOOK_AHEAD: usize = 128;
+/// About how many bytes it takes to remember a situation, beside those of its state.
+const SITUATION_BYTES: usize = 32;
 
-/// The limits of a search.
-#[derive(Clone, Copy)]
-pub struct Budget<'b> {
-    /// How many bytes the search may remember.
-    pub bytes: usize,
-    /// Returns whether the time for the search is over.
-    pub is_over: &'b dyn Fn() -> bool,
-}
-
-impl<'b> Budget<'b> {
-    /// Returns the budget of a search whose verdict somebody waits for: 1 GiB, until `is_over` returns `true`.
-    #[must_use]
-    pub fn until(is_over: &'b dyn Fn() -> bool) -> Self {
-        Self { bytes: 1 << 30, is_over }
-    }
-}
-
-/// The result of a search.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Found {
-    /// An order that explains all answers, as indices of operations. Operations of unknown outcome may be missing.
-    Order(Vec<usize>),
-    /// No order explains all answers.
-    Nothing,
-    /// The budget was used up.
-    TooLarge,
-}
-
-/// The index of [`ModelState::Unseen`] in `Search::states`.
-const UNSEEN: usize = 1;
-/// How many steps a search makes before it looks at the clock again, so that this costs little.
-pub(super) const STEPS_BETWEEN_LOOKS: u64 = 4_096;
-
-/// Searches for an order by trying. `operations` must be in the order of their invocations.
-pub(super) fn search(operations: &[Candidate<'_>], model: ModelName, budget: &Budget<'_>) -> Found {
-    Search::new(operations, model).run(budget)
+/// Searches for an order by trying. Returns [`Found::NothingAt`] if there is none.
+pub(super) fn search(history: &KeyHistory<'_>, budget: &Budget<'_>) -> Found {
+    Search::new(history).run(ModelState::first(history.model), budget)
 }
 
 struct Search<'h> {
     operations: &'h [Candidate<'h>],
-    /// The distinct effects of operations, and for each operation the index of its effect.
     effects: Vec<Effect>,
-    effect_of: Vec<usize>,
-    /// The distinct states that the key may have, and the index of each.
-    states: Vec<ModelState>,
-    state_numbers: BTreeMap<ModelState, usize>,
-    /// The state after an effect, by the indices of the state before and of the effect, as far as it was computed.
-    /// `None` where the effect is impossible.
-    results: BTreeMap<(usize, usize), Option<usize>>,
-    /// The operations whose end is known, in the order of their invocations, and in the order of their ends.
-    known: Vec<usize>,
-    by_end: Vec<usize>,
-    /// The operations of unknown outcome.
-    unknown: Vec<usize>,
-    /// For each read, by the index of its effect, the states that appends and additions can turn into what it found.
-    /// `None` if there are operations such as cas, which rule 3 does not cover.
-    beginnings: Option<BTreeMap<usize, Beginnings>>,
-    /// Which operations have taken effect.
+    /// For each read the states that appends and additions can turn into what it found. Empty if there are operations
+    /// such as cas, which rule 3 does not cover.
+    beginnings: Vec<Option<Beginnings>>,
+    /// The operations that have not taken effect: those whose end is known, the reads among these, and the others.
+    known: OpenList,
+    reads: OpenList,
+    unknown: OpenUnknown,
     is_done: Vec<bool>,
-    /// The situations that were reached: by the state and the known operations that had taken effect, the sets of
-    /// unknown operations that had.
-    seen: BTreeMap<(usize, Vec<usize>), Vec<Vec<usize>>>,
+    /// A hash of the known operations that have taken effect. With 128 bits, two sets never have the same in practice.
+    done: u128,
+    /// Sets of unknown operations, each an earlier set with one more operation. The first one is empty.
+    spent: Vec<Spent>,
+    /// The index of the set of unknown operations that have taken effect.
+    spent_now: usize,
+    /// The situations that were reached, each with its last entry in `visits`. A key is the open operation that ends
+    /// first, which keeps the situations of one time close together, and a hash of `done` and the state.
+    seen: BTreeMap<(usize, [u64; 2]), usize>,
+    /// The sets in `spent` with which situations were reached, each with the entry before it for its situation.
+    visits: Vec<(usize, Option<usize>)>,
+    /// The operations that are still to be tried, for all choices of the path. The most promising of each comes last.
+    untried: Vec<usize>,
+    /// The operation with the last end that a path has reached.
+    furthest: Option<usize>,
     /// About how many bytes the search remembers.
     bytes: usize,
 }
 
+/// A set of unknown operations that had taken effect.
+struct Spent {
+    operation: usize,
+    /// The set without that operation.
+    before: usize,
+    /// Whether the path that is being tried has led through this set.
+    is_on_path: bool,
+}
+
 /// A situation of the search, in which one of several operations takes effect next.
 struct Choice {
-    /// The index of the key's state.
-    state: usize,
+    state: ModelState,
     /// The operation that took effect last; `None` at the beginning.
     operation: Option<usize>,
-    /// The operations that are still to be tried next, the most promising last.
-    next: Vec<usize>,
-    /// How many operations at the beginning of `known`, and of `by_end`, have all taken effect.
-    first: usize,
-    first_end: usize,
+    /// The open operation that ends first. What begins after its end takes effect after it.
+    bound: usize,
+    /// Where the operations of this choice begin in [`Search::untried`].
+    first_untried: usize,
+    /// Whether the operations of unknown outcome are still to be added there.
+    may_try_unknown: bool,
+}
+
+/// Returns the effect of each operation.
+fn effects_of(history: &KeyHistory<'_>) -> Vec<Effect> {
+    let mut is_named = vec![false; history.texts.len()];
+    for operation in &history.operations {
+        if let HistoryAction::Read(Some(value)) | HistoryAction::Replace(value, _) | HistoryAction::Differs(value) =
+            operation.action
+        {
+            is_named[*value] = true;
+        }
+    }
+    // In a register, all values that nobody asks about are alike. With one for all, rule 2 covers the unknown writes,
+    // which would else be tried everywhere up to the end of the history.
+    let mut unnamed = None;
+    let effect = |operation: &Candidate<'_>| {
+        let is_alike = history.model == ModelName::Register && operation.ended.is_none();
+        let text = |value: &usize| {
+            history.texts[if is_alike && !is_named[*value] { *unnamed.get_or_insert(*value) } else { *value }]
+        };
+        Effect::of(&operation.action.map(text), history.model)
+    };
+    history.operations.iter().map(effect).collect()
+}
+
+/// Returns whether rule 3 covers these effects: each is a read, or always possible, and none makes a number smaller.
+fn only_add_or_write(effects: &[Effect]) -> bool {
+    let mut sum = Some(0_i64);
+    effects.iter().all(|effect| match effect {
+        Effect::AddNumber(more) => {
+            sum = sum.and_then(|sum| sum.checked_add(*more));
+            *more >= 0 && sum.is_some()
+        }
+        Effect::Replace(..) | Effect::FindOther(_) | Effect::Impossible => false,
+        _ => true,
+    })
 }
 
 impl<'h> Search<'h> {
-    fn new(operations: &'h [Candidate<'h>], model: ModelName) -> Self {
-        let mut numbers = BTreeMap::new();
-        let mut effects = Vec::new();
-        let effect_of = operations.iter().map(|operation| {
-            *numbers.entry(operation.action).or_insert_with(|| {
-                effects.push(Effect::of(operation.action, model));
-                effects.len() - 1
-            })
-        });
-        let effect_of: Vec<_> = effect_of.collect();
-        let (known, unknown): (Vec<_>, Vec<_>) =
-            (0..operations.len()).partition(|place| operations[*place].ended.is_some());
-        let mut by_end = known.clone();
-        by_end.sort_by_key(|place| operations[*place].ended);
-        let is_simple = |effect: &Effect| {
-            matches!(
-                effect,
-                Effect::Find(_) | Effect::FindAll(_) | Effect::Write(_) | Effect::Append(_) | Effect::AddElement(_)
-            )
+    fn new(history: &'h KeyHistory<'h>) -> Self {
+        let (operations, effects) = (history.operations.as_slice(), effects_of(history));
+        let beginnings = |Candidate { action, .. }: &Candidate<'_>| {
+            action.is_read().then(|| Beginnings::of(&action.map(|value| history.texts[*value]), history.model))
         };
-        let beginnings = effects.iter().all(is_simple).then(BTreeMap::new);
-        let first = ModelState::first(model);
+        let is_known = |index: usize| operations[index].ended.is_some();
         Self {
             operations,
+            beginnings: if only_add_or_write(&effects) {
+                operations.iter().map(beginnings).collect()
+            } else {
+                Vec::new()
+            },
+            known: OpenList::of(operations.len(), is_known),
+            reads: OpenList::of(operations.len(), |index| is_known(index) && effects[index].is_read()),
+            unknown: OpenUnknown::of(operations, &effects),
             effects,
-            effect_of,
-            states: vec![first.clone(), ModelState::Unseen],
-            state_numbers: BTreeMap::from([(first, 0), (ModelState::Unseen, UNSEEN)]),
-            results: BTreeMap::new(),
-            known,
-            by_end,
-            unknown,
-            beginnings,
             is_done: vec![false; operations.len()],
+            done: 0,
+            spent: vec![Spent { operation: 0, before: 0, is_on_path: true }],
+            spent_now: 0,
             seen: BTreeMap::new(),
+            visits: Vec::new(),
+            untried: Vec::new(),
+            furthest: None,
             bytes: 0,
         }
     }
 
-    fn run(mut self, budget: &Budget<'_>) -> Found {
+    fn run(mut self, first: ModelState, budget: &Budget<'_>) -> Found {
+        let Some(bound) = self.known.first_to_end(self.operations) else { return Found::Order(Vec::new()) };
+        let mut path = vec![self.choice(first, None, bound)];
         let mut steps = 0_u64;
-        let begin = Choice { state: 0, operation: None, next: Vec::new(), first: 0, first_end: 0 };
-        let mut path = vec![self.choices(begin)];
-        loop {
+        while let Some(choice) = path.last_mut() {
             steps += 1;
             if self.bytes > budget.bytes || steps.is_multiple_of(STEPS_BETWEEN_LOOKS) && (budget.is_over)() {
                 return Found::TooLarge;
             }
-            let Some(choice) = path.last_mut() else { return Found::Nothing };
-            // Operations of unknown outcome need not take effect.
-            if choice.first_end == self.by_end.len() {
-                return Found::Order(path.iter().filter_map(|choice| choice.operation).collect());
-            }
-            let Some(operation) = choice.next.pop() else {
+            let Some(operation) = self.next_untried(choice) else {
                 // No order begins with this path: the last operation is taken back.
                 if let Some(operation) = path.pop().and_then(|choice| choice.operation) {
-                    self.is_done[operation] = false;
+                    self.take_back(operation);
                 }
                 continue;
             };
-            let (state, first, first_end) = (choice.state, choice.first, choice.first_end);
-            let Some(state) = self.effect(state, operation) else { continue };
-            // `as_seen` and `is_new` judge the situation after the operation.
-            self.is_done[operation] = true;
-            let state = self.as_seen(state, (first, first_end)).filter(|state| self.is_new(*state, first));
-            if let Some(state) = state {
-                path.push(self.choices(Choice {
-                    state,
-                    operation: Some(operation),
-                    next: Vec::new(),
-                    first,
-                    first_end,
-                }));
-            } else {
-                self.is_done[operation] = false;
+            let Some(state) = choice.state.after(&self.effects[operation]) else { continue };
+            self.take(operation);
+            // Operations of unknown outcome need not take effect.
+            let Some(bound) = self.known.first_to_end(self.operations) else {
+                return Found::Order(path.iter().filter_map(|choice| choice.operation).chain([operation]).collect());
+            };
+            match self.as_seen(state).filter(|state| self.is_new(state, bound)) {
+                Some(state) => path.push(self.choice(state, Some(operation), bound)),
+                None => self.take_back(operation),
             }
         }
+        Found::NothingAt(self.furthest.unwrap_or(bound))
     }
 
-    /// Returns the state that an operation leaves; `None` if its answer is impossible in this state.
-    fn effect(&mut self, state: usize, operation: usize) -> Option<usize> {
-        let effect = self.effect_of[operation];
-        if let Some(known) = self.results.get(&(state, effect)) {
-            return *known;
+    /// Lets an operation take effect.
+    fn take(&mut self, operation: usize) {
+        self.is_done[operation] = true;
+        if self.operations[operation].ended.is_none() {
+            self.unknown.remove(operation, &self.effects[operation]);
+            self.spent.push(Spent { operation, before: self.spent_now, is_on_path: true });
+            self.spent_now = self.spent.len() - 1;
+            self.bytes += size_of::<Spent>();
+            return;
         }
-        let after = self.states[state].after(&self.effects[effect]).map(|after| {
-            *self.state_numbers.entry(after).or_insert_with_key(|after| {
-                self.bytes += 2 * after.bytes() + 64;
-                self.states.push(after.clone());
-                self.states.len() - 1
-            })
-        });
-        self.bytes += 64;
-        self.results.insert((state, effect), after);
-        after
+        self.done ^= scattered(operation as u128);
+        self.known.remove(operation);
+        if self.effects[operation].is_read() {
+            self.reads.remove(operation);
+        }
     }
 
-    /// Applies rule 3: returns the state, or [`UNSEEN`] if no read can find it any more. Returns `None` if the next
-    /// read to end has an answer that neither this state nor a write before its end can explain.
-    fn as_seen(&mut self, state: usize, (first, first_end): (usize, usize)) -> Option<usize> {
-        let Some(beginnings) = &mut self.beginnings else { return Some(state) };
-        let is_read = |place: &usize| self.effects[self.effect_of[*place]].is_read();
-        let open = |place: &usize| !self.is_done[*place];
-        let Some(next) = self.by_end[first_end..].iter().copied().find(|place| open(place) && is_read(place)) else {
-            return Some(state);
-        };
+    /// Takes back the operation that took effect last.
+    fn take_back(&mut self, operation: usize) {
+        self.is_done[operation] = false;
+        if self.operations[operation].ended.is_none() {
+            self.unknown.put_back(operation, &self.effects[operation]);
+            self.spent[self.spent_now].is_on_path = false;
+            self.spent_now = self.spent[self.spent_now].before;
+            return;
+        }
+        self.done ^= scattered(operation as u128);
+        self.known.put_back(operation);
+        if self.effects[operation].is_read() {
+            self.reads.put_back(operation);
+        }
+    }
+
+    /// Notes that an order explains all answers before that of this operation.
+    fn reach(&mut self, operation: usize) {
+        if self.furthest.is_none_or(|furthest| self.operations[furthest].ended < self.operations[operation].ended) {
+            self.furthest = Some(operation);
+        }
+    }
+
+    /// Applies rule 3: returns the state, or [`ModelState::Unseen`] if no read can find it any more. Returns `None` if
+    /// the next read to end has an answer that neither this state nor a write before its end can explain.
+    fn as_seen(&mut self, state: ModelState) -> Option<ModelState> {
+        let operations = self.operations;
+        let next = if self.beginnings.is_empty() { None } else { self.reads.first_to_end(operations) };
+        let Some(next) = next else { return Some(state) };
+        let may_find =
+            |read: usize, state: &ModelState| self.beginnings[read].as_ref().is_some_and(|all| all.contains(state));
         // Only reads that begin before the end of `next` matter. Later ones come after `next`: if that cannot find the
-        // state, the state has been overwritten before them.
-        let end = self.operations[next].ended;
-        let before = |place: &usize| Some(self.operations[*place].begun) < end;
-        let mut may_find = |read: usize, state: &ModelState| {
-            let effect = self.effect_of[read];
-            let beginnings = beginnings.entry(effect).or_insert_with(|| Beginnings::of(self.operations[read].action));
-            beginnings.contains(state)
-        };
-        let begun = |places: &[usize]| -> Vec<usize> {
-            places.iter().copied().take_while(|place| before(place)).filter(open).collect()
-        };
-        let known = begun(&self.known[first..]);
-        let mut reads = known.iter().filter(|place| is_read(place));
-        if reads.any(|read| may_find(*read, &self.states[state])) {
+        // state, the state has been overwritten before them. Nothing overwrites a number, so there only `next` matters.
+        let is_number = matches!(state, ModelState::Number(_));
+        if self.reads.before_end_of(next, operations).any(|read| (read == next || !is_number) && may_find(read, &state))
+        {
             return Some(state);
         }
-        let unknown = begun(&self.unknown);
-        let mut writes = known.iter().chain(&unknown);
         // No read can find the state. So `next` needs a write that can still take effect before it.
-        let leads_on = writes.any(|place| match &self.effects[self.effect_of[*place]] {
+        let leads_on = |(count, index): (usize, usize)| match &self.effects[index] {
+            _ if count == LOOK_AHEAD => true,
             Effect::Write(written) => may_find(next, &ModelState::Value(Some(*written))),
             _ => false,
-        });
-        leads_on.then_some(UNSEEN)
+        };
+        let others =
+            || self.known.before_end_of(next, operations).chain(self.unknown.before_end_of(next, None, operations));
+        if matches!(state, ModelState::Value(_) | ModelState::Unseen) && others().enumerate().any(leads_on) {
+            return Some(ModelState::Unseen);
+        }
+        // All operations that end before `next` could still take effect, since none of them is a read.
+        self.reach(next);
+        None
     }
 
-    /// Fills in which operations may take effect next.
-    fn choices(&mut self, mut choice: Choice) -> Choice {
-        choice.first = self.first_open(choice.first);
-        while self.by_end.get(choice.first_end).is_some_and(|place| self.is_done[*place]) {
-            choice.first_end += 1;
-        }
-        // An operation that begins after the end of another one takes effect after it. So the first end of an operation
-        // that has not taken effect bounds the choice.
-        let end = self.by_end.get(choice.first_end).and_then(|place| self.operations[*place].ended);
-        let Some(end) = end else { return choice };
-        let mut best: BTreeMap<usize, (u64, usize)> = BTreeMap::new();
-        let candidates = self.known[choice.first..].iter().take_while(|place| self.operations[**place].begun < end);
-        let unknown = self.unknown.iter().take_while(|place| self.operations[**place].begun < end);
-        let open: Vec<_> = candidates.chain(unknown).copied().filter(|place| !self.is_done[*place]).collect();
-        for place in open {
-            // Rule 1. A read that does not fit must wait for another state.
-            if self.effects[self.effect_of[place]].is_read() {
-                if self.effect(choice.state, place).is_some() {
-                    choice.next = vec![place];
-                    return choice;
+    /// Returns a situation, and adds the known operations that may take effect next to those that are untried.
+    fn choice(&mut self, state: ModelState, operation: Option<usize>, bound: usize) -> Choice {
+        self.reach(bound);
+        let Self { operations, effects, known, reads, untried, .. } = self;
+        let first_untried = untried.len();
+        // Rule 1. A read that does not fit must wait for another state.
+        let read = reads.before_end_of(bound, operations).find(|read| state.after(&effects[*read]).is_some());
+        untried.extend(read);
+        if read.is_none() {
+            for index in known.before_end_of(bound, operations).filter(|index| !effects[*index].is_read()) {
+                // Rule 2.
+                match untried[first_untried..].iter_mut().find(|other| effects[**other] == effects[index]) {
+                    Some(other) if operations[index].ended < operations[*other].ended => *other = index,
+                    Some(_) => {}
+                    None => untried.push(index),
                 }
-                continue;
             }
-            // Rule 2. Unknown ends count as the last ones, which is rule 4.
-            let this = (self.operations[place].ended.unwrap_or(u64::MAX), place);
-            best.entry(self.effect_of[place]).and_modify(|other| *other = this.min(*other)).or_insert(this);
+            untried[first_untried..]
+                .sort_unstable_by_key(|index| std::cmp::Reverse((operations[*index].ended, *index)));
         }
-        let mut next: Vec<_> = best.into_values().collect();
-        next.sort_unstable_by(|one, other| other.cmp(one));
-        choice.next = next.into_iter().map(|(_, place)| place).collect();
-        choice
+        Choice { state, operation, bound, first_untried, may_try_unknown: read.is_none() }
     }
 
-    /// Returns how many operations at the beginning of `known` have all taken effect. It is known that `first` have.
-    fn first_open(&self, first: usize) -> usize {
-        first + self.known[first..].iter().take_while(|place| self.is_done[**place]).count()
+    /// Returns the next operation to try in the situation at the end of the path.
+    fn next_untried(&mut self, choice: &mut Choice) -> Option<usize> {
+        let Self { operations, effects, known, unknown, untried, .. } = self;
+        // Rule 4.
+        if untried.len() == choice.first_untried && std::mem::take(&mut choice.may_try_unknown) {
+            let offered = |needed| unknown.before_end_of(choice.bound, needed, operations);
+            untried.extend(offered(None));
+            if let ModelState::Value(Some(value)) = choice.state {
+                untried.extend(offered(Some(value)));
+            }
+            let mut found = untried.split_off(choice.first_untried);
+            // Rule 2: an unknown end counts as the last one.
+            found.retain(|one| {
+                known.before_end_of(choice.bound, operations).all(|other| effects[other] != effects[*one])
+            });
+            found.sort_unstable();
+            untried.extend(found.iter().rev());
+        }
+        if untried.len() > choice.first_untried { untried.pop() } else { None }
     }
 
     /// Remembers the situation. Returns whether it allows anything that was not tried yet.
-    fn is_new(&mut self, state: usize, first: usize) -> bool {
-        let first = self.first_open(first);
-        let is_done = |place: &usize| self.is_done[*place];
-        // `first` and the few operations beyond the gap stand for the whole set: they all overlap with the missing one.
-        let beyond = self.known[first..].iter().copied().filter(is_done);
-        let known: Vec<_> = std::iter::once(first).chain(beyond).collect();
-        let unknown: Vec<_> = self.unknown.iter().copied().filter(is_done).collect();
-        self.bytes += 8 * (known.len() + unknown.len()) + 96;
-        let others = self.seen.entry((state, known)).or_default();
+    fn is_new(&mut self, state: &ModelState, bound: usize) -> bool {
+        // The state is hashed twice: else that of a counter would cancel the operation with the same number.
+        let hash = self.done ^ scattered(scattered(state.fingerprint()));
+        let mut last = None;
+        let entry = self.seen.entry((bound, [(hash >> 64) as u64, hash as u64]));
+        let entry = entry.and_modify(|visit| last = Some(*visit)).or_default();
         // Rule 4: a situation with fewer unknown operations has allowed everything that this one does.
-        let is_new = !others.iter().any(|other| other.iter().all(|place| unknown.binary_search(place).is_ok()));
-        if is_new {
-            others.push(unknown);
+        for visit in std::iter::successors(last, |visit| self.visits[*visit].1) {
+            let sets =
+                std::iter::successors(Some(&self.spent[self.visits[visit].0]), |set| Some(&self.spent[set.before]));
+            if sets.take_while(|set| !set.is_on_path).all(|set| self.is_done[set.operation]) {
+                return false;
+            }
+            // This takes no memory. But without a limit of time, only the bytes end a search.
+            self.bytes += 1;
         }
-        is_new
+        *entry = self.visits.len();
+        self.visits.push((self.spent_now, last));
+        self.bytes += SITUATION_BYTES + state.bytes();
+        true
     }
 }

@@ -7,10 +7,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::checker::key::{Budget, Found, STEPS_BETWEEN_LOOKS};
 use crate::checker::model::{Effect, ModelState};
 use crate::checker::operation::ModelName;
 use crate::checker::operation::{BEFORE_ALL, CheckedOperation, HistoryAction};
-use crate::checker::search::{Budget, Found, STEPS_BETWEEN_LOOKS};
 
 /// Searches for an order. `operations` must be in the order of their invocations.
 pub(super) fn search(operations: &[&CheckedOperation], model: ModelName, budget: &Budget<'_>) -> Found {
@@ -25,7 +25,7 @@ pub(super) fn shortest_part(operations: &[&CheckedOperation], model: ModelName, 
         search(&part, model, budget) == Found::Nothing
     };
     let all: Vec<_> = (0..operations.len()).collect();
-    let part = without(&all, |index| operations[*index].action.is_read(), has_none);
+    let part = without(&all, |index| operations[*index].action.is_read(), has_none, budget);
     let found: BTreeSet<_> = part
         .iter()
         .filter_map(|index| match &operations[*index].action {
@@ -38,18 +38,26 @@ pub(super) fn shortest_part(operations: &[&CheckedOperation], model: ModelName, 
         HistoryAction::Write(value) => !found.contains(&(&operations[*index].key, value)),
         _ => false,
     };
-    without(&part, is_unread, has_none)
+    without(&part, is_unread, has_none, budget)
 }
 
 /// Leaves out as many operations as possible of those that `may_go`, while the rest `is_enough`. Trying many at once
 /// first takes fewer trials.
-fn without(part: &[usize], may_go: impl Fn(&usize) -> bool, is_enough: impl Fn(&[usize]) -> bool) -> Vec<usize> {
+fn without(
+    part: &[usize],
+    may_go: impl Fn(&usize) -> bool,
+    is_enough: impl Fn(&[usize]) -> bool,
+    budget: &Budget<'_>,
+) -> Vec<usize> {
     let mut part = part.to_vec();
     let mut size = part.len();
     while size > 0 {
         let candidates: Vec<_> = part.iter().copied().filter(|index| may_go(index)).collect();
         for chunk in candidates.chunks(size) {
-            let fewer: Vec<_> = part.iter().copied().filter(|index| !chunk.contains(index)).collect();
+            if budget.is_over_before(part.len()) {
+                return part;
+            }
+            let fewer: Vec<_> = part.iter().copied().filter(|index| chunk.binary_search(index).is_err()).collect();
             if is_enough(&fewer) {
                 part = fewer;
             }

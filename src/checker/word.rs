@@ -25,6 +25,11 @@ impl TextHash {
         text.bytes().fold(Self::EMPTY, |word, byte| word.then(Self { hashes: [u64::from(byte) + 1; 2], powers: BASES }))
     }
 
+    /// Returns both hashes as one number.
+    pub fn fingerprint(self) -> u128 {
+        u128::from(self.hashes[0]) << 64 | u128::from(self.hashes[1])
+    }
+
     /// Returns the hash of this text with another one behind it.
     pub fn then(self, other: Self) -> Self {
         let part = |place: usize| {
@@ -37,7 +42,9 @@ impl TextHash {
 }
 
 fn product(one: u64, other: u64) -> u64 {
-    u64::try_from(u128::from(one) * u128::from(other) % u128::from(MODULUS)).expect("less than the modulus")
+    // 2^61 is 1 under this modulus, so the high bits are added to the low ones. That spares a division of 128 bits.
+    let product = u128::from(one) * u128::from(other);
+    ((product >> 61) as u64 + (product as u64 & MODULUS)) % MODULUS
 }
 
 #[cfg(test)]

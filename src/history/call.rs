@@ -178,6 +178,22 @@ impl Call {
         if let CallOutcome::Answered(Answer::Message(answer)) = &self.outcome { Some(answer) } else { None }
     }
 
+    /// Returns the body of the answer to a message, to be changed.
+    pub fn answer_mut(&mut self) -> Option<&mut Json> {
+        if let CallOutcome::Answered(Answer::Message(answer)) = &mut self.outcome { Some(answer) } else { None }
+    }
+
+    /// Empties the lists in the answer to a `read` without a key. Each such answer has all elements of a set, so
+    /// together they take memory that grows with the square of the run.
+    pub fn forget_elements(&mut self) {
+        if self.kind() == "read"
+            && self.body().get("key").is_none()
+            && let Some(Json::Object(fields)) = self.answer_mut()
+        {
+            fields.values_mut().filter_map(Json::as_array_mut).for_each(|list| *list = Vec::new());
+        }
+    }
+
     /// Returns the server to which the message was sent.
     ///
     /// # Panics
@@ -275,6 +291,7 @@ impl Call {
             }
             other => other.clone(),
         };
-        Some(Cow::Owned(Self { request: Request::Operation(operation), outcome, ..self.clone() }))
+        let (request, workload) = (Request::Operation(operation), self.workload.clone());
+        Some(Cow::Owned(Self { request, outcome, workload, ..*self }))
     }
 }

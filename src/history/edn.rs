@@ -1,7 +1,6 @@
 //! Reads EDN, the notation of Clojure's data, as far as histories use it: <https://github.com/edn-format/edn>.
 
-use std::iter::Peekable;
-use std::str::CharIndices;
+use std::borrow::Cow;
 
 use serde_json::Value as Json;
 
@@ -10,69 +9,82 @@ const DEPTH: usize = 64;
 
 /// A value in EDN.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Edn {
+pub(super) enum Edn<'t> {
     Nil,
     /// A keyword such as `:read`, without its colon.
-    Keyword(String),
-    Text(String),
+    Keyword(&'t str),
+    Text(Cow<'t, str>),
     /// A number, `true`, or any other symbol, as it is written.
-    Symbol(String),
+    Symbol(&'t str),
     /// A list, vector or set.
-    List(Vec<Edn>),
-    Map(Vec<(Edn, Edn)>),
+    List(Vec<Self>),
+    Map(Vec<(Self, Self)>),
 }
 
-impl Edn {
-    /// Returns the value of a keyword in a map; `None` for other values, and if the map lacks the keyword.
-    pub fn get(&self, name: &str) -> Option<&Self> {
+impl<'t> Edn<'t> {
+    /// Takes the value of a keyword out of a map; `None` for other values, and if the map lacks the keyword.
+    pub fn take(&mut self, name: &str) -> Option<Self> {
         let Self::Map(entries) = self else { return None };
-        entries.iter().find(|(key, _)| matches!(key, Self::Keyword(key) if key == name)).map(|(_, value)| value)
+        let (_, value) = entries.iter_mut().find(|(key, _)| matches!(key, Self::Keyword(key) if *key == name))?;
+        Some(std::mem::replace(value, Self::Nil))
     }
 
     /// Converts to JSON. Keywords, maps, and symbols that JSON cannot hold exactly, such as `1/2`, become strings.
     pub fn as_json(&self) -> Json {
-        let is_exact = |json: &Json, text: &str| json.to_string().as_str() == text;
         match self {
             Self::Nil => Json::Null,
-            Self::Text(text) => Json::String(text.clone()),
-            Self::Symbol(text) => match serde_json::from_str(text) {
-                Ok(json) if is_exact(&json, text) => json,
-                Ok(_) | Err(_) => Json::String(text.clone()),
-            },
+            Self::Symbol(text) => symbol_as_json(text),
             Self::List(items) => items.iter().map(Self::as_json).collect(),
-            Self::Keyword(_) | Self::Map(_) => Json::String(self.text()),
+            Self::Text(_) | Self::Keyword(_) | Self::Map(_) => Json::String(self.text().into_owned()),
         }
     }
 
     /// Returns the value in EDN, but a text without its quotes.
-    pub fn text(&self) -> String {
+    pub fn text(&self) -> Cow<'t, str> {
         match self {
-            Self::Nil => "nil".to_owned(),
-            Self::Keyword(name) => format!(":{name}"),
-            Self::Text(text) | Self::Symbol(text) => text.clone(),
-            Self::List(items) => format!("[{}]", items.iter().map(Self::text).collect::<Vec<_>>().join(" ")),
+            Self::Nil => "nil".into(),
+            Self::Keyword(name) => [":", name].concat().into(),
+            Self::Text(text) => text.clone(),
+            Self::Symbol(text) => Cow::Borrowed(text),
+            Self::List(items) => format!("[{}]", items.iter().map(Self::text).collect::<Vec<_>>().join(" ")).into(),
             Self::Map(entries) => {
                 let entries = entries.iter().map(|(key, value)| format!("{} {}", key.text(), value.text()));
-                format!("{{{}}}", entries.collect::<Vec<_>>().join(", "))
+                format!("{{{}}}", entries.collect::<Vec<_>>().join(", ")).into()
             }
         }
     }
 }
 
-/// Returns all values of a text, each with the number of its first line. An error has the line and the reason.
-pub(super) fn read(text: &str) -> Result<Vec<(u64, Edn)>, (u64, String)> {
-    let mut reader = Reader { text, letters: text.char_indices().peekable(), line: 1 };
-    let mut values = Vec::new();
-    loop {
+fn symbol_as_json(text: &str) -> Json {
+    // Most symbols are counts, which need not be printed again to see that they are exact.
+    if !text.starts_with(['0', '+'])
+        && let Ok(count) = text.parse::<u64>()
+    {
+        return count.into();
+    }
+    let is_exact = |json: &Json| json.to_string().as_str() == text;
+    serde_json::from_str(text).ok().filter(is_exact).unwrap_or_else(|| text.into())
+}
+
+/// Reads the values of a text one by one, each with the number of its first line. An error has the line and the reason,
+/// and what follows it has no meaning.
+pub(super) fn values(text: &str) -> impl Iterator<Item = Result<(u64, Edn<'_>), (u64, String)>> {
+    let mut reader = Reader { rest: text, line: 1, items: Vec::new() };
+    std::iter::from_fn(move || {
         reader.skip_blanks();
         let line = reader.line;
         match reader.value(0) {
-            Ok(Some(value)) => values.push((line, value)),
-            Ok(None) if reader.letters.peek().is_none() => return Ok(values),
-            Ok(None) => return Err((reader.line, "a bracket closes that none opens".to_owned())),
-            Err(reason) => return Err((reader.line, reason)),
+            Ok(Some(value)) => Some(Ok((line, value))),
+            Ok(None) if reader.rest.is_empty() => None,
+            Ok(None) => Some(Err((reader.line, "a bracket closes that none opens".to_owned()))),
+            Err(reason) => Some(Err((reader.line, reason))),
         }
-    }
+    })
+}
+
+/// Returns all [`values`] of a text.
+pub(super) fn read(text: &str) -> Result<Vec<(u64, Edn<'_>)>, (u64, String)> {
+    values(text).collect()
 }
 
 /// Returns the one value that a text has, as JSON.
@@ -98,20 +110,24 @@ pub fn as_edn(value: &Json) -> String {
 }
 
 struct Reader<'t> {
-    text: &'t str,
-    letters: Peekable<CharIndices<'t>>,
+    /// The text that was not read yet.
+    rest: &'t str,
     line: u64,
+    /// The items of all lists and maps that are open. When one closes, its size is known.
+    items: Vec<Edn<'t>>,
 }
 
-impl Reader<'_> {
+impl<'t> Reader<'t> {
     fn next(&mut self) -> Option<char> {
-        let (_, letter) = self.letters.next()?;
+        let mut letters = self.rest.chars();
+        let letter = letters.next()?;
+        self.rest = letters.as_str();
         self.line += u64::from(letter == '\n');
         Some(letter)
     }
 
-    fn peek(&mut self) -> Option<char> {
-        self.letters.peek().map(|(_, letter)| *letter)
+    fn peek(&self) -> Option<char> {
+        self.rest.chars().next()
     }
 
     fn skip_blanks(&mut self) {
@@ -127,13 +143,13 @@ impl Reader<'_> {
     }
 
     /// Reads the next value. Returns `None` at the end of the text, and before a closing bracket.
-    fn value(&mut self, depth: usize) -> Result<Option<Edn>, String> {
+    fn value(&mut self, depth: usize) -> Result<Option<Edn<'t>>, String> {
         self.skip_blanks();
         if depth > DEPTH {
             return Err(format!("brackets are deeper than {DEPTH}"));
         }
         // `#_` discards the next value. In a loop, since a file may have any number of them in a row.
-        while self.letters.peek().is_some_and(|(at, _)| self.text[*at..].starts_with("#_")) {
+        while self.rest.starts_with("#_") {
             self.next();
             self.next();
             self.value(depth + 1)?;
@@ -144,17 +160,17 @@ impl Reader<'_> {
             ')' | ']' | '}' => Ok(None),
             '(' | '[' => {
                 self.next();
-                self.items(if letter == '(' { ')' } else { ']' }, depth).map(|items| Some(Edn::List(items)))
+                self.items(if letter == '(' { ')' } else { ']' }, depth).map(|items| Some(Edn::List(items.collect())))
             }
             '{' => {
                 self.next();
-                let items = self.items('}', depth)?;
+                let mut items = self.items('}', depth)?;
                 if items.len() % 2 != 0 {
                     return Err("a map has a key without a value".to_owned());
                 }
-                let mut items = items.into_iter();
-                let pairs = std::iter::from_fn(|| Some((items.next()?, items.next()?)));
-                Ok(Some(Edn::Map(pairs.collect())))
+                let mut pairs = Vec::with_capacity(items.len() / 2);
+                pairs.extend(std::iter::from_fn(|| Some((items.next()?, items.next()?))));
+                Ok(Some(Edn::Map(pairs)))
             }
             '"' => self.quoted().map(Some),
             '#' => {
@@ -163,12 +179,12 @@ impl Reader<'_> {
                     // `#{` begins a set.
                     Some('{') => {
                         self.next();
-                        self.items('}', depth).map(|items| Some(Edn::List(items)))
+                        self.items('}', depth).map(|items| Some(Edn::List(items.collect())))
                     }
                     // A regular expression is read as a text.
                     Some('"') => self.quoted().map(Some),
                     // `##Inf` and `##NaN` are numbers.
-                    Some('#') => Ok(Some(Edn::Symbol(self.word().to_owned()))),
+                    Some('#') => Ok(Some(Edn::Symbol(self.word()))),
                     // A tag such as `#inst` names the type of the next value. Histories need only the value.
                     _ => {
                         self.word();
@@ -181,36 +197,36 @@ impl Reader<'_> {
                 self.next();
                 let letter = self.next().ok_or_else(|| "a letter is missing behind `\\`".to_owned())?;
                 let rest = if self.peek().is_some_and(char::is_alphanumeric) { self.word() } else { "" };
-                Ok(Some(Edn::Text(format!("{letter}{rest}"))))
+                Ok(Some(Edn::Text(format!("{letter}{rest}").into())))
             }
             _ => Ok(Some(match self.word() {
                 "nil" => Edn::Nil,
                 word => match word.strip_prefix(':') {
-                    Some(name) => Edn::Keyword(name.to_owned()),
-                    None => Edn::Symbol(word.to_owned()),
+                    Some(name) => Edn::Keyword(name),
+                    None => Edn::Symbol(word),
                 },
             })),
         }
     }
 
-    fn items(&mut self, end: char, depth: usize) -> Result<Vec<Edn>, String> {
-        let mut items = Vec::new();
+    fn items(&mut self, end: char, depth: usize) -> Result<std::vec::Drain<'_, Edn<'t>>, String> {
+        let first = self.items.len();
         while let Some(item) = self.value(depth + 1)? {
-            items.push(item);
+            self.items.push(item);
         }
         match self.next() {
-            Some(letter) if letter == end => Ok(items),
+            Some(letter) if letter == end => Ok(self.items.drain(first..)),
             Some(letter) => Err(format!("`{letter}` stands where `{end}` closes")),
             None => Err(format!("`{end}` is missing at the end")),
         }
     }
 
-    fn quoted(&mut self) -> Result<Edn, String> {
+    fn quoted(&mut self) -> Result<Edn<'t>, String> {
         self.next();
         let mut text = String::new();
         loop {
             match self.next() {
-                Some('"') => return Ok(Edn::Text(text)),
+                Some('"') => return Ok(Edn::Text(text.into())),
                 Some('\\') => match self.next() {
                     Some('n') => text.push('\n'),
                     Some('t') => text.push('\t'),
@@ -230,15 +246,14 @@ impl Reader<'_> {
     }
 
     /// Reads the letters up to a blank, a bracket or another letter that ends a word; at least one letter.
-    fn word(&mut self) -> &str {
-        let start = self.letters.peek().map_or(self.text.len(), |(at, _)| *at);
+    fn word(&mut self) -> &'t str {
+        let start = self.rest;
         self.next();
-        let ends = |letter: char| letter.is_whitespace() || "()[]{}\",;".contains(letter);
-        while self.peek().is_some_and(|letter| !ends(letter)) {
-            self.next();
-        }
-        let end = self.letters.peek().map_or(self.text.len(), |(at, _)| *at);
-        &self.text[start..end]
+        let ends = |letter: char| {
+            letter.is_whitespace() || matches!(letter, '(' | ')' | '[' | ']' | '{' | '}' | '"' | ',' | ';')
+        };
+        self.rest = self.rest.trim_start_matches(|letter| !ends(letter));
+        &start[..start.len() - self.rest.len()]
     }
 }
 
@@ -247,15 +262,15 @@ mod tests {
     use super::*;
     use crate::base::{Dice, Draw};
 
-    fn one(text: &str) -> Edn {
+    fn one(text: &str) -> Edn<'_> {
         read(text).unwrap().remove(0).1
     }
 
     #[test]
     fn values_are_read_as_they_are_written() {
-        let operation = one("#jepsen.history.Op{:process 0, :f :cas, :value [1 [\"a\\n\" nil]] ; a comment\n}");
-        assert_eq!(operation.get("f"), Some(&Edn::Keyword("cas".into())));
-        assert_eq!(operation.get("value").unwrap().text(), "[1 [a\n nil]]");
+        let mut operation = one("#jepsen.history.Op{:process 0, :f :cas, :value [1 [\"a\\n\" nil]] ; a comment\n}");
+        assert_eq!(operation.take("f"), Some(Edn::Keyword("cas")));
+        assert_eq!(operation.take("value").unwrap().text(), "[1 [a\n nil]]");
         assert_eq!(one("#_ 1 #{2 -3.5}").text(), "[2 -3.5]");
         assert_eq!(one(&("#_ 1 ".repeat(1_000_000) + "[1 #_ 2]")).text(), "[1]");
         assert_eq!(read("1\n\n{:a 1}").unwrap().iter().map(|(line, _)| *line).collect::<Vec<_>>(), [1, 3]);

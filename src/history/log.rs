@@ -26,7 +26,7 @@ use crate::wire::{Completion, ErrorCode};
 /// The calls of a run so far, in the order of their invocations.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct CallLog {
-    /// The calls.
+    /// The calls, without the elements that reads of sets have found: the workload judges those as they come.
     pub calls: Vec<Call>,
     /// The [`Moment::number`] of the last invocation or end.
     pub last: u64,
@@ -181,6 +181,7 @@ impl History {
         if let Output::Memory(log) = &mut self.output {
             let mut log = log.borrow_mut();
             log.last = ended.number;
+            call.forget_elements();
             log.calls[place] = call;
         }
         Ok(())

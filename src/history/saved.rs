@@ -225,7 +225,7 @@ impl Line<'_> {
         let Line { event, time, process, r#type: phase, f, key, client, server, stamp, workload, error, .. } = self;
         let begun = Moment { number, at: Time(time / NANOSECONDS_IN_A_MICROSECOND) };
         let mut found = None;
-        let request = match key {
+        let mut request = match key {
             None => {
                 let mut body: Json = value(self.value)?;
                 // A field can be set only in an object.
@@ -251,9 +251,9 @@ impl Line<'_> {
         // A `fail` says by itself that the operation had no effect, so without a code it gets a definite one. Only the
         // codes of a workload's servers are judged again: earlier releases wrote `fail` for some that prove nothing.
         let code = error.and_then(|error| error.code).unwrap_or(ErrorCode::TEMPORARILY_UNAVAILABLE);
-        let outcome = match (phase, &request) {
+        let outcome = match (phase, &mut request) {
             (Phase::Ok, Request::Operation(_)) => CallOutcome::Answered(Answer::Operation { found, stamp }),
-            (Phase::Ok, Request::Message(answer)) => CallOutcome::Answered(Answer::Message(answer.clone())),
+            (Phase::Ok, Request::Message(answer)) => CallOutcome::Answered(Answer::Message(answer.take())),
             (Phase::Fail, Request::Operation(_)) => CallOutcome::Refused(code),
             (Phase::Fail, Request::Message(_)) => CallOutcome::of_error(code),
             (Phase::Invoke | Phase::Info | Phase::Late, _) => CallOutcome::Unknown,

@@ -39,15 +39,16 @@ impl Counter {
 /// Returns the possible sums after these operations, from those before. An addition of unknown outcome may count or
 /// not, and so may double their number.
 fn sums_after(operations: &[Call], mut sums: BTreeSet<i64>) -> BTreeSet<i64> {
+    let mut certain = 0_i64;
     for operation in operations.iter().filter(|operation| operation.kind() == "add") {
         let delta = operation.body()["delta"].as_i64().unwrap_or_default();
-        sums = match operation.outcome {
-            CallOutcome::Answered(_) => sums.iter().map(|sum| sum.saturating_add(delta)).collect(),
-            CallOutcome::Unknown => sums.iter().flat_map(|sum| [*sum, sum.saturating_add(delta)]).collect(),
-            CallOutcome::Refused(_) => sums,
-        };
+        match operation.outcome {
+            CallOutcome::Answered(_) => certain = certain.saturating_add(delta),
+            CallOutcome::Unknown => sums = sums.iter().flat_map(|sum| [*sum, sum.saturating_add(delta)]).collect(),
+            CallOutcome::Refused(_) => {}
+        }
     }
-    sums
+    sums.iter().map(|sum| sum.saturating_add(certain)).collect()
 }
 
 impl Workload for Counter {

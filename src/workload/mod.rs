@@ -121,6 +121,9 @@ pub trait Workload {
     /// Takes note of the answer to a request that succeeded.
     fn note_answer(&mut self, _client: usize, _request: &Json, _answer: &Json) {}
 
+    /// Takes a call that has just succeeded, and may remove from its answer what `check` does not need any more.
+    fn absorb(&mut self, _call: &mut Call) {}
+
     /// Returns a final request of a client, made when the cluster has had time to recover. All clients are asked in
     /// rounds, from 0 on, until none has a request any more. So a server that has lost everything, or answers no more,
     /// is found.
@@ -154,14 +157,29 @@ pub trait Workload {
     }
 
     /// Takes note of requests that are not of this workload, and were made before it or meanwhile: servers may show
-    /// their effects as well.
+    /// their effects as well. Each call has all such requests so far.
     fn note_others(&mut self, _others: &[Call]) {}
 
-    /// Takes over the operations of a saved run, as if this workload had made them, before it checks them.
+    /// Takes over the operations of a saved run, as if this workload had made them, before it absorbs and checks them.
     fn adopt(&mut self, _operations: &[Call]) {}
 
-    /// Checks all operations, which are in the order of their invocations.
+    /// Checks all operations, which are in the order of their invocations. Those that succeeded were absorbed before, in
+    /// the order of their ends.
     fn check(&self, operations: &[Call]) -> WorkloadReport;
+}
+
+/// A key or a value of a transaction, in a form that can be compared quickly.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Term {
+    Number(u64),
+    /// Anything else, as JSON.
+    Other(Box<str>),
+}
+
+impl Term {
+    fn of(value: &Json) -> Self {
+        value.as_u64().map_or_else(|| Self::Other(value.to_string().into()), Self::Number)
+    }
 }
 
 /// The requests of other clients that may have changed keys of a workload.
@@ -209,25 +227,25 @@ impl OtherRequests {
 /// # Errors
 /// The body is no valid answer to the request: the error says why not. The outcome is then unknown.
 pub fn outcome_of(workload: &dyn Workload, request: &Json, answer: Option<Json>) -> Result<CallOutcome, String> {
-    let is_error = answer.as_ref().is_some_and(|answer| answer["type"] == "error");
-    match &answer {
-        None => {}
-        Some(answer) if is_error => {
-            error_code(answer).ok_or_else(|| format!("an error has a `code`, which is a whole number: {answer}"))?;
-        }
-        Some(answer) => {
-            check_form(workload, request, answer)?;
-            workload.check_answer(request, answer).map_err(|reason| format!("{reason}: {answer}"))?;
-        }
-    }
+    answer.as_ref().map_or(Ok(()), |answer| check_validity(workload, request, answer))?;
     Ok(CallOutcome::of_message(answer))
+}
+
+/// Checks that a body is a valid answer to a request, or a valid error.
+fn check_validity(workload: &dyn Workload, request: &Json, answer: &Json) -> Result<(), String> {
+    if answer["type"] == "error" {
+        let code = error_code(answer);
+        return code.map(drop).ok_or_else(|| format!("an error has a `code`, which is a whole number: {answer}"));
+    }
+    check_form(workload, request, answer)?;
+    workload.check_answer(request, answer).map_err(|reason| format!("{reason}: {answer}"))
 }
 
 /// Checks that an answer has the type that belongs to its request, and no unknown field, which Maelstrom would refuse.
 fn check_form(workload: &dyn Workload, request: &Json, answer: &Json) -> Result<(), String> {
-    let expected = format!("{}_ok", kind_of_body(request));
-    if answer["type"] != expected {
-        return Err(format!("expected a body of the type `{expected}`, and not {answer}"));
+    let kind = kind_of_body(request);
+    if kind_of_body(answer).strip_suffix("_ok") != Some(kind) {
+        return Err(format!("expected a body of the type `{kind}_ok`, and not {answer}"));
     }
     let known = ["type", "msg_id", "in_reply_to"];
     let fields = answer.as_object().into_iter().flat_map(|fields| fields.keys());

@@ -1,17 +1,17 @@
 //! Checks the workloads of saved histories again: those of a record, and of Jepsen and Maelstrom.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 
 use crate::base::{NodeName, Span, Time, Verdict, counted};
-use crate::history::{
-    Answer, Call, CallOutcome, HistoryError, Moment, Request, SavedHistory, kind_of_body, read_value,
-};
+use crate::history::{Call, CallOutcome, HistoryError, Moment, Request, SavedHistory, kind_of_body, read_value};
 use crate::trace::Problem;
 use crate::trace::WorkloadTag;
 use crate::workload::{
-    ConsistencyModel, Topology, WORKLOADS, WorkloadKind, WorkloadOptions, outcome_of, what_never_succeeded,
+    ConsistencyModel, Term, Topology, WORKLOADS, Workload, WorkloadKind, WorkloadOptions, check_validity,
+    what_never_succeeded,
 };
 
 /// A workload that was read from a history.
@@ -30,8 +30,6 @@ pub struct SavedWorkload {
 
 /// How long a pause without any request must be for the reads after it to be the final ones.
 const FINAL_READ_PAUSE: Span = Span::seconds(10);
-/// The greatest distance between two elements of a set: each number between them takes some memory.
-const WIDEST: u64 = 1_000_000;
 
 /// The names of workloads as models on the command line, each with the name in [`WORKLOADS`].
 pub const MODELS: [(&str, &str); 5] = [
@@ -42,26 +40,33 @@ pub const MODELS: [(&str, &str); 5] = [
     ("pn-counter", "pn-counter"),
 ];
 
-/// Returns the workloads of a history. One of Jepsen is taken for a workload if it has transactions, `:broadcast` or
+/// Takes the workloads out of a history. One of Jepsen is taken for a workload if it has transactions, `:broadcast` or
 /// `:final?`, or if `name` names one: an `:add` may also be an operation on a single server.
 ///
 /// # Errors
-/// The history has elements that are too far apart.
-pub fn workloads_of(history: &SavedHistory, name: Option<&str>) -> Result<Vec<SavedWorkload>, HistoryError> {
+/// The history has an element that is no whole number.
+pub fn workloads_of(history: &mut SavedHistory, name: Option<&str>) -> Result<Vec<SavedWorkload>, HistoryError> {
     if history.is_own {
-        return Ok(of_run(&history.calls));
+        return Ok(of_run(&mut history.calls));
     }
-    let mut operations = as_messages(&history.calls, name);
+    let Some(fields) = FieldNames::of(&history.calls, name) else { return Ok(Vec::new()) };
+    let requests = || history.calls.iter().map(|call| fields.renamed(call.body()));
     let named = WORKLOADS.iter().find(|workload| Some(workload.name) == name);
-    let Some(kind) = named.or_else(|| kind_of_requests(&operations)) else { return Ok(Vec::new()) };
-    operations.retain(|operation| belongs_to(operation.body(), kind.name));
-    if operations.is_empty() {
+    let kind = named.or_else(|| kind_of_requests(requests().filter_map(|request| name_of(&request)), &history.calls));
+    let Some(kind) = kind.filter(|kind| requests().any(|request| belongs_to(&request, kind.name))) else {
         return Ok(Vec::new());
-    }
+    };
+    let mut operations = std::mem::take(&mut history.calls);
+    operations.retain_mut(|call| {
+        if let Request::Message(body) = &mut call.request {
+            fields.rename(body);
+        }
+        call.answer_mut().into_iter().for_each(|answer| fields.rename(answer));
+        belongs_to(call.body(), kind.name)
+    });
     mark_last_reads(&mut operations);
-    if let Some(line) = line_too_far_away(&operations) {
-        let reason = format!("elements are whole numbers, and no two are further apart than {WIDEST}");
-        return Err(HistoryError::Line { line, reason });
+    if let Some(odd) = operations.iter().find(|call| adds_no_number(call)) {
+        return Err(HistoryError::Line { line: odd.begun.number, reason: "elements are whole numbers".to_owned() });
     }
     Ok(vec![SavedWorkload {
         kind,
@@ -95,7 +100,7 @@ impl SavedWorkload {
         let ends = (NodeName::client(0), NodeName::node(0));
         let additions = additions.into_iter().map(|body| Call {
             ended: Some(first),
-            outcome: CallOutcome::of_message(Some(json!({"type": "ok"}))),
+            outcome: CallOutcome::of_message(Some(json!({"type": format!("{}_ok", kind_of_body(&body))}))),
             ..Call::of_message(ends, body, first)
         });
         // Every server must still have the elements in the end. A counter only begins with another sum.
@@ -111,7 +116,7 @@ impl SavedWorkload {
     /// Checks the workload as at the end of its run, or for another isolation level. The first line of the text says
     /// what was checked, and further lines what is wrong.
     #[must_use]
-    pub fn judge(mut self, consistency: Option<ConsistencyModel>) -> (Verdict, String) {
+    pub fn judge(&mut self, consistency: Option<ConsistencyModel>) -> (Verdict, String) {
         let options = WorkloadOptions {
             servers: Vec::new(),
             topology: Topology::default(),
@@ -123,7 +128,7 @@ impl SavedWorkload {
             first_number: 0,
             initial: self.initial.clone(),
         };
-        let Self { kind, operations, others, .. } = &self;
+        let Self { kind, operations, others, .. } = &*self;
         let answered = operations.iter().filter(|operation| operation.answer().is_some()).count();
         let exercised = format!("{} of {}", counted(operations.len() as u64, "request"), kind.name);
         if answered == 0 {
@@ -142,19 +147,7 @@ impl SavedWorkload {
         }
         workload.adopt(operations);
         workload.note_others(others);
-        let mut flaws = Vec::new();
-        for call in &mut self.operations {
-            let answer = match &call.outcome {
-                CallOutcome::Answered(Answer::Message(answer)) => Some(answer.clone()),
-                CallOutcome::Refused(_) => continue,
-                CallOutcome::Answered(_) | CallOutcome::Unknown => None,
-            };
-            // As during a run, an invalid answer leaves the outcome unknown.
-            call.outcome = outcome_of(&*workload, call.body(), answer).unwrap_or_else(|reason| {
-                flaws.push(format!("{} answers {} wrongly: {reason}", call.asked(), call.body()));
-                CallOutcome::Unknown
-            });
-        }
+        let flaws = take_answers(&mut *workload, &mut self.operations);
         let mut report = workload.check(&self.operations);
         report.problems.splice(0..0, flaws.into_iter().map(Problem::from));
         if self.is_own && report.problems.is_empty() {
@@ -169,22 +162,40 @@ impl SavedWorkload {
     }
 }
 
+/// Gives a workload the answers as during a run. Returns those that are invalid, which leave the outcome unknown.
+fn take_answers(workload: &mut dyn Workload, operations: &mut [Call]) -> Vec<String> {
+    let (mut flaws, mut succeeded) = (Vec::new(), Vec::new());
+    for call in operations {
+        match call.answer().map(|answer| check_validity(workload, call.body(), answer)) {
+            None => {}
+            Some(Ok(())) => succeeded.push((call.ended, call)),
+            Some(Err(reason)) => {
+                flaws.push(format!("{} answers {} wrongly: {reason}", call.asked(), call.body()));
+                call.outcome = CallOutcome::Unknown;
+            }
+        }
+    }
+    succeeded.sort_by_key(|(ended, _)| *ended);
+    succeeded.into_iter().for_each(|(_, call)| workload.absorb(call));
+    flaws
+}
+
 /// How many additions of unknown outcome a counter may have: each doubles the number of possible sums.
 const UNKNOWN_ADDITIONS: usize = 16;
 
 /// Returns why these operations cannot be judged, if they cannot.
 fn why_undecidable(operations: &[Call]) -> Option<String> {
-    let mut written = BTreeSet::new();
-    for step in operations.iter().filter_map(|operation| operation.body()["txn"].as_array()).flatten() {
-        if step[0] != "r" && !written.insert((step[1].to_string(), step[2].to_string())) {
-            return Some(format!(
-                "and {} is written to key {} twice: who reads it may have it from either",
-                step[2], step[1]
-            ));
-        }
+    let steps = || operations.iter().filter_map(|operation| operation.body()["txn"].as_array()).flatten();
+    let writes = steps().enumerate().filter(|(_, step)| step[0] != "r");
+    let mut writes: Vec<_> = writes.map(|(index, step)| ([&step[1], &step[2]].map(Term::of), index)).collect();
+    writes.sort_unstable();
+    let again = writes.windows(2).filter(|pair| pair[0].0 == pair[1].0).map(|pair| pair[1].1).min();
+    if let Some(step) = again.and_then(|index| steps().nth(index)) {
+        let (key, value) = (&step[1], &step[2]);
+        return Some(format!("and {value} is written to key {key} twice: who reads it may have it from either"));
     }
     let is_unknown =
-        |operation: &&Call| operation.body().get("delta").is_some() && operation.outcome == CallOutcome::Unknown;
+        |operation: &&Call| operation.outcome == CallOutcome::Unknown && operation.body().get("delta").is_some();
     let unknown = operations.iter().filter(is_unknown).count();
     (unknown > UNKNOWN_ADDITIONS).then(|| format!("and {unknown} additions of unknown fate: too many sums are right"))
 }
@@ -229,96 +240,111 @@ fn mark_last_reads(operations: &mut [Call]) {
     }
 }
 
-/// Returns the line of an element that is no whole number, or is too far from the first one. That distance is half of
-/// [`WIDEST`], because elements may be on both sides.
-fn line_too_far_away(operations: &[Call]) -> Option<u64> {
-    let mut least = None;
-    for operation in operations {
-        let element = match operation.kind() {
-            "broadcast" => &operation.body()["message"],
-            "add" if operation.body().get("element").is_some() => &operation.body()["element"],
-            _ => continue,
-        };
-        let first = *least.get_or_insert(element.as_u64());
-        let distance = element.as_u64().zip(first).map(|(element, first)| element.abs_diff(first));
-        if distance.is_none_or(|distance| distance > WIDEST / 2) {
-            return Some(operation.begun.number);
-        }
+/// Returns whether a call adds an element that is no whole number.
+fn adds_no_number(call: &Call) -> bool {
+    match call.kind() {
+        "broadcast" => !call.body()["message"].is_u64(),
+        "add" => call.body().get("element").is_some_and(|element| !element.is_u64()),
+        _ => false,
     }
-    None
 }
 
-/// Returns the workloads in the history of a record, each with all other requests that servers got before its end.
-fn of_run(calls: &[Call]) -> Vec<SavedWorkload> {
-    let messages = || calls.iter().filter(|call| matches!(call.request, Request::Message(_)));
-    let runs: BTreeMap<u64, &WorkloadTag> =
-        messages().filter_map(|call| call.workload.as_ref()).map(|workload| (workload.run, workload)).collect();
-    let saved = runs.into_iter().filter_map(|(run, tag)| {
-        let kind = WORKLOADS.iter().find(|workload| workload.name == tag.name)?;
-        let is_own = |call: &&Call| call.workload.as_ref().is_some_and(|workload| workload.run == run);
-        let operations: Vec<_> = messages().filter(is_own).cloned().collect();
-        let end = operations.last()?.begun;
-        let others = calls.iter().filter(|call| !is_own(call) && call.begun < end).cloned().collect();
-        let consistency = ConsistencyModel::named(&tag.model);
-        Some(SavedWorkload { kind, consistency, operations, others, initial: Json::Null, is_own: true })
-    });
-    saved.collect()
-}
-
-/// Returns the operations in a history of another tool with the fields that the messages of Maelstrom's workloads have.
-/// Empty if the history is not that of a workload.
-fn as_messages(calls: &[Call], name: Option<&str>) -> Vec<Call> {
-    let has = |kind: &str| calls.iter().any(|call| call.kind() == kind);
-    let is_broadcast = name == Some("broadcast") || has("broadcast");
-    let finds_number = |call: &Call| call.kind() == "read" && call.answer().is_some_and(|body| body["value"].is_i64());
-    let (element, elements) = match name {
-        _ if is_broadcast => ("message", "messages"),
-        Some("pn-counter") => ("delta", "value"),
-        None if calls.iter().any(finds_number) => ("delta", "value"),
-        _ => ("element", "value"),
+/// Takes the workloads out of the history of a record, each with all other requests that servers got before its end.
+fn of_run(calls: &mut Vec<Call>) -> Vec<SavedWorkload> {
+    let run_of = |call: &Call| {
+        call.workload.as_ref().filter(|_| matches!(call.request, Request::Message(_))).map(|workload| workload.run)
     };
-    if name.is_none() && !is_broadcast && !has("txn") && !calls.iter().any(|call| call.is_last) {
-        return Vec::new();
+    let mut last_calls = BTreeMap::new();
+    last_calls.extend(calls.iter().filter_map(|call| Some((run_of(call)?, call))));
+    let saved = last_calls.into_iter().filter_map(|(run, last)| {
+        let WorkloadTag { name, model, .. } = last.workload.as_ref()?;
+        let kind = WORKLOADS.iter().find(|workload| workload.name == name)?;
+        let others = calls.iter().filter(|call| run_of(call) != Some(run) && call.begun < last.begun);
+        let others = others.cloned().map(|mut other| {
+            other.forget_elements();
+            other
+        });
+        let (consistency, others, operations) = (ConsistencyModel::named(model), others.collect(), Vec::new());
+        Some((run, SavedWorkload { kind, consistency, operations, others, initial: Json::Null, is_own: true }))
+    });
+    let mut saved: BTreeMap<_, _> = saved.collect();
+    for call in std::mem::take(calls) {
+        run_of(&call).and_then(|run| saved.get_mut(&run)).map_or(&mut *calls, |saved| &mut saved.operations).push(call);
     }
-    let renamed = |body: &Json| {
-        let mut body = body.clone();
-        let value = body.as_object_mut().and_then(|fields| fields.remove("value"));
-        let kind = kind_of_body(&body).to_owned();
-        match kind.as_str() {
-            "read" | "txn" | "txn_ok" => {}
-            "read_ok" => body[elements] = value.unwrap_or_default(),
+    saved.into_values().collect()
+}
+
+/// The names that Maelstrom's messages have for what the history of another tool calls `value`.
+struct FieldNames {
+    is_broadcast: bool,
+    /// The name in a request that adds.
+    element: &'static str,
+    /// The name in the answer to a read.
+    elements: &'static str,
+}
+
+impl FieldNames {
+    /// Returns the names for these calls; `None` if they are not those of a workload.
+    fn of(calls: &[Call], name: Option<&str>) -> Option<Self> {
+        let mut kinds = calls.iter().map(Call::kind);
+        let is_broadcast = name == Some("broadcast") || kinds.clone().any(|kind| kind == "broadcast");
+        if name.is_none() && !is_broadcast && !kinds.any(|kind| kind == "txn") && !calls.iter().any(|call| call.is_last)
+        {
+            return None;
+        }
+        let finds_number =
+            |call: &Call| call.kind() == "read" && call.answer().is_some_and(|body| body["value"].is_i64());
+        let (element, elements) = match name {
+            _ if is_broadcast => ("message", "messages"),
+            Some("pn-counter") => ("delta", "value"),
+            None if calls.iter().any(finds_number) => ("delta", "value"),
+            _ => ("element", "value"),
+        };
+        Some(Self { is_broadcast, element, elements })
+    }
+
+    /// Returns a request with these names.
+    fn renamed<'b>(&self, request: &'b Json) -> Cow<'b, Json> {
+        let mut request = Cow::Borrowed(request);
+        if kind_of_body(&request) != "txn" {
+            self.rename(request.to_mut());
+        }
+        request
+    }
+
+    /// Gives a request or an answer these names.
+    fn rename(&self, body: &mut Json) {
+        let name = match kind_of_body(body) {
+            "txn" | "txn_ok" => return,
+            "read" => None,
+            "read_ok" => Some(self.elements),
             // In Maelstrom the answer to a change has no value. Jepsen repeats that of the request.
-            _ if kind.ends_with("_ok") => {}
-            _ => body[element] = value.unwrap_or_default(),
+            kind if kind.ends_with("_ok") => None,
+            _ => Some(self.element),
+        };
+        let value = body.as_object_mut().and_then(|fields| fields.remove("value"));
+        if let Some(name) = name {
+            body[name] = value.unwrap_or_default();
         }
         // A history of Jepsen may call a broadcast `add`.
-        if is_broadcast {
-            body["type"] = kind.replace("add", "broadcast").into();
+        if self.is_broadcast && kind_of_body(body).contains("add") {
+            body["type"] = kind_of_body(body).replace("add", "broadcast").into();
         }
-        body
-    };
-    let as_message = |call: &Call| Call {
-        request: Request::Message(renamed(call.body())),
-        outcome: match call.answer() {
-            Some(answer) => CallOutcome::Answered(Answer::Message(renamed(answer))),
-            None => call.outcome.clone(),
-        },
-        ..call.clone()
-    };
-    calls.iter().map(as_message).collect()
+    }
 }
 
-/// Returns the workload that makes these requests, by the first request that shows it.
-fn kind_of_requests(operations: &[Call]) -> Option<&'static WorkloadKind> {
+/// Returns the workload of these calls, by the first of the `names` of their workloads that shows it.
+fn kind_of_requests(names: impl Iterator<Item = &'static str>, calls: &[Call]) -> Option<&'static WorkloadKind> {
     // A transaction that only reads looks like one on registers, but may be one on lists.
-    let names = || operations.iter().filter_map(|operation| name_of(operation.body()));
     let reads_list = |call: &Call| {
         let steps = call.answer().and_then(|answer| answer["txn"].as_array()).into_iter().flatten();
         steps.into_iter().any(|step| step[0] == "r" && step[2].is_array())
     };
-    let name = match names().find(|name| *name != "txn-rw-register") {
-        None if operations.iter().any(reads_list) => "txn-list-append",
-        other => other.or_else(|| names().next())?,
+    let mut names = names.peekable();
+    let first = names.peek().copied();
+    let name = match names.find(|name| *name != "txn-rw-register") {
+        None if calls.iter().any(reads_list) => "txn-list-append",
+        other => other.or(first)?,
     };
     WORKLOADS.iter().find(|workload| workload.name == name)
 }

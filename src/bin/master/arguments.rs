@@ -561,6 +561,9 @@ pub struct CheckArguments {
     pub order: bool,
     #[command(flatten)]
     pub limits: WallLimits,
+    /// The process for which this one judges the histories, and with which it ends.
+    #[arg(long, value_name = "PROCESS", hide = true)]
+    pub parent: Option<i32>,
 }
 
 #[derive(Args)]

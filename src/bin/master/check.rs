@@ -4,14 +4,17 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
-use splitbrain::base::Verdict;
+use splitbrain::base::{SystemError, Verdict};
 use splitbrain::checker::{Budget, Guarantee, HistoryVerdict, ModelName, Question, judge, verdict_word};
+use splitbrain::cluster::Interruption;
 use splitbrain::console::{HISTORY, TRACE};
-use splitbrain::history::{HistoryError, SavedHistory, on_keys};
-use splitbrain::workload::{ConsistencyModel, MODELS, workloads_of};
+use splitbrain::history::{Call, HistoryError, SavedHistory, on_keys};
+use splitbrain::node::follow_parent;
+use splitbrain::workload::{ConsistencyModel, MODELS, SavedWorkload, workloads_of};
 
 use crate::arguments::CheckArguments;
-use crate::common::{Failure, is_standard_input, listen, print_for_reader, prose, tell};
+use crate::check_process::{CheckProcess, Judged};
+use crate::common::{Failure, is_standard_input, listen, print, print_for_reader, prose, tell};
 
 /// The names of histories in a folder: those of a record, of Maelstrom and of Jepsen.
 const HISTORIES: [&str; 4] = [HISTORY, "history.edn", "history.txt", "jepsen.log"];
@@ -35,27 +38,28 @@ enum Promise {
 
 /// Judges each history, and prints the verdicts with their reasons. Returns the worst verdict.
 pub fn check(arguments: &CheckArguments) -> Result<Verdict, Failure> {
+    if let Some(parent) = arguments.parent {
+        follow_parent(parent).map_err(SystemError::while_trying(|| "end with `master check`".to_owned()))?;
+        return judge_for_parent(arguments);
+    }
     let interruption = listen()?;
-    let is_over = || interruption.early_end().is_some();
-    let options = CheckOptions::of(arguments, &is_over);
+    let mut process = CheckProcess::new(arguments);
     let mut worst = Verdict::Passed;
     for path in &arguments.histories {
         let path = history_in(path);
         let name = path.display();
         let limit = arguments.limits.limit(&interruption)?;
-        let reading = interruption.waits().begin(|| format!("the end of the history {name}; there is no limit"));
-        let bytes = read(&path);
-        drop(reading);
-        let checking = interruption.begin_wait(|| format!("the check of {name}"));
-        let judged = bytes.and_then(|bytes| options.judge(&path, &String::from_utf8_lossy(&bytes)));
+        let checking = interruption.begin_wait(|| match path.is_file() {
+            true => format!("the check of {name}"),
+            false => format!("the end of the history {name}, and its check"),
+        });
+        let judged = process.next(&interruption)?;
         // The time limit is for one history. The next one gets a limit of its own.
         drop((checking, limit));
-        if interruption.happened() {
-            return Ok(Verdict::Interrupted);
-        }
+        let Some(judged) = judged else { return Ok(Verdict::Interrupted) };
         match judged {
             Ok(parts) => {
-                for HistoryVerdict { verdict, text, .. } in parts {
+                for (verdict, text) in parts {
                     print_for_reader(prose(&format!("{name}: {}: {text}\n", verdict_word(verdict))))?;
                     worst = worst.max(verdict);
                 }
@@ -69,13 +73,42 @@ pub fn check(arguments: &CheckArguments) -> Result<Verdict, Failure> {
     Ok(worst)
 }
 
+/// Judges each history, and prints a line of JSON for it: this is the process of [`CheckProcess`].
+fn judge_for_parent(arguments: &CheckArguments) -> Result<Verdict, Failure> {
+    let interruption = Interruption::default();
+    let is_over = || interruption.early_end().is_some();
+    let options = CheckOptions::of(arguments, &is_over);
+    for path in &arguments.histories {
+        let path = history_in(path);
+        let limit = arguments.limits.limit(&interruption)?;
+        // To free a large history takes a second, so it stays until its verdict is out.
+        let mut parts = read(&path).and_then(|text| options.parse(text));
+        let judged: Judged = match &mut parts {
+            Ok(parts) => {
+                options.judge(&path, parts).map(|all| all.into_iter().map(|one| (one.verdict, one.text)).collect())
+            }
+            Err(reason) => Err(reason.clone()),
+        };
+        drop(limit);
+        print(serde_json::to_string(&judged).expect("verdicts and texts are JSON") + "\n")?;
+    }
+    Ok(Verdict::Passed)
+}
+
+/// A history, divided into its workloads and the single operations of other clients.
+struct HistoryParts {
+    workloads: Vec<SavedWorkload>,
+    calls: Vec<Call>,
+    is_own: bool,
+}
+
 /// Returns the path of the history in a folder, or the path itself if there is none.
 fn history_in(path: &Path) -> PathBuf {
     let there = HISTORIES.iter().map(|name| path.join(name)).find(|path| path.is_file());
     there.unwrap_or_else(|| path.to_owned())
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, String> {
+fn read(path: &Path) -> Result<String, String> {
     if path.is_dir() {
         return Err(format!("there is no history in this folder, which would be called {}", HISTORIES.join(", ")));
     }
@@ -84,7 +117,16 @@ fn read(path: &Path) -> Result<Vec<u8>, String> {
         true => io::stdin().read_to_end(&mut bytes),
         false => File::open(path).and_then(|mut file| file.read_to_end(&mut bytes)),
     };
-    result.map(|_| bytes).map_err(|error| format!("it cannot be read: {error}"))
+    match result {
+        Ok(_) => {
+            Ok(String::from_utf8(bytes).unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned()))
+        }
+        // The parent reports this as it does any other allocation that fails.
+        Err(error) if error.kind() == io::ErrorKind::OutOfMemory => {
+            std::alloc::handle_alloc_error(std::alloc::Layout::new::<u8>())
+        }
+        Err(error) => Err(format!("it cannot be read: {error}")),
+    }
 }
 
 /// Returns the value that belongs to a name on the command line.
@@ -107,15 +149,24 @@ impl<'a> CheckOptions<'a> {
         }
     }
 
-    /// Judges the requests of workloads, and the single operations of other clients.
-    fn judge(&self, path: &Path, text: &str) -> Result<Vec<HistoryVerdict>, String> {
-        let history = SavedHistory::read(text).map_err(|error| error.to_string())?;
+    /// Reads a history, and divides it.
+    fn parse(&self, text: String) -> Result<HistoryParts, String> {
+        let mut history = SavedHistory::read(&text).map_err(|error| error.to_string())?;
+        drop(text);
+        // A record of splitbrain may contain both kinds, and requests of `lin-kv` are judged again together with the
+        // operations of other clients on their keys. A history of another tool has only one kind.
+        let own_calls = history.is_own.then(|| on_keys(&history.calls));
         let workloads = match self.model {
             Some(_) => Vec::new(),
-            None => workloads_of(&history, self.workload).map_err(|error| error.to_string())?,
+            None => workloads_of(&mut history, self.workload).map_err(|error| error.to_string())?,
         };
+        Ok(HistoryParts { workloads, calls: own_calls.unwrap_or(history.calls), is_own: history.is_own })
+    }
+
+    /// Judges the requests of workloads, and the single operations of other clients.
+    fn judge(&self, path: &Path, history: &mut HistoryParts) -> Result<Vec<HistoryVerdict>, String> {
         let mut parts = Vec::new();
-        for mut workload in workloads {
+        for workload in &mut history.workloads {
             // In a run of ours the keys of a workload are new.
             if let Some(state) = self.initial.filter(|_| !history.is_own) {
                 workload.begin_with(state).map_err(|reason| format!("--initial: {reason}"))?;
@@ -135,13 +186,7 @@ impl<'a> CheckOptions<'a> {
         if parts.is_empty() && self.workload.is_some() {
             return Err("--model: the history has no operation of that kind".to_owned());
         }
-        // A record of splitbrain may contain both kinds, and requests of `lin-kv` are judged again together with the
-        // operations of other clients on their keys. A history of another tool has only one kind.
-        let calls = match history.is_own {
-            true => on_keys(&history.calls),
-            false if parts.is_empty() => history.calls,
-            false => Vec::new(),
-        };
+        let calls = &history.calls;
         if calls.is_empty() {
             return if parts.is_empty() { Err(HistoryError::Empty.to_string()) } else { Ok(parts) };
         }
@@ -156,7 +201,7 @@ impl<'a> CheckOptions<'a> {
         let shown_by = folder.map(|folder| format!("master show {}", folder.display()));
         let Self { model, initial, with_order, .. } = *self;
         let question = Question { model, guarantee, initial, shown_by: shown_by.as_deref(), with_order };
-        parts.push(judge(&calls, &question, &Budget::until(self.is_over)).map_err(|error| error.to_string())?);
+        parts.push(judge(calls, &question, &Budget::until(self.is_over)).map_err(|error| error.to_string())?);
         Ok(parts)
     }
 }

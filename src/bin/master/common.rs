@@ -19,7 +19,7 @@ use crate::arguments::{MasterArguments, WallLimits};
 use crate::repeat::can_be_read_again;
 
 /// The path of this program, from which it starts its own processes. It stays valid if the file is replaced.
-const OWN_PROGRAM: &str = "/proc/self/exe";
+pub const OWN_PROGRAM: &str = "/proc/self/exe";
 
 /// Why a subcommand ends without a result.
 pub enum Failure {

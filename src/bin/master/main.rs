@@ -5,6 +5,7 @@
 mod answers;
 mod arguments;
 mod check;
+mod check_process;
 mod common;
 mod compare;
 mod completions;
@@ -16,6 +17,7 @@ mod grade;
 mod help;
 mod history;
 mod maelstrom;
+mod memory;
 mod merge;
 mod node;
 mod repeat;
@@ -278,6 +280,7 @@ impl Recording {
     fn readers(&self) -> Result<Vec<Box<dyn Observer>>, SystemError> {
         let mut readers = self.record.readers()?;
         readers.push(Box::new(self.snapshots.clone()));
+        readers.push(Box::<memory::MemoryWatch>::default());
         let printed = self.printed.clone().map(|file| PlainOutput::new(file, SnapshotOutput::Separate));
         readers.extend(printed.map(|printed| Box::new(printed) as Box<dyn Observer>));
         if let Some(file) = &self.pcap {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::*;
 use crate::base::{Dice, Draw};
 use crate::checker::model::{Effect, ModelState};
+use crate::checker::search::search;
 use crate::history::SavedHistory;
 
 fn judged(text: &str) -> HistoryVerdict {
@@ -66,6 +67,9 @@ fn is_judged_as_by_trial(operations: &[CheckedOperation], model: ModelName) -> b
     let holds = holds_by_trial(operations, 0, &ModelState::first(model), model);
     let said = judge_keys(operations, model, None, &Budget::until(&|| false));
     assert_eq!(said.violated.is_empty() && said.undecided.is_empty(), holds, "{operations:?}");
+    if !holds {
+        assert_first_wrong_answer_is_named(operations, model);
+    }
     let mut state = ModelState::first(model);
     for (at, place) in said.order.iter().enumerate() {
         let operation = &operations[*place];
@@ -74,6 +78,165 @@ fn is_judged_as_by_trial(operations: &[CheckedOperation], model: ModelName) -> b
         assert!(!said.order[at..].iter().any(is_before), "{operations:?}: {:?}", said.order);
     }
     holds
+}
+
+/// Asserts that the answer which is named is the first that no order explains, by trying every order.
+fn assert_first_wrong_answer_is_named(operations: &[CheckedOperation], model: ModelName) {
+    let holds_until = |line: u64| {
+        let begun = operations.iter().filter(|operation| operation.begun <= line).cloned();
+        let part = begun.map(|one| CheckedOperation { ended: one.ended.filter(|end| *end <= line), ..one });
+        holds_by_trial(&part.collect::<Vec<_>>(), 0, &ModelState::first(model), model)
+    };
+    let (key, budget) = (NumberedKey::of(&operations.iter().collect::<Vec<_>>(), model), Budget::until(&|| false));
+    let first = (0..operations.len()).filter(|place| operations[*place].ended.is_some_and(|end| !holds_until(end)));
+    let first = first.min_by_key(|place| operations[*place].ended).expect("the whole has no order");
+    let all = key.until(u64::MAX);
+    let Found::NothingAt(index) = search(&all, &budget) else { panic!("there is no order: {operations:?}") };
+    assert_eq!(all.operations[index].place, first, "{operations:?}");
+    let KeyVerdict::NoneFor(named, _) = judge_key(&key, &budget) else { panic!("there is time: {operations:?}") };
+    // A read of what nobody had begun to write is named without a search for an earlier wrong answer.
+    let is_unwritten = |found: &String| {
+        let mut begun = operations.iter().filter(|other| Some(other.begun) < operations[named].ended);
+        !begun.any(
+            |other| matches!(&other.action, HistoryAction::Write(to) | HistoryAction::Replace(_, to) if to == found),
+        )
+    };
+    let is_excused = matches!(model, ModelName::Register | ModelName::Text)
+        && matches!(&operations[named].action, HistoryAction::Read(Some(found)) if is_unwritten(found));
+    assert!(named == first || is_excused, "{named}, and not {first}: {operations:?}");
+}
+
+/// Returns operations that clients make at the same time on a store that is right, in the order of their invocations.
+/// `draw` makes the action with a number from the actions that have taken effect.
+fn of_right_store(
+    count: u64,
+    dice: &mut Dice,
+    draw: impl Fn(u64, &[HistoryAction], &mut Dice) -> HistoryAction,
+) -> Vec<CheckedOperation> {
+    let (mut actions, mut operations) = (Vec::new(), Vec::new());
+    for number in 0..count {
+        let action = draw(number, &actions, dice);
+        let is_unknown = !action.is_read() && dice.below(5) == 0;
+        if !is_unknown || dice.below(2) == 0 {
+            actions.push(action.clone());
+        }
+        // The last digits make all lines differ.
+        let line = |time: u64| 10 + 2 * (time * count + number);
+        let (begun, ended) = (line(number + dice.below(4)), line(number + 3 + dice.below(4)) + 1);
+        let (process, ended) = (number.to_string(), (!is_unknown).then_some(ended));
+        operations.push(CheckedOperation { process, key: None, action, command: None, begun, ended });
+    }
+    operations.sort_by_key(|operation| operation.begun);
+    operations
+}
+
+/// Returns the next action on a register whose values all differ.
+fn on_register(number: u64, before: &[HistoryAction], dice: &mut Dice) -> HistoryAction {
+    let held = before.iter().rev().find_map(|action| match action {
+        HistoryAction::Write(value) | HistoryAction::Replace(_, value) => Some(value.clone()),
+        _ => None,
+    });
+    match (dice.below(7), held, dice.below(number + 1).to_string()) {
+        (0 | 1, Some(held), _) => HistoryAction::Replace(held, number.to_string()),
+        (2 | 3, held, _) => HistoryAction::Read(held),
+        (4, held, other) if held.as_ref() != Some(&other) => HistoryAction::Differs(other),
+        _ => HistoryAction::Write(number.to_string()),
+    }
+}
+
+/// Returns the next action on a counter, to which `least` or a little more is added.
+fn on_counter(least: i64, before: &[HistoryAction], dice: &mut Dice) -> HistoryAction {
+    let added = |action: &HistoryAction| if let HistoryAction::Add(more) = action { more.parse().unwrap() } else { 0 };
+    match dice.below(2) {
+        0 => HistoryAction::Read(Some(before.iter().map(added).sum::<i64>().to_string())),
+        _ => HistoryAction::Add((least + dice.below(4).cast_signed()).to_string()),
+    }
+}
+
+/// Returns the next action on a text that is written and appended to.
+fn on_text(number: u64, before: &[HistoryAction], dice: &mut Dice) -> HistoryAction {
+    let held = before.iter().fold(String::new(), |held, action| match action {
+        HistoryAction::Write(text) => text.clone(),
+        HistoryAction::Append(more) => held + more,
+        _ => held,
+    });
+    match dice.below(5) {
+        0 => HistoryAction::Write(number.to_string()),
+        1 | 2 => HistoryAction::Append(number.to_string()),
+        _ => HistoryAction::Read(Some(held)),
+    }
+}
+
+type DrawAction = fn(u64, &[HistoryAction], &mut Dice) -> HistoryAction;
+const RIGHT_STORES: [(ModelName, DrawAction); 4] = [
+    (ModelName::Register, on_register),
+    (ModelName::Text, on_text),
+    (ModelName::Counter, |_, before, dice| on_counter(0, before, dice)),
+    (ModelName::Counter, |_, before, dice| on_counter(-2, before, dice)),
+];
+
+/// Histories that hold, and the same with one value changed, are close to the border between both verdicts.
+#[test]
+fn histories_with_one_changed_answer_are_judged_as_by_trial() {
+    let mut dice = Dice::new(Draw::of(6).named("changed"));
+    for (model, draw) in RIGHT_STORES {
+        let mut held = 0;
+        for _ in 0..1_000 {
+            let mut operations = of_right_store(8, &mut dice, draw);
+            assert!(is_judged_as_by_trial(&operations, model), "{operations:?}");
+            let other = dice.below(8).to_string();
+            match &mut operations[dice.index(8)].action {
+                HistoryAction::Read(found) => *found = Some(other),
+                HistoryAction::Replace(from, _) | HistoryAction::Differs(from) => *from = other,
+                _ => continue,
+            }
+            held += u32::from(is_judged_as_by_trial(&operations, model));
+        }
+        assert!((10..400).contains(&held), "both happen often under {model:?}: {held}");
+    }
+}
+
+/// Only the last operations before a wrong answer are searched for other answers. The others must leave the right state.
+#[test]
+fn a_long_history_names_what_was_possible() {
+    let mut dice = Dice::new(Draw::of(7).named("long"));
+    for (model, draw) in &RIGHT_STORES {
+        let (mut actions, mut operations) = (Vec::new(), Vec::new());
+        // Each operation ends before the next one begins, so a read has just one possible answer.
+        for number in 0..1_500 {
+            let (action, begun) = (draw(number, &actions, &mut dice), 10 + 2 * number);
+            actions.push(action.clone());
+            let (process, ended) = ("0".to_owned(), Some(begun + 1));
+            operations.push(CheckedOperation { process, key: None, action, command: None, begun, ended });
+        }
+        let is_read = |action: &HistoryAction| matches!(action, HistoryAction::Read(_));
+        let last = (1..actions.len()).rfind(|place| is_read(&actions[*place]) && is_read(&actions[place - 1])).unwrap();
+        let HistoryAction::Read(Some(right)) = &actions[last] else { panic!("something was written") };
+        operations[last].action = HistoryAction::Read(Some("-9999".to_owned()));
+        let budget = Budget { bytes: 200 * operations.len(), is_over: &|| false };
+        let said = judge_operations(&operations, *model, &Question::default(), &budget).text;
+        assert!(said.ends_with(&format!("\n  possible was: {right}")), "{said}");
+    }
+}
+
+#[test]
+fn a_wrong_read_of_a_set_names_the_elements_that_make_it_wrong() {
+    let operation = |f: &str, value: &str| {
+        format!(
+            "{{:process 0, :type :invoke, :f :{f}, :value {value}}}\n{{:process 0, :type :ok, :f :{f}, :value {value}}}\n"
+        )
+    };
+    let adds: String = (0..100).map(|element| operation("add", &element.to_string())).collect();
+    for (without, more, expected) in [
+        (17..18, "", "read: 99 elements\n  it lacks: 17"),
+        (1..21, "", "read: 80 elements\n  it lacks: 1 2 3 4 5 6 7 8 9 10 11 12 and 8 more"),
+        (0..0, "400", "read: 101 elements\n  nobody had added: 400"),
+        (2..3, "5", "read: 100 elements\n  it lacks: 2\n  it has twice: 5"),
+    ] {
+        let found: String = (0..100).filter(|one| !without.contains(one)).map(|one| format!("{one} ")).collect();
+        let said = judged(&(adds.clone() + &operation("read", &format!("[{found}{more}]")))).text;
+        assert!(said.ends_with(expected), "{said}");
+    }
 }
 
 #[test]

@@ -123,7 +123,8 @@ impl Command for BeginWorkload {
             first_number: number_above(experiment.workloads.other_calls.iter().map(Call::body)),
             initial: Json::Null,
         };
-        let workload = (self.name.make)(&options);
+        let mut workload = (self.name.make)(&options);
+        workload.note_others(&experiment.workloads.other_calls);
         if let Some(introduction) = workload.introduction() {
             for &server in &options.servers {
                 if ask(experiment, server, &introduction)?.is_none() {

@@ -211,6 +211,7 @@ impl WorkloadRun {
         (call.outcome, call.ended) = (outcome, Some(ended));
         if let Some(answer) = call.answer() {
             self.workload.note_answer(client, call.body(), answer);
+            self.workload.absorb(call);
         }
         self.clients[client].pending = None;
         self.clients[client].is_answered = is_answered;

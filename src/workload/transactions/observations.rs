@@ -6,6 +6,7 @@ use serde_json::{Value as Json, json};
 
 use crate::history::{Call, CallOutcome, Moment};
 use crate::trace::Problem;
+use crate::workload::Term;
 use crate::workload::isolation::{Dependencies, IsolationLevel, Relation};
 use crate::workload::transactions::Values;
 use crate::workload::transactions::version_order::{OpenKey, Writer};
@@ -14,19 +15,19 @@ use crate::workload::transactions::version_order::{OpenKey, Writer};
 pub(super) struct Observations<'o> {
     values: Values,
     level: IsolationLevel,
-    transactions: Vec<Transaction>,
+    transactions: Vec<Transaction<'o>>,
     keys: Vec<String>,
     found: Vec<Value<'o>>,
 }
 
-struct Transaction {
+struct Transaction<'o> {
     steps: Vec<Step>,
     fate: Fate,
     /// The event of the trace in which the transaction began.
     event: u64,
     begun: Moment,
     ended: Option<Moment>,
-    text: String,
+    text: &'o Json,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -101,25 +102,25 @@ impl<'o> Observations<'o> {
     /// them.
     pub fn of(values: Values, level: IsolationLevel, initial: &Json, operations: &'o [Call]) -> Self {
         let mut observations = Self { values, level, transactions: Vec::new(), keys: Vec::new(), found: Vec::new() };
-        let mut names: BTreeMap<String, (usize, BTreeMap<String, usize>)> = BTreeMap::new();
+        let mut names: BTreeMap<Term, (usize, BTreeMap<Term, usize>)> = BTreeMap::new();
         for operation in operations {
             let fate = match &operation.outcome {
                 CallOutcome::Answered(_) if operation.answer().is_some() => Fate::Committed,
                 CallOutcome::Refused(_) => Fate::Aborted,
                 _ => Fate::Unknown,
             };
-            let txn = operation.answer().map_or(&operation.body()["txn"], |answer| &answer["txn"]);
+            let txn = &operation.answer().unwrap_or(operation.body())["txn"];
             let steps = txn.as_array().into_iter().flatten();
             let steps = steps.map(|step| {
-                let (key, known) = names.entry(step[1].to_string()).or_insert_with_key(|name| {
-                    observations.keys.push(name.clone());
+                let (key, known) = names.entry(Term::of(&step[1])).or_insert_with(|| {
+                    observations.keys.push(step[1].to_string());
                     (observations.keys.len() - 1, BTreeMap::new())
                 });
                 let is_read = step[0] == "r";
                 let values = if is_read { values.after(initial, &step[2]) } else { std::slice::from_ref(&step[2]) };
                 let found = &mut observations.found;
                 let values = values.iter().map(|value| {
-                    *known.entry(value.to_string()).or_insert_with(|| {
+                    *known.entry(Term::of(value)).or_insert_with(|| {
                         found.push(Value { value, write: None });
                         found.len() - 1
                     })
@@ -132,7 +133,7 @@ impl<'o> Observations<'o> {
                 fate,
                 begun: operation.begun,
                 ended: operation.ended,
-                text: txn.to_string(),
+                text: txn,
             };
             observations.note_writes(&transaction);
             observations.transactions.push(transaction);
@@ -141,7 +142,7 @@ impl<'o> Observations<'o> {
     }
 
     /// Notes where the values of the next transaction were written.
-    fn note_writes(&mut self, transaction: &Transaction) {
+    fn note_writes(&mut self, transaction: &Transaction<'_>) {
         let writer = self.transactions.len();
         let mut keys = BTreeSet::new();
         for (step, Step { key, values, .. }) in
@@ -153,8 +154,8 @@ impl<'o> Observations<'o> {
     }
 
     /// Returns the steps of a transaction with what it read, as JSON.
-    pub fn text(&self, transaction: usize) -> &str {
-        &self.transactions[transaction].text
+    pub fn text(&self, transaction: usize) -> &Json {
+        self.transactions[transaction].text
     }
 
     /// Returns the name of a key.

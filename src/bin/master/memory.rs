@@ -1,0 +1,60 @@
+//! Ends a run with a sentence shortly before its memory runs out. An allocation that fails would end the process at once.
+//!
+//! Deliberately missing: a single allocation that is larger than the reserve, and other processes in the same cgroup.
+
+use std::{fs, io};
+
+use splitbrain::base::SystemError;
+use splitbrain::trace::{Event, EventHeader, Observer};
+
+/// How many events come between two looks at the memory. Short runs are never looked at.
+const EVENTS_BETWEEN_LOOKS: u64 = 4_096;
+
+/// Observes a run, and fails if the master could not grow by another quarter.
+#[derive(Default)]
+pub struct MemoryWatch {
+    events: u64,
+    /// The bytes in use at the last look that found room for more.
+    checked: u64,
+}
+
+impl Observer for MemoryWatch {
+    fn observe(&mut self, _header: EventHeader, _event: &Event<'_>) -> Result<(), SystemError> {
+        self.events += 1;
+        if !self.events.is_multiple_of(EVENTS_BETWEEN_LOOKS) {
+            return Ok(());
+        }
+        let used = bytes_in("/proc/self/status", "RssAnon:").unwrap_or(0);
+        if used <= self.checked + self.checked / 16 {
+            return Ok(());
+        }
+        self.checked = used;
+        if has_room(used, used / 4) {
+            return Ok(());
+        }
+        let text = format!("memory runs out at {} MB; give the master more, or make the run shorter", used / 1_000_000);
+        Err(SystemError { attempt: "go on with the run".to_owned(), source: io::Error::other(text) })
+    }
+}
+
+/// Returns whether the limits of the process, its cgroup and the machine allow so many more bytes.
+fn has_room(used: u64, more: u64) -> bool {
+    let free = |name| bytes_in("/proc/meminfo", name);
+    // Without `black_box` the compiler may leave out an allocation that nobody uses.
+    std::hint::black_box(&mut Vec::<u8>::new()).try_reserve_exact(more as usize).is_ok()
+        && cgroup_limit().is_none_or(|limit| used + more <= limit)
+        && free("MemAvailable:").is_none_or(|available| more <= available + free("SwapFree:").unwrap_or(0))
+}
+
+/// Returns the figure behind a name in a file of the kernel, which counts in KiB.
+fn bytes_in(path: &str, name: &str) -> Option<u64> {
+    let text = fs::read_to_string(path).ok()?;
+    let figure = text.lines().find_map(|line| line.strip_prefix(name))?.split_whitespace().next()?;
+    Some(figure.parse::<u64>().ok()? * 1024)
+}
+
+fn cgroup_limit() -> Option<u64> {
+    let groups = fs::read_to_string("/proc/self/cgroup").ok()?;
+    let group = groups.lines().find_map(|line| line.strip_prefix("0::"))?;
+    fs::read_to_string(format!("/sys/fs/cgroup{group}/memory.max")).ok()?.trim().parse().ok()
+}
