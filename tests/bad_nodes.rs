@@ -507,11 +507,6 @@ fn is_killed_from_outside() {
     insta::assert_snapshot!(golden(&output));
 }
 
-#[test]
-fn kills_the_fork_server() {
-    insta::assert_snapshot!(fails("kills_the_fork_server"));
-}
-
 // The end of a run.
 
 /// An included client dies, and no command depends on it after that.
@@ -574,8 +569,9 @@ fn a_killed_master_leaves_no_node_behind() {
     let run = Run::start(&[], format!("{script}{}joinServer 1\n", case.run_command(case.node)));
     let parent = run.process();
     wait_until("the node runs", || processes_with(&[&case.mark()]).iter().any(|words| words[0] == "sh"));
-    let ours = processes_with(&["--parent", &parent.to_string(), "fork-server"]);
-    assert_eq!(ours.len(), 3, "our own server runs, the guard of the other, and what has started both");
+    for role in ["server", "guard"] {
+        assert_eq!(processes_with(&["--parent", &parent.to_string(), role]).len(), 1, "{role}");
+    }
     kill(parent, "KILL");
     assert_eq!(run.end().status.code(), None);
     wait_until("no process is left", || !is_anything_left(parent, &case.mark()));

@@ -623,12 +623,10 @@ fn a_program_has_a_home_where_master_has_none() {
     assert!(run.out.lines().any(|line| line.starts_with("HOME:/")), "{run:?}");
 }
 
-/// A terminal that is closed sends SIGHUP. Here the server sends it to the master, which is the parent of its guard's
-/// parent.
+/// A terminal that is closed sends SIGHUP. Here the server sends it to the master, which is the parent of its guard.
 #[test]
 fn a_run_under_nohup_goes_on_when_its_terminal_is_closed() {
-    let hangs_up =
-        r#"parent() { cut -d" " -f4 "/proc/$1/stat"; }; kill -HUP "$(parent "$(parent "$PPID")")"; exec "$0""#;
+    let hangs_up = r#"kill -HUP "$(cut -d" " -f4 "/proc/$PPID/stat")"; exec "$0""#;
     let script = run_line(&["sh", "-c", hangs_up, SERVER]) + "joinServer 0\njoinClient 1 0\nput 1 a 1\nget 1 a\n";
     for (command, code, expected) in [("nohup", 0, "a:1\n"), ("env", 130, "")] {
         let mut command = assert_cmd::Command::new(command);

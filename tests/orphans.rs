@@ -197,8 +197,7 @@ fn words(process: i32) -> String {
     String::from_utf8_lossy(&[read("cmdline"), read("environ")].concat()).into_owned()
 }
 
-/// Returns the name and the command line of a process. Nodes and guards have the command line of the process that has
-/// forked them.
+/// Returns the name and the command line of a process.
 fn title(process: i32) -> String {
     let read = |name| fs::read_to_string(format!("/proc/{process}/{name}")).unwrap_or_default();
     [read("comm").trim_end(), &read("cmdline").replace('\0', " ")].join(" ")
@@ -213,6 +212,17 @@ fn each_node_leads_a_process_group() {
     }
     kill(cluster.master, "TERM");
     assert_eq!(run.end().status.code(), Some(130));
+}
+
+/// The manual finds a program by the name of its guard.
+#[test]
+fn nodes_and_guards_are_children_of_the_master_with_their_names() {
+    let midway = Midway::with("starts_a_child", "");
+    for node in ["s0 ", "c1 ", "s2 "] {
+        let parent = Stat::of(midway.cluster.process(node)).map(|stat| stat.parent);
+        assert_eq!(parent, Some(midway.cluster.master), "{node}");
+    }
+    midway.kill();
 }
 
 // SIGKILL of the master in the middle of a run.

@@ -1,13 +1,14 @@
 //! The command lines by which this program starts itself as a node or as a helper process of nodes: `master node
 //! --parent PROCESS …`.
 
-use std::ffi::OsStr;
+use std::ffi::{CString, OsStr};
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
-/// Environment variables that keep the allocator of splitbrain's own small processes from reserving much memory. To
-/// clear a huge page of 2 MB and to reserve an arena of 1 GB would take a quarter of the time in which such a process
-/// starts. Programs of users do not get these variables.
+use nix::sys::prctl::set_name;
+
+/// Environment variables that keep the allocator of splitbrain's own small processes from reserving much memory, so
+/// that they start sooner. Guards do not get them, because programs of users would inherit them.
 pub const SMALL_ALLOCATOR: [(&str, &str); 2] = [("MIMALLOC_ALLOW_THP", "0"), ("MIMALLOC_ARENA_RESERVE", "65536")];
 
 /// The variable of a supervisor's environment that limits a turn of a thread to so many seconds of processor time. Unlike
@@ -20,6 +21,14 @@ pub fn node_command(master: impl AsRef<OsStr>, parent: u32) -> Command {
     let mut command = Command::new(master);
     command.arg("node").arg("--parent").arg(parent.to_string());
     command
+}
+
+/// Gives this process the first word of its command line as its name in lists of processes. The kernel names a process
+/// after its file, which for all nodes is `/proc/self/exe`.
+pub fn name_this_process() {
+    let name = std::env::args_os().next().unwrap_or_default();
+    // An error is ignored: the name is only shown to people.
+    let _ = CString::new(name.into_encoded_bytes()).map(|name| set_name(&name));
 }
 
 /// Returns a command that runs the program of this process as a node process, which ends when the process `parent`

@@ -1,19 +1,16 @@
 //! Passes file descriptors from one process to another, over a Unix socket.
 
-use std::io::{self, IoSlice, IoSliceMut, Read as _, Write as _};
+use std::io::{self, IoSlice, IoSliceMut};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
-use std::os::unix::net::UnixStream;
 
 use rustix::io::retry_on_intr;
 use rustix::net::{
     RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer, SendAncillaryMessage, SendFlags,
     recvmsg, sendmsg,
 };
-use serde::Serialize;
-use serde::de::DeserializeOwned;
 
 /// The largest number of file descriptors in one message.
-pub const MOST_DESCRIPTORS: usize = 4;
+pub const MOST_DESCRIPTORS: usize = 2;
 
 /// Sends `text`, which must not be empty, and with it at most [`MOST_DESCRIPTORS`] file descriptors.
 ///
@@ -42,34 +39,4 @@ pub fn receive_descriptors(socket: &impl AsFd, text: &mut [u8]) -> io::Result<(u
         _ => None,
     });
     Ok((received.bytes, files.flatten().collect()))
-}
-
-/// Sends a message of any length, preceded by that length, and file descriptors with it.
-///
-/// # Errors
-/// The other end is closed.
-pub fn send_framed(socket: &mut UnixStream, message: &impl Serialize, files: &[BorrowedFd<'_>]) -> io::Result<()> {
-    let bytes = postcard::to_stdvec(message).map_err(io::Error::other)?;
-    // The descriptors travel with the length: ancillary data needs at least one byte beside it, and the receiver knows
-    // the size of this part.
-    send_descriptors(socket, files, &u32::try_from(bytes.len()).map_err(io::Error::other)?.to_ne_bytes())?;
-    socket.write_all(&bytes)
-}
-
-/// Receives a message that [`send_framed`] has sent, and its file descriptors. Returns `None` if the other end is
-/// closed.
-///
-/// # Errors
-/// The socket fails, or the bytes are not such a message.
-pub fn receive_framed<T: DeserializeOwned>(socket: &mut UnixStream) -> io::Result<Option<(T, Vec<OwnedFd>)>> {
-    let mut length = [0; size_of::<u32>()];
-    let (received, files) = receive_descriptors(socket, &mut length)?;
-    if received == 0 {
-        return Ok(None);
-    }
-    // The descriptors came with the first byte, but a stream socket may deliver the length in parts.
-    socket.read_exact(&mut length[received..])?;
-    let mut bytes = vec![0; u32::from_ne_bytes(length) as usize];
-    socket.read_exact(&mut bytes)?;
-    Ok(Some((postcard::from_bytes(&bytes).map_err(io::Error::other)?, files)))
 }

@@ -2,8 +2,8 @@
 //! master.
 //!
 //! The guard is the parent of the program, or of the first process of the program's PID namespace. The guard's own parent
-//! is the master, or the fork server, which ends with the master. The guard passes SIGTERM on to the program, and ends
-//! in the way in which the program ends: with its exit status, or by its signal.
+//! is the master. The guard passes SIGTERM on to the program, and ends in the way in which the program ends: with its
+//! exit status, or by its signal.
 //!
 //! The guard kills every process below itself when the program ends, when the master tells it to, and when its parent
 //! is gone. It is a subreaper, so it also finds processes that left the program's group or session, or whose own parent
@@ -13,7 +13,6 @@
 //! the master adopts the other processes.
 
 use std::collections::BTreeSet;
-use std::ffi::OsString;
 use std::fs::File;
 use std::io;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
@@ -32,7 +31,6 @@ use signal_hook::consts::{SIGCHLD, SIGCONT, SIGKILL, SIGTERM};
 use signal_hook::iterator::Signals;
 use signal_hook::low_level;
 
-use crate::node::command::SMALL_ALLOCATOR;
 use crate::node::namespaces::{NetworkPlace, start_in_namespaces};
 use crate::node::process_tree::{
     adopt_orphans, end_children, exit_status, follow, follow_parent, fork_single_thread, reap_all_but,
@@ -56,19 +54,18 @@ enum WatchEnd {
     End,
 }
 
-/// Runs a program until it ends or the process `parent`, the parent of this process, ends; then kills all processes
+/// Runs a program until it ends or the process `master`, the parent of this process, ends; then kills all processes
 /// that the program has left. After [`JOIN_PROCESSOR`] the program runs on the processors of the thread
 /// `master_thread`. Returns the program's exit code. If a signal killed the program, the same signal kills this
 /// process.
 ///
 /// # Errors
-/// The kernel refuses, or the parent is already gone. In both cases nothing was started.
-pub fn guard(parent: i32, master_thread: i32, program: &GuardedProgram) -> io::Result<ExitCode> {
-    guard_over(parent, master_thread, || start(program))
+/// The kernel refuses, or the master is already gone. In both cases nothing was started.
+pub fn guard(master: i32, master_thread: i32, words: &[String]) -> io::Result<ExitCode> {
+    guard_over(master, master_thread, || start(words))
 }
 
-/// Runs a program in a network namespace of its own, and guards it as [`guard`] does. `master` is the parent of this
-/// process.
+/// Runs a program in a network namespace of its own, and guards it as [`guard`] does.
 ///
 /// # Errors
 /// See [`guard`]; the kernel may also refuse to make namespaces.
@@ -79,11 +76,11 @@ pub fn guard_with_network(master: i32, place: &NetworkPlace, words: &[String]) -
     })
 }
 
-fn guard_over(parent: i32, master_thread: i32, start: impl FnOnce() -> io::Result<Pid>) -> io::Result<ExitCode> {
+fn guard_over(master: i32, master_thread: i32, start: impl FnOnce() -> io::Result<Pid>) -> io::Result<ExitCode> {
     adopt_orphans()?;
     // From here on signals are queued until `watch` reads them, so none is lost while the program starts.
     let mut signals = Signals::new([SIGCHLD, SIGTERM, SIGCONT, PAUSE as i32, JOIN_PROCESSOR as i32, END as i32])?;
-    follow(parent, END)?;
+    follow(master, END)?;
     let group = start()?;
     let watched = watch((Pid::from_raw(master_thread), group), &mut signals);
     // The program is not reaped yet, so this number still names its process group and no other. An error is ignored:
@@ -98,24 +95,15 @@ fn guard_over(parent: i32, master_thread: i32, start: impl FnOnce() -> io::Resul
     }
 }
 
-/// A program of the user's, as a guard starts it.
-#[derive(Clone, Debug)]
-pub struct GuardedProgram {
-    /// Its name and its arguments.
-    pub words: Vec<String>,
-    /// Environment variables that are set in addition to those of the guard.
-    pub variables: Vec<(OsString, OsString)>,
-}
-
 /// Starts the program in a process group of its own, with the guard's standard input and output. The guard closes both
 /// for itself: otherwise the master would not see the end of the pipes when the program closes them.
-fn start(program: &GuardedProgram) -> io::Result<Pid> {
+fn start(words: &[String]) -> io::Result<Pid> {
     let null = File::options().read(true).write(true).open("/dev/null")?;
     let guard = i32::try_from(std::process::id()).expect("a process id");
     let process = match fork_single_thread()? {
         Fork::Child => {
             let ready = follow_parent(guard).and_then(|()| Ok(setpgid(Pid::from_raw(0), Pid::from_raw(0))?));
-            eprintln!("{}", ready.err().unwrap_or_else(|| exec(program)));
+            eprintln!("{}", ready.err().unwrap_or_else(|| exec(words)));
             exit(1)
         }
         Fork::Parent(process) => Pid::from_raw(process),
@@ -146,21 +134,15 @@ pub fn not_started(program: &str, error: &io::Error) -> io::Error {
 }
 
 /// Replaces this process by the user's program, which keeps the parent-death signal. Returns only on failure.
-fn exec(program: &GuardedProgram) -> io::Error {
-    match program.words.split_first() {
+fn exec(words: &[String]) -> io::Error {
+    match words.split_first() {
         Some((name, arguments)) => {
             // Some languages order sets by the addresses of their elements. With fixed addresses their programs behave
             // alike in every run. If the kernel refuses that, their runs may differ.
             let _ = personality::get().and_then(|own| personality::set(own | Persona::ADDR_NO_RANDOMIZE));
             // The allocator of the master refuses huge pages for its process, and programs inherit that.
             let _ = set_thp_disable(false);
-            let mut command = Command::new(name);
-            for (variable, _) in SMALL_ALLOCATOR {
-                command.env_remove(variable);
-            }
-            let variables = program.variables.iter().map(|(variable, value)| (variable, value));
-            let error = command.args(arguments).envs(variables).exec();
-            not_started(name, &error)
+            not_started(name, &Command::new(name).args(arguments).exec())
         }
         None => io::Error::new(io::ErrorKind::InvalidInput, "no program to run"),
     }

@@ -10,8 +10,7 @@
 //! - `late_output.rs` moves to the log what processes write that a command has left in the background.
 //! - `addresses.rs` gives nodes their addresses, and finds the recipient of a packet. `name_server.rs` answers questions for
 //!   these addresses.
-//! - `fork_server.rs` starts most of these processes. `removal.rs` removes the temporary folder of a master that was
-//!   killed.
+//! - `removal.rs` removes the temporary folder of a master that was killed.
 //! - `signals.rs` lists the signals that end a program, and reproduces the way in which a program ends by one.
 //!
 //! Deliberately missing: nodes on sockets, in real time; they are in [`crate::realtime`].
@@ -19,7 +18,6 @@
 mod addresses;
 mod command;
 mod descriptors;
-mod fork_server;
 mod guard;
 mod late_output;
 mod line_node;
@@ -37,16 +35,15 @@ pub mod signals;
 mod step;
 
 pub use addresses::{address_of, behind, in_family, ipv6_of, is_stand_in, recipient, stand_in_for};
-pub use command::{SMALL_ALLOCATOR, TURN_SECONDS, node_command};
-pub use descriptors::{receive_descriptors, receive_framed, send_descriptors, send_framed};
-pub use fork_server::{ForkAnswer, ForkRequest, serve_forks};
-pub use guard::{
-    END, GuardedProgram, JOIN_PROCESSOR, NOT_STARTED, PAUSE, die_of, guard, guard_with_network, not_started,
-};
+pub use command::{SMALL_ALLOCATOR, TURN_SECONDS, name_this_process, node_command};
+pub use descriptors::{receive_descriptors, send_descriptors};
+pub use guard::{END, JOIN_PROCESSOR, NOT_STARTED, PAUSE, die_of, guard, guard_with_network, not_started};
 pub use late_output::{LateOutput, read_part};
 pub use line_node::{PIPE_BYTES, conclude, refusal_of_message, serve};
 pub use name_server::{NAME_SERVER_SETTINGS, ORDER_OF_ADDRESSES, SOURCES_OF_NAMES, answer_packet};
-pub use namespaces::{NetworkPlace, WENT_INTO_BACKGROUND, give_up_rights, run_first_process, run_in_namespaces};
+pub use namespaces::{
+    NetworkPlace, WENT_INTO_BACKGROUND, enter_private_folders, give_up_rights, run_first_process, run_in_namespaces,
+};
 pub use private_folders::{FOLDER_OF_NODES, SharedFolders};
 pub use process_tree::{Orphans, follow_parent};
 pub use program::{client, client_in_session, server};

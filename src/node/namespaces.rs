@@ -21,6 +21,7 @@ use nix::sched::{CloneFlags, unshare};
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, wait, waitid, waitpid};
+use nix::unistd::dup2_stdin;
 use rustix::mount::{MountFlags, MountPropagationFlags, mount, mount_bind, mount_change};
 use rustix::net::{AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType, recv, send, socket_with};
 use rustix::process::{Pid, PidfdFlags, getegid, geteuid, pidfd_open};
@@ -189,26 +190,28 @@ pub(super) fn keep_ids(user: u32, group: u32) -> io::Result<()> {
 /// Gives this process, and all that it starts, the host name, the private folders and the System V memory of a node.
 /// Its network is that of this machine: in virtual time a supervisor answers the calls about sockets.
 ///
-/// `master` is a socket. The master has sent one byte, and with it the private `/tmp` from the node's last start, if there
-/// was one. It gets the private `/tmp` for the next start.
+/// Standard input is a socket to the master. The master has sent one byte, and with it the private `/tmp` from the node's
+/// last start, if there was one, and a pipe. It gets the private `/tmp` for the next start, and the pipe becomes standard
+/// input.
+///
+/// Returns `false` if the kernel refuses something. The master then gets the reason in place of the answer. This process
+/// may have only a part of the folders, and must end.
 ///
 /// # Errors
-/// The kernel refuses something. The master gets the text of the error in place of the answer. This process may have
-/// only a part of the folders, and must end.
-pub(super) fn enter_private_folders(master: OwnedFd, name: &str, shared: &SharedFolders) -> io::Result<()> {
-    let mut master = UnixStream::from(master);
-    let (_, mut kept) = receive_descriptors(&master, &mut [0])?;
+/// The master is gone.
+pub fn enter_private_folders(name: &str, shared: &SharedFolders) -> io::Result<bool> {
+    let mut master = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
+    let (_, mut files) = receive_descriptors(&master, &mut [0])?;
+    dup2_stdin(files.pop().ok_or_else(|| io::Error::other("the master has sent no pipe"))?)?;
     let entered = enter_new_namespaces(WITHOUT_NETWORK).and_then(|()| {
         sethostname(name.as_bytes()).map_err(|error| while_trying("name the host")(error.into()))?;
-        mount_private_folders(kept.pop(), shared).map_err(while_trying("mount folders of its own"))
+        mount_private_folders(files.pop(), shared).map_err(while_trying("mount folders of its own"))
     });
-    match entered {
-        Ok(tmp) => send_descriptors(&master, &[tmp.as_fd()], b"-"),
-        Err(error) => {
-            master.write_all(error.to_string().as_bytes())?;
-            Err(error)
-        }
+    match &entered {
+        Ok(tmp) => send_descriptors(&master, &[tmp.as_fd()], b"-")?,
+        Err(error) => master.write_all(error.to_string().as_bytes())?,
     }
+    Ok(entered.is_ok())
 }
 
 /// Sets the loopback device up. The request is a netlink message; the kernel acknowledges it with an error code, which

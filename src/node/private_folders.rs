@@ -17,7 +17,6 @@ use std::{env, fs, io};
 
 use rustix::fs::CWD;
 use rustix::mount::{MountFlags, MoveMountFlags, OpenTreeFlags, mount, move_mount, open_tree};
-use serde::{Deserialize, Serialize};
 
 /// Where a node finds the folders of this machine that the private ones cover.
 const MACHINE: &str = "/run/splitbrain";
@@ -27,7 +26,7 @@ const MACHINE: &str = "/run/splitbrain";
 pub const FOLDER_OF_NODES: &str = "/run/splitbrain/nodes";
 
 /// The folders of this machine that a node with private folders has.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
 pub struct SharedFolders {
     /// Those that stay where they are, as absolute paths.
     pub in_place: Vec<PathBuf>,

@@ -20,10 +20,10 @@ begin() {
 }
 # Kills the node of this name that has the same master, and waits until it is dead: a zombie, for its parent has not looked yet.
 kill_sibling() {
-    # The parent of this process is its guard, whose parent has started both nodes.
-    read -r process name state starter rest <"/proc/$PPID/stat"
+    # The parent of this process is its guard, whose parent is the master.
+    read -r process name state master rest <"/proc/$PPID/stat"
     for process in /proc/[0-9]*; do
-        read -r number name state parent rest <"$process/stat" && [ "$name $parent" = "($1) $starter" ] && sibling=$process
+        read -r number name state parent rest <"$process/stat" && [ "$name $parent" = "($1) $master" ] && sibling=$process
     done 2>/dev/null
     kill -KILL "${sibling#/proc/}"
     until grep -q '^State:.Z' "$sibling/status"; do :; done

@@ -5,13 +5,14 @@
 use std::ffi::{OsStr, OsString};
 use std::io::{self, ErrorKind};
 use std::iter::Peekable;
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::str::FromStr;
 
 use splitbrain::explore::planted::PlantedBug;
 #[cfg(target_arch = "x86_64")]
 use splitbrain::gateway::{Access, ClientCommands, Gateway};
-use splitbrain::node::{self, GuardedProgram, NetworkPlace};
+use splitbrain::node::{self, NetworkPlace, SharedFolders};
 use splitbrain::protocol::{Consistency, Protocol};
 #[cfg(target_arch = "x86_64")]
 use splitbrain::supervisor::{self, SupervisedNode};
@@ -22,10 +23,13 @@ pub fn be_a_node(words: impl Iterator<Item = OsString>) -> ExitCode {
 }
 
 fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode> {
-    // This process ends with its parent: the master, the fork server or a guard.
+    // This process ends with its parent: the master or a guard.
     let parent = read(&words.value_of("--parent")?)?;
     let follow = || node::follow_parent(parent);
     let role: String = read(&words.next()?)?;
+    if ["server", "client", "guard"].contains(&role.as_str()) {
+        node::name_this_process();
+    }
     match role.as_str() {
         "server" => {
             let protocol = protocol(&words.value_of("--protocol")?)?;
@@ -46,19 +50,20 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
         // first.
         "guard" => {
             let thread = read(&words.value_of("--thread")?)?;
-            let mut variables = Vec::new();
-            while let Some(name) = words.optional("--variable")? {
-                variables.push((name, words.next()?));
+            if let Some(name) = words.optional("--name")? {
+                let shared =
+                    SharedFolders { nodes: Some(words.value_of("--nodes")?.into()), in_place: words.shared()? };
+                if !node::enter_private_folders(&read::<String>(&name)?, &shared)? {
+                    // The master has the reason, and starts another guard. The log of the node is no place for it.
+                    return Ok(ExitCode::FAILURE);
+                }
             }
-            return node::guard(parent, thread, &GuardedProgram { words: words.command()?, variables });
+            return node::guard(parent, thread, &words.command()?);
         }
         "guard-with-network" => {
             let (name, address) = (read(&words.value_of("--name")?)?, read(&words.value_of("--address")?)?);
             let hosts = words.value_of("--hosts")?.into();
-            let mut shared = Vec::new();
-            while let Some(folder) = words.optional("--shared")? {
-                shared.push(folder.into());
-            }
+            let shared = words.shared()?;
             let mut outside = Vec::new();
             while let Some(route) = words.optional("--outside")? {
                 outside.push(read(&route)?);
@@ -112,7 +117,6 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
             follow()?;
             node::relay(&routes)?;
         }
-        "fork-server" => return node::serve_forks(parent, |words| be_a_node(words.into_iter())),
         "remove" => node::remove_after_master(parent, words.next()?.as_ref())?,
         _ => return Err(unknown(&role)),
     }
@@ -140,6 +144,11 @@ impl<I: Iterator<Item = OsString>> Words<I> {
     /// Returns the argument after an option, which must come next.
     fn value_of(&mut self, option: &str) -> io::Result<OsString> {
         self.optional(option)?.ok_or_else(|| mistake(format_args!("`{option}` is missing")))
+    }
+
+    /// Returns the folders after all options `--shared` that come next.
+    fn shared(&mut self) -> io::Result<Vec<PathBuf>> {
+        std::iter::from_fn(|| self.optional("--shared").transpose()).map(|folder| Ok(folder?.into())).collect()
     }
 
     /// Returns the words after `--`: a program and its arguments.

@@ -3,15 +3,17 @@
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File, OpenOptions};
 use std::io;
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd as _, OwnedFd};
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Child, Command, Stdio};
 use std::rc::Rc;
+use std::sync::Once;
 
-use nix::unistd::gettid;
+use nix::unistd::{Pid, gettid};
 
 use crate::base::{NodeName, SystemError};
-use crate::cluster::hosts::fork_server::{ForkServer, PipedProcess, PrivateFolders};
 use crate::cluster::hosts::hash_seed::hash_seed;
 use crate::cluster::hosts::interruption::Interruption;
 use crate::cluster::hosts::node_process::NodeProcess;
@@ -23,7 +25,7 @@ use crate::cluster::hosts::timekeeping::{ProgramTimekeeping, Timekeeping};
 use crate::cluster::hosts::wall_clock_host::WallClockHost;
 use crate::cluster::hosts::watchdog::Watchdog;
 use crate::cluster::hosts::{Beginning, ServerProgram};
-use crate::node::DATA_FOLDER;
+use crate::node::{DATA_FOLDER, FOLDER_OF_NODES, SMALL_ALLOCATOR, node_command, receive_descriptors, send_descriptors};
 
 /// Everything that it takes to start the process of one node, once or several times.
 pub(super) struct Launcher {
@@ -33,7 +35,8 @@ pub(super) struct Launcher {
     pub log: PathBuf,
     /// The folder for the files of a server.
     pub data: Option<PathBuf>,
-    pub fork_server: Rc<ForkServer>,
+    /// The program `master`.
+    pub executable: PathBuf,
     pub shims: Rc<ShimFiles>,
     pub timekeeping: ProgramTimekeeping,
     pub watchdog: Rc<Watchdog>,
@@ -41,6 +44,26 @@ pub(super) struct Launcher {
     pub planted_bug: Option<&'static str>,
     pub beginning: Beginning,
     pub confinement: Option<Rc<dyn Confinement>>,
+}
+
+/// What a node with private folders finds in them.
+pub(super) struct PrivateFolders<'a> {
+    /// The folders that it shares with the user and other nodes all the same.
+    pub shared: Vec<PathBuf>,
+    /// The folder of all nodes, which is [`FOLDER_OF_NODES`] there.
+    pub nodes: PathBuf,
+    /// The `/tmp` of the node's last start.
+    pub kept_tmp: Option<&'a OwnedFd>,
+}
+
+impl PrivateFolders<'_> {
+    /// Returns a word in which the folder of all nodes has the name that it has for such a node.
+    fn renamed(&self, word: &OsStr) -> OsString {
+        match (word.to_str(), self.nodes.to_str()) {
+            (Some(word), Some(nodes)) => word.replace(nodes, FOLDER_OF_NODES).into(),
+            _ => word.into(),
+        }
+    }
 }
 
 /// Keeps programs that nobody trusts away from the machine and from each other.
@@ -82,18 +105,15 @@ impl Launcher {
     /// # Errors
     /// The log or a shim cannot be written, or the kernel refuses to start a process.
     pub fn start(&self, timekeeping: Timekeeping) -> Result<NodePipes, SystemError> {
-        let program = self.user_program();
-        let arguments = match program {
-            Some(program) => self.guard_arguments(program, timekeeping)?,
-            None => self.node_arguments(),
-        };
-        let started = self.fork_server.fork(self.name.to_string(), arguments, &self.open_log()?);
-        self.take_over(started.map_err(self.not_started())?, program.is_some())
+        match self.user_program() {
+            Some(program) => self.spawn(self.program_command(program, timekeeping)?, NodeProcess::Guard),
+            None => self.spawn(self.own_node_command()?, NodeProcess::Node),
+        }
     }
 
     /// Starts a program with a network of its own under a supervisor, or without `words` a place for commands. `place`
-    /// are the options that tell the supervisor where the node is. Returns the node's private `/tmp` for its next start, if
-    /// the kernel allows private folders.
+    /// are the options that tell the supervisor where the node is. Returns the node's private `/tmp` for its next start.
+    /// Without `folders`, or if the kernel refuses them, the node has the folders of this machine.
     ///
     /// # Errors
     /// See [`Launcher::start`].
@@ -102,20 +122,49 @@ impl Launcher {
         place: &[String],
         variables: &[(String, String)],
         words: &[String],
-        folders: PrivateFolders<'_>,
+        folders: Option<PrivateFolders<'_>>,
     ) -> Result<(NodePipes, Option<OwnedFd>), SystemError> {
-        let mut arguments: Vec<OsString> = vec!["guard".into(), "--thread".into(), gettid().to_string().into()];
-        arguments.extend(variables.iter().flat_map(|(name, value)| ["--variable".into(), name.into(), value.into()]));
-        arguments.push("--".into());
-        arguments.extend(self.confining_command()?);
-        arguments.extend(self.supervisor());
-        arguments.extend(place.iter().map(OsString::from));
-        arguments.push("--".into());
-        arguments.extend(words.iter().map(OsString::from));
-        let log = self.open_log()?;
-        let started = self.fork_server.fork_with_folders(self.name.to_string(), arguments, &log, folders);
-        let (process, private_tmp) = started.map_err(self.not_started())?;
-        Ok((self.take_over(process, true)?, private_tmp))
+        let mut guarded = self.confining_command()?;
+        guarded.extend(self.supervisor());
+        guarded.extend(place.iter().map(OsString::from));
+        guarded.push("--".into());
+        guarded.extend(words.iter().map(OsString::from));
+        if let Some(folders) = folders {
+            let mut command = self.guard_command()?;
+            command.arg("--name").arg(self.name.to_string()).arg("--nodes").arg(&folders.nodes);
+            for folder in &folders.shared {
+                command.arg("--shared").arg(folder);
+            }
+            command.arg("--").args(guarded.iter().map(|word| folders.renamed(word)));
+            command.envs(variables.iter().map(|(name, value)| (name, folders.renamed(value.as_ref()))));
+            if let Some((pipes, private_tmp)) = self.spawn_with_folders(command, folders.kept_tmp)? {
+                return Ok((pipes, Some(private_tmp)));
+            }
+        }
+        let mut command = self.guard_command()?;
+        command.arg("--").args(guarded).envs(variables.iter().cloned());
+        Ok((self.spawn(command, NodeProcess::Guard)?, None))
+    }
+
+    /// Starts a guard that [enters private folders](crate::node::enter_private_folders), and returns it with its `/tmp`.
+    /// Returns `None` if the kernel refuses them.
+    fn spawn_with_folders(
+        &self,
+        command: Command,
+        kept_tmp: Option<&OwnedFd>,
+    ) -> Result<Option<(NodePipes, OwnedFd)>, SystemError> {
+        let (child, socket) = spawn_with_socket(command, kept_tmp).map_err(self.not_started())?;
+        // This comes before the wait, so that an interruption or an early return ends the guard.
+        let pipes = self.take_over(child, NodeProcess::Guard)?;
+        let mut reason = [0; 1024];
+        let (length, mut files) = receive_descriptors(&socket, &mut reason).map_err(self.not_started())?;
+        if length == 0 {
+            return Err(self.not_started()(io::Error::other("it has ended")));
+        }
+        if files.is_empty() {
+            warn_of_common_folders(&String::from_utf8_lossy(&reason[..length]));
+        }
+        Ok(files.pop().map(|private_tmp| (pipes, private_tmp)))
     }
 
     fn confining_command(&self) -> Result<Vec<OsString>, SystemError> {
@@ -134,12 +183,13 @@ impl Launcher {
         SystemError::while_trying(|| format!("start the process of {}", self.name))
     }
 
+    fn spawn(&self, mut command: Command, kind: fn(Pid) -> NodeProcess) -> Result<NodePipes, SystemError> {
+        self.take_over(command.spawn().map_err(self.not_started())?, kind)
+    }
+
     /// Takes over the pipes of a process that was started.
-    fn take_over(&self, started: PipedProcess, has_guard: bool) -> Result<NodePipes, SystemError> {
-        let process = started.handle.id();
-        let process = if has_guard { NodeProcess::Guard(process) } else { NodeProcess::Node(process) };
-        let (watchdog, interruption) = (Rc::clone(&self.watchdog), self.interruption.clone());
-        NodePipes::new(started, (self.name, process), self.log.clone(), watchdog, interruption)
+    fn take_over(&self, child: Child, kind: fn(Pid) -> NodeProcess) -> Result<NodePipes, SystemError> {
+        NodePipes::new(child, (self.name, kind), self.log.clone(), Rc::clone(&self.watchdog), self.interruption.clone())
     }
 
     /// Returns the command line of the supervisor, without what is to run there.
@@ -165,26 +215,41 @@ impl Launcher {
         Ok(WallClockHost::new(self.name, self.start(Timekeeping::WallClock)?))
     }
 
-    /// Returns the arguments of a guard that runs a program of the user's.
-    fn guard_arguments(&self, program: &[String], timekeeping: Timekeeping) -> Result<Vec<OsString>, SystemError> {
-        let data = self.data.iter().map(|data| (DATA_FOLDER, data.clone().into_os_string()));
-        let shims = if timekeeping == Timekeeping::Shim { Some(self.shims.environment()?) } else { None };
-        let hash_seed = ("PYTHONHASHSEED", hash_seed(self.name, self.beginning).to_string().into());
-        let variables = data.chain(shims.into_iter().flatten()).chain([hash_seed]);
-        let mut arguments: Vec<OsString> = vec!["guard".into(), "--thread".into(), gettid().to_string().into()];
-        arguments.extend(variables.flat_map(|(name, value)| ["--variable".into(), name.into(), value]));
-        arguments.push("--".into());
-        arguments.extend(self.confining_command()?);
-        if timekeeping == Timekeeping::Supervised {
-            arguments.extend(self.supervisor());
-            arguments.push("--".into());
-        }
-        arguments.extend(program.iter().map(|word| fill_in(word, self.name).into()));
-        Ok(arguments)
+    /// Returns the command of `master node` in this role, without the arguments of the role.
+    fn command(&self, role: &str) -> Result<Command, SystemError> {
+        let mut command = node_command(&self.executable, std::process::id());
+        fix_environment(&mut command);
+        command.arg0(self.name.to_string()).arg(role);
+        // Signals of a terminal go to its whole process group, and are meant for the master only.
+        command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(self.open_log()?);
+        Ok(command)
     }
 
-    /// Returns the arguments of a node of splitbrain's own.
-    fn node_arguments(&self) -> Vec<OsString> {
+    /// Returns the command of a guard, without its program. The program inherits the guard's environment.
+    fn guard_command(&self) -> Result<Command, SystemError> {
+        let mut command = self.command("guard")?;
+        command.arg("--thread").arg(gettid().to_string());
+        Ok(command)
+    }
+
+    /// Returns the command of a guard that runs a program of the user's.
+    fn program_command(&self, program: &[String], timekeeping: Timekeeping) -> Result<Command, SystemError> {
+        let mut command = self.guard_command()?;
+        command.envs(self.data.iter().map(|data| (DATA_FOLDER, data)));
+        if timekeeping == Timekeeping::Shim {
+            command.envs(self.shims.environment()?);
+        }
+        command.env("PYTHONHASHSEED", hash_seed(self.name, self.beginning).to_string());
+        command.arg("--").args(self.confining_command()?);
+        if timekeeping == Timekeeping::Supervised {
+            command.args(self.supervisor()).arg("--");
+        }
+        command.args(program.iter().map(|word| fill_in(word, self.name)));
+        Ok(command)
+    }
+
+    /// Returns the command of a node of splitbrain's own.
+    fn own_node_command(&self) -> Result<Command, SystemError> {
         let (role, protocol) = match &self.program {
             ServerProgram::Protocol(protocol) if self.name.is_server() => ("server", Some(protocol.name)),
             program => ("client", program.protocol_of_clients()),
@@ -195,8 +260,10 @@ impl Launcher {
             ("--plant", bug.map(OsStr::new)),
             ("--data", self.data.as_deref().map(Path::as_os_str)),
         ];
-        let given = options.into_iter().filter_map(|(option, value)| Some([option.into(), value?.into()]));
-        std::iter::once(role.into()).chain(given.flatten()).collect()
+        let given = options.into_iter().filter_map(|(option, value)| Some([option.as_ref(), value?]));
+        let mut command = self.command(role)?;
+        command.args(given.flatten()).envs(SMALL_ALLOCATOR);
+        Ok(command)
     }
 
     /// Removes the files that a failed start of the program has left.
@@ -222,6 +289,28 @@ impl Launcher {
         // An error is ignored, as in `take_log`.
         let _ = fs::write(&self.log, text);
     }
+}
+
+/// Starts a guard with a socket as its standard input, over which it gets `kept_tmp` and the pipe that takes the socket's
+/// place. The command is dropped here with its end of the socket, so that the socket ends with the guard.
+fn spawn_with_socket(mut command: Command, kept_tmp: Option<&OwnedFd>) -> io::Result<(Child, UnixStream)> {
+    let ((socket, its_socket), (its_input, input)) = (UnixStream::pair()?, io::pipe()?);
+    let files: Vec<_> = kept_tmp.iter().map(|folder| folder.as_fd()).chain([its_input.as_fd()]).collect();
+    send_descriptors(&socket, &files, b"-")?;
+    let mut child = command.stdin(OwnedFd::from(its_socket)).spawn()?;
+    child.stdin = Some(OwnedFd::from(input).into());
+    Ok((child, socket))
+}
+
+/// Tells the user, once for all runs, that nodes have no private folders. This is no warning of the script: the same run on
+/// another machine has the same transcript.
+fn warn_of_common_folders(reason: &str) {
+    static SAID: Once = Once::new();
+    SAID.call_once(|| {
+        eprintln!(
+            "warning: all nodes share `/tmp`, `/run`, `/dev/shm` and System V memory with this machine: {reason}"
+        );
+    });
 }
 
 /// The variables of the user's environment that nodes keep. They name the places of programs, toolchains, libraries and

@@ -10,7 +10,7 @@
 //! | `networked` | a program with a network of its own, which runs by the wall clock as well |
 //! | `networked/stepped.rs` | the same in virtual time, where a supervisor can run |
 //!
-//! - `process.rs` is the spawner of processes. `launcher.rs` starts one through `fork_server.rs`; `starting.rs` decides
+//! - `process.rs` is the spawner of processes. `launcher.rs` starts one as a child of the master; `starting.rs` decides
 //!   how a program of the user's runs, and `timekeeping.rs` remembers it. `shims.rs` brings programs into virtual time.
 //!   `hash_seed.rs` draws the seed of Python's `hash()`.
 //! - `pipes.rs` exchanges lines with a process, and `node_line.rs` parses them. The master trusts no line of a node.
@@ -24,7 +24,6 @@
 
 mod activity;
 mod cancellation;
-mod fork_server;
 mod hash_seed;
 mod idle;
 mod interruption;

@@ -9,7 +9,7 @@ use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Wri
 use std::os::fd::AsFd as _;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{ChildStdin, ChildStdout, ExitStatus};
+use std::process::{Child, ChildStdin, ChildStdout, ExitStatus};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -21,7 +21,6 @@ use nix::unistd::Pid;
 
 use crate::base::{NodeName, SystemError, limits};
 use crate::cluster::hosts::activity::computes_below;
-use crate::cluster::hosts::fork_server::{PipedProcess, ProcessHandle};
 use crate::cluster::hosts::interruption::Interruption;
 use crate::cluster::hosts::node_process::NodeProcess;
 use crate::cluster::hosts::processors::allowed_processors;
@@ -49,7 +48,7 @@ const LONGEST_POLL: Duration = Duration::from_millis(10);
 /// A node's process and its pipes.
 pub struct NodePipes {
     name: NodeName,
-    handle: ProcessHandle,
+    child: Child,
     /// The process, for signals.
     pub process: NodeProcess,
     /// `None` after [`NodePipes::close`].
@@ -74,22 +73,24 @@ pub struct NodePipes {
 }
 
 impl NodePipes {
-    /// Takes over a process. `process` names the same process, and knows how it is ended.
+    /// Takes over a child that has both pipes. `kind` is the variant of [`NodeProcess`] that says how it is ended.
     ///
     /// # Errors
     /// The pipe to the node cannot be made non-blocking.
     pub fn new(
-        PipedProcess { handle, input, output }: PipedProcess,
-        (name, process): (NodeName, NodeProcess),
+        mut child: Child,
+        (name, kind): (NodeName, fn(Pid) -> NodeProcess),
         stderr: PathBuf,
         watchdog: Rc<Watchdog>,
         interruption: Interruption,
     ) -> Result<Self, SystemError> {
+        let (input, output) = child.stdin.take().zip(child.stdout.take()).expect("started with pipes");
+        let process = kind(Pid::from_raw(i32::try_from(child.id()).expect("a process id")));
         interruption.add(process);
         let changed = fcntl(&input, FcntlArg::F_SETFL(OFlag::O_NONBLOCK));
         let pipes = Self {
             name,
-            handle,
+            child,
             process,
             input: Some(input),
             output: BufReader::with_capacity(node::PIPE_BYTES, output),
@@ -158,7 +159,7 @@ impl NodePipes {
         let mut interval = FIRST_POLL;
         let mut waited = Duration::ZERO;
         loop {
-            match self.handle.try_wait() {
+            match self.child.try_wait() {
                 Ok(Some(status)) => return Some(status),
                 Ok(None) if waited < bound => std::thread::sleep(interval),
                 // After an error the kernel has no exit status of the process, so waiting would not help.
@@ -183,7 +184,7 @@ impl NodePipes {
         }
         while !self.is_readable(PollTimeout::from(SILENCE_MS)) {
             // Lines that the node wrote before it died are in the pipe by now, and come first.
-            if let Ok(Some(status)) = self.handle.try_wait()
+            if let Ok(Some(status)) = self.child.try_wait()
                 && !self.is_readable(PollTimeout::ZERO)
             {
                 return Err(self.explain_death(status));
@@ -219,7 +220,7 @@ impl NodePipes {
         let input = self.input.as_ref().expect("open until the run ends");
         let mut pipes = [PollFd::new(input.as_fd(), PollFlags::POLLOUT)];
         let is_silent = poll(&mut pipes, PollTimeout::from(SILENCE_MS)).is_ok_and(|ready| ready == 0);
-        match self.handle.try_wait() {
+        match self.child.try_wait() {
             Ok(Some(status)) if is_silent => Err(self.explain_death(status)),
             Ok(Some(_) | None) | Err(_) => Ok(()),
         }
@@ -336,12 +337,12 @@ impl NodePipes {
         // The node may have died in a step, and the run may go on after that.
         self.watchdog.end();
         // After the end of a process its number may belong to another one, so only a living one is killed.
-        if let Ok(None) = self.handle.try_wait() {
+        if let Ok(None) = self.child.try_wait() {
             self.process.end();
             if self.wait_for(KILL_WAIT).is_none() {
                 // The guard cannot end its program. Without the guard, the program becomes a child of the master, which
                 // kills it at the end.
-                self.handle.kill();
+                let _ = self.child.kill();
                 let _ = self.wait_for(EXIT_WAIT);
             }
         }
@@ -414,7 +415,7 @@ impl NodePipes {
     /// Returns whether a signal has ended the process, other than SIGABRT, which programs raise themselves when they
     /// fail.
     pub fn was_killed_from_outside(&mut self) -> bool {
-        let signal = self.handle.try_wait().ok().flatten().and_then(|status| status.signal());
+        let signal = self.child.try_wait().ok().flatten().and_then(|status| status.signal());
         signal.is_some_and(|signal| signal != Signal::SIGABRT as i32)
     }
 
@@ -432,7 +433,7 @@ impl NodePipes {
 
     /// See [`Host::close`](super::Host::close).
     pub fn close(&mut self) {
-        if let (NodeProcess::Node(process), Ok(None)) = (self.process, self.handle.try_wait()) {
+        if let (NodeProcess::Node(process), Ok(None)) = (self.process, self.child.try_wait()) {
             // The exit of a process takes as long as many steps, and all nodes exit now, so all processors help.
             let _ = sched_setaffinity(process, &allowed_processors());
             // A node of splitbrain's own has nothing to finish, because it writes its records before it answers.

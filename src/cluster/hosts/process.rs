@@ -16,10 +16,9 @@ use std::time::Duration;
 
 use crate::base::{NodeKind, NodeName, SystemError};
 use crate::cluster::disk::NodeFiles;
-use crate::cluster::hosts::fork_server::{ForkServer, PipedProcess, PrivateFolders};
 use crate::cluster::hosts::idle::IdleNodes;
 use crate::cluster::hosts::interruption::Interruption;
-use crate::cluster::hosts::launcher::{Confinement, Launcher, fix_environment};
+use crate::cluster::hosts::launcher::{Confinement, Launcher, PrivateFolders, fix_environment};
 use crate::cluster::hosts::networked::{
     HostsFile, NetworkedHost, NetworkedProgram, Ports, ReadinessProbe, ReadinessSigns, StartedNode, SteppedNetwork,
 };
@@ -46,8 +45,6 @@ pub struct Processes {
     step_limit: Duration,
     /// `None` until the first node starts.
     watchdog: Option<Rc<Watchdog>>,
-    /// `None` until the first node starts. Later runs use the same fork server.
-    fork_server: Option<Rc<ForkServer>>,
     interruption: Interruption,
     shims: Rc<ShimFiles>,
     timekeeping: ProgramTimekeeping,
@@ -59,6 +56,8 @@ pub struct Processes {
     private_tmps: BTreeMap<NodeName, OwnedFd>,
     /// Whether nodes find the folder of all nodes as [`FOLDER_OF_NODES`].
     renames_nodes: bool,
+    /// Whether the kernel has refused to give a node in virtual time private folders.
+    refuses_folders: bool,
     hosts: HostsFile,
     /// Why programs with a network cannot run in virtual time here, if somebody has asked: the inner `None` means that they
     /// can.
@@ -94,7 +93,6 @@ impl Processes {
             nodes,
             step_limit,
             watchdog: None,
-            fork_server: None,
             interruption,
             shims: Rc::new(ShimFiles::new(absolute.join("shims"))),
             timekeeping: ProgramTimekeeping::default(),
@@ -102,6 +100,7 @@ impl Processes {
             prepared_with_network: BTreeMap::new(),
             private_tmps: BTreeMap::new(),
             renames_nodes: false,
+            refuses_folders: false,
             hosts: HostsFile::new(absolute.join("hosts")),
             refusal_of_steps: Rc::default(),
             idle: None,
@@ -163,7 +162,6 @@ impl Processes {
         }
         self.forget_nodes().map_err(SystemError::while_trying(|| format!("empty {}", self.nodes.display())))?;
         Ok(Self {
-            fork_server: self.fork_server.clone(),
             shims: Rc::clone(&self.shims),
             timekeeping: self.timekeeping.clone(),
             idle: self.idle.clone(),
@@ -200,14 +198,6 @@ impl Processes {
         Ok(Rc::clone(self.watchdog.as_ref().expect("started above")))
     }
 
-    fn fork_server(&mut self) -> Result<Rc<ForkServer>, SystemError> {
-        if self.fork_server.is_none() {
-            let start = || ForkServer::start(&self.executable, fix_environment, self.interruption.clone());
-            self.fork_server = Some(Rc::new(on_all_processors(start)?));
-        }
-        Ok(Rc::clone(self.fork_server.as_ref().expect("started above")))
-    }
-
     /// Returns the folder with all files of a node, which outlive its process.
     fn folder_of(&self, name: NodeName) -> PathBuf {
         self.nodes.join(name.to_string())
@@ -238,7 +228,7 @@ impl Processes {
             program: program.clone(),
             log: folder.join("log"),
             data,
-            fork_server: self.fork_server()?,
+            executable: self.executable.clone(),
             shims: Rc::clone(&self.shims),
             timekeeping: self.timekeeping.clone(),
             watchdog: self.watchdog()?,
@@ -352,9 +342,8 @@ impl Processes {
         let (child, network, private_tmp) = started.await_network(name)?;
         self.private_tmps.insert(name, private_tmp);
         let log = self.folder_of(name).join("log");
-        let started = PipedProcess::from(child);
-        let process = NodeProcess::Guard(started.handle.id());
-        let pipes = NodePipes::new(started, (name, process), log, self.watchdog()?, self.interruption.clone())?;
+        let (watchdog, interruption) = (self.watchdog()?, self.interruption.clone());
+        let pipes = NodePipes::new(child, (name, NodeProcess::Guard), log, watchdog, interruption)?;
         let signs = if name.is_server() { program.signs.clone() } else { ReadinessSigns::default() };
         let hosts = self.hosts.path.clone();
         Ok(Box::new(NetworkedHost::new(pipes, network, self.executable.clone(), (signs, log_start), hosts)))
@@ -446,8 +435,10 @@ impl Processes {
         let log_start = fs::metadata(&launcher.log).map_or(0, |log| log.len());
         let folder = program.folder.as_ref().filter(|_| name.is_server()).map(fill_in);
         let (shared, kept_tmp) = (self.shared_folders(folder.as_deref()), self.private_tmps.get(&name));
-        let folders = PrivateFolders { shared, nodes: self.absolute_nodes(), kept_tmp };
+        let folders =
+            (!self.refuses_folders).then(|| PrivateFolders { shared, nodes: self.absolute_nodes(), kept_tmp });
         let (pipes, private_tmp) = launcher.start_with_network(&place, &variables, &words, folders)?;
+        self.refuses_folders = private_tmp.is_none();
         self.renames_nodes |= private_tmp.is_some();
         self.private_tmps.extend(private_tmp.map(|folder| (name, folder)));
         let readiness = ReadinessProbe::new(signs, Ports::In(commands.join("ports")), &launcher.log, log_start);

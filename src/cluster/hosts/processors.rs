@@ -35,7 +35,7 @@ pub(super) fn stay_on_processor(number: usize) {
 /// Binds this process and all that it starts to one processor for good, as `taskset` would. Successive numbers get
 /// different processors. This has to come before all other functions of this file.
 pub fn keep_to_processor(number: usize) {
-    let own = own_processors();
+    let own = numbers_in(&sched_getaffinity(THIS_THREAD).unwrap_or_default());
     let _ = own.get(number % own.len().max(1)).map(|processor| stay_on(*processor));
 }
 
@@ -43,11 +43,6 @@ fn stay_on(processor: usize) -> nix::Result<()> {
     let mut processors = CpuSet::new();
     processors.set(processor)?;
     sched_setaffinity(THIS_THREAD, &processors)
-}
-
-/// Returns the numbers of the processors on which the calling thread may run.
-pub(super) fn own_processors() -> Vec<usize> {
-    numbers_in(&sched_getaffinity(THIS_THREAD).unwrap_or_default())
 }
 
 fn numbers_in(processors: &CpuSet) -> Vec<usize> {

@@ -9,7 +9,7 @@ targets = json.loads((folder / "targets.json").read_text())
 
 SCRIPT = re.compile(rb"workload \S+ rate=")
 # The search ends at the first parent with another name: what is above the master does not belong to the test.
-MASTER = re.compile(r"master|fork-server|n\d+|exe")
+MASTER = re.compile(r"master|n\d+|exe")
 # Under the plain name the supervisor shows invented process ids, which lead to no parent.
 PROC = "/proc/."
 MOST_BYTES = 65536
