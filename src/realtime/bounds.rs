@@ -19,7 +19,7 @@ pub const CLIENTS: usize = 4096;
 pub const INBOX_BYTES: usize = 8 * 1024 * 1024;
 /// The number of outputs after which a server carries them out, even if more messages wait.
 pub const OUTPUTS_IN_A_TURN: usize = 1024;
-/// The size of one read from a connection, in bytes.
+/// The size of the buffer for reads from a connection, in bytes.
 pub const READ_BYTES: usize = 64 * 1024;
 /// The size of the unsent answers to a client, in bytes, beyond which the server reads no more requests from it.
 pub const BACKLOG_BYTES: usize = 1024 * 1024;

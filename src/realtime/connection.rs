@@ -21,6 +21,7 @@ use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::sync::Notify;
 use tokio::task::spawn_local;
+use tokio_util::io::InspectReader;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::base::NodeName;
@@ -259,14 +260,15 @@ impl Shared {
 
     /// Reads frames into the inbox until the connection ends.
     async fn read(self: Rc<Self>, stream: OwnedReadHalf) {
-        let Err(why) = self.read_frames(FrameReader::new(stream)).await;
+        let Err(why) = self.read_frames(stream).await;
         self.inbox.put(InboxEvent::Closed(self.id, why));
     }
 
     /// Reads frames into the inbox until the connection ends, and returns the reason.
-    async fn read_frames(&self, mut frames: FrameReader<OwnedReadHalf>) -> Result<std::convert::Infallible, String> {
-        let heard = || self.has_received.set(true);
-        let first = system::within(bounds::INTRODUCTION_LIMIT, frames.next(heard)).await;
+    async fn read_frames(&self, stream: OwnedReadHalf) -> Result<std::convert::Infallible, String> {
+        // A part of a frame is a sign of life too: a long one may take longer than a connection may be silent.
+        let mut frames = FrameReader::new(InspectReader::new(stream, |_| self.has_received.set(true)));
+        let first = system::within(bounds::INTRODUCTION_LIMIT, frames.next()).await;
         let first = first.unwrap_or_else(|| Err("nobody has said who is there".to_owned()))?;
         self.inbox.put(InboxEvent::Frame(self.id, first));
         // The node decides now whether to admit the other end. Until then the short limit for frames is in force.
@@ -280,7 +282,7 @@ impl Shared {
             while !is_server && self.outbound.borrow().len() > bounds::BACKLOG_BYTES {
                 self.drained.notified().await;
             }
-            let frame = frames.next(heard).await?;
+            let frame = frames.next().await?;
             self.inbox.put(InboxEvent::Frame(self.id, frame));
         }
     }

@@ -2,10 +2,13 @@
 //!
 //! Messages of protocols are opaque bytes here. The machines encode and decode them.
 
+use std::io::ErrorKind;
+
 use bytes::BytesMut;
 use serde::{Deserialize, Serialize};
-use tokio::io::{AsyncRead, AsyncReadExt as _};
-use tokio_util::codec::{Decoder as _, LengthDelimitedCodec};
+use tokio::io::AsyncRead;
+use tokio_stream::StreamExt as _;
+use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 
 use crate::base::NodeName;
 use crate::machine;
@@ -185,11 +188,7 @@ impl Frame<'_> {
 
 /// Reads the frames of one connection.
 #[derive(Debug)]
-pub struct FrameReader<R> {
-    stream: R,
-    codec: LengthDelimitedCodec,
-    buffer: BytesMut,
-}
+pub struct FrameReader<R>(FramedRead<R, LengthDelimitedCodec>);
 
 impl<R: AsyncRead + Unpin> FrameReader<R> {
     /// Returns a reader for a stream whose other end has not introduced itself. It accepts only short frames.
@@ -197,31 +196,27 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
     pub fn new(stream: R) -> Self {
         let mut codec = LengthDelimitedCodec::builder().length_field_length(LENGTH_BYTES).new_codec();
         codec.set_max_frame_length(bounds::FIRST_FRAME_BYTES);
-        Self { stream, codec, buffer: BytesMut::new() }
+        Self(FramedRead::with_capacity(stream, codec, bounds::READ_BYTES))
     }
 
     /// Sets the longest frame that is accepted from now on, in bytes.
     pub fn set_limit(&mut self, bytes: usize) {
-        self.codec.set_max_frame_length(bytes);
+        self.0.decoder_mut().set_max_frame_length(bytes);
     }
 
-    /// Waits for the next frame, and returns it without its length field. Calls `heard` whenever any bytes arrive.
+    /// Waits for the next frame, and returns it without its length field.
     ///
     /// # Errors
     /// The stream has ended or failed, or the frame is too long. The reason is given in words.
-    pub async fn next(&mut self, heard: impl Fn()) -> Result<BytesMut, String> {
-        loop {
-            let longest = self.codec.max_frame_length();
-            let frame = self.codec.decode(&mut self.buffer);
-            if let Some(frame) = frame.map_err(|_| format!("a frame of more than {longest} bytes"))? {
-                return Ok(frame);
+    pub async fn next(&mut self) -> Result<BytesMut, String> {
+        match self.0.next().await {
+            Some(Ok(frame)) => Ok(frame),
+            Some(Err(error)) if error.raw_os_error().is_some() => Err(error.to_string()),
+            Some(Err(error)) if error.kind() == ErrorKind::InvalidData => {
+                Err(format!("a frame of more than {} bytes", self.0.decoder().max_frame_length()))
             }
-            self.buffer.reserve(bounds::READ_BYTES);
-            match self.stream.read_buf(&mut self.buffer).await {
-                Ok(0) => return Err("the other end closed it".to_owned()),
-                Ok(_) => heard(),
-                Err(error) => return Err(error.to_string()),
-            }
+            // The only other error is an end in the middle of a frame.
+            Some(Err(_)) | None => Err("the other end closed it".to_owned()),
         }
     }
 }
@@ -298,7 +293,7 @@ mod tests {
             spawn_local(async move { writer.write_all(&bytes).await });
             let (mut reader, mut frames) = (FrameReader::new(stream), Vec::new());
             loop {
-                match reader.next(|| {}).await {
+                match reader.next().await {
                     Ok(frame) => frames.push(frame),
                     Err(why) => return (frames, why),
                 }
@@ -378,6 +373,14 @@ mod tests {
             let frames: Vec<_> = frames.iter().map(|frame| read(frame).unwrap()).collect();
             assert_eq!(frames, [Frame::Nominate, Frame::Exchange(300)]);
             assert_eq!(why, "the other end closed it");
+        }
+    }
+
+    #[test]
+    fn an_end_within_a_frame_is_an_end_like_any_other() {
+        let bytes = Frame::Exchange(300).to_bytes();
+        for length in 0..bytes.len() {
+            assert_eq!(read_all(bytes[..length].to_vec(), 2), (Vec::new(), "the other end closed it".to_owned()));
         }
     }
 

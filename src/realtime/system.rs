@@ -3,17 +3,17 @@
 //!
 //! The simulator uses none of this: its time is virtual, and every random choice follows from the seed.
 
-use std::future::poll_fn;
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
-use std::task::Poll;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tokio::runtime::{Builder, LocalOptions};
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep_until};
+use tokio_stream::wrappers::SignalStream;
+use tokio_stream::{StreamExt as _, StreamMap};
 
 use crate::base::{Span, SystemError, Time};
 use crate::node::signals::{ending_signals, note_signal};
@@ -82,7 +82,7 @@ pub fn session_number() -> Result<u64, SystemError> {
 }
 
 /// The [signals](ending_signals) that end a node.
-pub struct Signals(Vec<(i32, Signal)>);
+pub struct Signals(StreamMap<i32, SignalStream>);
 
 impl Signals {
     /// Installs handlers. From now on these signals do not end the process by themselves.
@@ -90,19 +90,15 @@ impl Signals {
     /// # Errors
     /// The operating system refuses.
     pub fn listen() -> Result<Self, SystemError> {
-        let listen = |number| Ok((number, signal(SignalKind::from_raw(number))?));
+        let listen = |number| Ok((number, SignalStream::new(signal(SignalKind::from_raw(number))?)));
         let signals: io::Result<_> = ending_signals().into_iter().map(listen).collect();
         Ok(Self(signals.map_err(SystemError::while_trying(|| "listen to signals".to_owned()))?))
     }
 
     /// Waits for one of the signals, and stores which one it was.
     pub async fn received(&mut self) {
-        let received = poll_fn(|context| {
-            let mut signals = self.0.iter_mut();
-            let received = signals.find_map(|(number, signal)| signal.poll_recv(context).is_ready().then_some(*number));
-            received.map_or(Poll::Pending, Poll::Ready)
-        });
-        note_signal(received.await);
+        let (signal, ()) = self.0.next().await.expect("streams of signals do not end");
+        note_signal(signal);
     }
 }
 

@@ -186,7 +186,6 @@ impl RunningServer {
         mut signals: Signals,
     ) -> Result<Verdict, FatalError> {
         let (inbox, clock) = (Rc::clone(&self.peers.inbox), self.clock);
-        let mut has_console = true;
         self.remark_missing_founders();
         // The outputs of the machine's start are carried out before the first command of the console.
         self.turn()?;
@@ -196,10 +195,8 @@ impl RunningServer {
                 // `biased` polls in this order, so a signal ends even a busy server at once.
                 biased;
                 () = signals.received() => return Ok(Verdict::Interrupted),
-                command = commands.recv(), if has_console => match command {
-                    Some(command) => command(self),
-                    None => has_console = false,
-                },
+                // A server goes on without its console.
+                Some(command) = commands.recv() => command(self),
                 () = inbox.filled() => {}
                 () = clock.wait_until(next) => {}
             }
