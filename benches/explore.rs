@@ -51,7 +51,7 @@ fn measure_search(bug: &'static PlantedBug) {
     let begin = Instant::now();
     let failing = |seed: u64| {
         let ScheduleOutcome { script, flaw, .. } = draw_schedule(seed, bug, &interruption, &|_| None);
-        Some(FailingSchedule { seed, script, flaw: flaw?, is_by_the_wall: false })
+        Some(FailingSchedule::new(seed, script, flaw?))
     };
     let Some(found) = (1..=SEEDS).find_map(failing) else { return println!("{}: not found", bug.name) };
     let shortest = found.shortened_against_right_servers(bug.into(), &interruption, &|script| {

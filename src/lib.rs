@@ -10,7 +10,8 @@
 //!
 //! What this library offers:
 //! - [`run`] runs a script on a protocol that comes with splitbrain, and [`Cluster`] runs it on a server of your own.
-//!   Both return an [`Outcome`]. [`Cluster::explore_scope`] checks every schedule of a small [`Scope`].
+//!   Both return an [`Outcome`]. [`Cluster::explore`] searches random schedules of faults for a [`FailingSchedule`], and
+//!   [`Cluster::explore_scope`] checks every schedule of a small [`Scope`]. A [`Drawing`] shows what happened.
 //! - [`machine`]: the trait [`Machine`](machine::Machine), which your server implements, with its inputs and outputs.
 //! - [`wire`]: the requests of clients, and the answers of servers. [`store`]: keys, values and operations.
 //! - [`protocol::replicated`]: a store, a log of blocks, and answers to clients, for replicated servers. [`ledger`]:
@@ -70,7 +71,8 @@ pub mod trace;
 #[doc(hidden)]
 pub mod workload;
 
-pub use explore::{Scope, ScopeEnd, ScopeOutcome, ScopeProgress};
+pub use diagram::Drawing;
+pub use explore::{FailingSchedule, Flaw, ScheduleCheck, ScheduleFault, Scope, ScopeEnd, ScopeOutcome, ScopeProgress};
 pub use library::{Cluster, Options, Outcome, run};
 
 /// Runs the examples of `docs/library.md` as documentation tests.

@@ -116,7 +116,7 @@ fn finding(name: &str) -> (&'static PlantedBug, FailingSchedule) {
     let &(_, seed) = FOUND_BY.iter().find(|(found, _)| *found == name).expect("its seed is known");
     let ScheduleOutcome { script, flaw, .. } = draw(bug, seed);
     let flaw = flaw.unwrap_or_else(|| panic!("seed {seed} does not find {name}"));
-    (bug, FailingSchedule { seed, script, flaw, is_by_the_wall: false })
+    (bug, FailingSchedule::new(seed, script, flaw))
 }
 
 fn shortened_finding(name: &str) -> FailingSchedule {

@@ -100,6 +100,7 @@ mod workloads;
 mod wrong_programs;
 
 mod library_08d5ad4;
+mod library_search;
 mod own_machine;
 
 mod by_hand;

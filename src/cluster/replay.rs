@@ -12,7 +12,7 @@ use crate::cluster::hosts::{Beginning, Host, Interruption, LineCapture, NodeStar
 use crate::cluster::protocol_error::{ProtocolError, Quoted};
 use crate::cluster::run_error::RunError;
 use crate::node::{NodeOutput, StepInput, StepOutput};
-use crate::protocol::{PROTOCOLS, Protocol};
+use crate::protocol::PROTOCOLS;
 use crate::trace::{Ending, SavedEvent, SavedNodeEvent, SavedTrace, TraceError};
 use crate::wire::StateChange;
 use crate::wire::control::Init;
@@ -105,7 +105,7 @@ pub fn replay(
         let unsound = |reason: &str| ReplayStop::Unsound { event, reason: reason.to_owned() };
         if let SavedNodeEvent::Started { protocol, run } = what {
             let node = nodes.entry(name).or_insert_with(|| ReplayedNode::new(spawner.files(name)));
-            let program = program_of(protocol, run).ok_or_else(|| unsound("there is no such protocol"))?;
+            let program = program_of(protocol, run, spawner).ok_or_else(|| unsound("there is no such protocol"))?;
             // A program with a network of its own takes no steps, and would run outside of any network here.
             node.program = Some(program);
             continue;
@@ -141,10 +141,10 @@ pub fn replay(
     Ok(replayed)
 }
 
-fn program_of(protocol: Option<String>, run: Option<Vec<String>>) -> Option<ServerProgram> {
+fn program_of(protocol: Option<String>, run: Option<Vec<String>>, spawner: &dyn Spawner) -> Option<ServerProgram> {
     match (protocol, run) {
         (_, Some(words)) => Some(ServerProgram::Command(words, None)),
-        (Some(name), None) => Protocol::named(&name).map(ServerProgram::Protocol),
+        (Some(name), None) => spawner.protocol_named(&name).map(ServerProgram::Protocol),
         // The node is a client. Clients do not depend on the protocol of the servers.
         (None, None) => Some(ServerProgram::Protocol(&PROTOCOLS[0])),
     }

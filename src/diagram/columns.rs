@@ -28,6 +28,9 @@ const PAST_FAULTS: usize = 6;
 const TERMINAL_LINES: usize = 500;
 const EXCERPT_LINES: usize = 60;
 
+/// The option of `master show` for heartbeats, as the end of the line that counts them.
+pub(super) const HEARTBEAT_HINT: &str = ": --type heartbeat,heartbeat_ok";
+
 /// The part of a diagram that is shown.
 #[derive(Clone, Debug)]
 pub struct View {
@@ -162,7 +165,7 @@ pub fn columns(diagram: &Diagram, view: &View, length: DiagramLength, paint: &dy
     let hidden = diagram.messages.iter().filter(|message| is_heartbeat(&message.kind)).count() as u64;
     if hidden > 0 && view.types.is_empty() && view.past.is_none() {
         let count = counted(hidden, "heartbeat");
-        out.push_str(&paint(Tone::Faint, &format!("{count} left out: --type heartbeat,heartbeat_ok\n")));
+        out.push_str(&paint(Tone::Faint, &format!("{count} left out{HEARTBEAT_HINT}\n")));
     }
     if let Some(missing) = &diagram.missing {
         out.push_str(&paint(Tone::Loss, &format!("not all is here: {missing}\n")));

@@ -1,8 +1,8 @@
 //! The verdict of a run: its findings, the operation that each is about, and one sentence for each.
 
-use crate::base::counted;
+use crate::base::{Time, counted};
 use crate::diagram::words::visible;
-use crate::diagram::{Diagram, DrawnOperation, TimePoint, TimedOutcome};
+use crate::diagram::{Diagram, DrawnOperation, Note, NoteKind, TimePoint, TimedOutcome};
 use crate::trace::{Exhibit, Problem};
 
 /// A check that failed, or the reason why the run could not continue.
@@ -10,7 +10,7 @@ use crate::trace::{Exhibit, Problem};
 pub struct DrawnFinding {
     /// When the finding was reported. The wrong answer may have come much earlier.
     pub moment: TimePoint,
-    /// The line of the script; `None` if the run was stopped.
+    /// The line of the script; `None` if the run was stopped, or the finding is about no line.
     pub line: Option<usize>,
     /// The finding as it was printed.
     pub text: String,
@@ -139,6 +139,17 @@ impl Diagram {
             (None, None, None) if self.is_whole => "✓ no check failed".to_owned(),
             (None, None, None) => "? no check failed in the part of the run that was kept".to_owned(),
         }
+    }
+
+    /// Adds a finding that the trace does not have, at the last step up to this time.
+    pub fn add_finding(&mut self, at: Time, text: &str) {
+        let step = self.steps.iter().map(|step| step.moment).take_while(|moment| moment.at <= at).last();
+        let moment = step.unwrap_or(TimePoint { event: 0, at });
+        let note = Note { moment, kind: NoteKind::Finding, text: text.to_owned() };
+        self.notes.insert(self.notes.partition_point(|other| other.moment <= moment), note);
+        let finding =
+            DrawnFinding { moment, line: None, text: text.to_owned(), problems: vec![text.to_owned().into()] };
+        self.findings.insert(self.findings.partition_point(|other| other.moment <= moment), finding);
     }
 
     /// Returns the class with which pages and pictures colour the verdict: `wrong`, `undecided` or `right`.

@@ -4,7 +4,8 @@
 //! (`findings.rs`); `states.rs` adds what servers held. `causes.rs` finds the steps that led to an answer, and the lost
 //! messages that would have changed it. `columns.rs` prints a diagram on a terminal, `page.rs` makes a page for
 //! browsers, `picture.rs` a picture, and `comparison.rs` shows two runs side by side. `timeline.rs` draws rate and
-//! latency, `html.rs` has the frame of all pages, and `words.rs` the words of all views.
+//! latency, `html.rs` has the frame of all pages, and `words.rs` the words of all views. `drawing.rs` offers the views to
+//! users of the library.
 //!
 //! Invariants:
 //! 1. Steps, messages, operations, notes, faults, findings and states are each in the order of their events.
@@ -15,6 +16,7 @@
 mod causes;
 mod columns;
 mod comparison;
+mod drawing;
 mod faults;
 mod findings;
 mod html;
@@ -30,6 +32,7 @@ mod words;
 pub use causes::{Past, past};
 pub use columns::{DiagramLength, Tone, View, columns, message_types};
 pub use comparison::{comparison_page, side_by_side};
+pub use drawing::{Drawing, DrawingSource};
 pub use faults::DrawnFault;
 pub use findings::{DrawnFinding, Judgement};
 pub use html::{PAGE_MARK, document, escaped};

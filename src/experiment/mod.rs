@@ -45,7 +45,9 @@ pub use reference::{
     HELP_WIDTH, in_columns, nearest_command, overview, reference, reference_at_prompt, reference_of,
     reference_of_topic, reference_of_yaml,
 };
-pub use run::{CommandProgress, OnFinding, OutputForm, RunOptions, Runner, ScriptOutcome, run_script};
+pub use run::{
+    CommandProgress, OnFinding, OutputForm, RunOptions, Runner, ScriptOutcome, run_script, run_script_with_promises,
+};
 pub use state::{ScriptFinding, UnansweredOperations, names_a_cause};
 pub use summary::{CommandSummary, LinkFaults};
 pub use transcript::Transcript;

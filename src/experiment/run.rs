@@ -1,6 +1,6 @@
 //! Executes the commands of a script, one after the other, on an [`Experiment`].
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -104,8 +104,19 @@ pub fn run_script<R: Observer + 'static>(
     options: RunOptions,
     observers: impl IntoIterator<Item = R>,
 ) -> ScriptOutcome {
+    run_script_with_promises(script, options, observers, BTreeMap::new())
+}
+
+/// Runs a whole script as [`run_script`] does, with [other checks](Runner::set_promises) in `verify all`.
+pub fn run_script_with_promises<R: Observer + 'static>(
+    script: &Script,
+    options: RunOptions,
+    observers: impl IntoIterator<Item = R>,
+    promises: BTreeMap<&'static str, bool>,
+) -> ScriptOutcome {
     let (err, on_finding) = (options.err.clone(), options.on_finding);
     let mut runner = Runner::new(options, &script.source_name);
+    runner.set_promises(promises);
     for observer in observers {
         runner.add_observer(observer);
     }
@@ -146,6 +157,11 @@ impl Runner {
         let mut experiment = Experiment::new(cluster, Settings::new(seed, protocol));
         experiment.hints = hints;
         Self { experiment, script_name: script_name.to_owned(), has_checked_majority: false }
+    }
+
+    /// Adds checks to `verify all` (`true`) and takes others from it, by name.
+    pub fn set_promises(&mut self, promises: BTreeMap<&'static str, bool>) {
+        self.experiment.settings.promises = promises;
     }
 
     /// Adds an observer of the trace.

@@ -11,29 +11,34 @@ use std::rc::Rc;
 use crate::base::{NodeName, Span};
 use crate::cluster::SimulatedCluster;
 use crate::explore::live::RunEnd;
+use crate::explore::plan::ScheduleFault::{
+    self, Clocks, Crashes, Delays, Duplicates, FullDisks, Losses, Nominations, Partitions, Pauses, SlowDisks,
+    TornWrites, WipedDisks,
+};
 use crate::explore::testbed::{Feature, Testbed, listed};
 use crate::explore::traffic::{MessageHeader, TypeIndex};
 
 /// A function that draws the details of a fault, and executes it.
 pub type Fault = fn(&mut Testbed<'_>) -> Result<(), RunEnd>;
 
-/// All faults, each with the feature that it needs, and with how often it is drawn compared with the others.
-pub const FAULTS: [(Feature, u64, Fault); 15] = [
-    (Feature::TypedMessages, 8, drop_messages),
-    (Feature::TypedMessages, 12, hold_messages),
-    (Feature::TypedMessages, 6, duplicate_message),
-    (Feature::Links, 16, partition),
-    (Feature::Links, 2, disturb_links),
-    (Feature::Processes, 8, crash_server),
-    (Feature::Processes, 2, crash_all_servers),
-    (Feature::Processes, 2, pause),
-    (Feature::Machines, 8, crash_within_step),
-    (Feature::Machines, 3, change_clock),
-    (Feature::Machines, 2, slow_down_disk),
-    (Feature::Machines, 1, break_disk),
-    (Feature::Consensus, 1, wipe_disk),
-    (Feature::Consensus, 12, nominate),
-    (Feature::Links, 12, depose),
+/// All faults, each with the feature that it needs, the kinds of which one must be switched on, and how often it is drawn
+/// compared with the others. A function that executes further kinds asks for these itself.
+pub const FAULTS: [(Feature, &[ScheduleFault], u64, Fault); 15] = [
+    (Feature::TypedMessages, &[Losses], 8, drop_messages),
+    (Feature::TypedMessages, &[Delays], 12, hold_messages),
+    (Feature::TypedMessages, &[Duplicates], 6, duplicate_message),
+    (Feature::Links, &[Partitions], 16, partition),
+    (Feature::Links, &[Losses, Delays, Duplicates], 2, disturb_links),
+    (Feature::Processes, &[Crashes], 8, crash_server),
+    (Feature::Processes, &[Crashes], 2, crash_all_servers),
+    (Feature::Processes, &[Pauses], 2, pause),
+    (Feature::Machines, &[Crashes], 8, crash_within_step),
+    (Feature::Machines, &[Clocks], 3, change_clock),
+    (Feature::Machines, &[SlowDisks], 2, slow_down_disk),
+    (Feature::Machines, &[Crashes], 1, break_disk),
+    (Feature::Consensus, &[Crashes], 1, wipe_disk),
+    (Feature::Consensus, &[Nominations], 12, nominate),
+    (Feature::Links, &[Partitions], 12, depose),
 ];
 
 /// The longest delay of a link, and of a disk. Together they stay below 50 ms, from where on timeouts would follow
@@ -157,29 +162,37 @@ fn partition_around(testbed: &mut Testbed<'_>, first: NodeName) -> Result<(), Ru
     let links = format!("{from}{arrow}{to}");
     // A cut loses what is in flight, and a hold keeps it for later, as a connection of TCP does.
     let has_late_messages = testbed.cluster().held_messages().any(|message| message.to == first);
-    if testbed.has(Feature::TypedMessages) && (testbed.dice.one_in(3) || has_late_messages && !testbed.dice.one_in(4)) {
+    if may_hold(testbed) && (testbed.dice.one_in(3) || has_late_messages && !testbed.dice.one_in(4)) {
         testbed.hold(&links)
     } else {
         testbed.cut(&links)
     }
 }
 
+fn may_hold(testbed: &Testbed<'_>) -> bool {
+    testbed.has(Feature::TypedMessages) && testbed.draws(Delays)
+}
+
 /// Lets all links between servers lose, repeat or reorder messages by chance, or slows down some.
 fn disturb_links(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let server = testbed.draw_target_server();
     let kinds = if testbed.has(Feature::TypedMessages) { 4 } else { 2 };
-    let (fault, heal_command) = match testbed.dice.below(kinds) {
-        0 => (format!("loss * * {}%", testbed.dice.one_of(&[5, 30])), "loss * * 0%".to_owned()),
+    let (kind, fault, heal_command) = match testbed.dice.below(kinds) {
+        0 => (Losses, format!("loss * * {}%", testbed.dice.one_of(&[5, 30])), "loss * * 0%".to_owned()),
         1 => {
             // Programs that talk TCP are told of no timeouts.
             let delay = if testbed.has(Feature::TypedMessages) { LONGEST_DELAY } else { Span::milliseconds(300) };
             let delay = testbed.dice.one_of(&[Span::milliseconds(5), delay]);
-            (format!("delay {server} * {delay}"), format!("delay {server} * 1ms"))
+            (Delays, format!("delay {server} * {delay}"), format!("delay {server} * 1ms"))
         }
-        2 => ("delay * * 5ms jitter 4ms order any".to_owned(), "delay * * 1ms".to_owned()),
-        _ => (format!("duplicate * * 30% after {}ms", testbed.dice.one_of(&[3, 50])), "duplicate * * 0%".to_owned()),
+        2 => (Delays, "delay * * 5ms jitter 4ms order any".to_owned(), "delay * * 1ms".to_owned()),
+        _ => (
+            Duplicates,
+            format!("duplicate * * 30% after {}ms", testbed.dice.one_of(&[3, 50])),
+            "duplicate * * 0%".to_owned(),
+        ),
     };
-    testbed.inject(&fault, heal_command)
+    if testbed.draws(kind) { testbed.inject(&fault, heal_command) } else { Ok(()) }
 }
 
 /// Returns the command that ends servers at once. Only the disks of state machines know what a crash loses.
@@ -240,16 +253,17 @@ fn slow_down_disk(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 
 fn break_disk(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let server = testbed.draw_target_server();
-    if testbed.dice.one_in(3) {
-        return testbed.inject(&format!("disk {server} full"), format!("disk {server} heal"));
+    match if testbed.dice.one_in(3) { FullDisks } else { TornWrites } {
+        kind if !testbed.draws(kind) => Ok(()),
+        FullDisks => testbed.inject(&format!("disk {server} full"), format!("disk {server} heal")),
+        // Only an append that was not synced can be torn, and an append is the first output of its step.
+        _ => testbed.execute(&format!("disk {server} torn\ncrash {server} after 1 output")),
     }
-    // Only an append that was not synced can be torn, and an append is the first output of its step.
-    testbed.execute(&format!("disk {server} torn\ncrash {server} after 1 output"))
 }
 
 /// Only one server ever loses its disk, because a majority has to keep theirs.
 fn wipe_disk(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
-    if testbed.target.servers.len() < 3 {
+    if testbed.target.servers.len() < 3 || !testbed.draws(WipedDisks) {
         return Ok(());
     }
     let lost = testbed.servers_with(SimulatedCluster::has_damaged_disk);
@@ -262,7 +276,7 @@ fn nominate(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let others = testbed.servers_with(|cluster, server| cluster.is_alive(server) && Some(server) != leader);
     let Some(server) = testbed.dice.any_of(&others) else { return Ok(()) };
     // A server that has just started knows no leader, and need not wait until it misses one.
-    if testbed.dice.one_in(3) {
+    if testbed.dice.one_in(3) && testbed.draws(Crashes) {
         testbed.execute(&format!("crash {server}\nrestart {server}"))?;
     }
     testbed.execute(&format!("nominate {server}"))
@@ -273,12 +287,12 @@ fn nominate(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 fn depose(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     if let Some(leader) = testbed.current_leader() {
         heal_active_faults(testbed)?;
-        if testbed.has(Feature::TypedMessages) && testbed.dice.one_in(3) {
+        if may_hold(testbed) && testbed.dice.one_in(3) {
             withhold_answers(testbed, leader)?;
         }
         partition_around(testbed, leader)?;
     }
-    if testbed.has(Feature::Consensus) { nominate(testbed) } else { Ok(()) }
+    if testbed.has(Feature::Consensus) && testbed.draws(Nominations) { nominate(testbed) } else { Ok(()) }
 }
 
 /// Holds what other servers send to this one, until there is some of it. These messages are old when they arrive.

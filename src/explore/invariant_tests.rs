@@ -330,7 +330,7 @@ fn assert_invariants_hold<S: ProtocolUnderTest>(protocol: &'static Protocol) {
                 let watch = |found: &FirstFlaw| checker::<S>(script, found, &counts);
                 run_watched_schedule(script, protocol, &Interruption::default(), &watch).flaw
             };
-            panic!("{}", FailingSchedule { seed, script, flaw, is_by_the_wall: false }.shortened(&run));
+            panic!("{}", FailingSchedule::new(seed, script, flaw).shortened(&run));
         }
     }
     let counts = *counts.borrow();

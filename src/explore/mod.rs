@@ -6,11 +6,12 @@
 //! A schedule is written while it runs (`live.rs`). `nemesis.rs` chooses its moments, `operations.rs` its operations
 //! and `faults.rs` its faults, by what `testbed.rs` knows of the cluster and `traffic.rs` has learned of its messages. `schedule.rs` has the
 //! beginning and the end of a schedule for state machines, and `program.rs` those for a program or a script of the user's.
+//! `plan.rs` says which faults and checks are switched on.
 //!
 //! `run.rs` executes one schedule or script, in memory or with processes, and `search.rs` many of them, on all
 //! processors, until one fails. `shrink.rs` removes what a script does not need to fail, with the proposals of
 //! `simplification.rs`. `repeat.rs` counts how often a script fails if that is not certain, and `headline.rs` says what a
-//! user would see of the failure.
+//! user would see of the failure. `panics.rs` keeps the panics of all these runs from being printed.
 //!
 //! `states.rs` collects the abstract states of a run, and `coverage.rs` adds up those of a search.
 //! `tally.rs` counts what was tried. `report.rs` has the result, and joins the results of several
@@ -29,6 +30,8 @@ mod invariant_tests;
 mod live;
 mod nemesis;
 mod operations;
+mod panics;
+mod plan;
 pub mod planted;
 mod program;
 mod repeat;
@@ -47,6 +50,8 @@ mod traffic;
 
 pub use coverage::Coverage;
 pub use live::{LiveRun, RunEnd};
+pub use panics::catch_quietly;
+pub use plan::{ScheduleCheck, ScheduleFault, SchedulePlan};
 pub use program::{ProgramSchedule, ProgramUnderTest};
 pub use repeat::{FailureCount, WallRun};
 pub use report::{MergeError, ReportedSchedule, SearchReport, SearchedPart, merge};

@@ -14,6 +14,7 @@ use crate::cluster::SimulatedCluster;
 use crate::explore::faults::{FAULTS, Fault};
 use crate::explore::live::RunEnd;
 use crate::explore::operations::OperationWriter;
+use crate::explore::plan::ScheduleFault;
 use crate::explore::testbed::{Testbed, listed};
 use crate::explore::traffic::{Cue, MessageHeader, TypeIndex};
 
@@ -61,8 +62,10 @@ enum Action {
 
 impl Profile {
     fn draw(testbed: &mut Testbed<'_>) -> Self {
-        let possible = FAULTS.iter().filter(|(need, ..)| testbed.has(*need));
-        let usual: Vec<_> = possible.map(|(_, weight, fault)| (*weight, *fault)).collect();
+        let possible = FAULTS
+            .iter()
+            .filter(|(need, kinds, ..)| testbed.has(*need) && kinds.iter().any(|kind| testbed.draws(*kind)));
+        let usual: Vec<_> = possible.map(|(_, _, weight, fault)| (*weight, *fault)).collect();
         let dice = &mut testbed.dice;
         // Half of the kinds are off, and one in six is four times as frequent as usual.
         let faults = usual.iter().map(|(weight, fault)| (weight * dice.one_of(&[0, 0, 0, 1, 1, 4]), *fault));
@@ -208,7 +211,7 @@ impl<'r> Nemesis<'r> {
             return Ok(());
         };
         let others = testbed.servers_with(|_, server| server != answer.to);
-        if testbed.dice.one_in(2) && !others.is_empty() {
+        if testbed.dice.one_in(2) && !others.is_empty() && testbed.draws(ScheduleFault::Partitions) {
             let links = format!("{} -> {}", answer.to, listed(&others));
             testbed.cut(&links)?;
         }

@@ -3,6 +3,7 @@
 use crate::base::NodeName;
 use crate::cluster::SimulatedCluster;
 use crate::explore::live::RunEnd;
+use crate::explore::plan::ScheduleCheck;
 use crate::explore::testbed::{Feature, Testbed};
 
 /// The keys of operations.
@@ -98,5 +99,7 @@ fn move_client(testbed: &mut Testbed<'_>, client: NodeName, server: NodeName) ->
 fn stabilize(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let has_digest = |cluster: &SimulatedCluster, server| cluster.digest(server).is_some();
     let has_only_cuts = testbed.heal_commands.iter().all(|heal_command| heal_command.starts_with("mend "));
-    if has_only_cuts && !testbed.servers_with(has_digest).is_empty() { testbed.execute("stabilize") } else { Ok(()) }
+    let must_agree =
+        testbed.target.plan.allows(ScheduleCheck::Converged) && !testbed.servers_with(has_digest).is_empty();
+    if has_only_cuts && must_agree { testbed.execute("stabilize") } else { Ok(()) }
 }

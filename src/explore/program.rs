@@ -7,6 +7,7 @@ use crate::base::{Dice, Draw, NodeName, Span};
 use crate::experiment::{Statement, joined_servers, networked_program};
 use crate::explore::live::{LiveRun, RunEnd, parse_source};
 use crate::explore::nemesis::Nemesis;
+use crate::explore::plan::SchedulePlan;
 use crate::explore::simplification::{command_of, time_of};
 use crate::explore::testbed::{ClusterShape, Feature, Testbed};
 use crate::explore::traffic::TrafficObserver;
@@ -214,6 +215,7 @@ impl ProgramSchedule {
         ClusterShape {
             servers: self.servers.clone(),
             clients: Vec::new(),
+            plan: SchedulePlan::whole(),
             features: features.into_iter().filter_map(|(feature, has)| has.then_some(feature)).collect(),
             // Nobody knows the timeouts of a program.
             timeout: Span::milliseconds(dice.one_of(&[200, 400, 1_000])),

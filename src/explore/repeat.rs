@@ -35,6 +35,7 @@ impl Display for FailureCount {
 /// run that was ended early.
 pub type WallRun<'r> = dyn Fn(&str) -> Option<Option<Flaw>> + Sync + 'r;
 
+#[doc(hidden)]
 impl FailingSchedule {
     /// Returns the schedule with a shorter script, if one fails too, and how often that script fails.
     #[must_use]
@@ -90,7 +91,7 @@ mod tests {
 
     fn found(faults: &str) -> FailingSchedule {
         let flaw = Flaw { kind: "stale".to_owned(), text: "first".to_owned() };
-        FailingSchedule { seed: 7, script: HEAD.to_owned() + faults, flaw, is_by_the_wall: true }
+        FailingSchedule { is_by_the_wall: true, ..FailingSchedule::new(7, HEAD.to_owned() + faults, flaw) }
     }
 
     /// Every third run fails as long as the script contains the cut.

@@ -84,7 +84,7 @@ impl ReportedSchedule {
     /// certain.
     #[must_use]
     pub fn new(found: FailingSchedule, repeated: Option<FailureCount>) -> Self {
-        let FailingSchedule { seed, script, flaw: Flaw { kind, text }, is_by_the_wall: _ } = found;
+        let FailingSchedule { seed, script, flaw: Flaw { kind, text }, .. } = found;
         Self { seed, kind, text, script, repeated, saved: None }
     }
 }

@@ -2,17 +2,18 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 use std::{fmt, io};
 
-use crate::base::{Span, SystemError, Verdict};
+use crate::base::{Span, SystemError, Time, Verdict};
 use crate::cluster::{InMemory, Interruption, Processes, Spawner};
 use crate::experiment::{
-    OnFinding, OutputForm, RunOptions, Runner, ScriptFinding, ScriptOutcome, SnapshotOutput, run_script,
+    OnFinding, OutputForm, RunOptions, Runner, ScriptFinding, ScriptOutcome, SnapshotOutput, run_script_with_promises,
 };
 use crate::explore::headline::HeadlineRecorder;
 use crate::explore::live::{LiveRun, RunEnd, SCRIPT_NAME, parse_schedule};
+use crate::explore::panics::catch_quietly;
+use crate::explore::plan::SchedulePlan;
 use crate::explore::planted::PlantedBug;
 use crate::explore::program::{ProgramSchedule, replay_prefix};
 use crate::explore::schedule;
@@ -22,13 +23,15 @@ use crate::explore::traffic::TrafficObserver;
 use crate::protocol::Protocol;
 use crate::trace::{Observer, Sink, TraceHash};
 
-/// The included servers to explore, either correct or with a planted bug.
+/// The state machines to explore, either as they are or with a planted bug.
 #[derive(Clone, Copy)]
 pub struct ServersUnderTest {
     /// The protocol of the servers.
     pub protocol: &'static Protocol,
     /// The planted bug, if there is one.
     pub bug: Option<&'static PlantedBug>,
+    /// The faults that the servers must survive, and the checks that they must pass.
+    pub plan: SchedulePlan,
 }
 
 impl fmt::Debug for ServersUnderTest {
@@ -39,13 +42,13 @@ impl fmt::Debug for ServersUnderTest {
 
 impl From<&'static Protocol> for ServersUnderTest {
     fn from(protocol: &'static Protocol) -> Self {
-        Self { protocol, bug: None }
+        Self { protocol, bug: None, plan: SchedulePlan::whole() }
     }
 }
 
 impl From<&'static PlantedBug> for ServersUnderTest {
     fn from(bug: &'static PlantedBug) -> Self {
-        Self { protocol: &bug.protocol, bug: Some(bug) }
+        Self { protocol: &bug.protocol, bug: Some(bug), plan: SchedulePlan::whole() }
     }
 }
 
@@ -56,15 +59,21 @@ impl ServersUnderTest {
             Some(bug) => (bug.wrap)(right),
             None => right,
         };
-        RunConfig { protocol: Some(self.protocol), on_finding: OnFinding::SkipRest, spawner, interruption }
+        RunConfig {
+            protocol: Some(self.protocol),
+            plan: self.plan,
+            on_finding: OnFinding::SkipRest,
+            spawner,
+            interruption,
+        }
     }
 }
 
 /// What is wrong with a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Flaw {
-    /// What is broken, such as the name of a check. Two runs with flaws of the same kind probably fail for the same
-    /// reason.
+    /// What is broken: the name of a check or of an invariant, `a server fails`, `a server panics`, `the run has no end`,
+    /// or the first words of another finding. Two runs with flaws of the same kind probably fail for the same reason.
     pub kind: String,
     /// The evidence. It may have several lines.
     pub text: String,
@@ -85,9 +94,14 @@ impl Flaw {
     }
 
     /// Returns whether a program that talks TCP ended by itself. Its machine lives on, and the run went on.
+    #[doc(hidden)]
     #[must_use]
     pub fn is_end_of_program(&self) -> bool {
         self.kind == KIND_UNEXPECTED_EXIT
+    }
+
+    pub(crate) fn is_panic(&self) -> bool {
+        self.kind == KIND_PANIC
     }
 }
 
@@ -116,7 +130,7 @@ impl From<SystemError> for ScheduleOutcome {
     }
 }
 
-/// The kind of a flaw if one of the included servers panics.
+/// The kind of a flaw if a server in memory panics.
 const KIND_PANIC: &str = "a server panics";
 /// The kind of a flaw if a server dies though the script did not end it, or breaks the node protocol.
 const KIND_NODE_FAULT: &str = "a server fails";
@@ -129,6 +143,7 @@ pub(super) const KIND_LIMIT_REACHED: &str = "the run has no end";
 struct RunConfig<'i> {
     /// The protocol of the servers, if the script does not name it.
     protocol: Option<&'static Protocol>,
+    plan: SchedulePlan,
     on_finding: OnFinding,
     spawner: Box<dyn Spawner>,
     interruption: &'i Interruption,
@@ -154,14 +169,14 @@ impl RunConfig<'_> {
 
     /// Executes a script. A script with a mistake is a flaw too, because it would prove nothing.
     fn run_script(self, text: &str, mut observers: Vec<Box<dyn Observer>>) -> Replay {
-        let RunConfig { protocol, interruption, .. } = self;
+        let RunConfig { protocol, plan, interruption, .. } = self;
         let script = match parse_schedule(text, protocol) {
             Ok(script) => script,
             Err(mistakes) => return Replay { flaw: Some(Flaw::mistake(mistakes)), has_passed: false },
         };
         let (recorder, mut has_passed) = (HeadlineRecorder::attach(&mut observers), false);
         let flaw = catching_panics(protocol, || {
-            let outcome = run_script(&script, self.options(), observers);
+            let outcome = run_script_with_promises(&script, self.options(), observers, plan.promises());
             has_passed = outcome.verdict == Verdict::Passed;
             judged(&outcome, text, interruption).map(|flaw| flaw.with_headline(&outcome, &recorder))
         });
@@ -170,10 +185,11 @@ impl RunConfig<'_> {
 
     /// Executes the lines that `driver` chooses.
     fn drive(self, driver: &mut Driver<'_>, mut observers: Vec<Box<dyn Observer>>) -> ScheduleOutcome {
-        let RunConfig { protocol, interruption, .. } = self;
+        let RunConfig { protocol, plan, interruption, .. } = self;
         // In memory a recorder would slow down the search, and findings are soon executed again with one.
         let recorder = protocol.is_none().then(|| HeadlineRecorder::attach(&mut observers));
         let mut runner = Runner::new(self.options(), SCRIPT_NAME);
+        runner.set_promises(plan.promises());
         observers.into_iter().for_each(|observer| runner.add_observer(observer));
         let mut run = LiveRun::new(runner, protocol);
         let mut end = Ok(());
@@ -235,9 +251,7 @@ fn judged(outcome: &ScriptOutcome, script: &str, interruption: &Interruption) ->
 
 /// Calls `run`, and returns a panic as a flaw: in memory, a server that panics unwinds into this thread.
 fn catching_panics(protocol: Option<&Protocol>, run: impl FnOnce() -> Option<Flaw>) -> Option<Flaw> {
-    catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|panic| {
-        let text = panic.downcast_ref::<String>().map(String::as_str);
-        let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("it does not say why");
+    catch_quietly(run).unwrap_or_else(|text| {
         let who = if protocol.is_some() { "a server" } else { "splitbrain" };
         Some(Flaw { kind: KIND_PANIC.to_owned(), text: format!("{who} panics: {text}") })
     })
@@ -245,18 +259,32 @@ fn catching_panics(protocol: Option<&Protocol>, run: impl FnOnce() -> Option<Fla
 
 /// The first flaw that an observer of servers has found. Clones share it.
 #[derive(Clone, Debug, Default)]
-pub struct FirstFlaw(Rc<RefCell<Option<Flaw>>>);
+pub struct FirstFlaw(Rc<RefCell<Option<TimedFlaw>>>);
+
+/// A flaw, and the time at which it was found if that is known.
+type TimedFlaw = (Flaw, Option<Time>);
 
 impl FirstFlaw {
     /// Records a flaw, unless there was an earlier one.
     pub fn note(&self, flaw: Flaw) {
-        self.0.borrow_mut().get_or_insert(flaw);
+        self.0.borrow_mut().get_or_insert((flaw, None));
+    }
+
+    /// Records a flaw with its time, unless there was an earlier one.
+    pub fn note_at(&self, at: Time, flaw: Flaw) {
+        self.0.borrow_mut().get_or_insert((flaw, Some(at)));
+    }
+
+    /// Returns the time of the flaw, if it was recorded with one.
+    #[must_use]
+    pub fn time(&self) -> Option<Time> {
+        self.0.borrow().as_ref().and_then(|(_, at)| *at)
     }
 
     /// Takes the flaw out, if one was found.
     #[must_use]
     pub fn take(&self) -> Option<Flaw> {
-        self.0.take()
+        self.0.take().map(|(flaw, _)| flaw)
     }
 }
 
@@ -304,7 +332,7 @@ pub fn draw_schedule(
     watch: &Watch<'_>,
 ) -> ScheduleOutcome {
     let (servers, seen) = (servers.into(), FirstFlaw::default());
-    let driver = |run: &mut LiveRun, traffic| schedule::drive(run, servers.protocol, seed, traffic);
+    let driver = |run: &mut LiveRun, traffic| schedule::drive(run, (servers.protocol, servers.plan), seed, traffic);
     let outcome = servers.config(InMemory, interruption).draw(&driver, watch(&seen));
     ScheduleOutcome { flaw: seen.take().or(outcome.flaw), ..outcome }
 }
@@ -384,7 +412,13 @@ impl ProgramRunner {
 
     fn next_run(&mut self) -> Result<RunConfig<'_>, SystemError> {
         let spawner = Box::new(self.processes.for_next_run()?);
-        Ok(RunConfig { protocol: None, on_finding: OnFinding::Continue, spawner, interruption: &self.interruption })
+        Ok(RunConfig {
+            protocol: None,
+            plan: SchedulePlan::whole(),
+            on_finding: OnFinding::Continue,
+            spawner,
+            interruption: &self.interruption,
+        })
     }
 }
 

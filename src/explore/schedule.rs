@@ -1,13 +1,14 @@
 //! A random schedule for state machines: ours, or those of a user of the library.
 //!
 //! The [nemesis](crate::explore::nemesis) takes some turns. Then every fault is lifted, so that no check has a reason
-//! to excuse the servers, and `verify all` judges the run. Some schedules instead demand answers while the leader
-//! receives no messages.
+//! to excuse the servers, and `verify all` judges the run. If the plan has the check `available`, some schedules
+//! instead demand answers while the leader receives no messages.
 
 use crate::base::{Dice, Draw, NodeName, Span, limits};
 use crate::cluster::SimulatedCluster;
 use crate::explore::live::{LiveRun, RunEnd};
 use crate::explore::nemesis::Nemesis;
+use crate::explore::plan::{ScheduleCheck, ScheduleFault, SchedulePlan};
 use crate::explore::testbed::{ClusterShape, Feature, Testbed};
 use crate::explore::traffic::TrafficObserver;
 use crate::protocol::{Consistency, Protocol};
@@ -45,6 +46,7 @@ impl DrawnCluster {
             servers: (1..=servers).map(NodeName::server).collect(),
             clients: (1..=clients).map(NodeName::client).collect(),
             features,
+            plan: SchedulePlan::whole(),
             timeout: limits::election_after(Span(0)),
         };
         Self { line, target, has_prevotes: has_consensus && !lacks_prevotes }
@@ -52,7 +54,12 @@ impl DrawnCluster {
 }
 
 /// Executes the schedule of a seed.
-pub(super) fn drive(run: &mut LiveRun, protocol: &Protocol, seed: u64, traffic: TrafficObserver) -> Result<(), RunEnd> {
+pub(super) fn drive(
+    run: &mut LiveRun,
+    (protocol, plan): (&Protocol, SchedulePlan),
+    seed: u64,
+    traffic: TrafficObserver,
+) -> Result<(), RunEnd> {
     let DrawnCluster { line, target, has_prevotes } = DrawnCluster::draw(protocol, seed);
     let mut dice = Dice::new(Draw::of(seed).named("faults"));
     let has_consensus = protocol.consistency == Consistency::Consensus;
@@ -60,16 +67,16 @@ pub(super) fn drive(run: &mut LiveRun, protocol: &Protocol, seed: u64, traffic: 
     run.execute(&line)?;
     // Short schedules make short scripts, and long ones reach more.
     let turns = dice.one_of(&[10, 20, 40, 80]);
-    if has_consensus && !dice.one_in(4) {
+    if has_consensus && !dice.one_in(4) && plan.draws(ScheduleFault::Nominations) {
         // Who leads does not depend on the seed of the script then.
         run.execute(&format!("nominate s1\nwait {}", Span::milliseconds(dice.one_of(&[1, 10, 10]))))?;
     }
-    let mut nemesis = Nemesis::new(Testbed::new(run, target, traffic, dice));
+    let mut nemesis = Nemesis::new(Testbed::new(run, ClusterShape { plan, ..target }, traffic, dice));
     (0..turns).try_for_each(|_| take_turn(&mut nemesis))?;
     let testbed = &mut nemesis.testbed;
     heal_all(testbed)?;
     // Without pre-votes the other servers may elect the server that receives nothing again and again.
-    let cuts_off_leader = has_prevotes && testbed.dice.one_in(16);
+    let cuts_off_leader = has_prevotes && plan.allows(ScheduleCheck::Available) && testbed.dice.one_in(16);
     match testbed.cluster().leader().filter(|_| cuts_off_leader) {
         Some(leader) => demand_availability(testbed, leader),
         // A server of the user's may show a lost write in no other way than by a read.
@@ -86,7 +93,11 @@ fn take_turn(nemesis: &mut Nemesis<'_>) -> Result<(), RunEnd> {
     nemesis.await_cue(limits::TIME_OF_A_RUN)?;
     // A write that was acknowledged too early reaches the other disks soon, unless more faults follow.
     let testbed = &mut nemesis.testbed;
-    if testbed.has(Feature::Consensus) && busy(testbed) < before { testbed.run.probe("verify durable") } else { Ok(()) }
+    if testbed.has(Feature::Consensus) && busy(testbed) < before {
+        testbed.probe(ScheduleCheck::Durable)
+    } else {
+        Ok(())
+    }
 }
 
 /// Lifts every fault, and waits until late messages have arrived.
@@ -118,8 +129,8 @@ fn heal_all(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 /// Cuts off all messages to the leader, and lets its clock run fast. The leader still sends, and becomes a candidate
 /// before the other servers do. Its term may become the greatest, but the majority must make progress without it.
 fn demand_availability(testbed: &mut Testbed<'_>, leader: NodeName) -> Result<(), RunEnd> {
-    ["verify linearizable", "verify durable", "verify chains"]
+    [ScheduleCheck::Linearizable, ScheduleCheck::Durable, ScheduleCheck::Chains]
         .into_iter()
-        .try_for_each(|check| testbed.run.probe(check))?;
+        .try_for_each(|check| testbed.probe(check))?;
     testbed.execute(&format!("clock {leader} rate 4\ncut * -> {leader}\nverify available"))
 }

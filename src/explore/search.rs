@@ -5,9 +5,10 @@ use std::fmt::{self, Display, Formatter};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
 use crate::base::Shard;
+use crate::diagram::{Drawing, DrawingSource};
 use crate::explore::run::{Flaw, ScheduleOutcome};
 
-/// A schedule that failed.
+/// A schedule that failed. Displayed, it is its seed, its flaw and its script.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FailingSchedule {
     /// The seed of the schedule.
@@ -17,7 +18,25 @@ pub struct FailingSchedule {
     /// What is wrong with its run.
     pub flaw: Flaw,
     /// Whether a program kept time by the wall clock, so that the script may not fail again.
+    #[doc(hidden)]
     pub is_by_the_wall: bool,
+    #[doc(hidden)]
+    pub source: DrawingSource,
+}
+
+impl FailingSchedule {
+    /// Returns a schedule in virtual time that cannot be drawn yet.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn new(seed: u64, script: String, flaw: Flaw) -> Self {
+        Self { seed, script, flaw, is_by_the_wall: false, source: DrawingSource::default() }
+    }
+
+    /// Runs the script again, on the servers that it failed with, and draws the run.
+    #[must_use]
+    pub fn drawing(&self) -> Drawing {
+        self.source.draw()
+    }
 }
 
 impl Display for FailingSchedule {
@@ -136,7 +155,7 @@ impl FinishedSchedule {
     /// Returns the schedule if it has failed.
     fn found(self) -> Option<FailingSchedule> {
         let Self { seed, outcome: ScheduleOutcome { script, flaw, is_by_the_wall, .. } } = self;
-        flaw.map(|flaw| FailingSchedule { seed, script, flaw, is_by_the_wall })
+        flaw.map(|flaw| FailingSchedule { is_by_the_wall, ..FailingSchedule::new(seed, script, flaw) })
     }
 }
 

@@ -68,7 +68,7 @@ impl Observer for InvariantObserver {
         let broken = self.invariants.iter().find_map(|one| Some((&one.name, (one.check)(machines).err()?)));
         if let Some((name, found)) = broken {
             let text = format!("{name}: {found} (after a step of {server} at {at})");
-            self.found.note(Flaw { kind: name.clone(), text });
+            self.found.note_at(at, Flaw { kind: name.clone(), text });
             self.invariants.clear();
         }
     }

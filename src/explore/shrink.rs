@@ -37,6 +37,7 @@ const OTHER_WAITS: [&str; 5] = ["wait 1ms", "wait 10ms", "wait 100ms", "wait 500
 /// A function that executes a script, and returns its flaw.
 pub type Rerun<'r> = dyn Fn(&str) -> Option<Flaw> + 'r;
 
+#[doc(hidden)]
 impl FailingSchedule {
     /// Returns the schedule of state machines with the shortest script that was found to fail in the same way, and with
     /// the flaw of that script.
@@ -312,7 +313,7 @@ mod tests {
 
     fn shortened(script: &str, fails: impl Fn(&str) -> bool) -> String {
         let flaw = Flaw { kind: "all".to_owned(), text: String::new() };
-        let found = FailingSchedule { seed: 1, script: script.to_owned(), flaw: flaw.clone(), is_by_the_wall: false };
+        let found = FailingSchedule::new(1, script.to_owned(), flaw.clone());
         found.shortened(&|script| fails(script).then(|| flaw.clone())).script
     }
 
@@ -349,7 +350,7 @@ mod tests {
             (left.get() >= 0).then(|| flaw(text))
         };
         let script = "cluster\na\nb\nc\nd\ne\nf\ng\nverify all\n".to_owned();
-        let found = FailingSchedule { seed: 1, flaw: flaw(&script), script, is_by_the_wall: false }.shortened(&run);
+        let found = FailingSchedule::new(1, script.clone(), flaw(&script)).shortened(&run);
         assert_eq!(found.flaw, flaw(&found.script));
         assert!(lines(&found.script) < 9, "{found}");
     }

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use crate::base::{Dice, NodeName, Span};
 use crate::cluster::SimulatedCluster;
 use crate::explore::live::{LiveRun, RunEnd};
+use crate::explore::plan::{ScheduleCheck, ScheduleFault, SchedulePlan};
 use crate::explore::traffic::{MessageHeader, TrafficObserver, TypeIndex};
 use crate::trace::MessageName;
 use crate::wire::ServerRole;
@@ -32,6 +33,7 @@ pub struct ClusterShape {
     /// The clients that get their operations from the nemesis. Empty beside a workload.
     pub clients: Vec<NodeName>,
     pub features: Vec<Feature>,
+    pub plan: SchedulePlan,
     /// About how long servers wait until they suspect a fault.
     pub timeout: Span,
 }
@@ -61,6 +63,16 @@ impl<'r> Testbed<'r> {
 
     pub fn has(&self, feature: Feature) -> bool {
         self.target.features.contains(&feature)
+    }
+
+    /// Returns whether faults of this kind are switched on.
+    pub fn draws(&self, fault: ScheduleFault) -> bool {
+        self.target.plan.draws(fault)
+    }
+
+    /// Judges the run so far by a check that takes no time, unless it is switched off.
+    pub fn probe(&mut self, check: ScheduleCheck) -> Result<(), RunEnd> {
+        if self.target.plan.allows(check) { self.run.probe(&format!("verify {}", check.name())) } else { Ok(()) }
     }
 
     pub fn execute(&mut self, text: &str) -> Result<(), RunEnd> {

@@ -2,15 +2,16 @@
 
 use std::num::NonZeroUsize;
 use std::ops::RangeInclusive;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread::available_parallelism;
 
-use crate::base::{NodeName, Verdict};
+use crate::base::NodeName;
 use crate::cluster::Interruption;
 use crate::explore::{
-    FailingSchedule, FirstFlaw, Flaw, Search, SeedRange, ServerInvariant, StateView, draw_schedule,
-    run_watched_schedule, search,
+    FailingSchedule, FirstFlaw, ScheduleCheck, ScheduleFault, SchedulePlan, Search, SeedRange, ServerInvariant,
+    ServersUnderTest, StateView, draw_schedule, run_watched_schedule, search,
 };
-use crate::library::script::run_observed;
+use crate::library::script::ScriptRun;
 use crate::library::{Options, Outcome};
 use crate::machine::{AnyMachine, Machine, Message as _, Setup};
 use crate::protocol::{Consistency, MakeServer, Protocol};
@@ -46,9 +47,10 @@ use crate::protocol::{Consistency, MakeServer, Protocol};
 /// ```
 #[derive(Clone, Debug)]
 pub struct Cluster {
-    pub(super) protocol: &'static Protocol,
+    protocol: &'static Protocol,
     pub(super) invariants: Vec<ServerInvariant>,
     pub(super) view: StateView,
+    plan: SchedulePlan,
     options: Options,
 }
 
@@ -69,6 +71,7 @@ impl Cluster {
             protocol: Box::leak(Box::new(protocol)),
             invariants: Vec::new(),
             view: StateView::NONE,
+            plan: SchedulePlan::usual(),
             options: Options::default(),
         }
     }
@@ -122,6 +125,32 @@ impl Cluster {
         self
     }
 
+    /// Switches kinds of faults on for [`Cluster::explore`].
+    #[must_use]
+    pub fn with_faults(self, faults: &[ScheduleFault]) -> Self {
+        Self { plan: faults.iter().copied().fold(self.plan, SchedulePlan::with_fault), ..self }
+    }
+
+    /// Switches kinds of faults off for [`Cluster::explore`].
+    #[must_use]
+    pub fn without_faults(self, faults: &[ScheduleFault]) -> Self {
+        Self { plan: faults.iter().copied().fold(self.plan, SchedulePlan::without_fault), ..self }
+    }
+
+    /// Switches checks on: for [`Cluster::explore`], and except for `available` also for [`Cluster::explore_scope`] and
+    /// for `verify all` in [`Cluster::run`].
+    #[must_use]
+    pub fn with_checks(self, checks: &[ScheduleCheck]) -> Self {
+        Self { plan: checks.iter().copied().fold(self.plan, SchedulePlan::with_check), ..self }
+    }
+
+    /// Switches checks off: for [`Cluster::explore`], for [`Cluster::explore_scope`], and for `verify all` in
+    /// [`Cluster::run`]. A script can still name them.
+    #[must_use]
+    pub fn without_checks(self, checks: &[ScheduleCheck]) -> Self {
+        Self { plan: checks.iter().copied().fold(self.plan, SchedulePlan::without_check), ..self }
+    }
+
     /// Sets the seed of all random draws in [`Cluster::run`]. It overrides the seed in the script.
     #[must_use]
     pub fn with_seed(mut self, seed: u64) -> Self {
@@ -138,20 +167,13 @@ impl Cluster {
 
     /// Runs a script, in lines or in YAML. A `protocol` that the script names is ignored.
     pub fn run(&self, script: &str) -> Outcome {
-        let (options, found) =
-            (Options { protocol: Some(self.protocol), ..self.options.clone() }, FirstFlaw::default());
-        let mut outcome = run_observed(script, &options, ServerInvariant::watch(&self.invariants, &found));
-        if let Some(Flaw { text, .. }) = found.take() {
-            outcome.verdict = outcome.verdict.max(Verdict::Failed);
-            outcome.reported = format!("failed: {text}\n{}", outcome.reported);
-        }
-        outcome
+        self.script_run(script, self.options.clone()).outcome()
     }
 
-    /// Runs a random schedule of faults for each seed, and judges it by `verify all` and all
-    /// [invariants](Self::with_invariant). Returns the first schedule that fails, in its shortest form.
-    /// [`Cluster::run`] fails with its script every time, unless a [seed](Self::with_seed) overrides the one in the
-    /// script.
+    /// Runs a random schedule of [faults](ScheduleFault) for each seed, and judges it by the [checks](ScheduleCheck) and
+    /// all [invariants](Self::with_invariant). A server that panics or returns a `Violation` fails too, and so does a
+    /// run without an end. Returns the first schedule that fails, in its shortest form. [`Cluster::run`] fails with its
+    /// script every time, unless a [seed](Self::with_seed) overrides the one in the script.
     ///
     /// ```
     /// # use std::convert::Infallible;
@@ -180,17 +202,53 @@ impl Cluster {
     pub fn explore(&self, seeds: RangeInclusive<u64>) -> Option<FailingSchedule> {
         let interruption = Interruption::default();
         let watch = |found: &FirstFlaw| ServerInvariant::watch(&self.invariants, found);
-        let carry_out = |script: &str| run_watched_schedule(script, self.protocol, &interruption, &watch);
         let (first, last) = seeds.into_inner();
         let (found, _) = search(&Search {
             seeds: SeedRange::all(first, last),
             jobs: available_parallelism().map_or(1, NonZeroUsize::get),
             findings: 1,
-            runner: &|| Box::new(|seed| draw_schedule(seed, self.protocol, &interruption, &watch)),
+            runner: &|| Box::new(|seed| draw_schedule(seed, self.servers(), &interruption, &watch)),
             tried: &|_| {},
             keep: &|found| found,
             is_over: &|| false,
         });
-        found.into_iter().next().map(|found| found.shortened(&|script| carry_out(script).flaw))
+        let flaw_of = |script: &str| {
+            // Shortening proposes nominations, and no other fault that the script did not have.
+            let is_allowed = self.plan.draws(ScheduleFault::Nominations) || !script.contains("\nnominate ");
+            is_allowed.then(|| run_watched_schedule(script, self.servers(), &interruption, &watch).flaw)?
+        };
+        found.into_iter().next().map(|found| self.hand_over(found.shortened(&flaw_of)))
+    }
+
+    /// Returns if [`Cluster::explore`] finds nothing.
+    ///
+    /// # Panics
+    /// If a schedule fails. The message has its flaw, its script, and the path of its
+    /// [page](crate::Drawing::save_page).
+    #[track_caller]
+    pub fn assert_survives(&self, seeds: RangeInclusive<u64>) {
+        if let Some(found) = self.explore(seeds) {
+            panic!("{found}\n{}", found.drawing().leave_page());
+        }
+    }
+
+    pub(super) fn servers(&self) -> ServersUnderTest {
+        ServersUnderTest { plan: self.plan, ..self.protocol.into() }
+    }
+
+    /// Returns a schedule that can draw itself. If a server panics in it, prints that panic.
+    pub(super) fn hand_over(&self, found: FailingSchedule) -> FailingSchedule {
+        // The seed is in the script.
+        let run = self.script_run(&found.script, Options { name: "schedule".to_owned(), ..Options::default() });
+        if found.flaw.is_panic() {
+            // The search has printed no panic. Only the hook knows its place in the source, and its backtrace.
+            let _ = catch_unwind(AssertUnwindSafe(|| run.execute(&FirstFlaw::default(), None)));
+        }
+        FailingSchedule { source: run.into_source(|_| true), ..found }
+    }
+
+    fn script_run(&self, script: &str, options: Options) -> ScriptRun {
+        let options = Options { protocol: Some(self.protocol), ..options };
+        ScriptRun { script: script.to_owned(), options, invariants: self.invariants.clone(), plan: self.plan }
     }
 }

@@ -10,13 +10,14 @@
 //! ```
 //!
 //! What is guaranteed: the same script has the same outcome, and its transcript is the one that `master` prints.
-//! Nothing is read from or written to the disk or the network.
+//! Nothing is read from or written to the disk or the network, except the page that a failed assertion leaves.
 //!
 //! Deliberately missing: nodes as processes, and with them programs in other languages (`run "COMMAND"`). `master` runs
 //! these, and `master test` runs many scripts.
 
 mod cluster;
 mod outcome;
+mod recording;
 mod scope;
 mod script;
 

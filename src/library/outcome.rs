@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::base::Verdict;
+use crate::diagram::{Drawing, DrawingSource};
 
 /// The results of a run. Displayed, it is the transcript followed by all snapshots, so one golden covers everything.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,22 +21,31 @@ pub struct Outcome {
     pub snapshots: BTreeMap<String, String>,
     /// Warnings, failures, and the reason if the run stopped: the standard error of `master`.
     pub reported: String,
+    pub(super) source: DrawingSource,
 }
 
 impl Outcome {
     /// Returns if the run passed.
     ///
     /// # Panics
-    /// If the run did not pass. The message has its reports and its transcript.
+    /// If the run did not pass. The message has its reports, its transcript, and the path of its
+    /// [page](Drawing::save_page).
     #[track_caller]
     pub fn assert_passed(&self) {
-        assert!(
-            self.verdict == Verdict::Passed,
-            "the run did not pass ({:?}):\n{}\n{}",
-            self.verdict,
-            self.reported,
-            self.transcript
-        );
+        let Self { verdict, reported, transcript, .. } = self;
+        let page = match verdict {
+            Verdict::Passed => return,
+            // Nothing was started.
+            Verdict::Mistake => String::new(),
+            _ => self.drawing().leave_page(),
+        };
+        panic!("the run did not pass ({verdict:?}):\n{reported}\n{transcript}{page}");
+    }
+
+    /// Executes the run again, on the same servers, and draws it.
+    #[must_use]
+    pub fn drawing(&self) -> Drawing {
+        self.source.draw()
     }
 }
 

@@ -5,27 +5,31 @@ use std::num::NonZeroUsize;
 use std::thread::available_parallelism;
 
 use crate::cluster::Interruption;
-use crate::explore::{Scope, ScopeOutcome, ScopeSearch, ScopeSubject, StateView, search_scope};
+use crate::explore::{Scope, ScopeEnd, ScopeOutcome, ScopeSearch, ScopeSubject, StateView, search_scope};
 use crate::library::cluster::Cluster;
 use crate::machine::Machine;
 
 impl Cluster {
     /// Checks every schedule of a scope by `verify all`, and every state by all [invariants](Self::with_invariant).
     /// Returns the number of schedules, or the first that fails, in its shortest form. `docs/scopes.md` says which
-    /// schedules a scope has.
+    /// schedules a scope has; [`Cluster::without_faults`] does not change them.
     ///
     /// Nothing limits the time of the search, so begin with one fault.
     pub fn explore_scope(&self, scope: Scope) -> ScopeOutcome {
         let interruption = &Interruption::default();
         let subject = ScopeSubject {
-            servers: self.protocol.into(),
+            servers: self.servers(),
             view: self.view,
             invariants: &self.invariants,
             interruption,
             at_end: &|_| {},
         };
         let jobs = available_parallelism().map_or(1, NonZeroUsize::get);
-        search_scope(&ScopeSearch { scope, subject, jobs, report: &|_| {} })
+        let outcome = search_scope(&ScopeSearch { scope, subject, jobs, report: &|_| {} });
+        match outcome.end {
+            ScopeEnd::Fails(found) => ScopeOutcome { end: ScopeEnd::Fails(self.hand_over(found)), ..outcome },
+            ScopeEnd::Holds | ScopeEnd::Incomplete(_) => outcome,
+        }
     }
 
     /// Declares that the `Debug` text of the servers' machine shows its whole state, as a derived one does.

@@ -2,12 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use xxhash_rust::xxh3::xxh3_64;
+
 use crate::base::Verdict;
 use crate::cluster::{InMemory, Interruption};
+use crate::diagram::DrawingSource;
 use crate::experiment::{
     self, OnFinding, OutputForm, Script, ScriptOutcome, SnapshotOutput, Statement, TABLE, Transcript, check,
-    own_program, run_script,
+    own_program, run_script_with_promises,
 };
+use crate::explore::{FirstFlaw, Flaw, SchedulePlan, ServerInvariant};
 use crate::golden::TakenSnapshots;
 use crate::library::Outcome;
 use crate::protocol::Protocol;
@@ -47,21 +51,50 @@ pub struct Options {
 /// assert!(outcome.reported.contains("did you mean `heal`?"));
 /// ```
 pub fn run(script: &str, options: &Options) -> Outcome {
-    run_observed(script, options, None)
+    let (script, options) = (script.to_owned(), options.clone());
+    ScriptRun { script, options, invariants: Vec::new(), plan: SchedulePlan::usual() }.outcome()
 }
 
-/// Runs a script as [`run`] does, with an additional observer.
-pub fn run_observed(script: &str, options: &Options, observer: Option<Box<dyn Observer>>) -> Outcome {
-    let name = if options.name.is_empty() { NAME } else { &options.name };
-    match read(name, script, options.protocol) {
-        Ok(script) => carried_out(&script, options, observer),
-        Err(mistakes) => Outcome {
-            verdict: Verdict::Mistake,
-            printed: String::new(),
-            transcript: String::new(),
-            snapshots: BTreeMap::new(),
-            reported: format!("{mistakes}\n"),
-        },
+/// All that decides what a run does.
+pub(super) struct ScriptRun {
+    pub script: String,
+    pub options: Options,
+    pub invariants: Vec<ServerInvariant>,
+    pub plan: SchedulePlan,
+}
+
+impl ScriptRun {
+    /// Executes the run, and returns an outcome that can draw it.
+    pub fn outcome(self) -> Outcome {
+        let broken = FirstFlaw::default();
+        let mut outcome = self.execute(&broken, None);
+        if let Some(Flaw { text, .. }) = broken.take() {
+            outcome.verdict = outcome.verdict.max(Verdict::Failed);
+            outcome.reported = format!("failed: {text}\n{}", outcome.reported);
+        }
+        let first = xxh3_64(outcome.transcript.as_bytes());
+        Outcome { source: self.into_source(move |second| xxh3_64(second.as_bytes()) == first), ..outcome }
+    }
+
+    /// Returns the name of the script in reports.
+    pub fn name(&self) -> &str {
+        if self.options.name.is_empty() { NAME } else { &self.options.name }
+    }
+
+    /// Executes the run. `broken` gets the first invariant that does not hold, of which the outcome says nothing.
+    pub fn execute(&self, broken: &FirstFlaw, observer: Option<Box<dyn Observer>>) -> Outcome {
+        let observers = ServerInvariant::watch(&self.invariants, broken).into_iter().chain(observer);
+        match read(self.name(), &self.script, self.options.protocol) {
+            Ok(script) => carried_out(&script, self, observers),
+            Err(mistakes) => Outcome {
+                verdict: Verdict::Mistake,
+                printed: String::new(),
+                transcript: String::new(),
+                snapshots: BTreeMap::new(),
+                reported: format!("{mistakes}\n"),
+                source: DrawingSource::default(),
+            },
+        }
     }
 }
 
@@ -81,7 +114,7 @@ fn starts_a_process(statement: &Statement) -> Diagnostic {
         .help("remove it, or carry the script out with `master`")
 }
 
-fn carried_out(script: &Script, options: &Options, observer: Option<Box<dyn Observer>>) -> Outcome {
+fn carried_out(script: &Script, run: &ScriptRun, observers: impl Iterator<Item = Box<dyn Observer>>) -> Outcome {
     let (printed, transcript, reported) = (Memory::default(), Memory::default(), Memory::default());
     let sink = |name: &str, memory: &Memory| Sink::new(name, memory.clone());
     let taken = TakenSnapshots::default();
@@ -92,11 +125,11 @@ fn carried_out(script: &Script, options: &Options, observer: Option<Box<dyn Obse
     let err = sink("standard error", &reported);
     // Writing to memory cannot fail.
     let _ = script.warnings.lines(&script.source_name).try_for_each(|warning| err.line(warning));
-    let ScriptOutcome { verdict, .. } = run_script(
+    let ScriptOutcome { verdict, .. } = run_script_with_promises(
         script,
         experiment::RunOptions {
-            seed: options.seed,
-            protocol: options.protocol,
+            seed: run.options.seed,
+            protocol: run.options.protocol,
             form: OutputForm::Plain,
             snapshots: SnapshotOutput::Printed,
             on_finding: OnFinding::Continue,
@@ -105,7 +138,8 @@ fn carried_out(script: &Script, options: &Options, observer: Option<Box<dyn Obse
             out: sink("standard output", &printed),
             err,
         },
-        readers.into_iter().chain(observer),
+        readers.into_iter().chain(observers),
+        run.plan.promises(),
     );
     Outcome {
         verdict,
@@ -113,5 +147,6 @@ fn carried_out(script: &Script, options: &Options, observer: Option<Box<dyn Obse
         transcript: transcript.text(),
         snapshots: taken.texts(),
         reported: reported.text(),
+        source: DrawingSource::default(),
     }
 }

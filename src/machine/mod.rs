@@ -123,8 +123,8 @@ pub trait Machine {
     /// this is after every step.
     fn flush(&mut self, _outputs: &mut Outputs) {}
 
-    /// Returns what has changed since the last call, after each step. By default this is nothing: transcripts then have
-    /// no `=` lines, and `stabilize`, which compares digests, never finds that servers agree.
+    /// Returns what has changed since the last call, after each step. Every field is optional, and by default there is
+    /// none. `stabilize` compares the digests of servers, so it needs one from each, also after [`Input::Start`].
     fn take_changes(&mut self) -> StateChange {
         StateChange::default()
     }

@@ -56,10 +56,8 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, Failure> {
         }
     };
     warn_of_useless(arguments, &explored);
-    // The flaw contains the message of a server that panics, so nothing has to be printed at the panic.
-    std::panic::set_hook(Box::new(|_| {}));
     let report = explored.search(arguments, &interruption);
-    drop((std::panic::take_hook(), removal, orphans));
+    drop((removal, orphans));
     let report = report?;
     print_report(&report, arguments.format)?;
     if report.schedules == 0 && interruption.early_end().is_some() && !interruption.happened() {

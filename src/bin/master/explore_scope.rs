@@ -34,10 +34,8 @@ pub fn explore_scope(scope: Scope, arguments: &ExploreArguments) -> Result<Verdi
     let report = |ScopeProgress { schedules, states, .. }| {
         progress.update(|_| vec![format!("so far: {states} states"), format!("{schedules} schedules")]);
     };
-    // The flaw contains the message of a server that panics, so nothing has to be printed at the panic.
-    std::panic::set_hook(Box::new(|_| {}));
     let outcome = search_scope(&ScopeSearch { scope, subject, jobs, report: &report });
-    drop((std::panic::take_hook(), progress));
+    drop(progress);
     let found = match &outcome.end {
         ScopeEnd::Fails(found) => Some(saved(found, servers, &arguments.out)?),
         ScopeEnd::Holds | ScopeEnd::Incomplete(_) => None,

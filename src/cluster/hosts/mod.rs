@@ -313,6 +313,11 @@ pub trait Spawner {
         fill_in(word, server)
     }
 
+    /// Returns the protocol that a trace means by this name.
+    fn protocol_named(&self, name: &str) -> Option<&'static Protocol> {
+        Protocol::named(name)
+    }
+
     /// Returns the place of a node's files. It is asked for once, and stays the same when the node starts again.
     fn files(&mut self, name: NodeName) -> NodeFiles;
 

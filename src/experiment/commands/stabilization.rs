@@ -58,9 +58,22 @@ pub fn stabilize(experiment: &mut Experiment) -> Result<(), RunError> {
     let limit = limits::stabilize_limit(experiment.settings.largest_delay());
     let Stabilized { components, difference } = let_servers_agree(experiment, limit)?;
     if let Some(difference) = difference {
-        experiment.report_finding(&format!("stabilize did not converge within {limit}: {difference}"))?;
+        let mut text = format!("stabilize did not converge within {limit}: {difference}");
+        let mut servers = components.iter().flat_map(Component::servers);
+        if experiment.settings.has_own_machine() && servers.any(|server| experiment.cluster.digest(server).is_none()) {
+            text.push_str(&format!("\n  a server tells what it holds {}", how_to_report_digest(experiment)));
+        }
+        experiment.report_finding(&text)?;
     }
     end_rounds(experiment, &components)
+}
+
+/// Returns how a server reports its digest, as the end of a sentence.
+pub fn how_to_report_digest(experiment: &Experiment) -> &'static str {
+    match experiment.settings.has_own_machine() {
+        true => "by a `digest` in `Machine::take_changes`, also when it starts (docs/library.md)",
+        false => "by a `digest` in its `done` (docs/node-protocol.md)",
+    }
 }
 
 /// The result of [`let_servers_agree`].
@@ -216,6 +229,11 @@ fn is_learner(server: NodeName, cluster: &SimulatedCluster) -> bool {
     cluster.reported_status(server).role == Some(ServerRole::Learner)
 }
 
+/// Returns whether a server reports that something waits to be decided. Servers of the user's need not report that.
+fn has_queue(server: NodeName, cluster: &SimulatedCluster) -> bool {
+    cluster.reported_status(server).queued.is_some_and(|queued| queued > 0)
+}
+
 /// Returns which servers differ, or still have something to decide.
 fn describe_unsettled(components: &[Component], cluster: &SimulatedCluster) -> String {
     let difference = describe_difference(components, cluster);
@@ -223,7 +241,7 @@ fn describe_unsettled(components: &[Component], cluster: &SimulatedCluster) -> S
         return difference;
     }
     let servers = components.iter().flat_map(|component| &component.servers).map(|place| place.server);
-    let waiting = servers.filter(|server| cluster.reported_status(*server).queued != Some(0));
+    let waiting = servers.filter(|server| has_queue(*server, cluster));
     let waiting: Vec<_> = waiting.map(|server| server.to_string()).collect();
     format!("something waits to be decided at {}", waiting.join(", "))
 }
@@ -264,8 +282,7 @@ impl Component {
 
     /// Returns whether all servers agree, with nothing left to decide.
     fn is_settled(&self, cluster: &SimulatedCluster) -> bool {
-        let is_done = |place: &TreePlace| cluster.reported_status(place.server).queued == Some(0);
-        self.agrees(cluster) && self.servers.iter().all(is_done)
+        self.agrees(cluster) && !self.servers.iter().any(|place| has_queue(place.server, cluster))
     }
 }
 

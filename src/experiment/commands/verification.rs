@@ -131,7 +131,7 @@ const CHECKS: [RunCheck; 10] = [
         judge: availability::judge_availability,
     },
     RunCheck {
-        name: "converged",
+        name: recovery::CONVERGED,
         summary: "after `stabilize` connected servers hold the same, and under gossip the newest write of each key",
         is_promised: |_| true,
         needs_disks: true,
@@ -240,7 +240,9 @@ impl RunCheck {
 fn judge_promises(experiment: &mut Experiment, evidence: &Evidence) -> Result<(), RunError> {
     let program = experiment.settings.server_program.clone();
     let mut verdicts = Vec::new();
-    for check in CHECKS.iter().filter(|check| (check.is_promised)(&program)) {
+    let promises = experiment.settings.promises.clone();
+    let is_promised = |check: &&RunCheck| promises.get(check.name).copied().unwrap_or((check.is_promised)(&program));
+    for check in CHECKS.iter().filter(is_promised) {
         let judged = check.judge(experiment, evidence)?;
         if let Some(verdict) = judged.verdict {
             tell(experiment, check.name, &judged)?;

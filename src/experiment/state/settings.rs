@@ -1,6 +1,6 @@
 //! The settings of a run: its seed, its protocols, and how nodes are started.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::base::{NodeName, Span, limits};
 use crate::cluster::ServerProgram;
@@ -28,6 +28,8 @@ pub struct Settings {
     pub clients: BTreeSet<NodeName>,
     /// Whether a command will judge the run, so that evidence must be collected from the beginning.
     pub wants_evidence: bool,
+    /// The checks that a user of the library has added to `verify all` (`true`) or taken from it, by name.
+    pub promises: BTreeMap<&'static str, bool>,
     /// The largest delay of a link that any command sets: timeouts must allow for it from the beginning.
     pub largest_link_delay: Span,
     /// The longest time that a sync takes once a command has slowed the disk.
@@ -48,6 +50,7 @@ impl Settings {
             members: BTreeSet::new(),
             clients: BTreeSet::new(),
             wants_evidence: false,
+            promises: BTreeMap::new(),
             largest_link_delay: limits::DEFAULT_DELAY,
             largest_disk_delay: Span(0),
         }
@@ -59,6 +62,11 @@ impl Settings {
             self.server_program = ServerProgram::Protocol(first);
             self.protocols = listed.to_vec();
         }
+    }
+
+    /// Returns whether servers run a machine of a user of the library, which `master` cannot run.
+    pub fn has_own_machine(&self) -> bool {
+        matches!(self.server_program, ServerProgram::Protocol(protocol) if Protocol::named(protocol.name).is_none())
     }
 
     /// Returns the largest known delay of a message. It includes the delay of a sync, because a server may have to sync

@@ -179,11 +179,15 @@ impl ScopeOutcome {
     /// Returns the number of schedules, if all of them hold.
     ///
     /// # Panics
-    /// If a schedule fails, or if schedules were left out. The message has the script or the reason.
+    /// If a schedule fails, or if schedules were left out. The message has the reason, or the script and the
+    /// path of its [page](crate::Drawing::save_page).
     #[track_caller]
     pub fn assert_holds(&self) -> u64 {
-        assert!(self.end == ScopeEnd::Holds, "{self}");
-        self.progress.schedules
+        match &self.end {
+            ScopeEnd::Holds => self.progress.schedules,
+            ScopeEnd::Fails(found) => panic!("{self}{}", found.drawing().leave_page()),
+            ScopeEnd::Incomplete(_) => panic!("{self}"),
+        }
     }
 
     /// Returns the scope and what is known of it, in lines.

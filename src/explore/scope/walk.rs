@@ -49,7 +49,7 @@ pub fn search_scope(search: &ScopeSearch<'_>) -> ScopeOutcome {
         Err(Halt::Incomplete(reason)) => ScopeEnd::Incomplete(reason),
         Err(Halt::Failed((_, flaw))) if flaw.kind == Verdict::Mistake.name() => ScopeEnd::Incomplete(flaw.text),
         Err(Halt::Failed((script, flaw))) => {
-            let found = FailingSchedule { seed: 1, script, flaw, is_by_the_wall: false };
+            let found = FailingSchedule::new(1, script, flaw);
             let subject = search.subject;
             let is_over = || subject.interruption.early_end().is_some();
             let run = |script: &str| if is_over() { None } else { subject.run(script) };

@@ -24,8 +24,20 @@ pub(super) fn judge_history(experiment: &mut Experiment, evidence: &Evidence, gu
     let must_end = || experiment.cluster.must_end();
     let question = Question { guarantee, ..Question::default() };
     let judged = judge(&operations, &question, &Budget::until(&must_end));
-    let HistoryVerdict { verdict, text, problems } = judged.expect("all of these are operations on keys");
+    let HistoryVerdict { verdict, mut text, mut problems } = judged.expect("all of these are operations on keys");
+    if experiment.settings.has_own_machine() {
+        problems.iter_mut().map(|problem| &mut problem.text).chain([&mut text]).for_each(offer_drawing);
+    }
     RunVerdict { verdict: Some(verdict), text, problems }
+}
+
+/// Replaces the offer of `master show`, which would run the script on other servers.
+fn offer_drawing(text: &mut String) {
+    let replaced = |line: &str| match line.split_once("what led to it: master show") {
+        Some((margin, _)) if margin.trim().is_empty() => format!("{margin}what led to it: `.drawing().why()`"),
+        Some(_) | None => line.to_owned(),
+    };
+    *text = text.lines().map(replaced).collect::<Vec<_>>().join("\n");
 }
 
 pub(super) fn judge_clients(experiment: &mut Experiment, evidence: &Evidence) -> Result<RunVerdict, RunError> {

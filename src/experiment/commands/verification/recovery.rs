@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use crate::base::{NodeKind, NodeName, Span, Time, counted, limits};
 use crate::cluster::{RunError, ServerProgram, SimulatedCluster};
 use crate::experiment::commands::operations::{await_answer_until, submit, value_in_words};
-use crate::experiment::commands::stabilization::{Component, Stabilized, end_rounds, let_servers_agree};
+use crate::experiment::commands::stabilization::{
+    Component, Stabilized, end_rounds, how_to_report_digest, let_servers_agree,
+};
 use crate::experiment::commands::verification::RunVerdict;
 use crate::experiment::execution::{restore_connections, settle};
 use crate::experiment::inspection::{Inspected, inspect, quoted};
@@ -18,6 +20,9 @@ use crate::store::{Operation, Value};
 use crate::trace::Problem;
 use crate::wire::{Completion, ErrorCode, Stamp};
 
+/// The name of the check that servers come to hold the same.
+pub(super) const CONVERGED: &str = "converged";
+
 /// Returns whether any server reports a digest of its state. Programs of the user's need not report one.
 fn are_comparable(experiment: &Experiment) -> bool {
     experiment.servers.iter().any(|server| experiment.cluster.digest(*server).is_some())
@@ -25,8 +30,7 @@ fn are_comparable(experiment: &Experiment) -> bool {
 
 pub(super) fn judge_convergence(experiment: &mut Experiment, evidence: &Evidence) -> Result<RunVerdict, RunError> {
     if !are_comparable(experiment) {
-        let text = "no server tells what it holds, by a `digest` in its `done` (docs/node-protocol.md)";
-        return Ok(RunVerdict::nothing(text));
+        return Ok(RunVerdict::nothing(format!("no server tells what it holds, {}", how_to_report_digest(experiment))));
     }
     let limit = limits::stabilize_limit(experiment.settings.largest_delay());
     let begin = experiment.cluster.now();
@@ -160,7 +164,9 @@ pub(super) fn judge_progress(experiment: &mut Experiment, evidence: &Evidence) -
     let limit = limit_of_elections(experiment);
     let begin = experiment.cluster.now();
     lift_faults(experiment)?;
-    if are_comparable(experiment) {
+    // This wait would demand again what the user has switched off.
+    let may_differ = experiment.settings.promises.get(CONVERGED) == Some(&false);
+    if are_comparable(experiment) && !may_differ {
         let Stabilized { components, difference } = let_servers_agree(experiment, limit)?;
         end_rounds(experiment, &components)?;
         if let Some(difference) = difference {

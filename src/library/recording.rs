@@ -1,0 +1,94 @@
+//! Executes a run again with a trace, and draws it.
+
+use std::io::{self, Write};
+
+use crate::base::{NodeName, SystemError, Verdict};
+use crate::cluster::{Host, InMemory, Interruption, NodeFiles, NodeStart, Spawner};
+use crate::diagram::{Diagram, Drawing, DrawingSource, read_diagram, read_states};
+use crate::explore::{FirstFlaw, catch_quietly};
+use crate::library::script::ScriptRun;
+use crate::protocol::Protocol;
+use crate::trace::{Memory, Sink, TraceLines};
+
+/// The length of a trace from which on further events are left out. A failing test must not run out of memory.
+const MOST_TRACE_BYTES: usize = 32 * 1024 * 1024;
+
+impl ScriptRun {
+    /// Returns the source of this run's drawing. `is_same` tells by the transcript of the second execution whether that
+    /// has repeated the first.
+    pub(super) fn into_source(self, is_same: impl Fn(&str) -> bool + Send + Sync + 'static) -> DrawingSource {
+        DrawingSource::new(move || Drawing::new(self.name(), self.diagram(&is_same)))
+    }
+
+    fn diagram(&self, is_same: &dyn Fn(&str) -> bool) -> Diagram {
+        let (trace, broken) = (Memory::default(), FirstFlaw::default());
+        let lines = TraceLines::new(Sink::new("memory", BoundedTrace(trace.clone()))).expect("memory takes everything");
+        let outcome = catch_quietly(|| self.execute(&broken, Some(Box::new(lines))));
+        let trace = trace.text();
+        let mut diagram = read_diagram(trace.as_bytes())
+            .unwrap_or_else(|error| Diagram { missing: Some(error.to_string()), ..Diagram::default() });
+        if let Some((at, flaw)) = broken.time().zip(broken.take()) {
+            diagram.add_finding(at, &flaw.text);
+        }
+        match &outcome {
+            Err(panic) => diagram.add_finding(diagram.end, &format!("a server panics: {panic}")),
+            Ok(outcome) if !is_same(&outcome.transcript) => {
+                let text = "the run was executed again to be drawn, and went otherwise: a server is not deterministic";
+                (diagram.failed_test, diagram.missing) = (Some(text.to_owned()), Some(text.to_owned()));
+            }
+            // The trace lacks the reason if the script has a mistake, or if the run is too long.
+            Ok(outcome) if outcome.verdict > Verdict::Undecided => {
+                let reason = outcome.reported.lines().find(|line| !line.starts_with("warning"));
+                diagram.failed_test = reason.map(str::to_owned);
+            }
+            Ok(_) => {}
+        }
+        self.add_states(&mut diagram, &trace);
+        diagram
+    }
+
+    /// Adds what the servers held after each step, by replaying the trace.
+    fn add_states(&self, diagram: &mut Diagram, trace: &str) {
+        let mut nodes = ReplayedInMemory(self.options.protocol);
+        let stop = match catch_quietly(|| read_states(trace.as_bytes(), &mut nodes, &Interruption::default())) {
+            Ok((states, stop)) => {
+                diagram.states = states;
+                stop.map(|stop| stop.to_string())
+            }
+            Err(panic) => Some(format!("a server panics: {panic}")),
+        };
+        if let Some(stop) = stop {
+            diagram.missing.get_or_insert(format!("what servers held is not known to the end: {stop}"));
+        }
+    }
+}
+
+/// A trace in memory that drops all lines behind [`MOST_TRACE_BYTES`]. Each write is a whole line.
+struct BoundedTrace(Memory);
+
+impl Write for BoundedTrace {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        if self.0.length() < MOST_TRACE_BYTES { self.0.write(line) } else { Ok(line.len()) }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Starts nodes in memory, with the protocol of the run if it has one: a trace has only the name of a user's protocol.
+struct ReplayedInMemory(Option<&'static Protocol>);
+
+impl Spawner for ReplayedInMemory {
+    fn protocol_named(&self, name: &str) -> Option<&'static Protocol> {
+        self.0.or_else(|| Protocol::named(name))
+    }
+
+    fn files(&mut self, name: NodeName) -> NodeFiles {
+        InMemory.files(name)
+    }
+
+    fn spawn(&mut self, node: NodeStart<'_>) -> Result<Box<dyn Host>, SystemError> {
+        InMemory.spawn(node)
+    }
+}
