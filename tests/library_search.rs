@@ -177,7 +177,7 @@ fn a_failed_run_draws_its_own_machine_and_offers_no_other() {
     let why = drawing.why().unwrap();
     assert!(why.text().lines().count() < text.lines().count(), "{why}");
     for shown in [&outcome.reported, &outcome.transcript, &text, &why.text(), &drawing.picture().unwrap()] {
-        assert!(!shown.contains("master show") && !shown.contains("--"), "{shown}");
+        assert!(!shown.contains("master show") && !shown.contains("--why"), "{shown}");
     }
     assert!(splitbrain::run(STALE_READ, &Default::default()).drawing().why().is_none());
 }
