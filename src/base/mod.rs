@@ -44,7 +44,7 @@ pub use clock_rate::ClockRate;
 #[doc(hidden)]
 pub use dice::Dice;
 pub use draw::Draw;
-pub use identity::{Incarnation, NodeKind, NodeName};
+pub use identity::{Incarnation, NodeKind, NodeName, NotANodeName};
 #[doc(hidden)]
 pub use node_map::NodeMap;
 #[doc(hidden)]
@@ -55,5 +55,5 @@ pub use outside::OutsideService;
 pub use shard::{Shard, ShardError};
 #[doc(hidden)]
 pub use text::{beginning, counted, decimal, is_printable, parse_decimal, shell_word, whole_number};
-pub use time::{Span, Time};
+pub use time::{NotASpan, Span, Time};
 pub use verdict::{SystemError, Verdict};

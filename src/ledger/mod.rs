@@ -22,12 +22,12 @@ pub mod nonce;
 #[doc(hidden)]
 pub mod record;
 
-pub use block::{Block, BlockRecord, RequestId};
+pub use block::{Block, BlockRecord, Checked, RequestId};
 #[doc(hidden)]
 pub use chain::Chain;
 pub use chain::{ChainError, Proof};
 #[doc(hidden)]
 pub use digest::ChainDigest;
-pub use hash::Hash;
+pub use hash::{Hash, NotAHash};
 pub use nonce::Nonce;
 pub use record::{EntryRecord, RequestRecord, Under};

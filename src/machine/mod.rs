@@ -15,7 +15,8 @@ mod outputs;
 mod payload;
 
 #[doc(hidden)]
-pub use any::{AnyInput, AnyMachine, InputError, Program};
+pub use any::Program;
+pub use any::{AnyInput, AnyMachine, InputError};
 pub use outputs::{Output, Outputs};
 pub use payload::{DecodeError, Message, Packet, Payload, SessionResponse, TextBody};
 

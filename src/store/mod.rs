@@ -13,7 +13,8 @@ mod written_values;
 pub use digest::StoreDigest;
 #[doc(hidden)]
 pub use literal::Literal;
+pub use literal::{LiteralError, LocatedLiteralError};
 pub use operation::Operation;
-pub use value::Value;
+pub use value::{Canonical, Value};
 #[doc(hidden)]
 pub use written_values::WrittenValues;

@@ -23,6 +23,7 @@ pub mod stamp;
 pub mod state;
 
 pub use control::Completion;
+pub use disk::DiskSpace;
 pub use error::{ErrorBody, ErrorCode};
 pub use request::{Request, Response};
 pub use stamp::Stamp;
