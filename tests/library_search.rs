@@ -144,7 +144,7 @@ fn a_check_fails_schedules_only_while_it_is_switched_on() {
     let script = "cluster servers=2 clients=1\nput c1 x 1\nverify all\n";
     assert_eq!(open.clone().with_consensus().run(script).verdict, Verdict::Failed);
     open.with_consensus().without_checks(&[Converged]).run(script).assert_passed();
-    assert!(silent.clone().run(script).printed.contains("progress: holds"));
+    assert!(silent.run(script).printed.contains("progress: holds"));
     assert!(!silent.without_checks(&[Progress]).run(script).printed.contains("progress"));
 }
 
