@@ -3,6 +3,7 @@
 use crate::base::{Span, SystemError};
 use crate::cluster::{InMemory, Interruption, Processes};
 use crate::experiment::OnFinding;
+use crate::explore::plan::SchedulePlan;
 use crate::explore::program::{ProgramSchedule, replay_prefix};
 use crate::explore::run::{Flaw, KIND_NODE_FAULT, KIND_PANIC, RunConfig, ScheduleOutcome, ServersUnderTest};
 use crate::trace::TraceHash;
@@ -76,6 +77,12 @@ impl ProgramRunner {
 
     fn next_run(&mut self) -> Result<RunConfig<'_>, SystemError> {
         let spawner = Box::new(self.processes.for_next_run()?);
-        Ok(RunConfig { protocol: None, on_finding: OnFinding::Continue, spawner, interruption: &self.interruption })
+        Ok(RunConfig {
+            protocol: None,
+            plan: SchedulePlan::whole(),
+            on_finding: OnFinding::Continue,
+            spawner,
+            interruption: &self.interruption,
+        })
     }
 }

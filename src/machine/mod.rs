@@ -15,7 +15,8 @@ mod outputs;
 mod payload;
 
 #[doc(hidden)]
-pub use any::{AnyInput, AnyMachine, InputError, Program};
+pub use any::Program;
+pub use any::{AnyInput, AnyMachine, InputError};
 pub use outputs::{Output, Outputs};
 pub use payload::{DecodeError, Message, Packet, Payload, SessionResponse, TextBody};
 
@@ -123,8 +124,8 @@ pub trait Machine {
     /// this is after every step.
     fn flush(&mut self, _outputs: &mut Outputs) {}
 
-    /// Returns what has changed since the last call, after each step. By default this is nothing: transcripts then have
-    /// no `=` lines, and `stabilize`, which compares digests, never finds that servers agree.
+    /// Returns what has changed since the last call, after each step. Every field is optional, and by default there is
+    /// none. `stabilize` compares the digests of servers, so it needs one from each, also after [`Input::Start`].
     fn take_changes(&mut self) -> StateChange {
         StateChange::default()
     }

@@ -47,7 +47,9 @@ mod shell;
 pub mod signals;
 mod step;
 
-pub use addresses::{FIRST_RELAY, is_relay, address_of, behind, in_family, ipv6_of, is_stand_in, recipient, stand_in_for};
+pub use addresses::{
+    FIRST_RELAY, address_of, behind, in_family, ipv6_of, is_relay, is_stand_in, recipient, stand_in_for,
+};
 pub use command::{SMALL_ALLOCATOR, TURN_SECONDS, name_this_process, node_command};
 #[cfg(feature = "programs")]
 pub use descriptors::{receive_descriptors, send_descriptors};
