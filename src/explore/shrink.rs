@@ -7,6 +7,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+#[cfg(feature = "programs")]
 use crate::base::Span;
 use crate::cluster::Interruption;
 #[cfg(feature = "programs")]

@@ -129,6 +129,7 @@ mod tests {
 
     use super::*;
     use crate::base::Time;
+    use crate::trace::{EventHeader, Observer as _, ScriptEvent};
 
     /// Returns two snapshots, taken on lines 7 and 8.
     fn snapshots(texts: [&str; 2]) -> TakenSnapshots {
