@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures splitbrain beside etcd: three servers each on loopback, their data on one disk, every write synced, the same load
-# generator for both (benches/peers, binary load). Prints medians and ratios as Markdown, and the rate of fdatasync.
+# generator for both (benches/peers, example load). Prints medians and ratios as Markdown, and the rate of fdatasync.
 #
 # Every cell (system, workload, number of clients) has new servers with empty folders, and the systems take turns within a
 # round. Servers and data are gone when the script ends, however it ends: a trap ends them, and if the script itself is
@@ -93,11 +93,11 @@ trap 'exit 129' HUP
 
 if [[ -z $built ]]; then
   export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$root/target}"
-  cargo build --quiet --release --manifest-path "$root/benches/peers/Cargo.toml" --features load --bin load
+  cargo build --quiet --release --manifest-path "$root/benches/peers/Cargo.toml" --features load --example load
   cargo build --quiet --profile bench --manifest-path "$root/Cargo.toml" --bin server
   built="$CARGO_TARGET_DIR/release"
 fi
-load="$built/load" server="$built/server"
+load="$built/examples/load" server="$built/server"
 folder=$(mktemp -d "$data/etcd-bench.XXXXXX")
 figures="${figures:-$folder/figures}"
 : >"$figures"

@@ -1,4 +1,4 @@
-//! Compares splitbrain with other crates that replicate a log: `cargo run --release --manifest-path
+//! Compares splitbrain with other crates that replicate a log: `cargo run --release --example peers --manifest-path
 //! benches/peers/Cargo.toml`.
 //!
 //! `benches/replication/measure.rs` defines the measurement, and the benchmark of splitbrain's own replicas uses it

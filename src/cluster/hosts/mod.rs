@@ -15,7 +15,7 @@
 //!   `hash_seed.rs` draws the seed of Python's `hash()`.
 //! - `pipes.rs` exchanges lines with a process, and `node_line.rs` parses them. The master trusts no line of a node.
 //! - `idle.rs` keeps processes for the next run. `processors.rs` chooses the processors on which they work.
-//! - `watchdog.rs` ends a step that takes too long, `wall_limit.rs` a run that does, and `interruption.rs` one that
+//! - `watchdog.rs` ends a step that takes too long, `wall_limit.rs` a run that does, and `interruption` one that
 //!   gets a signal. `cancellation.rs` ends one command of the prompt, and `waits.rs` tells the user what takes long.
 //!   `activity.rs` finds out whether a silent program computes.
 //!   `removal.rs` removes the temporary folder even if the master is killed.

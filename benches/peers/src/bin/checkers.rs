@@ -1,4 +1,4 @@
-//! Compares the checker of splitbrain with another crate that judges histories: `cargo run --release --bin checkers`.
+//! Compares the checker of splitbrain with another crate that judges histories: `cargo run --release --example checkers`.
 //!
 //! The histories are those of `benches/linearizability`, with fewer operations. stateright tries all orders of
 //! overlapping operations and remembers none of them. So each history is judged in a process of its own, which is ended

@@ -1,5 +1,5 @@
 //! Compares splitbrain with other crates that simulate hosts and the network between them: `RUSTFLAGS='--cfg madsim'
-//! cargo run --release --features simulators --bin simulators`.
+//! cargo run --release --features simulators --example simulators`.
 //!
 //! There are three hosts. The first sends requests to the two others in turn, and each is answered. A message has 8
 //! bytes and takes 1 ms of virtual time, and none is lost. Each simulator runs in one thread, and only the processor

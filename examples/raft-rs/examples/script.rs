@@ -1,4 +1,4 @@
-//! Carries out a script on servers of raft-rs: `cargo run -- tests/scripts/a-leader-that-crashes-is-replaced.txt`.
+//! Carries out a script on servers of raft-rs: `cargo run --example script -- tests/scripts/a-leader-that-crashes-is-replaced.txt`.
 
 use std::process::ExitCode;
 
