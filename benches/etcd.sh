@@ -95,9 +95,11 @@ if [[ -z $built ]]; then
   export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$root/target}"
   cargo build --quiet --release --manifest-path "$root/benches/peers/Cargo.toml" --features load --example load
   cargo build --quiet --profile bench --manifest-path "$root/Cargo.toml" --bin server
-  built="$CARGO_TARGET_DIR/release"
+  built="$CARGO_TARGET_DIR/release" load="$CARGO_TARGET_DIR/release/examples/load"
+else
+  load="$built/load"
 fi
-load="$built/examples/load" server="$built/server"
+server="$built/server"
 folder=$(mktemp -d "$data/etcd-bench.XXXXXX")
 figures="${figures:-$folder/figures}"
 : >"$figures"
