@@ -95,6 +95,7 @@ const ENTRANCES: &[(&str, &[&str])] = &[
     (
         "time::Duration",
         &[
+            "bin/master/check_process.rs",
             "bin/master/common.rs",
             "bin/master/search_progress.rs",
             "cluster/hosts/interruption/signals.rs",

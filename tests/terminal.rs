@@ -16,7 +16,9 @@ const ERASE: &str = "\r\u{1b}[K";
 
 /// Starts a line of the shell on a terminal with so many columns. `$0` is `master`.
 fn on_a_terminal(columns: usize, folder: &Path, line: &str) -> Seen {
-    let mut shell = Command::new("sh");
+    // A shell that starts the tests in the background lets them inherit an ignored SIGINT.
+    let mut shell = Command::new("env");
+    shell.args(["--default-signal=INT", "sh"]);
     shell.args(["-c", &format!("stty cols {columns} rows 24; {line}"), env!("CARGO_BIN_EXE_master")]);
     Seen::start("xterm", shell.current_dir(folder).env("TMPDIR", folder))
 }

@@ -149,6 +149,10 @@ struct Evidence {
 fn judge_keys(all: &[CheckedOperation], model: ModelName, shown_by: Option<&str>, budget: &Budget<'_>) -> Evidence {
     let mut evidence = Evidence::default();
     for (key, places) in &by_key(all) {
+        // The verdict stands, and further keys would delay it beyond the limit.
+        if !evidence.violated.is_empty() && (budget.is_over)() {
+            break;
+        }
         let operations: Vec<_> = places.iter().map(|place| &all[*place]).collect();
         let name = key.map_or_else(|| "the history".to_owned(), |key| format!("key {key}"));
         let numbered = NumberedKey::of(&operations, model);
