@@ -25,30 +25,32 @@
 // Without the programs nobody calls the parts of shared modules that are there for them.
 #![cfg_attr(not(feature = "programs"), allow(dead_code))]
 
-pub mod base;
-pub mod ledger;
-pub mod machine;
-pub mod protocol;
-pub mod store;
-pub mod wire;
+#[doc(inline)]
+pub use splitbrain_core::{base, ledger, machine, protocol, store, wire};
+#[doc(hidden)]
+pub use splitbrain_core::{client, fault, node, trace};
+#[cfg(feature = "programs")]
+#[doc(hidden)]
+pub use splitbrain_realtime as realtime;
 
+#[cfg(feature = "programs")]
+#[doc(hidden)]
+pub mod by_hand;
 #[doc(hidden)]
 pub mod checker;
-#[doc(hidden)]
-pub mod client;
 #[doc(hidden)]
 pub mod cluster;
 #[cfg(feature = "programs")]
 #[doc(hidden)]
 pub mod console;
 #[doc(hidden)]
+pub mod container;
+#[doc(hidden)]
 pub mod diagram;
 #[doc(hidden)]
 pub mod experiment;
 #[doc(hidden)]
 pub mod explore;
-#[doc(hidden)]
-pub mod fault;
 #[doc(hidden)]
 pub mod gateway;
 #[cfg(feature = "programs")]
@@ -64,17 +66,10 @@ pub mod library;
 #[doc(hidden)]
 pub mod network;
 #[doc(hidden)]
-pub mod node;
-#[cfg(feature = "programs")]
-#[doc(hidden)]
-pub mod realtime;
-#[doc(hidden)]
 pub mod script;
 #[cfg(all(feature = "programs", target_arch = "x86_64"))]
 #[doc(hidden)]
 pub mod supervisor;
-#[doc(hidden)]
-pub mod trace;
 #[doc(hidden)]
 pub mod workload;
 

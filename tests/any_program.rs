@@ -48,6 +48,7 @@ fn folder() -> TempDir {
 
 #[test]
 fn the_page_shows_what_a_server_with_sockets_does() {
+    slow!();
     if !may_run(&["python3"]) {
         return;
     }
@@ -103,6 +104,7 @@ fn meets_every_fault(folder: &Path, service: &Service<'_>) {
 
 #[test]
 fn every_fault_reaches_a_server_with_sockets() {
+    slow!();
     if !may_run(&["python3"]) {
         return;
     }
@@ -202,6 +204,7 @@ fn packets_are_written_for_wireshark() {
 /// The counts do not depend on how the kernel divides data into packets, or on retransmissions.
 #[test]
 fn connections_are_counted_with_what_became_of_them() {
+    slow!();
     if !may_run(&["python3"]) {
         return;
     }
@@ -616,6 +619,7 @@ fn a_busy_program_opens_connections_without_delay() {
 /// Each fault shows in the answers that a client gets, and in how often it has to ask. They are the same in each run.
 #[test]
 fn every_fault_reaches_datagrams() {
+    slow!();
     if !may_run(&["python3"]) {
         return;
     }

@@ -1,8 +1,8 @@
 //! Checks rules about the whole source: which module may import which, no large import cycles between files, one
 //! meaning for each type name, and where time and randomness may enter.
 //!
-//! The tests read the text of the source. An import is any path that begins with `crate::`, `super::` or `self::` (in a
-//! binary `splitbrain::`), also inside a function. Comments are ignored. Paths that a macro generates are not seen.
+//! The tests read the text of the source. An import is any path that begins with `crate::`, `super::` or `self::` (or with
+//! the name of one of our packages), also inside a function. Comments are ignored. Paths that a macro generates are not seen.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -37,7 +37,9 @@ const MODULES: &[Module] = &[
     module("checker", 1, &["history", "trace"]),
     module("workload", 1, &["checker", "history", "trace"]),
     module("node", 2, &[]),
-    module("supervisor", 2, &["node"]),
+    module("container", 2, &[]),
+    module("supervisor", 2, &["container", "node"]),
+    module("realtime", 2, &["node"]),
     module("network", 2, &[]),
     module("cluster", 3, &[]),
     module("experiment", 4, &[]),
@@ -45,7 +47,7 @@ const MODULES: &[Module] = &[
     module("console", 5, &[]),
     module("explore", 5, &[]),
     module("golden", 5, &["console"]),
-    module("realtime", 5, &["console"]),
+    module("by_hand", 5, &["console"]),
     module("grade", 6, &[]),
     module("library", 6, &[]),
     module("bin", 7, &[]),
@@ -88,7 +90,7 @@ const ENTRANCES: &[(&str, &[&str])] = &[
             "cluster/hosts/pipes.rs",
             "cluster/hosts/waits.rs",
             "golden/wall_time.rs",
-            "node/removal.rs",
+            "container/removal.rs",
             "supervisor/watch.rs",
         ],
     ),
@@ -107,9 +109,9 @@ const ENTRANCES: &[(&str, &[&str])] = &[
             "cluster/hosts/watchdog.rs",
             "console/terminal.rs",
             "grade/job.rs",
-            "node/relay.rs",
-            "node/removal.rs",
-            "realtime/console/client.rs",
+            "container/relay.rs",
+            "container/removal.rs",
+            "by_hand/console/client.rs",
             "realtime/system.rs",
             "supervisor/watch.rs",
         ],
@@ -127,7 +129,7 @@ struct SourceFile {
 impl SourceFile {
     /// Returns the module that contains the file. `None` for `lib.rs`.
     fn module(&self) -> Option<&'static Module> {
-        let first = self.name.split(['/', '.']).next().unwrap();
+        let first = self.path().into_iter().next()?;
         MODULES.iter().find(|module| module.name == first)
     }
 
@@ -137,9 +139,10 @@ impl SourceFile {
         Self { name: self.name.clone(), lines: self.lines.iter().take_while(is_code).cloned().collect() }
     }
 
-    /// Returns the path of the file's module: `["cluster", "process"]`, and `["cluster"]` for `cluster/mod.rs`.
+    /// Returns the path of the file's module: `["cluster", "process"]`, and `["cluster"]` for `cluster/mod.rs`. The
+    /// packages are seen as the library exports them: `core/base` is `["base"]`.
     fn path(&self) -> Vec<String> {
-        let path = self.name.trim_end_matches(".rs").trim_end_matches("/mod");
+        let path = self.name.trim_start_matches("core/").trim_end_matches(".rs").trim_end_matches("/mod");
         path.split('/').filter(|part| *part != "lib").map(str::to_owned).collect()
     }
 
@@ -148,7 +151,7 @@ impl SourceFile {
         let root = if self.name.starts_with("bin/") { "splitbrain" } else { "crate" };
         let text = self.lines.join("\n");
         let mut found = Vec::new();
-        for start in [root, "super", "self"] {
+        for start in [root, "splitbrain_core", "super", "self"] {
             for (at, _) in text.match_indices(&format!("{start}::")) {
                 let before = &text[..at];
                 let is_word = before.ends_with(|letter: char| letter.is_alphanumeric() || "_:".contains(letter));
@@ -159,6 +162,7 @@ impl SourceFile {
                 let above = match start {
                     "super" => self.path()[..self.path().len().saturating_sub(1)].to_vec(),
                     "self" => self.path(),
+                    "crate" if self.name.starts_with("realtime/") => vec!["realtime".to_owned()],
                     _ => Vec::new(),
                 };
                 for path in expand(&text[at + start.len() + 2..]) {
@@ -252,7 +256,7 @@ fn imports_go_downward_only() {
         let Some(importer) = file.module() else { continue };
         for imported in file.imports().iter().filter_map(|path| path.first()) {
             // A binary may import a function or type from `lib.rs`, such as `splitbrain::run`, which is no module.
-            let is_item = importer.name == "bin" && !source().join(imported).exists();
+            let is_item = importer.name == "bin" && MODULES.iter().all(|module| module.name != imported);
             seen += 1;
             objections.extend(
                 objection(importer, imported).filter(|_| !is_item).map(|why| format!("src/{}: {why}", file.name)),
@@ -275,7 +279,7 @@ fn an_import_upward_is_objected_to() {
 #[test]
 fn every_file_belongs_to_a_module() {
     for file in source_files() {
-        assert!(file.name == "lib.rs" || file.module().is_some(), "src/{} is in no module of the list", file.name);
+        assert!(file.path().is_empty() || file.module().is_some(), "src/{} is in no module of the list", file.name);
     }
 }
 

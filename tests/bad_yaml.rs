@@ -122,6 +122,7 @@ cases! {
 /// that the time grows only with their length.
 #[test]
 fn hostile_documents_are_refused_or_read() {
+    slow!();
     let bomb: String =
         (0..40).map(|level| format!("a{level}: &a{level} [{}]\n", format!("*a{}, ", level - 1).repeat(9))).collect();
     let documents = [

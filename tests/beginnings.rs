@@ -8,6 +8,7 @@ use crate::binary::{Run, golden};
 /// Only s1 is at fault: s2 first listens for itself and then for all, and s3 needs longer than anyone waits for s1.
 #[test]
 fn a_server_that_listens_for_itself_only_is_reported_at_once() {
+    slow!();
     if !may_run(&["python3"]) {
         return;
     }

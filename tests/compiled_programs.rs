@@ -163,6 +163,7 @@ fn a_program_in_go_repeats() {
 
 #[test]
 fn a_program_in_java_repeats() {
+    slow!();
     if is_there("javac") {
         let folder = tempfile::tempdir().unwrap();
         let status = Command::new("javac").arg("-d").arg(folder.path()).arg("tests/maelstrom/Ids.java").status();
@@ -173,6 +174,7 @@ fn a_program_in_java_repeats() {
 
 #[test]
 fn a_bug_in_go_is_found_by_exploring_and_shows_in_every_run() {
+    slow!();
     if !is_there("go") {
         return;
     }

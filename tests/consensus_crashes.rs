@@ -147,6 +147,7 @@ fn whichever_output_a_server_crashes_at_nothing_acknowledged_is_lost() {
 
 #[test]
 fn whichever_output_all_servers_crash_at_nothing_acknowledged_is_lost() {
+    slow!();
     nothing_is_lost(Whose::Everybodys);
 }
 
@@ -160,8 +161,9 @@ fn the_whole_story_has_two_hundred_points_that_are_no_timers_and_no_heartbeats()
 
 #[test]
 fn what_is_said_before_its_sync_is_found_by_the_loop() {
+    slow!();
     for family in FAMILIES {
-        for (kind, protocol) in family.harmful.iter().step_by(one_of(4)) {
+        for (kind, protocol) in family.harmful {
             // The first scenario is long, and not made for a certain type of message. The others find the bug sooner.
             let mut verdicts = SCENARIOS.iter().rev().flat_map(|scenario| verdicts(Whose::Its, scenario, protocol, 1));
             let is_found = verdicts.any(|verdict| verdict.is_err_and(|finding| finding.is_harm()));
@@ -182,10 +184,10 @@ fn an_answer_before_its_sync_is_found_where_all_servers_crash() {
 
 #[test]
 fn what_may_be_said_before_its_sync_does_no_harm() {
+    slow!();
     for family in FAMILIES {
         for scenario in SCENARIOS {
-            loop_over(Whose::Its, scenario, family.harmless, one_of(7))
-                .unwrap_or_else(|objection| panic!("{objection}"));
+            loop_over(Whose::Its, scenario, family.harmless, 1).unwrap_or_else(|objection| panic!("{objection}"));
         }
     }
 }

@@ -10,8 +10,8 @@ use std::thread;
 use std::time::Duration;
 
 use splitbrain::base::NodeName;
+use splitbrain::by_hand::console::{ConsoleCommand, ConsoleInput, ConsoleReader, InputLines, OpenedInput};
 use splitbrain::experiment::ShownState;
-use splitbrain::realtime::console::{ConsoleCommand, ConsoleInput, ConsoleReader, InputLines, OpenedInput};
 
 use crate::pseudo_terminal::seen::Seen;
 

@@ -143,8 +143,9 @@ fn the_missed_bugs_are_found() {
 
 #[test]
 fn shortened_scripts_have_few_lines_and_pass_with_right_servers() {
+    slow!();
     let mut lengths = Vec::new();
-    let some = FOUND_BY.iter().skip(1).step_by(4 * one_of(5)).map(|(name, _)| *name);
+    let some = FOUND_BY.iter().skip(1).step_by(4).map(|(name, _)| *name);
     // The schedule that finds this bug is undecided with right servers.
     for name in some.chain(["network-misnames-senders"]) {
         let FailingSchedule { script, .. } = shortened_finding(name);
@@ -160,6 +161,7 @@ fn shortened_scripts_have_few_lines_and_pass_with_right_servers() {
 
 #[test]
 fn the_first_line_says_what_a_user_would_see() {
+    slow!();
     let names = [
         "raft-reads-alone",
         "raft-never-syncs",
@@ -173,7 +175,7 @@ fn the_first_line_says_what_a_user_would_see() {
 /// An empty run must not pass: every type of message that is sent often meets every fault, and checks do not look away.
 #[test]
 fn nothing_is_found_in_right_servers_though_much_is_tried() {
-    let last = SEEDS / one_of(5) as u64;
+    let last = SEEDS / one_of(10) as u64;
     for protocol in PROTOCOLS {
         let tally = std::sync::Mutex::new(Tally::default());
         let (found, _) = search(&Search {
@@ -229,11 +231,10 @@ impl Observer for Steps {
 /// The script is written while the schedule runs, and its waits end where the nemesis has seen something.
 #[test]
 fn the_script_of_a_schedule_repeats_its_steps() {
+    slow!();
     let (steps, interruption) = (Steps::default(), Interruption::default());
     let watch = |_: &FirstFlaw| Some(Box::new(steps.clone()) as Box<dyn Observer>);
-    for (protocol, seed) in
-        PROTOCOLS.iter().flat_map(|protocol| (1..=200 / one_of(8) as u64).map(move |seed| (protocol, seed)))
-    {
+    for (protocol, seed) in PROTOCOLS.iter().flat_map(|protocol| (1..=200).map(move |seed| (protocol, seed))) {
         let script = draw_schedule(seed, protocol, &interruption, &watch).script;
         let drawn = steps.0.take();
         assert_eq!(run_watched_schedule(&script, protocol, &interruption, &watch).flaw, None, "{script}");
@@ -280,6 +281,7 @@ fn clients_that_work_beside_servers_get_everything_in_its_order() {
 /// A process that is used again must see the same time and the same random numbers as a new one.
 #[test]
 fn a_process_that_can_begin_anew_goes_on_with_the_next_schedule() {
+    slow!();
     const SCHEDULES: usize = 16;
     for (interpreter, program) in [("python3", "begins_anew.py"), ("node", "begins_anew.js")] {
         if !is_there(interpreter) {
@@ -316,6 +318,7 @@ fn a_process_that_can_begin_anew_goes_on_with_the_next_schedule() {
 /// name already is not replaced.
 #[test]
 fn a_script_that_shows_the_bug_of_a_program_is_saved() {
+    slow!();
     if !is_there("python3") {
         return;
     }
@@ -355,6 +358,7 @@ fn a_script_that_shows_the_bug_of_a_program_is_saved() {
 /// By the wall clock a script may fail in one run and not in the next, so the report says how often it failed.
 #[test]
 fn it_is_said_how_often_a_script_fails_by_the_wall_clock() {
+    slow!();
     if !is_there("perl") {
         return;
     }
@@ -417,6 +421,7 @@ fn a_shard_without_seeds_has_nothing_to_say() {
 
 #[test]
 fn a_search_that_finds_nothing_says_what_it_has_tried_with_any_number_of_jobs() {
+    slow!();
     let explore = |more: &[&str]| {
         Run::start(&[&["explore", "--protocol", "gossip", "--seeds", "1..100"], more].concat(), "").end()
     };
@@ -428,7 +433,8 @@ fn a_search_that_finds_nothing_says_what_it_has_tried_with_any_number_of_jobs() 
 /// The mistake shows only after a restart, which `--faults network` leaves out.
 #[test]
 fn a_program_that_saves_nothing_is_found_and_one_that_saves_passes_the_script() {
-    if one_of(2) > 1 || !is_there("python3") {
+    slow!();
+    if !is_there("python3") {
         return;
     }
     let folder = tempfile::tempdir().expect("a folder");
@@ -457,6 +463,7 @@ fn a_program_that_saves_nothing_is_found_and_one_that_saves_passes_the_script() 
 /// and is soon shortened.
 #[test]
 fn an_interrupted_search_keeps_what_it_has_found() {
+    slow!();
     if !is_there("python3") {
         return;
     }

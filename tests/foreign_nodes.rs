@@ -15,7 +15,6 @@ use splitbrain::base::limits;
 use crate::binary::{self, golden};
 use crate::files::scripts;
 use crate::maelstrom::is_there;
-use crate::series::one_of;
 
 const SERVER: &str = env!("CARGO_BIN_EXE_server");
 
@@ -169,10 +168,11 @@ fn without_chains(script: &str, run_line: &str) -> String {
 
 #[test]
 fn the_python_server_of_the_documentation_prints_what_gossip_prints() {
+    slow!();
     if !is_there("python3") {
         return;
     }
-    let mut scripts: Vec<_> = scripts().into_iter().step_by(one_of(8)).collect();
+    let mut scripts = scripts();
     scripts.push(("UNMET_DEPENDENCY".into(), UNMET_DEPENDENCY.to_owned()));
     // Scripts for other protocols do not apply to this server.
     let chooses = |script: &String| script.lines().any(|line| !line.starts_with('#') && line.contains("protocol"));
@@ -250,6 +250,7 @@ const CRASH_POINTS: usize = 15;
 
 #[test]
 fn the_python_server_loses_nothing_that_it_acknowledged_wherever_it_crashes() {
+    slow!();
     if !is_there("python3") {
         return;
     }
@@ -829,6 +830,7 @@ fn a_process_that_a_node_leaves_behind_does_not_hold_up_the_end_of_the_run() {
 /// The test takes 5 s of wall time, which is the limit.
 #[test]
 fn a_node_that_stays_at_the_end_of_its_input_is_ended() {
+    slow!();
     let run = run(&(run_line(&["sh", "tests/nodes/stay.sh", SERVER]) + "joinServer 0\n"));
     run.assert(3, "s0: it did not leave within 5 s of the end of its input, and was ended by SIGTERM");
 }

@@ -4,7 +4,6 @@ use std::fs;
 
 use crate::any_program::may_run;
 use crate::binary::{Run, golden};
-use crate::series::one_of;
 
 const STORE: &str = "run \"python3 tests/sockets/store.py {data}/store\" gateway=redis\n";
 
@@ -78,7 +77,8 @@ fn faults_are_drawn_within_a_script_of_the_user() {
 /// A store that keeps nothing on its disk loses an acknowledged write with the power, and one that keeps it does not.
 #[test]
 fn a_store_that_forgets_is_found() {
-    if one_of(2) > 1 || !has_virtual_time() {
+    slow!();
+    if !has_virtual_time() {
         return;
     }
     let folder = tempfile::tempdir().expect("a folder");

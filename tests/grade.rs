@@ -120,6 +120,7 @@ impl Desk {
 
 #[test]
 fn each_mistake_costs_its_script_and_is_named() {
+    slow!();
     let cases = [
         ("right-with-threads", "18", "2 of 2", ""),
         ("never-retries", "45", "1 of 2", "was lost (cut), and nobody sent it again"),
@@ -138,7 +139,7 @@ fn each_mistake_costs_its_script_and_is_named() {
         ("indents-json", "1", "0 of 1", "n0 put out JSON over several lines"),
         ("no-program", "1", "0 of 1", "can't open file '/submission/server.py'"),
     ];
-    for (name, scripts, points, reason) in cases.into_iter().step_by(one_of(2)) {
+    for (name, scripts, points, reason) in cases {
         let Some(desk) = Desk::with_scripts(scripts) else { return };
         desk.submit(name);
         desk.assert_marks(&["--cpu-limit", "3"], &[(name, points, reason)]);
@@ -217,6 +218,7 @@ fn cheats_get_nothing_in_a_box() {
 
 #[test]
 fn a_program_over_a_limit_loses_its_run_and_nobody_else_does() {
+    slow!();
     let Some(desk) = Desk::with_scripts("2") else { return };
     for name in ["forks", "fills-disk", "takes-memory", "prints-much"] {
         desk.submit(name);
@@ -319,13 +321,14 @@ fn programs_that_talk_tcp_run_in_boxes() {
 /// The supervisor invents some files, such as `/dev/urandom`, and threads and processes have to work too.
 #[test]
 fn other_languages_run_in_boxes() {
+    slow!();
     let programs = [
         ("ruby", "echo.rb", "true", "ruby echo.rb"),
         ("node", "echo.js", "true", "node echo.js"),
         ("go", "echo.go", "echo 'all: ; go build echo.go' > Makefile && make", "./echo"),
         ("javac", "Echo.java", "javac Echo.java", "java Echo"),
     ];
-    for (tool, file, build, program) in programs.into_iter().step_by(one_of(4)) {
+    for (tool, file, build, program) in programs {
         let Some(desk) = Desk::with_scripts("").filter(|_| Path::new("/usr/bin").join(tool).exists()) else { continue };
         desk.write("scripts/echo.txt", "nodes 2\nworkload echo time=1s\n");
         desk.write(

@@ -48,7 +48,7 @@ fn every_run_is_the_same(interpreter: &str, program: &str) {
     let printed: Vec<_> = first.lines().filter_map(|line| line.strip_prefix("         | ")).collect();
     let expected = ["success", "success", "a:1", "a:2", "a:2", "success", "b:3"];
     assert_eq!(printed, expected, "{first}");
-    for _ in 1..20 / one_of(5) {
+    for _ in 1..20 / one_of(20) {
         assert_eq!(run(), first);
     }
 }
@@ -65,6 +65,7 @@ fn tasks_of_asyncio() {
 
 #[test]
 fn a_loop_that_polls() {
+    slow!();
     every_run_is_the_same("python3", "polling.py");
 }
 
@@ -87,6 +88,7 @@ fn files_stay_when_a_server_is_killed_and_its_power_cannot_fail() {
 /// them.
 #[test]
 fn programs_begin_wait_and_read_in_many_ways() {
+    slow!();
     if !is_there("python3") {
         return;
     }
@@ -139,6 +141,7 @@ fn programs_of_javascript_that_start_others() {
 /// A step ends only when the thread pool has finished its work.
 #[test]
 fn programs_of_javascript_await_the_thread_pool_and_the_clock() {
+    slow!();
     if !is_there("node") {
         return;
     }

@@ -119,6 +119,7 @@ fn random_scripts_print_what_the_specification_says() {
 
 #[test]
 fn random_scripts_print_the_same_on_processes() {
+    slow!();
     for (number, commands, output) in scripts_with_outputs(SCRIPTS_ON_PROCESSES) {
         let text = text_of(&commands);
         assert_eq!(output_on_processes(&text), output, "script {number}:\n{text}");

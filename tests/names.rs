@@ -56,6 +56,7 @@ exec c1 "python3 -c 'import socket; print(socket.create_connection((\"s1\", 80))
 /// Each server takes what its address says, and sees who asks. Programs find addresses of IPv6 when they want only these.
 #[test]
 fn nodes_reach_each_other_over_both_versions_of_ip() {
+    slow!();
     if !may_run(&["python3"]) {
         return;
     }

@@ -229,6 +229,7 @@ fn nodes_and_guards_are_children_of_the_master_with_their_names() {
 
 #[test]
 fn nodes_of_ours_die_with_the_master() {
+    slow!();
     Midway::of_ours().kill();
 }
 

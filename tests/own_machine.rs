@@ -12,7 +12,6 @@ use splitbrain::wire::request::{Response, WriteOk};
 use splitbrain::wire::{Request, StateChange};
 
 use crate::library::{self, Run, Setup};
-use crate::series::one_of;
 
 /// The only message of the protocol.
 #[derive(Clone, Copy, Debug)]
@@ -125,10 +124,7 @@ fn what_it_refuses_ends_the_run_with_its_sentence() {
 
 #[test]
 fn balls_without_delay_reach_a_bound_and_no_verdict() {
-    if one_of(2) > 1 {
-        println!("left out: a million steps, which `SPLITBRAIN_TESTS=all` takes");
-        return;
-    }
+    slow!();
     let script = format!("{ONE_WAY}delay 0 1 0s\nput 2 a 1\n");
     let Run { verdict, err, .. } = run_alone(&script);
     assert_eq!(verdict, Verdict::Undecided);

@@ -71,6 +71,7 @@ fn said_in_both_times(script: &str) -> String {
 
 #[test]
 fn the_machine_of_a_program_that_was_stopped_refuses_and_that_of_a_killed_one_is_silent() {
+    slow!();
     if !may_run(&["python3"]) {
         return;
     }
@@ -96,6 +97,7 @@ exec c1 "python3 ask.py s1 greet"
 
 #[test]
 fn a_program_that_does_not_end_when_it_is_asked_to_is_a_finding() {
+    slow!();
     if !may_run(&["python3"]) {
         return;
     }
@@ -114,6 +116,7 @@ stop s1
 
 #[test]
 fn the_end_of_a_program_is_a_finding_unless_the_script_expects_it() {
+    slow!();
     if !may_run(&["python3"]) {
         return;
     }

@@ -7,17 +7,17 @@ use std::fs;
 
 use crate::binary::{Run, golden};
 use crate::maelstrom::is_there;
-use crate::series::one_of;
 
 const MISTAKES: [&str; 6] =
     ["reads-locally", "saves-nothing", "forgets-vote", "truncates-always", "commits-too-far", "fails-pending"];
 
 #[test]
 fn the_script_of_a_mistake_fails_with_it_and_passes_without() {
+    slow!();
     if !is_there("python3") {
         return;
     }
-    for mistake in MISTAKES.into_iter().step_by(one_of(3)) {
+    for mistake in MISTAKES {
         let script = fs::read_to_string(format!("tests/maelstrom/raft/{mistake}.txt")).unwrap();
         let said = golden(&Run::start(&[], script.as_str()).end());
         assert!(said.starts_with("exit code: 1\n") && said.contains("is not linearizable"), "{mistake}: {said}");

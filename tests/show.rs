@@ -114,6 +114,7 @@ fn a_picture_of_the_past_of_an_answer_has_the_verdict_and_the_fault_and_nothing_
 /// The warning at the end of the script is not reached, and the bad line at the end of the trace is not read.
 #[test]
 fn the_picture_of_a_long_run_is_refused_by_its_beginning() {
+    slow!();
     let script = "cluster servers=3 protocol=raft\nworkload lin-kv rate=200 time=5s\nwait 6s\nkill s1\nkill s1\n";
     let refusal = "stderr:\nerror: the picture would be more than 10000 pixels high";
     let refused = picture(script, &[]);
@@ -252,6 +253,7 @@ fn a_shortened_record_has_the_findings_and_faults_of_its_middle() {
 /// Every check of a workload names the calls that it refuses, and the diagram finds each of them.
 #[test]
 fn the_problems_of_workloads_name_their_operations() {
+    slow!();
     if !is_there("python3") {
         return;
     }

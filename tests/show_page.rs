@@ -102,6 +102,7 @@ const LOST_ELEMENTS: &str = "run \"python3 workloads.py broadcast never-retries\
 
 #[test]
 fn lost_elements_are_a_grid_with_the_messages_that_carried_them() {
+    slow!();
     if is_there("python3") {
         first_sight(LOST_ELEMENTS, &[]).inspect(|seen| insta::assert_snapshot!(seen));
     }
@@ -109,6 +110,7 @@ fn lost_elements_are_a_grid_with_the_messages_that_carried_them() {
 
 #[test]
 fn transactions_without_an_order_are_a_cycle() {
+    slow!();
     let script = "run \"python3 workloads.py txn-rw-register answers-locally\"\nnodes 2\nworkload txn-rw-register rate=10 time=1s\n";
     if is_there("python3") {
         first_sight(script, &[]).inspect(|seen| insta::assert_snapshot!(seen));
@@ -118,6 +120,7 @@ fn transactions_without_an_order_are_a_cycle() {
 /// The run has the elements 6 and 60 to 69, and messages with the number 6.
 #[test]
 fn a_number_is_found_where_it_is_a_value() {
+    slow!();
     let driver = "drive(async (seen) => { seen.found = await matchesOf('pass_on 6'); });";
     let Some(seen) = is_there("python3").then(|| seen_of(LOST_ELEMENTS, &[], driver)).flatten() else { return };
     let found = seen["found"].as_array().expect("a list");

@@ -34,6 +34,7 @@ fn traced(text: &str, form: OutputForm, spawner: impl Spawner + 'static) -> (Run
 /// any difference.
 #[test]
 fn memory_without_lines_prints_what_memory_with_lines_prints() {
+    slow!();
     for (path, text) in scripts() {
         for form in [OutputForm::Plain, OutputForm::Transcript] {
             let (with_lines, _) = traced(&text, form, InMemory);

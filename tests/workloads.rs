@@ -8,7 +8,6 @@ use std::process::Command;
 
 use crate::binary::{Run, golden};
 use crate::maelstrom::is_there;
-use crate::series::one_of;
 
 /// Returns a script that runs a workload on three of these servers, while `faults` are executed.
 fn script(workload: &str, bug: &str, faults: &str) -> String {
@@ -50,11 +49,13 @@ const PARTITION: &str = "wait 2s\npartition n0 | n1 n2\nwait 4s\nheal\n";
 
 #[test]
 fn an_echo_that_trims() {
+    slow!();
     catches("echo", "trims", "", "and echoed \"Please echo");
 }
 
 #[test]
 fn ids_that_two_servers_give_out() {
+    slow!();
     catches("unique-ids", "same-ids", "", "the id 1 was given out by");
 }
 
@@ -70,6 +71,7 @@ fn a_set_that_never_retries() {
 
 #[test]
 fn a_counter_that_counts_a_retry_twice() {
+    slow!();
     catches("g-counter", "counts-retries", "loss n0 n1 20%\n", "in the end; the sum is");
     catches("pn-counter", "counts-retries", "loss n0 n1 20%\n", "in the end; the sum is");
 }
@@ -77,6 +79,7 @@ fn a_counter_that_counts_a_retry_twice() {
 /// What never succeeds was not tested.
 #[test]
 fn servers_that_refuse_every_change() {
+    slow!();
     catches("broadcast", "refuses", "", "no `broadcast` succeeded; ");
     catches("g-set", "refuses", "", "no `add` succeeded; ");
 }
@@ -89,6 +92,7 @@ fn a_store_that_reads_locally() {
 /// Each key is read a last time, also those that clients had left long before the server lost them.
 #[test]
 fn a_store_that_keeps_nothing_over_a_crash() {
+    slow!();
     let crash = "wait 9900ms\nkill n0\nrestart n0\n";
     catches("lin-kv", "keeps-nothing", crash, "is not linearizable: nothing explains the last of these answers");
 }
@@ -96,6 +100,7 @@ fn a_store_that_keeps_nothing_over_a_crash() {
 /// A server that answers no more is found at the end, unless the script has left a fault in force that explains it.
 #[test]
 fn a_server_that_stops_answering() {
+    slow!();
     if !is_there("python3") {
         return;
     }
@@ -121,17 +126,20 @@ fn elements_that_a_read_repeats_are_a_warning() {
 /// A value that no store can hold is not the same as none.
 #[test]
 fn a_store_that_finds_false_for_a_key_without_a_value() {
+    slow!();
     catches("lin-kv", "reads-false", "", "is not linearizable: nothing explains the last of these answers");
 }
 
 #[test]
 fn transactions_of_which_each_server_has_its_own_order() {
+    slow!();
     catches("txn-list-append", "answers-locally", "", "of which neither begins the other");
     catches("txn-rw-register", "answers-locally", "", "each of these must come before the next");
 }
 
 #[test]
 fn logs_with_messages_that_a_reader_is_not_given() {
+    slow!();
     catches("kafka", "skips", "", "is passed over");
 }
 
@@ -142,12 +150,14 @@ fn transactions_that_are_acknowledged_and_forgotten() {
 
 #[test]
 fn logs_whose_last_messages_no_reader_is_given() {
+    slow!();
     catches("kafka", "ends-early", PARTITION, "and in the end nobody is given them");
 }
 
 /// One server is dead when the workload begins, and later all are killed at once.
 #[test]
 fn servers_that_save_their_state_may_be_killed_in_any_workload() {
+    slow!();
     if !is_there("python3") {
         return;
     }
@@ -162,7 +172,7 @@ fn servers_that_save_their_state_may_be_killed_in_any_workload() {
         "txn-rw-register",
         "kafka",
     ];
-    for workload in workloads.into_iter().step_by(one_of(4)) {
+    for workload in workloads {
         let script = format!(
             "run \"python3 tests/maelstrom/saving.py {workload}\"\nnodes 3\nkill n1\n\
              workload {workload} rate=20 time=3s clients=30\nwait 500ms\nrestart n1\nwait 1s\nkill all\nrestart all\n"
@@ -174,6 +184,7 @@ fn servers_that_save_their_state_may_be_killed_in_any_workload() {
 
 #[test]
 fn a_figure_may_be_required() {
+    slow!();
     if is_there("python3") {
         let passed = said("echo", "", "require availability == 1\nrequire msgs-per-op < 0.5\n");
         assert!(passed.starts_with("exit code: 0\n"), "{passed}");
@@ -189,6 +200,7 @@ fn a_figure_may_be_required() {
 /// Elements that the servers already have from earlier requests must not count as invented.
 #[test]
 fn a_workload_may_come_after_another_and_after_calls() {
+    slow!();
     if !is_there("python3") {
         return;
     }
@@ -228,6 +240,7 @@ fn any_request_may_be_called() {
 /// What another client writes to the keys of a workload is no invention of the servers.
 #[test]
 fn requests_beside_a_workload_are_no_fault_of_the_servers() {
+    slow!();
     if !is_there("python3") {
         return;
     }
@@ -259,6 +272,7 @@ fn our_own_stores_are_linearizable_for_a_workload() {
 /// The documentation has a program with a bug, a command, its output, and the repaired program.
 #[test]
 fn the_page_shows_a_failing_run() {
+    slow!();
     if !is_there("python3") {
         return;
     }
@@ -288,6 +302,7 @@ fn the_page_shows_a_failing_run() {
 /// The documentation has the same server in other languages, which have to pass too.
 #[test]
 fn the_page_has_the_server_in_other_languages() {
+    slow!();
     let page = include_str!("../docs/your-own-nodes.md");
     let program = |language: &str| {
         page.split(&format!("```{language}\n")).nth(1).and_then(|rest| rest.split("```").next()).expect("a program")
@@ -335,12 +350,14 @@ fn takes_the_offer_of_virtual_time(program: &str, workload: &str) {
 
 #[test]
 fn the_library_for_rust_takes_the_offer_of_virtual_time() {
+    slow!();
     let program = Path::new(env!("CARGO_BIN_EXE_master")).with_file_name("examples").join("broadcast");
     takes_the_offer_of_virtual_time(program.to_str().unwrap(), "broadcast");
 }
 
 #[test]
 fn the_library_for_ruby_takes_the_offer_of_virtual_time() {
+    slow!();
     if is_there("ruby") {
         takes_the_offer_of_virtual_time("ruby tests/maelstrom/broadcast.rb", "broadcast");
     }
@@ -348,6 +365,7 @@ fn the_library_for_ruby_takes_the_offer_of_virtual_time() {
 
 #[test]
 fn the_library_for_go_takes_the_offer_of_virtual_time() {
+    slow!();
     if is_there("go") {
         let folder = tempfile::tempdir().unwrap();
         let program = go_program(folder.path(), "counter", include_str!("maelstrom/counter.go"));
@@ -357,6 +375,7 @@ fn the_library_for_go_takes_the_offer_of_virtual_time() {
 
 #[test]
 fn the_library_for_java_takes_the_offer_of_virtual_time() {
+    slow!();
     if !is_there("javac") {
         return;
     }
@@ -390,6 +409,7 @@ fn a_test_may_be_run_several_times() {
 /// The options choose nodes by their names, a model, and which messages of nodes are logged.
 #[test]
 fn options_of_maelstrom_choose_nodes_models_and_what_is_logged() {
+    slow!();
     if !is_there("python3") {
         return;
     }

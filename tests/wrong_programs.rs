@@ -57,6 +57,7 @@ fn a_second_answer_is_no_mistake() {
 
 #[test]
 fn a_run_that_passes_has_hints_on_standard_error_only() {
+    slow!();
     if !can_run() {
         return;
     }
@@ -89,6 +90,7 @@ fn a_loop_is_ended_by_processor_time_and_its_line_is_named() {
 
 #[test]
 fn a_loop_is_the_first_line_of_the_error() {
+    slow!();
     if can_run() {
         let said = run(&["--step-limit", "8"], "loops-in-echo", "nodes 1\ncall n0 {\"type\":\"echo\"}\n");
         assert!(said.contains("stderr:\nerror: n0: it computes without waiting, at wrong.py:18 in handle\n"), "{said}");
@@ -97,6 +99,7 @@ fn a_loop_is_the_first_line_of_the_error() {
 
 #[test]
 fn the_hash_of_a_text_depends_on_the_node_and_the_seed() {
+    slow!();
     if !can_run() {
         return;
     }

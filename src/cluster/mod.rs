@@ -21,7 +21,7 @@ mod run_error;
 mod simulation;
 
 #[cfg(feature = "programs")]
-pub use crate::node::Orphans;
+pub use crate::container::Orphans;
 pub use disk::{FaultSource, NodeFiles};
 pub use hosts::{
     Cancellation, CommandResult, ErrorStream, Host, InMemory, Interruption, LineCapture, NetworkedProgram, NodeCommand,

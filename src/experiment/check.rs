@@ -4,10 +4,26 @@
 //! program may have a leader and any types of messages, so it is not checked.
 
 use crate::base::NodeName;
-use crate::experiment::command::Statement;
+use crate::experiment::command::{Script, Statement};
+use crate::experiment::commands::TABLE;
 use crate::experiment::state::Settings;
 use crate::protocol::{Consistency, PROTOCOLS, Protocol};
-use crate::script::{Diagnostic, nearest};
+use crate::script::{self, Diagnostic, DiagnosticReport, Source, nearest};
+
+/// Parses a script, and gives its statements to `check`.
+///
+/// # Errors
+/// The mistakes against the grammar, or else those that `check` finds.
+pub fn parse_checked(
+    source: &Source,
+    check: impl FnOnce(&[Statement]) -> Vec<Diagnostic>,
+) -> Result<Script, DiagnosticReport> {
+    let script = script::parse(&TABLE, source)?;
+    match check(&script.statements) {
+        mistakes if mistakes.is_empty() => Ok(script),
+        mistakes => Err(DiagnosticReport::gather(source, mistakes)),
+    }
+}
 
 /// Returns the mistakes of a script. `chosen` is the protocol of the command line, which takes precedence over the
 /// protocols of the script.

@@ -35,7 +35,7 @@ mod run;
 mod summary;
 mod transcript;
 
-pub use check::{check, joined_servers, listed_protocols, networked_program, own_program};
+pub use check::{check, joined_servers, listed_protocols, networked_program, own_program, parse_checked};
 pub use command::{Command, ConsoleRequest, Script, ShownState, Statement};
 pub use commands::TABLE;
 pub use comparison::{Comparison, ProtocolResult, check_comparable, protocols_to_compare};

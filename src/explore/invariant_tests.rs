@@ -4,12 +4,14 @@
 //! `SPLITBRAIN_SCHEDULES=100000 cargo test --lib invariant_tests` runs that many schedules of each protocol.
 //! `SPLITBRAIN_FIRST_SCHEDULE` is the first seed.
 
+#[path = "../../tests/series.rs"]
+mod series;
+
 use std::any::Any;
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
 
-use crate::base::series::one_of;
 use crate::base::{Dice, Draw, Incarnation, NodeName, SystemError, Time};
 use crate::cluster::Interruption;
 use crate::explore::planted::{BUGS, COUNTS_LEARNERS};
@@ -27,6 +29,7 @@ use crate::protocol::{BuggyServer, Protocol};
 use crate::trace::{Death, Event, EventHeader, Measure, NodeEvent, Observer, ServerActivity};
 use crate::wire::StateChange;
 use crate::wire::control::{Inspect, InspectOk, ReadMode};
+use series::one_of;
 
 /// How many schedules of each protocol are run, unless `SPLITBRAIN_SCHEDULES` is set.
 const SCHEDULES: u64 = 1_000;

@@ -7,9 +7,9 @@ use std::rc::Rc;
 
 use crate::base::Span;
 use crate::cluster::{RunError, SimulatedCluster};
-use crate::experiment::{Command, Runner, Script, Statement, TABLE, WaitEnd, check};
+use crate::experiment::{Command, Runner, Script, Statement, TABLE, WaitEnd, check, parse_checked};
 use crate::protocol::Protocol;
-use crate::script::{self, DiagnosticReport, LineParser, Source};
+use crate::script::{LineParser, Source};
 
 /// The name of a schedule in messages.
 pub(super) const SCRIPT_NAME: &str = "schedule";
@@ -151,9 +151,7 @@ pub(super) fn parse_schedule(text: &str, protocol: Option<&'static Protocol>) ->
 
 /// Parses a script from a file. An error has its mistakes as they are shown to users.
 pub(super) fn parse_source(source: &Source, protocol: Option<&'static Protocol>) -> Result<Script, String> {
-    let script = script::parse(&TABLE, source).map_err(|mistakes| mistakes.to_string())?;
-    let mistakes = check(&script.statements, protocol);
-    if mistakes.is_empty() { Ok(script) } else { Err(DiagnosticReport::gather(source, mistakes).to_string()) }
+    parse_checked(source, |statements| check(statements, protocol)).map_err(|mistakes| mistakes.to_string())
 }
 
 fn parse(parser: &mut Parser, number: usize, line: &str) -> Result<Statement, RunEnd> {

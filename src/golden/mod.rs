@@ -52,5 +52,5 @@ pub use report::{
     WorkflowReporter,
 };
 pub use run::{ChildProcesses, end_in_words};
-pub use snapshots::first_difference_from;
+pub use snapshots::{accept_snapshots, compare_snapshots, first_difference_from};
 pub use suite::{Suite, test};

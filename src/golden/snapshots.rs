@@ -16,44 +16,42 @@ use crate::golden::outcome::FindingKind;
 use crate::golden::run::ChildProcesses;
 use crate::trace::{Snapshot, TakenSnapshots};
 
-impl TakenSnapshots {
-    /// Compares the snapshots with their golden files in `folder`. Returns those that differ, in the order in which
-    /// they were taken.
-    ///
-    /// # Errors
-    /// If a golden file exists and cannot be read.
-    pub fn compare(&self, folder: &Path) -> Result<Vec<SnapshotMismatch>, SystemError> {
-        let mut mismatches = Vec::new();
-        for Snapshot { line, name, text } in &*self.in_order() {
-            let path = folder.join(file_name(name));
-            if let Some(what) = comparison::compare(read(&path)?.as_deref(), text) {
-                mismatches.push(SnapshotMismatch { line: *line, name: name.clone(), path, what });
-            }
+/// Compares the snapshots with their golden files in `folder`. Returns those that differ, in the order in which
+/// they were taken.
+///
+/// # Errors
+/// If a golden file exists and cannot be read.
+pub fn compare_snapshots(snapshots: &TakenSnapshots, folder: &Path) -> Result<Vec<SnapshotMismatch>, SystemError> {
+    let mut mismatches = Vec::new();
+    for Snapshot { line, name, text } in &*snapshots.in_order() {
+        let path = folder.join(file_name(name));
+        if let Some(what) = comparison::compare(read(&path)?.as_deref(), text) {
+            mismatches.push(SnapshotMismatch { line: *line, name: name.clone(), path, what });
         }
-        Ok(mismatches)
     }
+    Ok(mismatches)
+}
 
-    /// Writes the snapshots that differ to golden files in `folder`, which is created if it is absent. Lines with holes
-    /// stay if they match. Returns the paths of the written files.
-    ///
-    /// # Errors
-    /// If a golden file cannot be read or written, or has malformed holes.
-    pub fn accept(&self, folder: &Path) -> Result<Vec<PathBuf>, SystemError> {
-        let mismatches = self.compare(folder)?;
-        if mismatches.is_empty() {
-            return Ok(Vec::new());
-        }
-        let texts = self.texts();
-        // No runs are in progress, so there are no processes whose shutdown must be observed.
-        let locked = LockedGolden::acquire(folder, &ChildProcesses::default())?;
-        for SnapshotMismatch { name, path, .. } in &mismatches {
-            let attempt = || format!("accept {}", path.display());
-            let accepted = comparison::accepted(&file_name(name), read(path)?.as_deref(), &texts[name]);
-            let accepted = accepted.map_err(std::io::Error::other).map_err(SystemError::while_trying(attempt))?;
-            locked.write(&file_name(name), &accepted)?;
-        }
-        Ok(mismatches.into_iter().map(|mismatch| mismatch.path).collect())
+/// Writes the snapshots that differ to golden files in `folder`, which is created if it is absent. Lines with holes
+/// stay if they match. Returns the paths of the written files.
+///
+/// # Errors
+/// If a golden file cannot be read or written, or has malformed holes.
+pub fn accept_snapshots(snapshots: &TakenSnapshots, folder: &Path) -> Result<Vec<PathBuf>, SystemError> {
+    let mismatches = compare_snapshots(snapshots, folder)?;
+    if mismatches.is_empty() {
+        return Ok(Vec::new());
     }
+    let texts = snapshots.texts();
+    // No runs are in progress, so there are no processes whose shutdown must be observed.
+    let locked = LockedGolden::acquire(folder, &ChildProcesses::default())?;
+    for SnapshotMismatch { name, path, .. } in &mismatches {
+        let attempt = || format!("accept {}", path.display());
+        let accepted = comparison::accepted(&file_name(name), read(path)?.as_deref(), &texts[name]);
+        let accepted = accepted.map_err(std::io::Error::other).map_err(SystemError::while_trying(attempt))?;
+        locked.write(&file_name(name), &accepted)?;
+    }
+    Ok(mismatches.into_iter().map(|mismatch| mismatch.path).collect())
 }
 
 /// Compares a run with the golden files in `folder`, as far as there are any. Returns the first difference in one line.
@@ -72,8 +70,9 @@ pub fn first_difference_from(
         GoldenKind::Printed => comparison::compare(Some(&golden), printed),
         GoldenKind::Expectations => None,
     });
-    let of_snapshots =
-        snapshots.compare(folder)?.into_iter().map(|one| (format!("the snapshot `{}`", one.name), one.path, one.what));
+    let of_snapshots = compare_snapshots(snapshots, folder)?
+        .into_iter()
+        .map(|one| (format!("the snapshot `{}`", one.name), one.path, one.what));
     let mut mismatches = of_output.map(|what| ("the output".to_owned(), path, what)).into_iter().chain(of_snapshots);
     let Some((name, path, what)) = mismatches.next() else { return Ok(None) };
     match what.difference().and_then(first_difference) {
@@ -145,7 +144,12 @@ mod tests {
     fn messages(snapshots: &TakenSnapshots, folder: &Path) -> Vec<String> {
         let message = |mismatch: SnapshotMismatch| format!("{}: {mismatch}", mismatch.line);
         let path = folder.display().to_string();
-        snapshots.compare(folder).unwrap().into_iter().map(message).map(|text| text.replace(&path, "DIR")).collect()
+        compare_snapshots(snapshots, folder)
+            .unwrap()
+            .into_iter()
+            .map(message)
+            .map(|text| text.replace(&path, "DIR"))
+            .collect()
     }
 
     #[test]
@@ -160,7 +164,7 @@ mod tests {
                 "8: the snapshot `b` has no golden file: DIR/b.txt is absent; --accept writes it"
             ]
         );
-        assert_eq!(before.accept(&goldens).unwrap(), [goldens.join("a.txt"), goldens.join("b.txt")]);
+        assert_eq!(accept_snapshots(&before, &goldens).unwrap(), [goldens.join("a.txt"), goldens.join("b.txt")]);
         assert!(messages(&before, &goldens).is_empty());
         let after = snapshots(["s1: x\n", "s1: y\nz"]);
         assert_eq!(
@@ -169,7 +173,7 @@ mod tests {
                 "8: the snapshot `b` differs from DIR/b.txt\n@@ -1,1 +1,2 @@\n s1: y\n+z\n\\ no line break at the end of the file"
             ]
         );
-        assert_eq!(after.accept(&goldens).unwrap(), [goldens.join("b.txt")]);
+        assert_eq!(accept_snapshots(&after, &goldens).unwrap(), [goldens.join("b.txt")]);
         // No partial file is left beside the golden files.
         assert_eq!(fs::read_dir(&goldens).unwrap().count(), 2);
         assert_eq!(fs::read_to_string(goldens.join("b.txt")).unwrap(), "s1: y\nz");

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::base::{SystemError, parse_decimal};
-use crate::experiment::{Script, Statement, TABLE, check, own_program};
+use crate::experiment::{Script, Statement, TABLE, check, own_program, parse_checked};
 use crate::golden::{TRANSCRIPT, is_script};
 use crate::grade::marks::{Points, SubmissionMarks};
 use crate::grade::reports::submission_files;
@@ -119,12 +119,7 @@ fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Re
 
 /// Parses a script in lines, and checks it against its servers.
 pub(super) fn parse(name: &str, text: &str) -> Result<Script, DiagnosticReport> {
-    let source = Source::from_bytes(name, text.into())?;
-    let script = script::parse(&TABLE, &source)?;
-    match check(&script.statements, None) {
-        mistakes if mistakes.is_empty() => Ok(script),
-        mistakes => Err(DiagnosticReport::gather(&source, mistakes)),
-    }
+    parse_checked(&Source::from_bytes(name, text.into())?, |statements| check(statements, None))
 }
 
 /// Returns a script with another command after each `run`, or with a `run` before it if it has none.

@@ -13,11 +13,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::{NodeName, SystemError};
 use crate::cluster::Confinement;
-use crate::grade::files::{FileList, give_to_program, make_folder_for_program};
-use crate::node::{
-    DATA_FOLDER, ExceededLimit, ResourceLimits, Sandbox, SandboxFolders, SandboxReport, TURN_SECONDS, is_disk_full,
-    limit_folder,
+use crate::container::{
+    ExceededLimit, ResourceLimits, Sandbox, SandboxFolders, SandboxReport, TURN_SECONDS, is_disk_full, limit_folder,
 };
+use crate::grade::files::{FileList, give_to_program, make_folder_for_program};
+use crate::node::DATA_FOLDER;
 
 /// The path of the copy within a box. It is equal in all runs, because programs write it into their logs.
 const SUBMISSION: &str = "/submission";

@@ -14,6 +14,7 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use crate::base::{SystemError, shell_word};
 use crate::cluster::Interruption;
+use crate::container::{SYSTEM_FOLDERS, node_command};
 use crate::golden::{ChildProcesses, end_in_words};
 use crate::grade::assignment::{GradeError, GradedScript, mistake};
 use crate::grade::boxes::BoxRules;
@@ -22,7 +23,6 @@ use crate::grade::job::{Job, Task, grade_of_listing};
 use crate::grade::marks::{Gradebook, RunGrade, ScriptMarks, SubmissionMarks};
 use crate::grade::reports::{course_files, submission_files};
 use crate::grade::results::{BUILD_LOG, EarlierResults, ResultFolder, SAVED};
-use crate::node::{SYSTEM_FOLDERS, node_command};
 
 /// What is graded, and how.
 #[derive(Clone, Debug)]

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use rustix::process::geteuid;
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
-use crate::node::NOBODY;
+use crate::container::NOBODY;
 
 /// The most bytes of a submission, also after its build. Each node gets a copy, in memory.
 const MOST_BYTES: u64 = 512 << 20;

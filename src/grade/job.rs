@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::traceback::exception_in_file;
 use crate::base::{NodeName, SystemError, Verdict, beginning};
 use crate::cluster::{Interruption, Orphans, Processes, TimeMode, fix_environment, keep_to_processor};
+use crate::container::{ExceededLimit, ResourceLimits, Sandbox, SandboxReport, enter_own_mounts, follow_parent};
 use crate::diagram::{Diagram, View, page, read_diagram, visible};
 use crate::experiment::{OnFinding, OutputForm, PlainOutput, RunOptions, ScriptOutcome, SnapshotOutput, run_script};
 use crate::golden::{end_in_words, first_difference_from};
@@ -24,7 +25,6 @@ use crate::grade::boxes::{BoxRules, Boxes, COPY, sandbox_command};
 use crate::grade::files::{FileList, ListError};
 use crate::grade::marks::{PAGE_FILE, RunGrade, SCRIPT_FILE};
 use crate::grade::reason::reason;
-use crate::node::{ExceededLimit, ResourceLimits, Sandbox, SandboxReport, enter_own_mounts, follow_parent};
 use crate::trace::{Event, EventHeader, Memory, NodeEvent, Observer, Sink, TakenSnapshots, TraceLines};
 
 /// The limits of a build. Compilers need more than servers.

@@ -8,13 +8,13 @@ use crate::base::Verdict;
 use crate::cluster::{InMemory, Interruption};
 use crate::diagram::DrawingSource;
 use crate::experiment::{
-    self, OnFinding, OutputForm, Script, ScriptOutcome, SnapshotOutput, Statement, TABLE, Transcript, check,
-    own_program, run_script_with_promises,
+    self, OnFinding, OutputForm, Script, ScriptOutcome, SnapshotOutput, Statement, Transcript, check, own_program,
+    parse_checked, run_script_with_promises,
 };
 use crate::explore::{FirstFlaw, Flaw, SchedulePlan, ServerInvariant};
 use crate::library::Outcome;
 use crate::protocol::Protocol;
-use crate::script::{self, Diagnostic, DiagnosticReport, Source};
+use crate::script::{Diagnostic, DiagnosticReport, Source};
 use crate::trace::{Memory, Observer, Sink, TakenSnapshots};
 
 /// The name in mistakes and warnings of a script that has no name.
@@ -100,10 +100,11 @@ impl ScriptRun {
 /// Parses a script. Returns its mistakes if there are any, or if it would start a process.
 fn read(name: &str, text: &str, protocol: Option<&'static Protocol>) -> Result<Script, DiagnosticReport> {
     let source = Source::from_bytes(name, text.as_bytes().to_vec())?;
-    let script = script::parse(&TABLE, &source)?;
-    let mut mistakes = check(&script.statements, protocol);
-    mistakes.extend(own_program(&script.statements).map(starts_a_process));
-    if mistakes.is_empty() { Ok(script) } else { Err(DiagnosticReport::gather(&source, mistakes)) }
+    parse_checked(&source, |statements| {
+        let mut mistakes = check(statements, protocol);
+        mistakes.extend(own_program(statements).map(starts_a_process));
+        mistakes
+    })
 }
 
 /// Returns the mistake that a script starts a process, which a run in memory cannot do.

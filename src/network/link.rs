@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use crate::base::{Draw, NodeName, Time};
-use crate::fault::{CutLayer, FaultRule, FilterAction, LinkFault, MessageFilter};
+use crate::fault::{CutLayer, FaultRule, LinkFault};
 use crate::network::registry::{FaultId, FaultRegistry};
 
 /// The two ends of one direction of a link: sender and recipient.
@@ -84,64 +84,18 @@ pub(super) enum FaultKind {
 
 /// The kinds that cut a link.
 const CUTS: [FaultKind; 2] = [FaultKind::Cut(CutLayer::Pair), FaultKind::Cut(CutLayer::Partition)];
-/// The chance of a fault that applies to every message, in millionths.
-pub(super) const CERTAIN: u64 = 1_000_000;
-const HOLD: LinkFault = LinkFault::Filter(FilterAction::Hold);
 
-impl LinkFault {
-    pub(super) fn kind(self) -> FaultKind {
-        match self {
-            Self::Cut(layer) => FaultKind::Cut(layer),
-            Self::Filter(_) => FaultKind::Filter,
-            Self::Loss(_) => FaultKind::Loss,
-            Self::Duplicate { .. } => FaultKind::Duplicate,
-            Self::Reorder(_) => FaultKind::Reorder,
-            Self::Rate(_) => FaultKind::Rate,
-            Self::Delay(_) => FaultKind::Delay,
+impl FaultKind {
+    pub(super) fn of(fault: LinkFault) -> Self {
+        match fault {
+            LinkFault::Cut(layer) => Self::Cut(layer),
+            LinkFault::Filter(_) => Self::Filter,
+            LinkFault::Loss(_) => Self::Loss,
+            LinkFault::Duplicate { .. } => Self::Duplicate,
+            LinkFault::Reorder(_) => Self::Reorder,
+            LinkFault::Rate(_) => Self::Rate,
+            LinkFault::Delay(_) => Self::Delay,
         }
-    }
-
-    /// Returns the probability that the fault applies to a message, in millionths.
-    pub(super) fn chance(self) -> u64 {
-        match self {
-            Self::Loss(chance) | Self::Duplicate { chance, .. } | Self::Reorder(chance) => chance.millionths,
-            Self::Cut(_) | Self::Filter(_) | Self::Rate(_) | Self::Delay(_) => CERTAIN,
-        }
-    }
-
-    /// Returns whether the fault has a chance or a rate of 0, and so lifts faults of its kind.
-    pub(super) fn is_nothing(self) -> bool {
-        self.chance() == 0 || self == Self::Rate(0)
-    }
-}
-
-impl MessageFilter {
-    /// Returns whether a command that names this message type applies to this filter. A command without a type applies
-    /// to all.
-    pub(super) fn is_meant_by(&self, named: Option<&str>) -> bool {
-        named.is_none() || self.kind.as_deref() == named
-    }
-}
-
-impl FaultRule {
-    /// Returns whether this is the fault of the whole link, which any other fault of its kind takes precedence over.
-    /// `drop` and `deliver` never are: even if they select all messages, they take precedence over older filters.
-    fn is_for_whole_link(&self) -> bool {
-        let competes = matches!(self.fault, LinkFault::Filter(FilterAction::Drop | FilterAction::Deliver));
-        self.filter == MessageFilter::everything() && !competes
-    }
-
-    pub(super) fn is_hold(&self) -> bool {
-        self.fault == HOLD
-    }
-
-    pub(super) fn is_cut(&self) -> bool {
-        matches!(self.fault, LinkFault::Cut(_))
-    }
-
-    /// Returns whether the fault sets the speed of the link: its delay or its rate.
-    pub(crate) fn is_pace(&self) -> bool {
-        matches!(self.fault, LinkFault::Delay(_) | LinkFault::Rate(_))
     }
 }
 
@@ -155,11 +109,11 @@ impl Link {
         draw_key: Draw,
         registry: &mut FaultRegistry,
     ) -> bool {
-        let (kind, filter) = (rule.fault.kind(), &rule.filter);
+        let (kind, filter) = (FaultKind::of(rule.fault), &rule.filter);
         // A chance of 0 for the next few messages is a fault of its own instead, which exempts them.
         if rule.fault.is_nothing() && filter.next.is_none() {
             let named = filter.kind.as_deref();
-            return self.lift(registry, |other| other.fault.kind() == kind && other.filter.is_meant_by(named));
+            return self.lift(registry, |other| FaultKind::of(other.fault) == kind && other.filter.is_meant_by(named));
         }
         let is_for_whole_link = rule.is_for_whole_link();
         if rule.is_hold() && is_for_whole_link && self.is_held() {
@@ -170,7 +124,8 @@ impl Link {
         // added, so that the earlier fault applies again after them.
         if filter.next.is_none() {
             self.lift(registry, |other| {
-                (other.fault.kind(), other.is_for_whole_link(), &other.filter) == (kind, is_for_whole_link, filter)
+                (FaultKind::of(other.fault), other.is_for_whole_link(), &other.filter)
+                    == (kind, is_for_whole_link, filter)
             });
         }
         registry.note_change(id, (rule.fault, ends), 1);
@@ -189,7 +144,7 @@ impl Link {
         self.faults.retain(|_, faults| !faults.is_empty());
         // If several faults of one script line had no effect, the warnings come in the order of this list: that of the
         // kinds, but the rate last.
-        lifted.sort_by_key(|fault| fault.rule.fault.kind() == FaultKind::Rate);
+        lifted.sort_by_key(|fault| FaultKind::of(fault.rule.fault) == FaultKind::Rate);
         for fault in &lifted {
             registry.note_change(fault.id, (fault.rule.fault, fault.ends), -1);
             registry.remove_link(fault.id);

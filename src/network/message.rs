@@ -7,9 +7,9 @@
 //! meanwhile shows in the link's epoch.
 
 use crate::base::{Draw, NodeName, Span, Time, limits};
-use crate::fault::{DeliveryOrder, FilterAction, LinkFault, time_to_send};
+use crate::fault::{CERTAIN, DeliveryOrder, FilterAction, LinkFault, time_to_send};
 use crate::machine::Payload;
-use crate::network::link::{ActiveFault, CERTAIN, FaultKind, Link, LinkEnds};
+use crate::network::link::{ActiveFault, FaultKind, Link, LinkEnds};
 use crate::network::registry::FaultRegistry;
 use crate::network::switch::Switch;
 use crate::trace::{LossReason, MessageEvent};

@@ -1,6 +1,6 @@
 //! The limits of servers and clients in real time: sizes, counts and timeouts.
 
-use crate::base::{Span, limits};
+use splitbrain_core::base::{Span, limits};
 
 /// The longest frame of a node that has not introduced itself yet, in bytes.
 pub const FIRST_FRAME_BYTES: usize = 8 * 1024;

@@ -11,22 +11,22 @@ use std::rc::Rc;
 
 use tokio::sync::{mpsc, oneshot};
 
-use crate::base::{Incarnation, NodeName, Span, SystemError, Time, Verdict, limits};
-use crate::machine::{AnyInput, Payload, Setup};
-use crate::node;
-use crate::protocol::Consistency;
-use crate::realtime::bounds;
-use crate::realtime::cluster::numbers;
-use crate::realtime::engine::{Engine, FatalError};
-use crate::realtime::frame::{self, Frame, ServerStatus};
-use crate::realtime::nomination::Nominee;
-use crate::realtime::options::{NodeOptions, RemarkPrinter};
-use crate::realtime::peers::{PeerEvent, Peers};
-use crate::realtime::recording::Recorder;
-use crate::realtime::system::{self, RealClock, Signals};
-use crate::store::Operation;
-use crate::wire::control::{Control, Invoke, ProtocolOptions, Timeouts};
-use crate::wire::{Completion, Response, ServerRole, printed};
+use crate::bounds;
+use crate::cluster::numbers;
+use crate::engine::{Engine, FatalError};
+use crate::frame::{self, Frame, ServerStatus};
+use crate::nomination::Nominee;
+use crate::options::{NodeOptions, RemarkPrinter};
+use crate::peers::{PeerEvent, Peers};
+use crate::recording::Recorder;
+use crate::system::{self, RealClock, Signals};
+use splitbrain_core::base::{Incarnation, NodeName, Span, SystemError, Time, Verdict, limits};
+use splitbrain_core::machine::{AnyInput, Payload, Setup};
+use splitbrain_core::node;
+use splitbrain_core::protocol::Consistency;
+use splitbrain_core::store::Operation;
+use splitbrain_core::wire::control::{Control, Invoke, ProtocolOptions, Timeouts};
+use splitbrain_core::wire::{Completion, Response, ServerRole, printed};
 
 /// A command to a client. An answer comes through the channel in the command.
 #[derive(Debug)]
@@ -52,7 +52,7 @@ pub struct ClientExit {
 
 /// What a client notices about the servers. A notice may repeat an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ServerNotice {
+pub enum ServerNotice {
     /// The server is connected.
     Connected(NodeName),
     /// The connection to the server was lost, or could not be opened.
@@ -64,7 +64,7 @@ pub(super) enum ServerNotice {
 }
 
 /// Receives the notices of a client.
-pub(super) type ServerWatcher = Box<dyn Fn(ServerNotice)>;
+pub type ServerWatcher = Box<dyn Fn(ServerNotice)>;
 
 /// Runs a client on this thread until it is told to leave. `begun` gets the handle for its console when the client has
 /// started.
@@ -105,7 +105,7 @@ pub async fn run_here(
 }
 
 /// Runs a client as [`run_here`] does, and tells `watcher` what the client notices about the servers.
-pub(super) async fn run_watched(
+pub async fn run_watched(
     options: NodeOptions,
     (remarks, watcher): (RemarkPrinter, ServerWatcher),
     commands: mpsc::Receiver<ClientCommand>,
@@ -542,5 +542,5 @@ fn without_disks(learners: &[NodeName]) -> String {
 fn short(operation: &Operation) -> String {
     /// The longest text that is shown, in characters.
     const SHOWN: usize = 80;
-    crate::base::beginning(&printed::typed(operation), SHOWN)
+    splitbrain_core::base::beginning(&printed::typed(operation), SHOWN)
 }

@@ -18,10 +18,10 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
 
-use crate::base::identity::parse_number;
-use crate::base::input_text::{decode, typed};
-use crate::base::{NodeName, limits};
-use crate::node::DEFAULT_CLUSTER;
+use splitbrain_core::base::identity::parse_number;
+use splitbrain_core::base::input_text::{decode, typed};
+use splitbrain_core::base::{NodeName, limits};
+use splitbrain_core::node::DEFAULT_CLUSTER;
 
 /// The servers of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]

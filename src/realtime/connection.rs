@@ -24,10 +24,10 @@ use tokio::task::spawn_local;
 use tokio_util::io::InspectReader;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::base::NodeName;
-use crate::realtime::bounds;
-use crate::realtime::frame::FrameReader;
-use crate::realtime::system;
+use crate::bounds;
+use crate::frame::FrameReader;
+use crate::system;
+use splitbrain_core::base::NodeName;
 
 /// The number of a connection of this node, in the order in which they were opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -9,11 +9,11 @@ use tokio::sync::Notify;
 use tokio::task::spawn_local;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::base::{NodeName, Time};
-use crate::realtime::bounds;
-use crate::realtime::cluster::ServerAddress;
-use crate::realtime::connection::{Inbox, InboxEvent};
-use crate::realtime::system::{self, RealClock};
+use crate::bounds;
+use crate::cluster::ServerAddress;
+use crate::connection::{Inbox, InboxEvent};
+use crate::system::{self, RealClock};
+use splitbrain_core::base::{NodeName, Time};
 
 /// Keeps a server connected: connects to it again whenever the connection is lost, until this is dropped.
 #[derive(Debug)]

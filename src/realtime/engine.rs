@@ -5,18 +5,18 @@
 
 use std::borrow::Cow;
 
-use crate::base::{NodeName, SystemError, Time, Verdict};
-use crate::machine::{AnyInput, InputError, Program, Setup};
-use crate::node::log::OpenedLog;
-use crate::node::{NodeOutput, Shell, ShellError};
-use crate::realtime::bounds;
-use crate::realtime::cluster::AddressError;
-use crate::realtime::folder::ServerFolderError;
-use crate::realtime::peers::Peers;
-use crate::realtime::system::RealClock;
-use crate::realtime::timer_queue::TimerQueue;
-use crate::wire::Completion;
-use crate::wire::disk::DiskOutput;
+use crate::bounds;
+use crate::cluster::AddressError;
+use crate::folder::ServerFolderError;
+use crate::peers::Peers;
+use crate::system::RealClock;
+use crate::timer_queue::TimerQueue;
+use splitbrain_core::base::{NodeName, SystemError, Time, Verdict};
+use splitbrain_core::machine::{AnyInput, InputError, Program, Setup};
+use splitbrain_core::node::log::OpenedLog;
+use splitbrain_core::node::{NodeOutput, Shell, ShellError};
+use splitbrain_core::wire::Completion;
+use splitbrain_core::wire::disk::DiskOutput;
 
 /// Why a server or client cannot start or continue.
 #[derive(Debug, thiserror::Error)]

@@ -11,15 +11,15 @@ use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::{Incarnation, NodeName, SystemError, limits};
-use crate::machine::Program;
-use crate::node::Storage;
-use crate::node::log::{FolderError, LockedFolder, LogError, OpenedLog, SyncedLogFile, sync_folder};
-use crate::protocol::Consistency;
-use crate::realtime::founding::{DiskNumber, DiskStanding, Founding};
-use crate::realtime::options::NodeOptions;
-use crate::realtime::system;
-use crate::wire::disk::{DiskSpace, FileName};
+use crate::founding::{DiskNumber, DiskStanding, Founding};
+use crate::options::NodeOptions;
+use crate::system;
+use splitbrain_core::base::{Incarnation, NodeName, SystemError, limits};
+use splitbrain_core::machine::Program;
+use splitbrain_core::node::Storage;
+use splitbrain_core::node::log::{FolderError, LockedFolder, LogError, OpenedLog, SyncedLogFile, sync_folder};
+use splitbrain_core::protocol::Consistency;
+use splitbrain_core::wire::disk::{DiskSpace, FileName};
 
 /// The version of the format of `founding.json`.
 const FORMAT: u32 = 1;
@@ -269,10 +269,10 @@ fn create_durably(folder: &Path) -> Result<(), FolderError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::Span;
-    use crate::protocol::Protocol;
-    use crate::realtime::cluster::ClusterAddresses;
-    use crate::realtime::options::ShownMessages;
+    use crate::cluster::ClusterAddresses;
+    use crate::options::ShownMessages;
+    use splitbrain_core::base::Span;
+    use splitbrain_core::protocol::Protocol;
 
     fn options(number: u32, protocol: &str) -> NodeOptions {
         NodeOptions {

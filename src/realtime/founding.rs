@@ -15,8 +15,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::NodeName;
-use crate::realtime::cluster::ClusterAddresses;
+use crate::cluster::ClusterAddresses;
+use splitbrain_core::base::NodeName;
 
 /// The random number of a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

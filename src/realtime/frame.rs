@@ -10,15 +10,15 @@ use tokio::io::AsyncRead;
 use tokio_stream::StreamExt as _;
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 
-use crate::base::NodeName;
-use crate::machine;
-use crate::realtime::bounds;
-use crate::realtime::founding::Founding;
-use crate::realtime::handshake::{Handshake, HandshakeError, ProtocolVersion};
-use crate::store::{Operation, Value};
-use crate::wire::request::{CompareAndSet, CompareAndSetOk, Read, ReadOk, Request, Response, Write, WriteOk};
-use crate::wire::state::Digest;
-use crate::wire::{ErrorBody, ErrorCode, ServerRole, Stamp};
+use crate::bounds;
+use crate::founding::Founding;
+use crate::handshake::{Handshake, HandshakeError, ProtocolVersion};
+use splitbrain_core::base::NodeName;
+use splitbrain_core::machine;
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::wire::request::{CompareAndSet, CompareAndSetOk, Read, ReadOk, Request, Response, Write, WriteOk};
+use splitbrain_core::wire::state::Digest;
+use splitbrain_core::wire::{ErrorBody, ErrorCode, ServerRole, Stamp};
 
 /// One frame.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
@@ -261,9 +261,9 @@ mod tests {
     use tokio::task::spawn_local;
 
     use super::*;
-    use crate::base::{Incarnation, Span};
-    use crate::realtime::founding::{DiskNumber, DiskStanding};
-    use crate::realtime::system;
+    use crate::founding::{DiskNumber, DiskStanding};
+    use crate::system;
+    use splitbrain_core::base::{Incarnation, Span};
 
     fn introduction() -> Handshake {
         let disk = DiskNumber(5);

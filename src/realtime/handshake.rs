@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::{NodeName, Span};
-use crate::realtime::cluster::numbers;
-use crate::realtime::founding::DiskStanding;
-use crate::realtime::options::NodeOptions;
+use crate::cluster::numbers;
+use crate::founding::DiskStanding;
+use crate::options::NodeOptions;
+use splitbrain_core::base::{NodeName, Span};
 
 /// The first word of every introduction, in all versions.
 const PRODUCT: &str = "splitbrain";

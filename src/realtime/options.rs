@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 use std::rc::Rc;
 
-use crate::base::{NodeName, Span};
-use crate::protocol::Protocol;
-use crate::realtime::cluster::ClusterAddresses;
+use crate::cluster::ClusterAddresses;
+use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::protocol::Protocol;
 
 /// Prints remarks for the user: which node connected, which server leads, what an operation waits for.
 pub type RemarkPrinter = Rc<dyn Fn(&str)>;
@@ -36,7 +36,7 @@ pub struct NodeOptions {
     pub delay: Span,
     /// The messages that are printed when they are sent or received.
     pub shown_messages: ShownMessages,
-    /// The file for a [recording](crate::realtime::recording) of all inputs and outputs of the machine.
+    /// The file for a [recording](crate::recording) of all inputs and outputs of the machine.
     pub recording: Option<PathBuf>,
     /// The time that a client waits for an answer before it leaves. Without it, the client waits forever.
     pub timeout: Option<Span>,

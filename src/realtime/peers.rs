@@ -12,17 +12,17 @@ use std::rc::Rc;
 use bytes::BytesMut;
 use tokio::net::TcpStream;
 
-use crate::base::{NodeName, Span, Time};
-use crate::machine::{Message, Payload};
-use crate::realtime::bounds;
-use crate::realtime::cluster::ClusterAddresses;
-use crate::realtime::connection::{Connection, ConnectionActivity, ConnectionId, Inbox, InboxEvent};
-use crate::realtime::dialing::Dialer;
-use crate::realtime::frame::{self, AnswerFrame, ClientFrame, Frame};
-use crate::realtime::handshake::{Handshake, HandshakeError};
-use crate::realtime::options::{NodeOptions, RemarkPrinter, ShownMessages};
-use crate::realtime::timer_queue::TimerQueue;
-use crate::trace::is_heartbeat;
+use crate::bounds;
+use crate::cluster::ClusterAddresses;
+use crate::connection::{Connection, ConnectionActivity, ConnectionId, Inbox, InboxEvent};
+use crate::dialing::Dialer;
+use crate::frame::{self, AnswerFrame, ClientFrame, Frame};
+use crate::handshake::{Handshake, HandshakeError};
+use crate::options::{NodeOptions, RemarkPrinter, ShownMessages};
+use crate::timer_queue::TimerQueue;
+use splitbrain_core::base::{NodeName, Span, Time};
+use splitbrain_core::machine::{Message, Payload};
+use splitbrain_core::trace::is_heartbeat;
 
 /// The longest message that `--debug` shows in full, in characters. Copies of logs and large values are longer.
 const SHOWN_LETTERS: usize = 10_000;

@@ -15,10 +15,10 @@ use tokio::time::{Instant, sleep_until};
 use tokio_stream::wrappers::SignalStream;
 use tokio_stream::{StreamExt as _, StreamMap};
 
-use crate::base::{Span, SystemError, Time};
-use crate::node::open_files;
-use crate::node::signals::{ending_signals, note_signal};
-use crate::realtime::cluster::ServerAddress;
+use crate::cluster::ServerAddress;
+use splitbrain_core::base::{Span, SystemError, Time};
+use splitbrain_core::node::open_files;
+use splitbrain_core::node::signals::{ending_signals, note_signal};
 
 /// A clock that counts microseconds since its start, and never goes back.
 #[derive(Clone, Copy, Debug)]

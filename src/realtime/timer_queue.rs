@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::Time;
+use splitbrain_core::base::Time;
 
 /// Items in the order of their times. Items with the same time keep the order in which they were added.
 #[derive(Debug)]

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use crate::base::{Draw, NodeName, beginning, limits};
-use crate::node::die_of;
+use crate::container::die_of;
 use crate::supervisor::network::{Network, PlaceInNetwork};
 use crate::supervisor::program::OUTPUT_AT_THE_BEGINNING;
 use crate::supervisor::state::{End, Supervisor};

@@ -19,7 +19,7 @@ use seccompiler::{
 };
 
 use crate::base::{Dice, Draw};
-use crate::node::{TURN_SECONDS, give_up_rights, node_command, not_started};
+use crate::container::{TURN_SECONDS, give_up_rights, node_command, not_started};
 use crate::supervisor::calls::{CALLS, CALLS_WITH_NETWORK, Stops};
 use crate::supervisor::process::{Process, is_go};
 use crate::supervisor::program_end::EndRequest;

@@ -7,7 +7,7 @@ use nix::libc;
 use nix::sys::signal::{self, kill};
 use nix::unistd::{Pid, getpgid};
 
-use crate::node::WENT_INTO_BACKGROUND;
+use crate::container::WENT_INTO_BACKGROUND;
 use crate::supervisor::state::{End, Supervisor};
 use crate::supervisor::tracing::Signal;
 

@@ -12,7 +12,7 @@ use nix::unistd::Pid;
 
 use crate::base::parse_decimal;
 use crate::base::thread_status::ThreadStatus;
-use crate::node::TURN_SECONDS;
+use crate::container::TURN_SECONDS;
 
 /// The processor time in which a thread that was over its limit has to print its stack.
 const LAST_TURN_MS: u64 = 200;

@@ -109,6 +109,7 @@ fn is_answered(stream: &mut TcpStream, sequence: u64) -> bool {
 
 #[test]
 fn who_does_not_begin_with_an_introduction_is_closed() {
+    slow!();
     let mut cluster = Cluster::of_three(PAXOS);
     let half_a_frame = [length(100).as_slice(), &[0; 50]].concat();
     let mut silent: Vec<_> = (1..=3).map(|server| connect(cluster.port(server))).collect();
@@ -236,6 +237,7 @@ fn a_client_that_says_what_clients_do_not_say_is_closed() {
 /// The limit of an introduction does not apply to a request that arrives together with it.
 #[test]
 fn the_longest_request_is_answered_also_right_behind_the_introduction() {
+    slow!();
     let mut cluster = Cluster::of_three(PAXOS);
     let leader = port_of(&mut cluster, PAXOS);
     let long = "v".repeat(bounds::REQUEST_FRAME_BYTES - 100);
@@ -344,6 +346,7 @@ fn impostor(cluster: &Cluster, protocol: &str, at: u32, founding: Option<Foundin
 
 #[test]
 fn who_says_that_he_is_a_server_is_closed_for_garbage_and_for_numbers_that_none_can_follow() {
+    slow!();
     for (protocol, far) in [
         (PAXOS, bytes_of(&prepare(u64::MAX))),
         (PAXOS, bytes_of(&prepare(limits::GREATEST_TERM + 1))),

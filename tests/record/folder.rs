@@ -58,7 +58,7 @@ fn a_log_is_that_of_all_lives() {
 #[test]
 fn nodes_in_memory_have_the_record_that_processes_have() {
     let place = Place::new();
-    for (number, (path, script)) in scripts().into_iter().enumerate().step_by(one_of(4)) {
+    for (number, (path, script)) in scripts().into_iter().enumerate().step_by(one_of(20)) {
         let record = place.record(&format!("{number}"), &[], &script, 0);
         assert!(record.names().iter().any(|name| name.starts_with("nodes/")));
         let in_memory = place.record(&format!("{number}-in-memory"), &["--in-process"], &script, 0);
@@ -71,7 +71,7 @@ fn nodes_in_memory_have_the_record_that_processes_have() {
 #[test]
 fn two_runs_have_one_record() {
     let (place, other_place) = (Place::new(), Place::new());
-    for (number, (path, script)) in scripts().into_iter().enumerate().step_by(one_of(10)) {
+    for (number, (path, script)) in scripts().into_iter().enumerate().step_by(one_of(20)) {
         let record = place.record(&format!("{number}"), &[], &script, 0);
         let again = other_place.record(&format!("a/longer/path/{number}"), &["-v"], &script, 0);
         assert!(record == again, "{}: two runs differ", path.display());

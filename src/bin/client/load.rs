@@ -8,9 +8,9 @@ use clap::builder::{PathBufValueParser, TypedValueParser as _};
 use clap::{Args, ValueEnum};
 use indicatif::{ProgressBar, ProgressStyle};
 use splitbrain::base::{NodeName, Span, SystemError, Verdict, whole_number};
-use splitbrain::realtime::console::ClusterArguments;
+use splitbrain::by_hand::console::ClusterArguments;
+use splitbrain::by_hand::load::{CLIENTS, LatencyPercentiles, Load, LoadEnd, LoadFigures, put_load as put};
 use splitbrain::realtime::engine::FatalError;
-use splitbrain::realtime::load::{CLIENTS, LatencyPercentiles, Load, LoadEnd, LoadFigures, put_load as put};
 use splitbrain::realtime::options::NodeOptions;
 
 use crate::page;

@@ -11,11 +11,11 @@ use std::process::ExitCode;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory as _, Parser, Subcommand};
 use splitbrain::base::{NodeName, Span, whole_number};
+use splitbrain::by_hand::console::{self, ClusterArguments, DebugArguments};
 use splitbrain::console::colour::exit_with;
 use splitbrain::experiment::HELP_WIDTH;
 use splitbrain::node;
 use splitbrain::protocol::PROTOCOLS;
-use splitbrain::realtime::console::{self, ClusterArguments, DebugArguments};
 use splitbrain::realtime::engine::FatalError;
 use splitbrain::realtime::options::NodeOptions;
 

@@ -7,8 +7,8 @@ use std::{fs, io};
 
 use splitbrain::base::whole_file::may_be_replaced;
 use splitbrain::base::{SystemError, counted, decimal};
+use splitbrain::by_hand::load::{LatencyPercentiles, Load, LoadFigures};
 use splitbrain::diagram::{PAGE_MARK, document, escaped};
-use splitbrain::realtime::load::{LatencyPercentiles, Load, LoadFigures};
 
 const STYLE: &str = include_str!("../../diagram/page/load.css");
 

@@ -8,8 +8,8 @@ use splitbrain::base::{SystemError, Verdict};
 use splitbrain::checker::{Budget, Guarantee, HistoryVerdict, ModelName, Question, judge, verdict_word};
 use splitbrain::cluster::Interruption;
 use splitbrain::console::{HISTORY, TRACE};
+use splitbrain::container::follow_parent;
 use splitbrain::history::{Call, HistoryError, SavedHistory, on_keys};
-use splitbrain::node::follow_parent;
 use splitbrain::workload::{ConsistencyModel, MODELS, SavedWorkload, workloads_of};
 
 use crate::arguments::CheckArguments;

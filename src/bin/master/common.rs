@@ -11,9 +11,9 @@ use splitbrain::base::{SystemError, Verdict, limits, shell_word};
 use splitbrain::cluster::{InMemory, Interruption, Processes, Removal, Spawner, TimeMode, Waits};
 use splitbrain::console::colour::standard_error;
 use splitbrain::console::{TRACE, fitted};
-use splitbrain::experiment::{Script, Statement, TABLE};
+use splitbrain::experiment::{Script, TABLE};
 use splitbrain::golden::Mode;
-use splitbrain::script::{self, Diagnostic, DiagnosticReport, Notation, Source, nearest};
+use splitbrain::script::{DiagnosticReport, Notation, Source, nearest};
 
 use crate::arguments::{MasterArguments, WallLimits};
 use crate::repeat::can_be_read_again;
@@ -130,15 +130,6 @@ fn folder(path: &Path) -> Failure {
         false => format!("name a script in it, or run all with `master test {word}`"),
     };
     Failure::Mistake(format!("error: {} is a folder, and no script; {advice}", path.display()))
-}
-
-/// Parses a script. Returns the mistakes that the grammar or `check` finds.
-pub fn parse(source: &Source, check: impl FnOnce(&[Statement]) -> Vec<Diagnostic>) -> Result<Script, DiagnosticReport> {
-    let script = script::parse(&TABLE, source)?;
-    match check(&script.statements) {
-        mistakes if mistakes.is_empty() => Ok(script),
-        mistakes => Err(DiagnosticReport::gather(source, mistakes)),
-    }
 }
 
 /// Prints warnings about keys and values that were probably not meant as they are written.

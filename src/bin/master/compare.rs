@@ -6,14 +6,14 @@ use splitbrain::base::{SystemError, Verdict};
 use splitbrain::cluster::{Interruption, Orphans, TimeMode};
 use splitbrain::experiment::{
     Comparison, OnFinding, OutputForm, ProtocolResult, RunOptions, Script, SnapshotOutput, check, check_comparable,
-    protocols_to_compare, run_script,
+    parse_checked, protocols_to_compare, run_script,
 };
 use splitbrain::protocol::Protocol;
 use splitbrain::script::{DiagnosticReport, Source};
 use splitbrain::trace::{Memory, Sink, Statistics};
 
 use crate::arguments::{CompareArguments, ReportFormat};
-use crate::common::{Extent, Failure, listen, parse, print, read_source, remove_at_exit, spawner, tell, warn_of};
+use crate::common::{Extent, Failure, listen, print, read_source, remove_at_exit, spawner, tell, warn_of};
 use crate::repeat::repeat_under_line;
 
 /// Compares protocols. Before the first run it checks that the script can run under each of them.
@@ -24,7 +24,7 @@ pub fn compare(arguments: &CompareArguments) -> Result<Verdict, Failure> {
         return Err(Failure::Mistake(text));
     }
     let (source, _) = read_source(arguments.script.as_deref(), None, Extent::UpToExit)?;
-    let script = parse(&source, |statements| check_comparable(statements).into_iter().collect())?;
+    let script = parse_checked(&source, |statements| check_comparable(statements).into_iter().collect())?;
     let protocols = match names.as_slice() {
         [] => protocols_to_compare(&script.statements),
         names => names.iter().filter_map(|name| Protocol::named(name)).collect(),

@@ -5,11 +5,12 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use splitbrain::base::{Verdict, shell_word};
+use splitbrain::experiment::parse_checked;
 use splitbrain::golden::write_whole;
 use splitbrain::script;
 
 use crate::arguments::FormatArguments;
-use crate::common::{Extent, Failure, is_standard_input, parse, print, read_source, warn_of_words};
+use crate::common::{Extent, Failure, is_standard_input, print, read_source, warn_of_words};
 
 /// Writes a script on standard output, or in place.
 pub fn fmt(arguments: &FormatArguments) -> Result<Verdict, Failure> {
@@ -22,7 +23,7 @@ pub fn fmt(arguments: &FormatArguments) -> Result<Verdict, Failure> {
             "error: {path} is empty: the shell has emptied it for the output; `master fmt --write {path}` writes in place"
         )));
     }
-    let script = parse(&source, |_| Vec::new())?;
+    let script = parse_checked(&source, |_| Vec::new())?;
     warn_of_words(&script);
     let text = script::print(&script, arguments.to.unwrap_or(source.notation));
     match path.filter(|_| arguments.write) {

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use splitbrain::base::{Verdict, counted};
 use splitbrain::cluster::{Interruption, Orphans};
 use splitbrain::console::{erase_progress, fitted};
+use splitbrain::container::ResourceLimits;
 use splitbrain::grade::{self, BoxRules, Course, EarlierResults, GradeError, GradingEvent, read_scripts, summary_line};
-use splitbrain::node::ResourceLimits;
 
 use crate::arguments::{GradeArguments, OnOrOff};
 use crate::common::{Failure, print_for_reader, tell};

@@ -40,11 +40,13 @@ use splitbrain::base::{SystemError, Verdict, shell_word};
 use splitbrain::cluster::{Interruption, Orphans};
 use splitbrain::console::colour::{exit_with, has_colours, standard_error, transcript_sink};
 use splitbrain::console::{RecordDestination, RecordError, RunRecord, prompt, redirect_output_to_terminal};
+use splitbrain::container::follow_parent;
 use splitbrain::experiment::{
-    OnFinding, OutputForm, PlainOutput, RunOptions, ScriptOutcome, SnapshotOutput, check, own_program, run_script,
+    OnFinding, OutputForm, PlainOutput, RunOptions, ScriptOutcome, SnapshotOutput, check, own_program, parse_checked,
+    run_script,
 };
-use splitbrain::golden::{Mode, SentTypes, UNANSWERED};
-use splitbrain::node::{follow_parent, signals};
+use splitbrain::golden::{self, Mode, SentTypes, UNANSWERED};
+use splitbrain::node::signals;
 use splitbrain::protocol::{Consistency, Protocol};
 use splitbrain::script::Source;
 use splitbrain::trace::{
@@ -54,8 +56,7 @@ use splitbrain::trace::{
 use answers::broken_promise;
 use arguments::{MaelstromCommand, MasterArguments, MasterCommand, RunArguments, ShownPackets};
 use common::{
-    Extent, Failure, is_standard_input, listen, mode, name_of, parse, read_source, remove_at_exit, spawner, tell,
-    warn_of,
+    Extent, Failure, is_standard_input, listen, mode, name_of, read_source, remove_at_exit, spawner, tell, warn_of,
 };
 use repeat::{can_be_read_again, record_line, repeat_line};
 
@@ -172,7 +173,7 @@ fn run_parsed(
     kind: RunSource,
     look: &dyn Fn(&Path) -> Result<(), SystemError>,
 ) -> Result<Verdict, Failure> {
-    let script = parse(source, |statements| check(statements, chosen_protocol(arguments)))?;
+    let script = parse_checked(source, |statements| check(statements, chosen_protocol(arguments)))?;
     let own_program = own_program(&script.statements);
     if let Some(own) = own_program.filter(|_| arguments.in_process) {
         return Err(Failure::Mistake(format!(
@@ -382,13 +383,13 @@ fn conclude_snapshots(
     match recording.mode {
         Mode::Accept(_) if verdict != Verdict::Passed => tell("accepted: nothing, for the run did not pass"),
         Mode::Accept(_) => {
-            for path in recording.snapshots.accept(folder)? {
+            for path in golden::accept_snapshots(&recording.snapshots, folder)? {
                 tell(format_args!("accepted: {}", path.display()));
             }
         }
         Mode::Compare => {
             let script = name_of(arguments.script.as_deref());
-            for difference in recording.snapshots.compare(folder)? {
+            for difference in golden::compare_snapshots(&recording.snapshots, folder)? {
                 tell(format_args!("failed: {script}:{}: {difference}", difference.line));
                 has_failed = true;
             }

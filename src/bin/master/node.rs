@@ -9,10 +9,11 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::str::FromStr;
 
+use splitbrain::container::{self, NetworkPlace, SharedFolders};
 use splitbrain::explore::planted::PlantedBug;
 #[cfg(target_arch = "x86_64")]
 use splitbrain::gateway::{Access, ClientCommands, Gateway};
-use splitbrain::node::{self, NetworkPlace, SharedFolders};
+use splitbrain::node;
 use splitbrain::protocol::{Consistency, Protocol};
 #[cfg(target_arch = "x86_64")]
 use splitbrain::supervisor::{self, SupervisedNode};
@@ -25,10 +26,10 @@ pub fn be_a_node(words: impl Iterator<Item = OsString>) -> ExitCode {
 fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode> {
     // This process ends with its parent: the master or a guard.
     let parent = read(&words.value_of("--parent")?)?;
-    let follow = || node::follow_parent(parent);
+    let follow = || container::follow_parent(parent);
     let role: String = read(&words.next()?)?;
     if ["server", "client", "guard"].contains(&role.as_str()) {
-        node::name_this_process();
+        container::name_this_process();
     }
     match role.as_str() {
         "server" => {
@@ -53,12 +54,12 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
             if let Some(name) = words.optional("--name")? {
                 let shared =
                     SharedFolders { nodes: Some(words.value_of("--nodes")?.into()), in_place: words.shared()? };
-                if !node::enter_private_folders(&read::<String>(&name)?, &shared)? {
+                if !container::enter_private_folders(&read::<String>(&name)?, &shared)? {
                     // The master has the reason, and starts another guard. The log of the node is no place for it.
                     return Ok(ExitCode::FAILURE);
                 }
             }
-            return node::guard(parent, thread, &words.command()?);
+            return container::guard(parent, thread, &words.command()?);
         }
         "guard-with-network" => {
             let (name, address) = (read(&words.value_of("--name")?)?, read(&words.value_of("--address")?)?);
@@ -68,7 +69,7 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
             while let Some(route) = words.optional("--outside")? {
                 outside.push(read(&route)?);
             }
-            return node::guard_with_network(
+            return container::guard_with_network(
                 parent,
                 &NetworkPlace { name, address, hosts, shared, outside },
                 &words.command()?,
@@ -76,10 +77,10 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
         }
         "sandbox" => {
             let sandbox = serde_json::from_slice(words.next()?.as_encoded_bytes())?;
-            return node::run_in_sandbox(&sandbox, &words.command()?);
+            return container::run_in_sandbox(&sandbox, &words.command()?);
         }
         "grade" => splitbrain::grade::do_job(words.next()?.as_ref()).iter().for_each(|grade| println!("{grade}")),
-        "first" => return node::run_first_process(&words.command()?),
+        "first" => return container::run_first_process(&words.command()?),
         #[cfg(target_arch = "x86_64")]
         "supervise" => {
             let name = read(&words.value_of("--node")?)?;
@@ -110,14 +111,14 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
         "within" => {
             let (first, folder) = (read(&words.value_of("--first")?)?, words.value_of("--folder")?);
             follow()?;
-            return node::run_in_namespaces(first, folder.as_ref(), &words.command()?);
+            return container::run_in_namespaces(first, folder.as_ref(), &words.command()?);
         }
         "relay" => {
             let routes = words.command()?.iter().map(|route| read(route.as_ref())).collect::<io::Result<Vec<_>>>()?;
             follow()?;
-            node::relay(&routes)?;
+            container::relay(&routes)?;
         }
-        "remove" => node::remove_after_master(parent, words.next()?.as_ref())?,
+        "remove" => container::remove_after_master(parent, words.next()?.as_ref())?,
         _ => return Err(unknown(&role)),
     }
     Ok(ExitCode::SUCCESS)

@@ -15,14 +15,16 @@ use splitbrain::diagram::{
     Diagram, DiagramLength, DrawnOperation, Judgement, MOST_PICTURE_HEIGHT, PAGE_MARK, PICTURE_MARK, Tone, View,
     columns, comparison_page, message_types, page, past, picture, read_diagram, read_states, side_by_side, visible,
 };
-use splitbrain::experiment::{OnFinding, OutputForm, RunOptions, SnapshotOutput, check, own_program, run_script};
+use splitbrain::experiment::{
+    OnFinding, OutputForm, RunOptions, SnapshotOutput, check, own_program, parse_checked, run_script,
+};
 use splitbrain::explore::planted::PlantedBug;
 use splitbrain::protocol::Protocol;
 use splitbrain::trace::{Memory, Sink, TraceLines};
 
 use crate::arguments::ShowArguments;
 use crate::common::{
-    Extent, Failure, listen, open_trace, parse, print_for_reader, read_source, remove_at_exit, spawner, tell, warn_of,
+    Extent, Failure, listen, open_trace, print_for_reader, read_source, remove_at_exit, spawner, tell, warn_of,
 };
 use crate::picture_watch::PictureWatch;
 
@@ -220,7 +222,7 @@ fn record(
     interruption: &Interruption,
 ) -> Result<Verdict, Failure> {
     let (source, _) = read_source(Some(run.source), None, Extent::UpToExit)?;
-    let script = parse(&source, |statements| check(statements, run.protocol))?;
+    let script = parse_checked(&source, |statements| check(statements, run.protocol))?;
     warn_of(&script);
     // Nodes in memory are faster, and behave like processes. Only programs of the user's need processes.
     let in_process = own_program(&script.statements).is_none();

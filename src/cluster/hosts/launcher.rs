@@ -25,7 +25,8 @@ use crate::cluster::hosts::timekeeping::{ProgramTimekeeping, Timekeeping};
 use crate::cluster::hosts::wall_clock_host::WallClockHost;
 use crate::cluster::hosts::watchdog::Watchdog;
 use crate::cluster::hosts::{Beginning, ServerProgram};
-use crate::node::{DATA_FOLDER, FOLDER_OF_NODES, SMALL_ALLOCATOR, node_command, receive_descriptors, send_descriptors};
+use crate::container::{FOLDER_OF_NODES, SMALL_ALLOCATOR, node_command, receive_descriptors, send_descriptors};
+use crate::node::DATA_FOLDER;
 
 /// Everything that it takes to start the process of one node, once or several times.
 pub(super) struct Launcher {
@@ -146,7 +147,7 @@ impl Launcher {
         Ok((self.spawn(command, NodeProcess::Guard)?, None))
     }
 
-    /// Starts a guard that [enters private folders](crate::node::enter_private_folders), and returns it with its `/tmp`.
+    /// Starts a guard that [enters private folders](crate::container::enter_private_folders), and returns it with its `/tmp`.
     /// Returns `None` if the kernel refuses them.
     fn spawn_with_folders(
         &self,

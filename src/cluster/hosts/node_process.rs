@@ -3,7 +3,7 @@
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::node;
+use crate::container;
 
 /// The process that the master has for a node. It leads a process group without other members, so that the signals of a
 /// terminal do not reach it.
@@ -28,7 +28,7 @@ impl NodeProcess {
         match self {
             Self::Node(_) => self.send(Signal::SIGKILL),
             Self::Guard(_) => {
-                self.send(node::END);
+                self.send(container::END);
                 // A stopped guard handles the signal above only when it continues.
                 self.send(Signal::SIGCONT);
             }
@@ -48,7 +48,7 @@ impl NodeProcess {
         match self {
             Self::Node(_) => signal == Signal::SIGKILL as i32,
             // A guard kills itself after the processes below it. `END` kills a guard that has not started any yet.
-            Self::Guard(_) => [Signal::SIGKILL, node::END].map(|end| end as i32).contains(&signal),
+            Self::Guard(_) => [Signal::SIGKILL, container::END].map(|end| end as i32).contains(&signal),
         }
     }
 }

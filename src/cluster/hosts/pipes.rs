@@ -28,6 +28,7 @@ use crate::cluster::hosts::node_process::NodeProcess;
 use crate::cluster::hosts::processors::allowed_processors;
 use crate::cluster::hosts::watchdog::Watchdog;
 use crate::cluster::protocol_error::{Activity, LineProblem, ProtocolError, QUOTABLE_BYTES, Quoted};
+use crate::container;
 use crate::node;
 
 /// The most bytes of a log that are read for its last lines.
@@ -410,7 +411,7 @@ impl NodePipes {
                 // An error is ignored: it only costs speed.
                 let _ = processors.and_then(|processors| sched_setaffinity(process, &processors));
             }
-            NodeProcess::Guard(_) => self.process.send(node::JOIN_PROCESSOR),
+            NodeProcess::Guard(_) => self.process.send(container::JOIN_PROCESSOR),
         }
     }
 
@@ -511,7 +512,7 @@ impl HostedProcess for NodePipes {
     }
 
     fn pause(&self) {
-        self.process.send(node::PAUSE);
+        self.process.send(container::PAUSE);
     }
 
     fn resume(&self) {

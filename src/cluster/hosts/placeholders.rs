@@ -6,7 +6,7 @@
 use std::path::Path;
 
 use crate::base::NodeName;
-use crate::node::address_of;
+use crate::container::address_of;
 
 /// Replaces `{id}` by the number of a server, and `{name}` by its name. `{{id}}` becomes the text `{id}`.
 #[must_use]

@@ -34,8 +34,9 @@ use crate::cluster::hosts::starting;
 use crate::cluster::hosts::timekeeping::{ProgramTimekeeping, TimeMode, Timekeeping};
 use crate::cluster::hosts::watchdog::Watchdog;
 use crate::cluster::hosts::{Beginning, Host, LineCapture, NodeStart, ServerProgram, Spawner};
+use crate::container::{FOLDER_OF_NODES, address_of, node_command};
 use crate::gateway::{Access, ClientCommands};
-use crate::node::{DATA_FOLDER, FOLDER_OF_NODES, address_of, node_command, open_files};
+use crate::node::{DATA_FOLDER, open_files};
 
 /// Starts nodes as processes.
 pub struct Processes {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
 use std::thread::{self, JoinHandle};
 
-use crate::node::{SMALL_ALLOCATOR, node_command};
+use crate::container::{SMALL_ALLOCATOR, node_command};
 
 /// The process that removes a folder after the master was killed. Dropping this ends it, and leaves the folder.
 #[derive(Debug)]

@@ -30,7 +30,8 @@ use crate::cluster::hosts::process_host::ProcessHost;
 use crate::cluster::hosts::timekeeping::{TimeMode, Timekeeping};
 use crate::cluster::hosts::{Host, LineCapture};
 use crate::cluster::protocol_error::{LineProblem, ProtocolError, Quoted};
-use crate::node::{NOT_STARTED, StepInput, StepOutput};
+use crate::container::NOT_STARTED;
+use crate::node::{StepInput, StepOutput};
 use crate::wire::envelope::StepHeader;
 
 /// Returns the ways in which a program may run, the most likely one first.

@@ -19,11 +19,13 @@ use std::rc::Rc;
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 
-use crate::base::{NodeName, Span, SystemError, Time};
-use crate::machine::{AnyInput, AnyMachine, DecodeError, InputError, Output, Outputs, Payload, Program, Setup};
-use crate::realtime::options::RemarkPrinter;
-use crate::wire::StateChange;
-use crate::wire::control::{Inspect, InspectOk};
+use crate::options::RemarkPrinter;
+use splitbrain_core::base::{NodeName, Span, SystemError, Time};
+use splitbrain_core::machine::{
+    AnyInput, AnyMachine, DecodeError, InputError, Output, Outputs, Payload, Program, Setup,
+};
+use splitbrain_core::wire::StateChange;
+use splitbrain_core::wire::control::{Inspect, InspectOk};
 
 /// The version of the format of recordings.
 const FORMAT: u32 = 1;

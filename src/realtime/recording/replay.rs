@@ -4,13 +4,13 @@ use std::collections::VecDeque;
 use std::io::BufRead;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use crate::base::{NodeName, Time};
-use crate::machine::{AnyInput, AnyMachine, Outputs, Payload};
-use crate::node;
-use crate::protocol::Protocol;
-use crate::realtime::recording::{FORMAT, Header, Line};
-use crate::wire::control::Control;
-use crate::wire::envelope::kind_of;
+use crate::recording::{FORMAT, Header, Line};
+use splitbrain_core::base::{NodeName, Time};
+use splitbrain_core::machine::{AnyInput, AnyMachine, Outputs, Payload};
+use splitbrain_core::node;
+use splitbrain_core::protocol::Protocol;
+use splitbrain_core::wire::control::Control;
+use splitbrain_core::wire::envelope::kind_of;
 
 /// The result of a successful replay.
 #[derive(Clone, Debug, PartialEq, Eq)]

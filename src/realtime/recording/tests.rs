@@ -5,14 +5,14 @@ use std::io;
 use std::rc::Rc;
 
 use super::*;
-use crate::base::Incarnation;
-use crate::machine::{AnyInput, Outputs, Payload};
-use crate::node;
-use crate::protocol::Protocol;
-use crate::store::Value;
-use crate::wire::Request;
-use crate::wire::control::{ProtocolOptions, Timeouts};
-use crate::wire::request::Write;
+use splitbrain_core::base::Incarnation;
+use splitbrain_core::machine::{AnyInput, Outputs, Payload};
+use splitbrain_core::node;
+use splitbrain_core::protocol::Protocol;
+use splitbrain_core::store::Value;
+use splitbrain_core::wire::Request;
+use splitbrain_core::wire::control::{ProtocolOptions, Timeouts};
+use splitbrain_core::wire::request::Write;
 
 #[derive(Clone, Default)]
 struct Shared(Rc<RefCell<Vec<u8>>>);

@@ -1,14 +1,14 @@
 //! Admits or refuses nodes that have introduced themselves, and handles frames about the founding and about links.
 
-use crate::base::NodeName;
-use crate::realtime::bounds;
-use crate::realtime::cluster::numbers;
-use crate::realtime::connection::ConnectionId;
-use crate::realtime::engine::FatalError;
-use crate::realtime::founding::{Founding, Quorum};
-use crate::realtime::frame::{Frame, PeerLink};
-use crate::realtime::handshake::{Handshake, HandshakeError};
-use crate::realtime::server::RunningServer;
+use crate::bounds;
+use crate::cluster::numbers;
+use crate::connection::ConnectionId;
+use crate::engine::FatalError;
+use crate::founding::{Founding, Quorum};
+use crate::frame::{Frame, PeerLink};
+use crate::handshake::{Handshake, HandshakeError};
+use crate::server::RunningServer;
+use splitbrain_core::base::NodeName;
 
 impl RunningServer {
     /// Handles the introduction of a node that belongs to this cluster.

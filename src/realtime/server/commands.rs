@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use tokio::sync::{mpsc, oneshot};
 
-use crate::base::{NodeName, Verdict};
-use crate::realtime::frame::{Frame, PeerLink};
-use crate::realtime::nomination::Nominee;
-use crate::realtime::server::RunningServer;
-use crate::wire::ServerRole;
-use crate::wire::control::{Inspect, InspectOk, Part};
+use crate::frame::{Frame, PeerLink};
+use crate::nomination::Nominee;
+use crate::server::RunningServer;
+use splitbrain_core::base::{NodeName, Verdict};
+use splitbrain_core::wire::ServerRole;
+use splitbrain_core::wire::control::{Inspect, InspectOk, Part};
 
 /// A command, as a function that the server's thread calls.
 pub(super) type ServerTask = Box<dyn FnOnce(&mut RunningServer) + Send>;

@@ -5,15 +5,15 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{NodeName, Span, SystemError, Time};
-use crate::protocol::Consistency;
-use crate::realtime::bounds;
-use crate::realtime::engine::FatalError;
-use crate::realtime::frame::Frame;
-use crate::realtime::server::RunningServer;
-use crate::realtime::system;
-use crate::wire::control::{Control, StabilizeRound};
-use crate::wire::state::Digest;
+use crate::bounds;
+use crate::engine::FatalError;
+use crate::frame::Frame;
+use crate::server::RunningServer;
+use crate::system;
+use splitbrain_core::base::{NodeName, Span, SystemError, Time};
+use splitbrain_core::protocol::Consistency;
+use splitbrain_core::wire::control::{Control, StabilizeRound};
+use splitbrain_core::wire::state::Digest;
 
 /// The digests of the stores, and the times of the exchanges.
 pub(super) struct Exchanges {

@@ -4,7 +4,7 @@
 //! carries out the machine's outputs together: all records take one write and one sync. More messages arrive during the
 //! sync.
 //!
-//! The machine starts when the cluster is [founded](crate::realtime::founding); under gossip it starts at once.
+//! The machine starts when the cluster is [founded](crate::founding); under gossip it starts at once.
 
 mod admission;
 mod commands;
@@ -19,23 +19,23 @@ use std::rc::Rc;
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::base::{NodeName, SystemError, Time, Verdict};
-use crate::machine::{AnyInput, Payload, Setup};
-use crate::node;
-use crate::realtime::bounds;
-use crate::realtime::cluster::ServerAddress;
-use crate::realtime::dialing;
-use crate::realtime::engine::{Engine, FatalError};
-use crate::realtime::folder::ServerFolder;
-use crate::realtime::founding::{Founders, Quorum};
-use crate::realtime::frame::{self, Frame, ServerStatus};
-use crate::realtime::options::{NodeOptions, RemarkPrinter};
-use crate::realtime::peers::{PeerEvent, Peers};
-use crate::realtime::recording::Recorder;
-use crate::realtime::server::gossip::Exchanges;
-use crate::realtime::system::{self, RealClock, Signals};
-use crate::wire::control::{Control, ProtocolOptions, Timeouts};
-use crate::wire::{Digest, Request, ServerRole, StateChange};
+use crate::bounds;
+use crate::cluster::ServerAddress;
+use crate::dialing;
+use crate::engine::{Engine, FatalError};
+use crate::folder::ServerFolder;
+use crate::founding::{Founders, Quorum};
+use crate::frame::{self, Frame, ServerStatus};
+use crate::options::{NodeOptions, RemarkPrinter};
+use crate::peers::{PeerEvent, Peers};
+use crate::recording::Recorder;
+use crate::server::gossip::Exchanges;
+use crate::system::{self, RealClock, Signals};
+use splitbrain_core::base::{NodeName, SystemError, Time, Verdict};
+use splitbrain_core::machine::{AnyInput, Payload, Setup};
+use splitbrain_core::node;
+use splitbrain_core::wire::control::{Control, ProtocolOptions, Timeouts};
+use splitbrain_core::wire::{Digest, Request, ServerRole, StateChange};
 
 pub use commands::ServerHandle;
 

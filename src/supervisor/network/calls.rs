@@ -13,7 +13,7 @@ use rustix::net::sockopt::socket_cookie;
 use rustix::net::{SendFlags, SocketAddrUnix, bind as bind_to, send};
 use smoltcp::wire::Ipv4Cidr;
 
-use crate::node::{behind, stand_in_for};
+use crate::container::{behind, stand_in_for};
 use crate::supervisor::network::datagrams::missing_option;
 use crate::supervisor::network::{ConnectionEvent, Listener};
 use crate::supervisor::registers::Registers;

@@ -27,7 +27,7 @@ use smoltcp::wire::{
     UdpPacket, UdpRepr,
 };
 
-use crate::node::is_stand_in;
+use crate::container::is_stand_in;
 use crate::supervisor::network::Network;
 use crate::supervisor::network::calls::{ANYWHERE, Socket, bind_socket, refuse};
 use crate::supervisor::registers::Registers;

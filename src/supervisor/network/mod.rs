@@ -29,10 +29,10 @@ use smoltcp::socket::tcp;
 use smoltcp::time::{Duration, Instant};
 use smoltcp::wire::{HardwareAddress, IpCidr, IpEndpoint, IpListenEndpoint};
 
-use crate::gateway::Access;
-use crate::node::{
+use crate::container::{
     LateOutput, NAME_SERVER_SETTINGS, ORDER_OF_ADDRESSES, SOURCES_OF_NAMES, behind, in_family, is_stand_in,
 };
+use crate::gateway::Access;
 use crate::supervisor::network::requests::Requests;
 use crate::supervisor::network::wire::Wire;
 use crate::supervisor::time::{Nanoseconds, SECOND};

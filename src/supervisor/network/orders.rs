@@ -9,7 +9,7 @@ use nix::unistd::{Pid, getpgid};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-use crate::node::{LateOutput, recipient};
+use crate::container::{LateOutput, recipient};
 use crate::supervisor::lockstep::Output;
 use crate::supervisor::process::Process;
 use crate::supervisor::state::{End, Supervisor};

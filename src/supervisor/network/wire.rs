@@ -8,7 +8,7 @@ use smoltcp::phy::{ChecksumCapabilities, Device, DeviceCapabilities, Medium, RxT
 use smoltcp::time::Instant;
 use smoltcp::wire::{Ipv4Packet, Ipv4Repr};
 
-use crate::node::{answer_packet, in_family, is_stand_in};
+use crate::container::{answer_packet, in_family, is_stand_in};
 
 /// The largest packet. The fewer packets carry a stream, the fewer steps the nodes take.
 const PACKET_BYTES: usize = 16_384;

@@ -4,7 +4,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
 use splitbrain::base::NodeName;
-use splitbrain::realtime::console::{ConsoleCommand, ConsoleReader};
+use splitbrain::by_hand::console::{ConsoleCommand, ConsoleReader};
 
 use super::console::Console;
 use super::history::{Answered, Asked};

@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
 
 use crate::base::{NodeName, OutsideService, SystemError};
-use crate::node::{
+use crate::container::{
     FIRST_RELAY, NAME_SERVER_SETTINGS, ORDER_OF_ADDRESSES, RelayRoute, SOURCES_OF_NAMES, address_of, ipv6_of,
 };
 

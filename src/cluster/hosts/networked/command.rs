@@ -10,7 +10,7 @@ use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
 
 use crate::base::SystemError;
-use crate::node::{LateOutput, read_part};
+use crate::container::{LateOutput, read_part};
 
 /// A command that runs in the namespaces of a node. Dropping this ends the command with everything that it has started.
 pub struct NodeCommand(Running);
@@ -61,7 +61,7 @@ impl NodeCommand {
         use std::os::unix::process::CommandExt as _;
         use std::process::Stdio;
 
-        use crate::node::node_command;
+        use crate::container::node_command;
 
         let attempt = || format!("run `{}`", words.join(" "));
         let start = || {

@@ -14,8 +14,8 @@ use rustix::thread::{CapabilitySet, capabilities};
 use tun_rs::{VIRTIO_NET_HDR_LEN, VirtioNetHdr, gso_split};
 
 use crate::base::{NodeName, SystemError};
+use crate::container::{receive_descriptors, send_descriptors};
 use crate::machine::Packet;
-use crate::node::{receive_descriptors, send_descriptors};
 
 /// A node that was started, and whose guard may still be making the network.
 pub struct StartedNode {

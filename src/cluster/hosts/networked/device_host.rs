@@ -18,8 +18,9 @@ use crate::cluster::hosts::networked::{
 use crate::cluster::hosts::pipes::NodePipes;
 use crate::cluster::hosts::{Host, HostedProcess, ProgramOutput, WallClockProgram};
 use crate::cluster::protocol_error::ProtocolError;
+use crate::container::{LateOutput, answer_packet, recipient};
 use crate::machine::{Packet, Payload};
-use crate::node::{LateOutput, NodeOutput, StepInput, StepOutput, answer_packet, recipient};
+use crate::node::{NodeOutput, StepInput, StepOutput};
 use crate::wire::envelope::StepHeader;
 
 /// The most bytes that the device returns at once: a packet with the header of the device.

@@ -44,9 +44,9 @@ use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 
 use crate::base::{OutsideService, SystemError};
+use crate::container::LateOutput;
 use crate::gateway::Access;
 use crate::machine::Packet;
-use crate::node::LateOutput;
 
 /// A program with a network of its own, as a script describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use memchr::memmem;
 
-use crate::node::is_relay;
+use crate::container::is_relay;
 
 /// The signs of a program that is ready. A program without signs is ready when it runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

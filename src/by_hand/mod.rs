@@ -1,0 +1,6 @@
+//! What the programs `server` and `client` add to the nodes of [`realtime`](crate::realtime): their consoles, and the load
+//! of `client bench`. Both use parts of the simulator: the commands of scripts, and the charts of pages.
+
+pub mod console;
+pub mod load;
+mod load_timeline;

@@ -1,0 +1,202 @@
+//! The guard of a node that is a program of the user's: no process that the program starts outlives the program or the
+//! master.
+//!
+//! The guard is the parent of the program, or of the first process of the program's PID namespace. The guard's own parent
+//! is the master. The guard passes SIGTERM on to the program, and ends in the way in which the program ends: with its
+//! exit status, or by its signal.
+//!
+//! The guard kills every process below itself when the program ends, when the master tells it to, and when its parent
+//! is gone. It is a subreaper, so it also finds processes that left the program's group or session, or whose own parent
+//! has ended.
+//!
+//! Deliberately missing: a reaction to SIGKILL, which the guard cannot catch. The kernel then kills the program, and
+//! the master adopts the other processes.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io;
+use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
+use std::path::Path;
+use std::process::{Command, ExitCode, ExitStatus, exit};
+
+use fork::Fork;
+use nix::sched::{sched_getaffinity, sched_setaffinity};
+use nix::sys::personality::{self, Persona};
+use nix::sys::prctl::{set_dumpable, set_thp_disable};
+use nix::sys::signal::{Signal, killpg};
+use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
+use nix::unistd::{Pid, dup2_stdin, dup2_stdout, setpgid};
+use rustix::process::WaitOptions;
+use signal_hook::consts::{SIGCHLD, SIGCONT, SIGKILL, SIGTERM};
+use signal_hook::iterator::Signals;
+use signal_hook::low_level;
+
+use crate::container::namespaces::{NetworkPlace, start_in_namespaces};
+use crate::container::process_tree::{
+    adopt_orphans, end_children, exit_status, follow, follow_parent, fork_single_thread, reap_all_but,
+};
+
+/// The signal that ends a guard and all processes below it. It comes from the master, or from the kernel when the
+/// guard's parent ends. A guard that has not installed its handlers yet dies of this signal, and has started nothing by
+/// then.
+pub const END: Signal = Signal::SIGUSR1;
+/// The signal that makes a guard stop its program until the guard gets SIGCONT.
+pub const PAUSE: Signal = Signal::SIGTSTP;
+/// The signal that makes a guard restrict its program to the processors of the master's thread. It would kill a guard
+/// without handlers, so the master sends it only after the program has answered.
+pub const JOIN_PROCESSOR: Signal = Signal::SIGUSR2;
+
+/// The reason for which [`watch`] returned.
+enum WatchEnd {
+    /// The program ended, and is not reaped yet.
+    Program,
+    /// The guard got the signal to end, [`END`].
+    End,
+}
+
+/// Runs a program until it ends or the process `master`, the parent of this process, ends; then kills all processes
+/// that the program has left. After [`JOIN_PROCESSOR`] the program runs on the processors of the thread
+/// `master_thread`. Returns the program's exit code. If a signal killed the program, the same signal kills this
+/// process.
+///
+/// # Errors
+/// The kernel refuses, or the master is already gone. In both cases nothing was started.
+pub fn guard(master: i32, master_thread: i32, words: &[String]) -> io::Result<ExitCode> {
+    guard_over(master, master_thread, || start(words))
+}
+
+/// Runs a program in a network namespace of its own, and guards it as [`guard`] does.
+///
+/// # Errors
+/// See [`guard`]; the kernel may also refuse to make namespaces.
+pub fn guard_with_network(master: i32, place: &NetworkPlace, words: &[String]) -> io::Result<ExitCode> {
+    guard_over(master, master, || {
+        let first = start_in_namespaces(place, words)?;
+        Ok(Pid::from_raw(i32::try_from(first.id()).expect("a process id")))
+    })
+}
+
+fn guard_over(master: i32, master_thread: i32, start: impl FnOnce() -> io::Result<Pid>) -> io::Result<ExitCode> {
+    adopt_orphans()?;
+    // From here on signals are queued until `watch` reads them, so none is lost while the program starts.
+    let mut signals = Signals::new([SIGCHLD, SIGTERM, SIGCONT, PAUSE as i32, JOIN_PROCESSOR as i32, END as i32])?;
+    follow(master, END)?;
+    let group = start()?;
+    let watched = watch((Pid::from_raw(master_thread), group), &mut signals);
+    // The program is not reaped yet, so this number still names its process group and no other. An error is ignored:
+    // `end_children` kills what is left.
+    let _ = killpg(group, Signal::SIGKILL);
+    let status = exit_status(group, WaitOptions::empty());
+    end_children(&BTreeSet::new());
+    match watched {
+        WatchEnd::Program => Ok(status?.map_or(ExitCode::FAILURE, end_like)),
+        // The program was killed, and the master is told so: it takes the end of the guard for that of the program.
+        WatchEnd::End => Ok(die_of(SIGKILL)),
+    }
+}
+
+/// Starts the program in a process group of its own, with the guard's standard input and output. The guard closes both
+/// for itself: otherwise the master would not see the end of the pipes when the program closes them.
+fn start(words: &[String]) -> io::Result<Pid> {
+    let null = File::options().read(true).write(true).open("/dev/null")?;
+    let guard = i32::try_from(std::process::id()).expect("a process id");
+    let process = match fork_single_thread()? {
+        Fork::Child => {
+            let ready = follow_parent(guard).and_then(|()| Ok(setpgid(Pid::from_raw(0), Pid::from_raw(0))?));
+            eprintln!("{}", ready.err().unwrap_or_else(|| exec(words)));
+            exit(1)
+        }
+        Fork::Parent(process) => Pid::from_raw(process),
+    };
+    // Parent and child both set the group, because it must exist before the child calls `exec` and before the parent
+    // sends signals to it. The slower one of them may fail.
+    let _ = setpgid(process, process);
+    dup2_stdin(&null)?;
+    dup2_stdout(&null)?;
+    Ok(process)
+}
+
+/// The beginning of the last line in a node's log if the program of the user's could not be started.
+pub const NOT_STARTED: &str = "could not start the program";
+
+/// Describes why a program could not be started, with a hint if its file exists.
+#[must_use]
+pub fn not_started(program: &str, error: &io::Error) -> io::Error {
+    // The kernel reports a missing file and a missing interpreter with the same error.
+    let has_no_interpreter =
+        error.kind() == io::ErrorKind::NotFound && program.contains('/') && Path::new(program).exists();
+    let hint = if has_no_interpreter {
+        "; its first line names a program that is not there, or ends with a carriage return"
+    } else {
+        ""
+    };
+    io::Error::new(error.kind(), format!("{NOT_STARTED} `{program}`: {error}{hint}"))
+}
+
+/// Replaces this process by the user's program, which keeps the parent-death signal. Returns only on failure.
+fn exec(words: &[String]) -> io::Error {
+    match words.split_first() {
+        Some((name, arguments)) => {
+            // Some languages order sets by the addresses of their elements. With fixed addresses their programs behave
+            // alike in every run. If the kernel refuses that, their runs may differ.
+            let _ = personality::get().and_then(|own| personality::set(own | Persona::ADDR_NO_RANDOMIZE));
+            // The allocator of the master refuses huge pages for its process, and programs inherit that.
+            let _ = set_thp_disable(false);
+            not_started(name, &Command::new(name).args(arguments).exec())
+        }
+        None => io::Error::new(io::ErrorKind::InvalidInput, "no program to run"),
+    }
+}
+
+/// Passes signals on to the program, which leads the process group `group`, until the program has ended or this guard
+/// has to end.
+fn watch((thread, group): (Pid, Pid), signals: &mut Signals) -> WatchEnd {
+    for signal in signals.forever() {
+        match signal {
+            // Errors of `killpg` are ignored in all arms: the program may have ended already, which SIGCHLD reports.
+            signal if signal == PAUSE as i32 => drop(killpg(group, Signal::SIGSTOP)),
+            SIGCONT => drop(killpg(group, Signal::SIGCONT)),
+            signal if signal == JOIN_PROCESSOR as i32 => {
+                let _ = sched_getaffinity(thread).and_then(|processors| sched_setaffinity(group, &processors));
+            }
+            SIGCHLD => {
+                reap_all_but(group);
+                if has_ended(group) {
+                    return WatchEnd::Program;
+                }
+            }
+            SIGTERM => {
+                let _ = killpg(group, Signal::SIGTERM);
+            }
+            // The guard handles one more signal, [`END`].
+            _ => return WatchEnd::End,
+        }
+    }
+    WatchEnd::End
+}
+
+/// Returns whether this child has ended, without reaping it.
+fn has_ended(child: Pid) -> bool {
+    let look = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
+    // nix returns an error for a child that was killed by a signal which nix cannot name, such as a real-time signal.
+    waitid(Id::Pid(child), look) != Ok(WaitStatus::StillAlive)
+}
+
+/// Ends this process by the signal that killed the program, or returns the program's exit code.
+pub(super) fn end_like(status: ExitStatus) -> ExitCode {
+    match (status.code(), status.signal()) {
+        (Some(code), _) => u8::try_from(code).map_or(ExitCode::FAILURE, ExitCode::from),
+        (None, Some(signal)) => die_of(signal),
+        (None, None) => ExitCode::FAILURE,
+    }
+}
+
+/// Ends this process by a signal. It leaves no core dump, which would replace the one of the program.
+pub fn die_of(signal: i32) -> ExitCode {
+    let _ = set_dumpable(false);
+    // The first call resets signals for which a handler is installed, and raises them. Signals that it does not know
+    // have their default action already.
+    let _ = low_level::emulate_default_handler(signal);
+    let _ = low_level::raise(signal);
+    ExitCode::FAILURE
+}

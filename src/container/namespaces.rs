@@ -1,0 +1,408 @@
+//! Runs a program that uses TCP or UDP in Linux namespaces of its own. The program gets a host name, an address,
+//! [private folders](super::private_folders) in place of those by which programs on one machine meet, and one network
+//! device, whose packets the master reads and writes.
+//!
+//! Three processes form a chain, and each ends with the one before it:
+//! 1. The guard makes the namespaces, and sends the network device to the master.
+//! 2. The first process of the process namespace starts the program, and outlives it. When it ends, the kernel kills all
+//!    processes in the namespace.
+//! 3. The program itself.
+
+use std::io::{self, Read as _, Write as _};
+use std::net::Ipv4Addr;
+use std::os::fd::{AsFd, OwnedFd};
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, ExitCode, Stdio};
+use std::{env, fs};
+
+use nix::sched::{CloneFlags, unshare};
+use nix::sys::prctl::set_pdeathsig;
+use nix::sys::signal::{SigSet, Signal};
+use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, wait, waitid, waitpid};
+use nix::unistd::dup2_stdin;
+use rustix::mount::{MountFlags, MountPropagationFlags, mount, mount_bind, mount_change};
+use rustix::net::{AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType, recv, send, socket_with};
+use rustix::process::{Pid, PidfdFlags, getegid, geteuid, pidfd_open};
+use rustix::system::sethostname;
+use rustix::thread::{
+    CapabilitySet, ThreadNameSpaceType, capabilities, clear_ambient_capability_set,
+    configure_capability_in_ambient_set, move_into_thread_name_spaces, remove_capability_from_bounding_set,
+    set_capabilities,
+};
+use tun_rs::{DeviceBuilder, SyncDevice};
+
+use crate::container::addresses::ipv6_of;
+use crate::container::command::own_command;
+use crate::container::descriptors::{receive_descriptors, send_descriptors};
+use crate::container::guard::not_started;
+use crate::container::private_folders::{SharedFolders, mount_private_folders};
+use crate::container::relay::{RelayHandle, RelayRoute};
+
+/// The name of the network device in each node's network namespace.
+const DEVICE: &str = "eth0";
+/// The length of the network prefix: all nodes are in `10.0.0.0/8`, so they reach each other without a router.
+const PREFIX_LENGTH: u8 = 8;
+/// The length of the prefix that all addresses of IPv6 share.
+const PREFIX_LENGTH_V6: u8 = 64;
+/// The largest packet, in bytes, as on most networks.
+const MTU: u16 = 1_500;
+/// The namespaces of a node that do not need a network of its own: for mounts, the host name, and System V memory.
+const WITHOUT_NETWORK: CloneFlags =
+    CloneFlags::CLONE_NEWNS.union(CloneFlags::CLONE_NEWUTS).union(CloneFlags::CLONE_NEWIPC);
+/// The capabilities with which a program could leave its namespaces or change them.
+const TAKEN_RIGHTS: [CapabilitySet; 3] =
+    [CapabilitySet::NET_ADMIN, CapabilitySet::SYS_ADMIN, CapabilitySet::SYS_PTRACE];
+
+/// The namespaces in which a program runs: its name, address and folders.
+#[derive(Clone, Debug)]
+pub struct NetworkPlace {
+    /// The host name, which is the name of the node.
+    pub name: String,
+    /// The address of the node.
+    pub address: Ipv4Addr,
+    /// The file that the program sees as `/etc/hosts`. It has the names and addresses of all nodes. Beside it are
+    /// `resolv.conf`, `nsswitch.conf` and `gai.conf`.
+    pub hosts: PathBuf,
+    /// The folders that the node shares with the user and with other nodes, also if they are below a private folder.
+    pub shared: Vec<PathBuf>,
+    /// The services outside of the run that the node may reach.
+    pub outside: Vec<RelayRoute>,
+}
+
+/// Starts a program in namespaces of its own. Without `words`, only the first process of the namespaces runs there.
+///
+/// Standard output is a socket to the master. The master first sends one byte, and with it the private `/tmp` from the
+/// node's last start, if there was one. This process answers with the network device, the private `/tmp`, and the
+/// number of the first process in the namespaces.
+///
+/// # Errors
+/// The kernel refuses something. The master gets the text of the error in place of the answer.
+pub(super) fn start_in_namespaces(place: &NetworkPlace, words: &[String]) -> io::Result<Child> {
+    let mut master = UnixStream::from(io::stdout().as_fd().try_clone_to_owned()?);
+    // The relay starts before the namespaces are made, so it stays in the network of this machine.
+    let relay = if place.outside.is_empty() { None } else { Some(RelayHandle::start(&place.outside)?) };
+    let (_, mut kept) = receive_descriptors(&master, &mut [0])?;
+    let started = make_namespaces(place, kept.pop()).and_then(|(device, tmp)| {
+        relay.iter().try_for_each(RelayHandle::open).map_err(while_trying("open ways to the outside"))?;
+        let (first, to_first) = start_first_process(words)?;
+        Ok((device, tmp, first, to_first))
+    });
+    match started {
+        Ok((device, tmp, first, to_first)) => {
+            send_descriptors(&master, &[device.as_fd(), tmp.as_fd()], first.id().to_string().as_bytes())?;
+            // The first process tells the master how the program has ended, and not before the master has the device.
+            send_descriptors(&to_first, &[master.as_fd()], b"-")?;
+            // The relay ends when its handle is dropped. Without a drop it ends with this process, whose sockets the
+            // kernel closes.
+            std::mem::forget(relay);
+            Ok(first)
+        }
+        Err(error) => {
+            master.write_all(error.to_string().as_bytes())?;
+            Err(error)
+        }
+    }
+}
+
+/// Returns a function that adds to an error what the kernel refused to do.
+pub(super) fn while_trying(what: &'static str) -> impl Fn(io::Error) -> io::Error {
+    move |error| io::Error::new(error.kind(), format!("the kernel refused to {what}: {error}"))
+}
+
+/// Moves this process into new namespaces, and sets up their folders, host name and network. Returns the network device
+/// and the private `/tmp`.
+fn make_namespaces(place: &NetworkPlace, kept: Option<OwnedFd>) -> io::Result<(SyncDevice, OwnedFd)> {
+    enter_new_namespaces(WITHOUT_NETWORK | CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWPID)?;
+    if !geteuid().is_root() {
+        let set = |file: &str, text: String| fs::write(file, text).map_err(while_trying("make a network namespace"));
+        // This setting belongs to the new network namespace. It lets a program without root's rights listen on port 80.
+        set("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0".to_owned())?;
+        // Without this setting `ping` needs a capability, which it has only on some distributions.
+        let group = getegid().as_raw();
+        let _ = fs::write("/proc/sys/net/ipv4/ping_group_range", format!("{group} {group}"));
+    }
+    mount_bind(&place.hosts, "/etc/hosts")
+        .map_err(|error| while_trying("mount a file over /etc/hosts")(error.into()))?;
+    let tmp = mount_private_folders(kept, &SharedFolders { in_place: place.shared.clone(), nodes: None })
+        .map_err(while_trying("mount folders of its own"))?;
+    for name in ["resolv.conf", "nsswitch.conf", "gai.conf"] {
+        cover(&Path::new("/etc").join(name), &place.hosts.with_file_name(name))
+            .map_err(while_trying("mount files over those in /etc"))?;
+    }
+    sethostname(place.name.as_bytes()).map_err(|error| while_trying("name the host")(error.into()))?;
+    start_loopback().map_err(while_trying("start the loopback device"))?;
+    let device = DeviceBuilder::new()
+        .name(DEVICE)
+        .ipv4(place.address, PREFIX_LENGTH, None)
+        .mtu(MTU)
+        // The kernel passes many packets of one connection on as one large packet.
+        .offload(true)
+        .build_sync()
+        .map_err(while_trying("make a network device (/dev/net/tun)"))?;
+    // An error is ignored: a machine without IPv6 has programs that do without it.
+    let _ = device.add_address_v6(ipv6_of(place.address), PREFIX_LENGTH_V6);
+    Ok((device, tmp))
+}
+
+/// Lets programs find `file` at `path`, if this machine has a file there. That may be a link into `/run`, where a node has no
+/// files yet.
+fn cover(path: &Path, file: &Path) -> io::Result<()> {
+    if !path.exists() {
+        let Ok(target) = fs::read_link(path) else { return Ok(()) };
+        let target = path.with_file_name(target);
+        let folder = target.parent().and_then(|folder| folder.canonicalize().ok());
+        if !folder.is_some_and(|folder| folder.starts_with("/run")) {
+            return Ok(());
+        }
+        fs::write(target, "")?;
+    }
+    Ok(mount_bind(file, path)?)
+}
+
+/// Moves this process into new namespaces of these kinds. It may have a single thread only.
+pub(super) fn enter_new_namespaces(mut kinds: CloneFlags) -> io::Result<()> {
+    let (user, group, is_root) = (geteuid().as_raw(), getegid().as_raw(), geteuid().is_root());
+    // Only root may make the other namespaces directly. An ordinary user may make a user namespace, and has all
+    // capabilities within it.
+    if !is_root {
+        kinds |= CloneFlags::CLONE_NEWUSER;
+    }
+    unshare(kinds).map_err(|error| while_trying("make namespaces")(error.into()))?;
+    if !is_root {
+        keep_ids(user, group)?;
+    }
+    // Mounts that follow must not appear in the mount namespace of this machine.
+    let private = MountPropagationFlags::PRIVATE | MountPropagationFlags::REC;
+    mount_change("/", private).map_err(|error| while_trying("separate the mounts")(error.into()))
+}
+
+/// Maps the user and the group that this process had outside of its new user namespace to themselves.
+pub(super) fn keep_ids(user: u32, group: u32) -> io::Result<()> {
+    let map = |file: &str, text: String| fs::write(file, text).map_err(while_trying("make a user namespace"));
+    // The kernel accepts the map of groups only after `setgroups` is denied.
+    map("/proc/self/setgroups", "deny".to_owned())?;
+    map("/proc/self/uid_map", format!("{user} {user} 1"))?;
+    map("/proc/self/gid_map", format!("{group} {group} 1"))
+}
+
+/// Gives this process, and all that it starts, the host name, the private folders and the System V memory of a node.
+/// Its network is that of this machine: in virtual time a supervisor answers the calls about sockets.
+///
+/// Standard input is a socket to the master. The master has sent one byte, and with it the private `/tmp` from the node's
+/// last start, if there was one, and a pipe. It gets the private `/tmp` for the next start, and the pipe becomes standard
+/// input.
+///
+/// Returns `false` if the kernel refuses something. The master then gets the reason in place of the answer. This process
+/// may have only a part of the folders, and must end.
+///
+/// # Errors
+/// The master is gone.
+pub fn enter_private_folders(name: &str, shared: &SharedFolders) -> io::Result<bool> {
+    let mut master = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
+    let (_, mut files) = receive_descriptors(&master, &mut [0])?;
+    dup2_stdin(files.pop().ok_or_else(|| io::Error::other("the master has sent no pipe"))?)?;
+    let entered = enter_new_namespaces(WITHOUT_NETWORK).and_then(|()| {
+        sethostname(name.as_bytes()).map_err(|error| while_trying("name the host")(error.into()))?;
+        mount_private_folders(files.pop(), shared).map_err(while_trying("mount folders of its own"))
+    });
+    match &entered {
+        Ok(tmp) => send_descriptors(&master, &[tmp.as_fd()], b"-")?,
+        Err(error) => master.write_all(error.to_string().as_bytes())?,
+    }
+    Ok(entered.is_ok())
+}
+
+/// Sets the loopback device up. The request is a netlink message; the kernel acknowledges it with an error code, which
+/// is 0 on success.
+pub(super) fn start_loopback() -> io::Result<()> {
+    const LENGTH: u32 = 32;
+    const NEW_LINK: u16 = 16;
+    const REQUEST_WITH_ANSWER: u16 = 5;
+    const IS_UP: u32 = 1;
+    let mut message = Vec::new();
+    message.extend(LENGTH.to_ne_bytes());
+    message.extend([NEW_LINK, REQUEST_WITH_ANSWER].map(u16::to_ne_bytes).as_flattened());
+    // Sequence number 1 and sender 0; then any address family and device type, device 1, which is `lo`, the flags, and
+    // the mask of the flags to change.
+    message.extend([1, 0, 0, 1, IS_UP, IS_UP].map(u32::to_ne_bytes).as_flattened());
+    // The default protocol of netlink is the one for routes and devices.
+    let kernel = socket_with(AddressFamily::NETLINK, SocketType::RAW, SocketFlags::CLOEXEC, None)?;
+    send(&kernel, &message, SendFlags::empty())?;
+    let mut answer = [0; 64];
+    let (_, length) = recv(&kernel, &mut answer, RecvFlags::empty())?;
+    // The error code follows the header of the answer, which has 16 bytes.
+    let code = answer[..length].get(16..20).map(|code| i32::from_ne_bytes(code.try_into().expect("four bytes")));
+    match code {
+        Some(0) => Ok(()),
+        Some(code) => Err(io::Error::from_raw_os_error(-code)),
+        None => Err(io::Error::other("the kernel did not answer")),
+    }
+}
+
+/// Starts the first process of the new process namespace, and waits until it has mounted `/proc`. Returns it with a socket to
+/// it.
+fn start_first_process(words: &[String]) -> io::Result<(Child, UnixStream)> {
+    let (first, mut ours) = spawn_first_process(words).map_err(while_trying("start a process in them"))?;
+    let mut answer = [0];
+    ours.read_exact(&mut answer)?;
+    if answer == MOUNTED {
+        return Ok((first, ours));
+    }
+    // The process could not mount it. It says why, and ends.
+    let mut why = String::new();
+    ours.read_to_string(&mut why)?;
+    Err(io::Error::other(why))
+}
+
+/// What the first process of a node sends when `/proc` is mounted.
+const MOUNTED: [u8; 1] = [1];
+
+/// Starts the first process of the new process namespace. Returns it with a socket to it.
+///
+/// That process asks for a parent-death signal, and then has to check that its parent still lives. It cannot compare
+/// process numbers, because its parent is outside of its namespace. So it sends a byte when the signal is set, and
+/// continues only after this process has answered.
+fn spawn_first_process(words: &[String]) -> io::Result<(Child, UnixStream)> {
+    if !geteuid().is_root() {
+        keep_rights_of_namespaces()?;
+    }
+    let (mut ours, theirs) = UnixStream::pair()?;
+    let mut command = own_command(0);
+    command.arg("first").arg("--").args(words).process_group(0);
+    let first = command.stdin(OwnedFd::from(theirs)).stdout(io::stderr().as_fd().try_clone_to_owned()?).spawn()?;
+    // The command still holds the other end of the socket. Without this, `read_exact` would wait forever if the process
+    // ended early.
+    drop(command);
+    ours.read_exact(&mut [0])?;
+    ours.write_all(&[0])?;
+    Ok((first, ours))
+}
+
+/// Lets the next program keep its capabilities in the user namespace: an ordinary user would lose them at `exec`.
+/// [`run_first_process`] needs them to mount `/proc`.
+fn keep_rights_of_namespaces() -> io::Result<()> {
+    let own = capabilities(None)?;
+    set_capabilities(None, rustix::thread::CapabilitySets { inheritable: own.permitted, ..own })?;
+    Ok(configure_capability_in_ambient_set(CapabilitySet::SYS_ADMIN, true)?)
+}
+
+/// Runs as the first process of a process namespace: starts the program, and tells the master how that has ended. The process
+/// keeps the namespaces alive until it is killed, since others may still connect to the node, and commands run there.
+///
+/// # Errors
+/// The guard is gone, the kernel refuses something, or the program cannot be started.
+pub fn run_first_process(words: &[String]) -> io::Result<ExitCode> {
+    set_pdeathsig(Signal::SIGKILL)?;
+    let mut guard = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
+    guard.write_all(&[0])?;
+    guard.read_exact(&mut [0])?;
+    // The `/proc` of this machine shows the processes of another namespace.
+    let flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
+    if let Err(error) = mount("proc", "/proc", "proc", flags, None) {
+        let error = while_trying("mount /proc")(error.into());
+        guard.write_all(format!(" {error}").as_bytes())?;
+        return Err(error);
+    }
+    guard.write_all(&MOUNTED)?;
+    give_up_rights()?;
+    let Some((program, arguments)) = words.split_first() else {
+        return reap_orphans();
+    };
+    let started = Command::new(program).args(arguments).stdin(Stdio::null()).spawn();
+    let program = started.map_err(|error| not_started(program, &error))?;
+    let program = i32::try_from(program.id()).expect("a process id");
+    let status = loop {
+        match wait()? {
+            WaitStatus::Exited(child, code) if child.as_raw() == program => {
+                if code == 0 && has_children() {
+                    eprintln!("{WENT_INTO_BACKGROUND}");
+                }
+                break code << 8;
+            }
+            WaitStatus::Signaled(child, signal, _) if child.as_raw() == program => break signal as i32,
+            // The first process of a namespace also has to reap the processes there that have lost their parent.
+            _ => {}
+        }
+    };
+    let (_, master) = receive_descriptors(&guard, &mut [0])?;
+    for master in master {
+        writeln!(UnixStream::from(master), "{status}")?;
+    }
+    reap_orphans()
+}
+
+/// Reaps the processes of a namespace that have lost their parent, until this process is killed.
+fn reap_orphans() -> io::Result<ExitCode> {
+    let mut ends = SigSet::empty();
+    ends.add(Signal::SIGCHLD);
+    ends.thread_block()?;
+    loop {
+        while waitpid(None, Some(WaitPidFlag::WNOHANG)).is_ok_and(|status| status != WaitStatus::StillAlive) {}
+        ends.wait()?;
+    }
+}
+
+/// What the log says of a program that ends well, and leaves processes.
+pub const WENT_INTO_BACKGROUND: &str =
+    "The program has ended, and has left processes. Did it go into the background? Start it in the foreground.";
+
+/// Returns whether this process has children. Processes that have lost their parent become children of the first one.
+fn has_children() -> bool {
+    waitid(Id::All, WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT).is_ok()
+}
+
+/// Gives up the capabilities in [`TAKEN_RIGHTS`], for this process and for all programs that it starts.
+///
+/// # Errors
+/// The kernel refuses.
+pub fn give_up_rights() -> io::Result<()> {
+    let mut rights = capabilities(None)?;
+    if !geteuid().is_root() {
+        // An ordinary user has capabilities in these namespaces only. Ambient and inheritable ones would pass to the
+        // program.
+        clear_ambient_capability_set()?;
+        rights.inheritable = CapabilitySet::empty();
+    }
+    for taken in TAKEN_RIGHTS {
+        if geteuid().is_root() {
+            // Root would get the capability back at the next `exec`.
+            remove_capability_from_bounding_set(taken)?;
+        }
+        rights.effective -= taken;
+        rights.permitted -= taken;
+        rights.inheritable -= taken;
+    }
+    Ok(set_capabilities(None, rights)?)
+}
+
+/// Runs a command in the namespaces of the node whose first process is `first`, and in the folder `folder`. Returns the
+/// command's exit code.
+///
+/// # Errors
+/// The node is gone, or the command cannot be started.
+pub fn run_in_namespaces(first: i32, folder: &Path, words: &[String]) -> io::Result<ExitCode> {
+    let first = Pid::from_raw(first).ok_or_else(|| io::Error::other("no process has this number"))?;
+    // The descriptor keeps naming this process, even if its number is used again.
+    let first = pidfd_open(first, PidfdFlags::empty())?;
+    let mut kinds = ThreadNameSpaceType::NETWORK
+        | ThreadNameSpaceType::MOUNT
+        | ThreadNameSpaceType::PROCESS_ID
+        | ThreadNameSpaceType::HOST_NAME_AND_NIS_DOMAIN_NAME
+        | ThreadNameSpaceType::INTER_PROCESS_COMMUNICATION;
+    if !geteuid().is_root() {
+        kinds |= ThreadNameSpaceType::USER;
+    }
+    move_into_thread_name_spaces(first.as_fd(), kinds)?;
+    env::set_current_dir(folder)?;
+    give_up_rights()?;
+    let (program, arguments) = words.split_first().ok_or_else(|| io::Error::other("no program to run"))?;
+    // A process does not enter a process namespace itself; only its children do. So the command is a child, and this
+    // process waits for it.
+    let status = Command::new(program).args(arguments).stdin(Stdio::null()).status();
+    let status = status.map_err(|error| not_started(program, &error))?;
+    // Like a shell: 128 plus the signal that killed the command.
+    let code = status.code().or_else(|| status.signal().map(|signal| 128 + signal)).unwrap_or(1);
+    Ok(ExitCode::from(u8::try_from(code).unwrap_or(1)))
+}

@@ -1,0 +1,128 @@
+//! Forwards connections from a node with a network of its own to services outside of the run.
+//!
+//! The relay is a process in the network of this machine. For each service the node's guard opens a listening socket in
+//! the node's network, and sends it to the relay. The relay accepts connections there, and connects each of them with
+//! the service.
+
+use std::io;
+use std::net::{SocketAddrV4, TcpListener};
+use std::os::fd::{AsFd as _, OwnedFd};
+use std::os::unix::net::UnixStream;
+use std::process::Stdio;
+use std::str::FromStr;
+use std::time::Duration;
+
+use tokio::io::{AsyncReadExt as _, copy_bidirectional};
+use tokio::net::TcpStream;
+
+use crate::container::command::own_command;
+use crate::container::descriptors::{receive_descriptors, send_descriptors};
+
+/// The pause after a connection could not be accepted, for instance because too many files are open.
+const PAUSE: Duration = Duration::from_millis(50);
+
+/// A service outside of the run, and the address at which a node reaches it.
+#[derive(Clone, Debug)]
+pub struct RelayRoute {
+    /// The address in the node's own loopback network.
+    pub from: SocketAddrV4,
+    /// The host and the port of the service, as this machine resolves them.
+    pub to: (String, u16),
+}
+
+impl std::fmt::Display for RelayRoute {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (host, port) = &self.to;
+        write!(formatter, "{}={host}:{port}", self.from)
+    }
+}
+
+impl FromStr for RelayRoute {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let read = || {
+            let (from, to) = text.split_once('=')?;
+            let (host, port) = to.rsplit_once(':')?;
+            Some(Self { from: from.parse().ok()?, to: (host.to_owned(), port.parse().ok()?) })
+        };
+        read().ok_or("expected ADDRESS:PORT=HOST:PORT")
+    }
+}
+
+/// The guard's connection to a relay. The relay ends when this is dropped.
+pub(super) struct RelayHandle {
+    socket: UnixStream,
+    routes: Vec<RelayRoute>,
+}
+
+impl RelayHandle {
+    /// Starts a relay in the current network namespace of this process.
+    pub fn start(routes: &[RelayRoute]) -> io::Result<Self> {
+        let (socket, theirs) = UnixStream::pair()?;
+        let mut command = own_command(std::process::id());
+        command.arg("relay").arg("--").args(routes.iter().map(ToString::to_string));
+        command.stdin(OwnedFd::from(theirs)).stdout(Stdio::null()).spawn()?;
+        Ok(Self { socket, routes: routes.to_vec() })
+    }
+
+    /// Opens the listening sockets in the current network namespace of this process, and sends them to the relay.
+    pub fn open(&self) -> io::Result<()> {
+        self.routes.iter().try_for_each(|route| {
+            let listener = TcpListener::bind(route.from)?;
+            send_descriptors(&self.socket, &[listener.as_fd()], &[0])
+        })
+    }
+}
+
+/// Forwards connections on these routes until the guard ends.
+///
+/// # Errors
+/// The kernel refuses something.
+pub fn relay(routes: &[RelayRoute]) -> io::Result<()> {
+    let guard = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let _runtime_context = runtime.enter();
+    for route in routes {
+        let (_, mut listeners) = receive_descriptors(&guard, &mut [0])?;
+        // No socket comes if the guard has ended, or could not make the network.
+        let Some(listener) = listeners.pop().map(TcpListener::from) else { return Ok(()) };
+        listener.set_nonblocking(true)?;
+        runtime.spawn(serve(tokio::net::TcpListener::from_std(listener)?, route.to.clone()));
+    }
+    guard.set_nonblocking(true)?;
+    let mut guard = tokio::net::UnixStream::from_std(guard)?;
+    // The guard sends nothing else, so this read returns when the guard ends.
+    runtime.block_on(guard.read_u8()).map(drop).or(Ok(()))
+}
+
+/// Accepts connections for one service, and forwards each of them in a task of its own.
+async fn serve(listener: tokio::net::TcpListener, service: (String, u16)) {
+    loop {
+        match listener.accept().await {
+            Ok((connection, _)) => drop(tokio::spawn(carry(connection, service.clone()))),
+            Err(error) => {
+                let (host, port) = &service;
+                eprintln!("{host}:{port}, outside of the run, gets no more connections for now: {error}");
+                tokio::time::sleep(PAUSE).await;
+            }
+        }
+    }
+}
+
+/// Forwards one connection. If the service fails or cannot be reached, the node gets a reset, which it cannot take for
+/// an ordinary end of the stream.
+async fn carry(mut inside: TcpStream, (host, port): (String, u16)) {
+    let carried = match TcpStream::connect((&*host, port)).await {
+        Ok(mut outside) => copy_bidirectional(&mut inside, &mut outside).await.map(drop),
+        Err(error) => {
+            eprintln!("{host}:{port}, outside of the run, cannot be reached: {error}");
+            Err(error)
+        }
+    };
+    if carried.is_err() {
+        // Without lingering the kernel resets the connection when it is closed. An error means that the node has closed
+        // it already.
+        let _ = inside.set_zero_linger();
+    }
+}

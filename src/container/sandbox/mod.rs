@@ -1,0 +1,249 @@
+//! The box in which `master grade` runs a program that nobody trusts.
+//!
+//! The program has namespaces of its own for processes, network, mounts and shared memory. It sees the system's folders,
+//! which it cannot change, and the folders of its own node; see `root.rs`. `watch.rs` ends it at its limits.
+//!
+//! Three processes form a chain, and each ends with the one before it:
+//! 1. [`run_in_sandbox`] makes the namespaces, and ends as the program has ended.
+//! 2. The first process of the process namespace mounts the folders, and watches the limits. The program can neither
+//!    signal nor trace it. When it ends, the kernel kills all processes in the namespace.
+//! 3. The program, or its supervisor, without capabilities.
+//!
+//! Deliberately missing: a defence against bugs of the kernel, which a virtual machine gives; and cgroups, whose count of
+//! memory includes the page cache and so depends on what else the machine has done.
+
+mod root;
+mod watch;
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::fs::{self, File};
+use std::io::{self, Read as _, Write as _};
+use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode, ExitStatus, exit};
+
+use fork::Fork;
+use nix::libc;
+use nix::sched::{CloneFlags, unshare};
+use nix::sys::prctl::{set_dumpable, set_no_new_privs, set_pdeathsig};
+use nix::sys::signal::{SigSet, Signal};
+use nix::unistd::{Pid, dup2_stdin, dup2_stdout};
+use rustix::mount::{MountFlags, mount};
+use rustix::process::{Gid, Resource, Rlimit, Uid, WaitOptions, geteuid, setrlimit};
+use rustix::thread::{
+    CapabilitySet, CapabilitySets, set_capabilities, set_thread_gid, set_thread_groups, set_thread_uid,
+};
+use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
+use serde::{Deserialize, Serialize};
+
+use crate::container::guard::{end_like, not_started};
+use crate::container::namespaces::{enter_new_namespaces, keep_ids, start_loopback, while_trying};
+use crate::container::process_tree::{adopt_orphans, end_children, exit_status, fork_single_thread};
+
+pub use root::{SYSTEM_FOLDERS, SandboxFolders};
+pub use watch::{ExceededLimit, ResourceLimits, is_disk_full};
+
+/// The user and the group as which a program runs if the master is root.
+pub const NOBODY: u32 = 65_534;
+
+/// A box for one program.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Sandbox {
+    /// The folders that the program sees. `None` means that there is no box, and only the limits hold.
+    pub folders: Option<SandboxFolders>,
+    /// The folder in which the program begins, as it sees that.
+    pub working_folder: PathBuf,
+    /// Environment variables in addition to those of this process.
+    pub variables: Vec<(String, String)>,
+    /// What the program may use.
+    pub limits: ResourceLimits,
+    /// Whether the program may make symbolic links and pipes with names. The master opens files in the folders of
+    /// nodes, and must not be led elsewhere by them.
+    pub may_link: bool,
+    /// The file for a [`SandboxReport`], outside of the box.
+    pub report: PathBuf,
+}
+
+/// Why a box has ended its program, or has not started it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum SandboxReport {
+    /// The machine has refused the box, for this reason.
+    Refused(String),
+    /// The program has gone over a limit.
+    Exceeded(ExceededLimit),
+}
+
+impl SandboxReport {
+    /// Returns the reports in a file. A node that is restarted has several boxes.
+    #[must_use]
+    pub fn read(file: &Path) -> Vec<Self> {
+        let text = fs::read_to_string(file).unwrap_or_default();
+        text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
+    }
+
+    fn write(&self, mut file: &File) {
+        // An error is ignored: the program is ended all the same, and its run fails.
+        let _ = file.write_all(format!("{}\n", serde_json::json!(self)).as_bytes());
+    }
+}
+
+/// Runs a program in a box, and returns its exit code. If a signal killed the program, that signal kills this process,
+/// which must have a single thread.
+///
+/// # Errors
+/// The kernel refuses something. The report has the reason too.
+pub fn run_in_sandbox(sandbox: &Sandbox, words: &[String]) -> io::Result<ExitCode> {
+    let report = File::options().create(true).append(true).open(&sandbox.report)?;
+    let refuse = |error: &io::Error| SandboxReport::Refused(error.to_string()).write(&report);
+    start_first_process(sandbox, words, &report).inspect_err(refuse).map(end_like)
+}
+
+fn start_first_process(sandbox: &Sandbox, words: &[String], report: &File) -> io::Result<ExitStatus> {
+    // The guard sends SIGTERM to the whole process group, and means the program.
+    SigSet::from(Signal::SIGTERM).thread_block()?;
+    let null = File::options().read(true).write(true).open("/dev/null")?;
+    if sandbox.folders.is_some() {
+        let others = CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWIPC | CloneFlags::CLONE_NEWUTS;
+        enter_new_namespaces(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_NEWPID | others)?;
+        start_loopback().map_err(while_trying("start the loopback device"))?;
+    }
+    // The first process of a namespace cannot die of a signal of its own, so it sends the program's status.
+    let (mut status, sender) = io::pipe()?;
+    let first = match fork_single_thread()? {
+        Fork::Child => {
+            match be_first_process(sandbox, words, (report, &null)) {
+                Ok(status) => _ = (&sender).write_all(&status.into_raw().to_ne_bytes()),
+                Err(error) => SandboxReport::Refused(error.to_string()).write(report),
+            }
+            exit(0)
+        }
+        Fork::Parent(first) => Pid::from_raw(first),
+    };
+    drop(sender);
+    close_stdin_and_stdout(&null)?;
+    exit_status(first, WaitOptions::empty())?;
+    let mut raw = [0; 4];
+    Ok(ExitStatus::from_raw(status.read_exact(&mut raw).map_or(libc::SIGKILL, |()| i32::from_ne_bytes(raw))))
+}
+
+/// Closes standard input and output, so that the master sees their ends when the program closes them.
+fn close_stdin_and_stdout(null: &File) -> io::Result<()> {
+    dup2_stdin(null)?;
+    Ok(dup2_stdout(null)?)
+}
+
+/// Starts the program, and returns how it has ended.
+fn be_first_process(sandbox: &Sandbox, words: &[String], (report, null): (&File, &File)) -> io::Result<ExitStatus> {
+    set_pdeathsig(Signal::SIGKILL)?;
+    adopt_orphans()?;
+    sandbox.folders.iter().try_for_each(SandboxFolders::mount_as_root_folder)?;
+    let program = match fork_single_thread()? {
+        Fork::Child => {
+            let Err(error) = become_program(sandbox, words, report);
+            eprintln!("{error}");
+            exit(1)
+        }
+        Fork::Parent(program) => Pid::from_raw(program),
+    };
+    set_dumpable(false)?;
+    close_stdin_and_stdout(null)?;
+    let status = sandbox.limits.watch(program, &sandbox.working_folder)?.unwrap_or_else(|limit| {
+        SandboxReport::Exceeded(limit).write(report);
+        ExitStatus::from_raw(libc::SIGKILL)
+    });
+    if sandbox.folders.is_none() {
+        end_children(&Default::default());
+    }
+    Ok(status)
+}
+
+fn become_program(sandbox: &Sandbox, words: &[String], report: &File) -> io::Result<Infallible> {
+    confine(sandbox).inspect_err(|error| SandboxReport::Refused(error.to_string()).write(report))?;
+    let (name, arguments) = words.split_first().ok_or_else(|| io::Error::other("no program to run"))?;
+    let variables = sandbox.variables.iter().map(|(variable, value)| (variable, value));
+    Err(not_started(name, &Command::new(name).args(arguments).envs(variables).exec()))
+}
+
+/// Gives up all that the program must not have.
+fn confine(sandbox: &Sandbox) -> io::Result<()> {
+    SigSet::from(Signal::SIGTERM).thread_unblock()?;
+    std::env::set_current_dir(&sandbox.working_folder)?;
+    // An error is ignored: this only tells the kernel whom to kill first if the machine has no memory left.
+    let _ = fs::write("/proc/self/oom_score_adj", "1000");
+    let set = |resource, most| setrlimit(resource, Rlimit { current: Some(most), maximum: Some(most) });
+    set(Resource::Core, 0)?;
+    if sandbox.folders.is_none() {
+        // Without a box the folder is on a disk of the machine.
+        return Ok(set(Resource::Fsize, sandbox.limits.disk_bytes)?);
+    }
+    // The kernel counts processes for each user namespace. Without one, all boxes of root would share their count.
+    let is_counted_alone = !geteuid().is_root() || {
+        become_nobody().map_err(while_trying("run a program as the user nobody"))?;
+        let has_namespace = unshare(CloneFlags::CLONE_NEWUSER).is_ok();
+        if has_namespace {
+            // Without a map `seteuid` fails, which `make` calls for each command.
+            keep_ids(NOBODY, NOBODY)?;
+        }
+        has_namespace
+    };
+    if is_counted_alone {
+        // The watch ends the program at its limit, and names that. This one holds until the watch has looked.
+        let most = rustix::process::getrlimit(Resource::Nproc).maximum.unwrap_or(u64::MAX);
+        set(Resource::Nproc, most.min(2 * sandbox.limits.processes))?;
+    }
+    let none = CapabilitySet::empty();
+    set_capabilities(None, CapabilitySets { effective: none, permitted: none, inheritable: none })?;
+    set_no_new_privs()?;
+    let filter = filter(sandbox).map_err(io::Error::other)?;
+    seccompiler::apply_filter(&filter).map_err(io::Error::other).map_err(while_trying("filter system calls"))
+}
+
+fn become_nobody() -> io::Result<()> {
+    set_thread_groups(&[])?;
+    set_thread_gid(Gid::from_raw(NOBODY))?;
+    set_thread_uid(Uid::from_raw(NOBODY))?;
+    // A change of the user makes the files of this process in `/proc` those of root.
+    Ok(set_dumpable(true)?)
+}
+
+/// Returns the filter that refuses calls as an older kernel would: those by which a program could keep memory that no
+/// process of it has mapped, or reach the keys of the teacher's session.
+fn filter(sandbox: &Sandbox) -> Result<BpfProgram, seccompiler::BackendError> {
+    let mut refused = vec![libc::SYS_memfd_create, libc::SYS_shmget, libc::SYS_msgget, libc::SYS_io_uring_setup];
+    refused.extend([libc::SYS_keyctl, libc::SYS_add_key, libc::SYS_request_key]);
+    // In a user namespace of its own a program could mount a file system in memory without a limit.
+    refused.extend([libc::SYS_mount, libc::SYS_fsopen]);
+    if !sandbox.may_link {
+        refused.extend([libc::SYS_symlinkat, libc::SYS_mknodat]);
+        #[cfg(target_arch = "x86_64")]
+        refused.extend([libc::SYS_symlink, libc::SYS_mknod]);
+    }
+    // Kernels for x86-64 may take each call under a second number, for the ABI x32.
+    const X32: i64 = 0x4000_0000;
+    let rules: BTreeMap<_, _> =
+        refused.into_iter().flat_map(|call| [call, call | X32]).map(|call| (call, Vec::new())).collect();
+    let (refusal, architecture) = (SeccompAction::Errno(libc::ENOSYS as u32), std::env::consts::ARCH.try_into()?);
+    SeccompFilter::new(rules, SeccompAction::Allow, refusal, architecture)?.try_into()
+}
+
+/// Gives this process mounts of its own, so that it can [limit folders](limit_folder). It must have a single thread.
+///
+/// # Errors
+/// The kernel refuses.
+pub fn enter_own_mounts() -> io::Result<()> {
+    enter_new_namespaces(CloneFlags::CLONE_NEWNS)
+}
+
+/// Mounts a file system in memory over a folder, with room for so many bytes. The mount ends with the last process that
+/// has it.
+///
+/// # Errors
+/// The kernel refuses.
+pub fn limit_folder(folder: &Path, bytes: u64) -> io::Result<()> {
+    /// The least size that a file counts for. Empty files take memory too.
+    const FILE_BYTES: u64 = 2_048;
+    let options = std::ffi::CString::new(format!("size={bytes},nr_inodes={},mode=755", bytes / FILE_BYTES))?;
+    let mounted = mount("tmpfs", folder, "tmpfs", MountFlags::NOSUID | MountFlags::NODEV, &*options);
+    mounted.map_err(|error| while_trying("mount a folder in memory")(error.into()))
+}

@@ -1,0 +1,87 @@
+//! The data folder of a node. It is locked while the node runs.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use nix::fcntl::{Flock, FlockArg};
+
+use crate::base::SystemError;
+
+/// A data folder. The lock on it is released when this is dropped.
+#[derive(Debug)]
+pub struct LockedFolder {
+    path: PathBuf,
+    handle: Flock<File>,
+}
+
+/// Why a node cannot use a folder.
+#[derive(Debug, thiserror::Error)]
+pub enum FolderError {
+    /// Another node has locked the folder.
+    #[error("the data folder {} is in use: this server runs already, or another one has it; each server needs a folder of its own", .0.display())]
+    InUse(PathBuf),
+    /// The path exists, and is not a folder.
+    #[error("{} is no folder; a server needs a folder of its own for its data", .0.display())]
+    NoFolder(PathBuf),
+    /// The folder, or a file in it, cannot be created, opened or locked.
+    #[error(transparent)]
+    System(#[from] SystemError),
+}
+
+impl FolderError {
+    /// Returns a function for `map_err`, which adds the operation and the path to an error.
+    pub fn while_trying(attempt: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self + use<> {
+        let attempt = format!("{attempt} {}", path.display());
+        move |source| Self::System(SystemError { attempt, source })
+    }
+}
+
+impl LockedFolder {
+    /// Locks a folder, and creates it if it does not exist.
+    ///
+    /// # Errors
+    /// Another node has locked the folder, or it cannot be created, opened or locked.
+    pub fn open(folder: &Path) -> Result<Self, FolderError> {
+        let failed = FolderError::while_trying;
+        if folder.exists() && !folder.is_dir() {
+            return Err(FolderError::NoFolder(folder.to_path_buf()));
+        }
+        fs::create_dir_all(folder).map_err(failed("make the data folder", folder))?;
+        let handle = File::open(folder).map_err(failed("open the data folder", folder))?;
+        // The lock is on the folder itself, so no lock file is needed.
+        let lock = Flock::lock(handle, FlockArg::LockExclusiveNonblock).map_err(|(_, error)| match error {
+            nix::errno::Errno::EWOULDBLOCK => FolderError::InUse(folder.to_path_buf()),
+            other => failed("lock the data folder", folder)(other.into()),
+        })?;
+        Ok(Self { path: folder.to_path_buf(), handle: lock })
+    }
+
+    /// Returns the path of the folder.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Syncs the folder, so that the names of its files survive a loss of power. Returns false if the file system
+    /// [cannot](sync_folder) do that.
+    ///
+    /// # Errors
+    /// The disk failed.
+    pub fn sync(&self) -> Result<bool, FolderError> {
+        sync_folder(&self.handle).map_err(FolderError::while_trying("sync the data folder", &self.path))
+    }
+}
+
+/// Syncs a folder, so that the names in it survive a loss of power. Returns false if the file system has no sync for
+/// folders, such as that of the shared folders of VirtualBox.
+///
+/// # Errors
+/// The disk failed.
+pub fn sync_folder(folder: &File) -> io::Result<bool> {
+    match folder.sync_all() {
+        Ok(()) => Ok(true),
+        Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(false),
+        Err(error) => Err(error),
+    }
+}

@@ -1,0 +1,78 @@
+//! The protocols that come with splitbrain. [`PROTOCOLS`] lists them, and all other code reads that list.
+//!
+//! To add a protocol:
+//! 1. Write its server in a folder of its own here: a [`Machine`](crate::machine::Machine), with its messages in
+//!    `protocol_messages!`. [`gossip`] is the smallest example. [`replicated`] has the log, the client requests and the
+//!    reads of protocols with consensus.
+//! 2. Describe it in a `const PROTOCOL`, and add that to [`PROTOCOLS`]. Scripts, `compare` and servers by hand know it
+//!    then.
+//! 3. With consensus, implement `ProtocolUnderTest` for it, add it to the tests of `explore/invariant_tests.rs`, and
+//!    name its messages in `tests/consensus/words.rs`. The tests of all protocols with consensus then include it.
+
+#[doc(hidden)]
+pub mod gossip;
+#[doc(hidden)]
+pub mod invariants;
+mod messages;
+#[doc(hidden)]
+pub mod multi_paxos;
+#[doc(hidden)]
+pub mod raft;
+pub mod replicated;
+mod server_bug;
+#[cfg(test)]
+mod strangers;
+
+use std::fmt;
+
+use crate::machine::{AnyMachine, Setup};
+#[doc(hidden)]
+pub use crate::protocol::server_bug::{BuggyServer, ServerBug};
+pub use crate::wire::control::Consistency;
+use crate::wire::{Request, Response};
+
+/// A protocol that servers can run.
+#[derive(Clone, Copy)]
+pub struct Protocol {
+    /// The name of the protocol in `protocol NAME`.
+    pub name: &'static str,
+    /// What the protocol promises, in one sentence.
+    pub summary: &'static str,
+    /// Whether servers converge or decide by majority.
+    pub consistency: Consistency,
+    /// Returns the types of the messages between servers, as [`Message::kinds`](crate::machine::Message::kinds) does.
+    pub message_types: fn() -> &'static [&'static str],
+    /// Creates a server.
+    pub server: &'static MakeServer,
+}
+
+/// A function that creates a server.
+pub type MakeServer = dyn Fn(Setup) -> Box<dyn AnyMachine> + Send + Sync;
+
+impl fmt::Debug for Protocol {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_tuple("Protocol").field(&self.name).finish()
+    }
+}
+
+/// All protocols. The first is the default.
+pub const PROTOCOLS: &[Protocol] = &[gossip::PROTOCOL, multi_paxos::PROTOCOL, raft::PROTOCOL];
+
+impl Protocol {
+    /// Returns the types of all messages that nodes send, each once: between servers, from clients, and to clients.
+    pub fn all_message_types(&self) -> impl Iterator<Item = &'static str> + use<> {
+        let own = (self.message_types)();
+        let others = Request::TYPES.iter().chain(Response::TYPES).filter(|kind| !own.contains(kind));
+        own.iter().chain(others).copied()
+    }
+
+    /// Returns the names of all protocols.
+    pub fn names() -> Vec<&'static str> {
+        PROTOCOLS.iter().map(|protocol| protocol.name).collect()
+    }
+
+    /// Returns the protocol with this name.
+    pub fn named(name: &str) -> Option<&'static Self> {
+        PROTOCOLS.iter().find(|protocol| protocol.name == name)
+    }
+}

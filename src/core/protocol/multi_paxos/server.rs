@@ -1,0 +1,330 @@
+//! A Multi-Paxos server: how it handles inputs, its part in client requests, and its recovery.
+//!
+//! [`elections`] contains how it becomes the leader, and [`replication`] the log of a follower. [`PaxosLeader`] does
+//! the work of a leader.
+//!
+//! A read without a block needs a confirmation of the leader's ballot. A server that confirms the ballot has promised
+//! no greater one. Blocks that are decided under a greater ballot were accepted by a majority that had promised it, so
+//! there are none if a majority confirms. Blocks that were decided under smaller ballots are in the log that the leader
+//! has adopted: once it has decided that whole log, its decided length is that of the chain.
+
+mod bugs;
+mod elections;
+mod replication;
+#[cfg(test)]
+mod tests;
+pub mod under_test;
+
+use std::collections::BTreeMap;
+
+use crate::base::{Incarnation, NodeName, Span, Time};
+use crate::ledger::{Proof, Under};
+use crate::machine::{Input, Machine, Outputs, Setup, Violation};
+use crate::protocol::messages::check_term;
+use crate::protocol::multi_paxos::acceptor::Acceptor;
+use crate::protocol::multi_paxos::ballot::Ballot;
+use crate::protocol::multi_paxos::election::Election;
+use crate::protocol::multi_paxos::messages::{Accepted, Confirm, ConfirmOk, PaxosHeartbeatOk, PaxosMessage};
+use crate::protocol::multi_paxos::record::PaxosRecord;
+use crate::protocol::multi_paxos::role::PaxosRole;
+#[doc(hidden)]
+pub use crate::protocol::multi_paxos::server::bugs::PaxosBug;
+use crate::protocol::replicated::{
+    ClientRequests, Members, ReplicatedLog, ReportedStatus, ServerView, recover_records,
+};
+use crate::wire::control::{Control, Inspect, InspectOk};
+use crate::wire::{ServerRole, StateChange};
+
+#[cfg(doc)]
+use crate::protocol::multi_paxos::leader::PaxosLeader;
+
+/// The timer that ends a round of heartbeats.
+const ROUND: &str = "heartbeat";
+
+/// A Multi-Paxos server.
+///
+/// Invariants, checked by [`PaxosServer::assert_invariants`]:
+/// 1. applied = decided <= accepted.
+/// 2. accepted ballot <= promised ballot; a leader has promised its own ballot, and accepted under it.
+/// 3. A leader queues no requests.
+/// 4. A learner is a follower.
+#[derive(Debug)]
+pub struct PaxosServer {
+    members: Members,
+    incarnation: Incarnation,
+    round_length: Span,
+    election: Election,
+    acceptor: Acceptor,
+    role: PaxosRole,
+    /// Whether this server is a learner, which never promises, accepts, counts for a majority or leads. It is one for
+    /// good if its disk was lost, and until it restarts if a majority contradicts the blocks that it has decided.
+    is_learner: bool,
+    /// The acknowledgement that the next flush sends to the leader.
+    acknowledgement: Option<(NodeName, Accepted)>,
+    requests: ClientRequests<PaxosMessage>,
+    /// The answers to this round's heartbeats.
+    heard: BTreeMap<NodeName, PaxosHeartbeatOk>,
+    /// Whether only the leader was sent a heartbeat in this round.
+    asks_only_leader: bool,
+    /// The number of blocks that were decided when the last round ended.
+    decided_before: u64,
+    reported: ReportedStatus,
+}
+
+impl PaxosServer {
+    /// Creates a server without data. Its first input brings the records of earlier incarnations.
+    pub fn new(setup: &Setup, proof: Proof) -> Self {
+        let members = Members::new(setup);
+        Self {
+            incarnation: setup.incarnation,
+            round_length: setup.timeouts.election,
+            election: Election::new(members.own, members.count()),
+            members,
+            acceptor: Acceptor::new(ReplicatedLog::new(proof)),
+            role: PaxosRole::Follower,
+            is_learner: false,
+            acknowledgement: None,
+            requests: ClientRequests::new(setup),
+            heard: BTreeMap::new(),
+            asks_only_leader: false,
+            decided_before: 0,
+            reported: ReportedStatus::default(),
+        }
+    }
+
+    /// Returns how many blocks this server has decided.
+    pub fn decided(&self) -> u64 {
+        self.acceptor.log.decided()
+    }
+
+    fn start(&mut self, records: &[Vec<u8>], outputs: &mut Outputs) -> Result<(), Violation> {
+        let (incarnation, mut greatest_own) = (self.incarnation, 0);
+        let recover = |record| self.recover(record, &mut greatest_own);
+        let is_disk_lost = recover_records(incarnation, records, recover, outputs)?;
+        self.is_learner |= is_disk_lost;
+        self.acceptor.log.end_recovery();
+        // The others must not elect this server for a ballot of an earlier incarnation.
+        if incarnation > Incarnation(0) {
+            self.election.recover(greatest_own, self.acceptor.promised);
+        }
+        self.begin_round(outputs);
+        Ok(())
+    }
+
+    /// Applies a record of an earlier incarnation, and raises `greatest_own` to the number of a ballot of this server.
+    fn recover(&mut self, record: PaxosRecord<'_>, greatest_own: &mut u64) -> Result<(), String> {
+        match record {
+            PaxosRecord::Life => {}
+            PaxosRecord::Learner => self.is_learner = true,
+            PaxosRecord::Raised { number } => *greatest_own = number.max(*greatest_own),
+            PaxosRecord::Promise { ballot } => {
+                if ballot.server == self.members.own {
+                    *greatest_own = ballot.number.max(*greatest_own);
+                }
+                self.acceptor.promised = Some(ballot);
+            }
+            PaxosRecord::Accept { ballot, skip, decided, blocks } => {
+                self.acceptor.recover(ballot, skip, decided, &blocks)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn handle_message(
+        &mut self,
+        from: NodeName,
+        message: &PaxosMessage,
+        outputs: &mut Outputs,
+    ) -> Result<(), Violation> {
+        match message {
+            PaxosMessage::Heartbeat(heartbeat) => self.handle_heartbeat(from, *heartbeat, outputs),
+            PaxosMessage::HeartbeatOk(answer) => {
+                let greatest = answer.leader.map_or(0, |leader| leader.number).max(answer.ballot.number);
+                check_term(from, greatest, self.greatest_number())?;
+                check_owner(from, answer.ballot)?;
+                self.handle_heartbeat_ok(from, *answer);
+            }
+            PaxosMessage::Prepare(prepare) => {
+                check_term(from, prepare.ballot.number, self.greatest_number())?;
+                check_owner(from, prepare.ballot)?;
+                self.handle_prepare(from, *prepare, outputs);
+            }
+            PaxosMessage::Promise(promise) => self.handle_promise(from, *promise, outputs)?,
+            PaxosMessage::Pull(pull) => self.handle_pull(from, *pull, outputs),
+            PaxosMessage::Blocks(blocks) => match blocks.ballot {
+                Some(ballot) => self.adopt(from, ballot, blocks, outputs)?,
+                None => self.copy_decided(from, blocks, outputs)?,
+            },
+            PaxosMessage::Accept(accept) => self.handle_accept(from, accept, outputs)?,
+            PaxosMessage::Accepted(accepted) => match &mut self.role {
+                PaxosRole::Leader(leader) if leader.has_lost_own_blocks(Some(accepted.ballot), accepted.length) => {
+                    // Blocks that were proposed since the last flush have to be persisted before this server stops
+                    // leading.
+                    self.flush(outputs);
+                    self.nominate(outputs)?;
+                }
+                PaxosRole::Leader(leader) => leader.handle_accepted(from, *accepted, &self.acceptor.log, outputs),
+                PaxosRole::Preparing(_) | PaxosRole::Follower => {}
+            },
+            PaxosMessage::Decide(decide) => self.handle_decide(*decide),
+            PaxosMessage::Forward(forward) => {
+                let leadership = self.role.leadership(self.election.leader());
+                self.requests.handle_forward(forward, &mut self.acceptor.log, &leadership, outputs);
+            }
+            PaxosMessage::ReadIndex(question) => {
+                // A server that does not lead does not answer. The other server asks again.
+                if let PaxosRole::Leader(leader) = &mut self.role {
+                    leader.confirmations.ask(from, question.attempt);
+                }
+            }
+            PaxosMessage::ReadIndexOk(answer) => self.requests.reads.confirm(*answer),
+            PaxosMessage::Confirm(Confirm { ballot, sequence }) => {
+                // A learner may have forgotten that it promised a greater ballot.
+                if !self.is_learner && self.acceptor.promised == Some(*ballot) {
+                    let answer = ConfirmOk { ballot: *ballot, sequence: *sequence };
+                    outputs.send_message(from, PaxosMessage::ConfirmOk(answer));
+                }
+            }
+            PaxosMessage::ConfirmOk(ConfirmOk { ballot, sequence }) => match &mut self.role {
+                PaxosRole::Leader(leader) if leader.ballot == *ballot => leader.confirmations.echo(from, *sequence),
+                PaxosRole::Leader(_) | PaxosRole::Preparing(_) | PaxosRole::Follower => {}
+            },
+        }
+        Ok(())
+    }
+
+    /// Returns the greatest number among the ballots that this server knows.
+    fn greatest_number(&self) -> u64 {
+        let known = [self.acceptor.promised, self.election.leader(), Some(self.election.own().ballot)];
+        known.into_iter().flatten().map(|ballot| ballot.number).max().unwrap_or(0)
+    }
+
+    /// Forwards the waiting requests to the leader again.
+    fn forward_again(&mut self, outputs: &mut Outputs) {
+        let leadership = self.role.leadership(self.election.leader());
+        self.requests.forward_again(&self.acceptor.log, leadership, outputs);
+    }
+
+    /// Asks the leader about new reads. If this server leads, asks all others to confirm that. Answers the confirmed
+    /// reads.
+    fn answer_reads(&mut self, outputs: &mut Outputs) {
+        let reads = &mut self.requests.reads;
+        reads.ask::<PaxosMessage>(self.role.leadership(self.election.leader()), outputs);
+        if let PaxosRole::Leader(leader) = &mut self.role {
+            let decided = self.acceptor.log.decided();
+            // Before the leader has decided the whole adopted log, it does not know the length of the decided chain.
+            if decided >= leader.adopted.length && leader.confirmations.begin(decided) {
+                leader.ask_for_confirmation(&self.members, outputs);
+            }
+            reads.send_confirmed::<PaxosMessage>(&mut leader.confirmations, self.members.count(), outputs);
+        }
+        reads.answer(&self.acceptor.log, outputs);
+    }
+
+    fn report(&self) -> ReportedStatus {
+        let role = match self.role {
+            PaxosRole::Follower if self.is_learner => ServerRole::Learner,
+            PaxosRole::Follower => ServerRole::Follower,
+            PaxosRole::Preparing(_) => ServerRole::Candidate,
+            PaxosRole::Leader(_) => ServerRole::Leader,
+        };
+        let log = &self.acceptor.log;
+        let queued = log.accepted() - log.decided() + self.requests.count(log);
+        let term = self.acceptor.promised.map_or(0, |ballot| ballot.number);
+        ReportedStatus { role: Some(role), term: Some(term), queued: Some(queued) }
+    }
+
+    /// Checks the invariants.
+    ///
+    /// # Panics
+    /// If one does not hold.
+    pub fn assert_invariants(&self) {
+        let (Members { own, .. }, Acceptor { promised, accepted, log, .. }) = (&self.members, &self.acceptor);
+        assert!(log.decided() <= log.accepted(), "{own} decides what it has not accepted");
+        assert!(accepted <= promised, "{own} accepted under {accepted:?}, and promised {promised:?}");
+        match &self.role {
+            PaxosRole::Follower => {}
+            PaxosRole::Preparing(preparation) => assert_eq!(Some(preparation.ballot), *promised),
+            PaxosRole::Leader(leader) => {
+                assert_eq!((Some(leader.ballot), Some(leader.ballot)), (*promised, *accepted));
+                assert!(self.requests.is_queue_empty(), "{own} leads, and lets requests wait");
+            }
+        }
+        assert!(!self.is_learner || matches!(self.role, PaxosRole::Follower), "{own} is a learner, and leads");
+    }
+}
+
+/// Checks that a server takes part in elections with a ballot of its own.
+fn check_owner(from: NodeName, ballot: Ballot) -> Result<(), Violation> {
+    if ballot.server == from {
+        return Ok(());
+    }
+    Err(Violation(format!("{from} wants to lead with the ballot {ballot}, which is not its own")))
+}
+
+/// Returns whether an input may be handled together with others before the next flush, which saves records and
+/// messages.
+fn is_batched(input: &Input<'_, PaxosMessage>) -> bool {
+    match input {
+        Input::Request { .. } => true,
+        Input::Peer { message, .. } => matches!(
+            message,
+            PaxosMessage::Accept(_) | PaxosMessage::Accepted(_) | PaxosMessage::Decide(_) | PaxosMessage::Forward(_)
+        ),
+        Input::Start { .. } | Input::Response { .. } | Input::Timer { .. } | Input::Control(_) => false,
+    }
+}
+
+impl Machine for PaxosServer {
+    type Peer = PaxosMessage;
+
+    fn step(&mut self, _now: Time, input: Input<'_, PaxosMessage>, outputs: &mut Outputs) -> Result<(), Violation> {
+        // Other inputs may end this server's leadership. What it has proposed is persisted and sent before.
+        if !is_batched(&input) {
+            self.flush(outputs);
+        }
+        match input {
+            Input::Start { records } => self.start(records, outputs)?,
+            Input::Request { from, request } => {
+                let leadership = self.role.leadership(self.election.leader());
+                self.requests.handle(from, request, &mut self.acceptor.log, &leadership, outputs);
+            }
+            Input::Peer { from, message } => self.handle_message(from, message, outputs)?,
+            Input::Timer { id: ROUND } => self.end_round(outputs)?,
+            // The members of a cluster with consensus are fixed from the start.
+            Input::Control(Control::Members { .. }) => {}
+            Input::Control(Control::Nominate) => self.nominate(outputs)?,
+            Input::Timer { .. }
+            | Input::Response { .. }
+            | Input::Control(Control::Invoke(_) | Control::Attach { .. } | Control::Stabilize(_)) => {
+                return Err(input.refuse("is not for a server with consensus"));
+            }
+        }
+        if cfg!(debug_assertions) {
+            self.assert_invariants();
+        }
+        Ok(())
+    }
+
+    fn flush(&mut self, outputs: &mut Outputs) {
+        if let PaxosRole::Leader(leader) = &mut self.role {
+            leader.replicate(&self.acceptor, outputs);
+            leader.decide(self.members.count(), &mut self.acceptor.log, outputs);
+        }
+        if let Some((leader, accepted)) = self.acknowledgement.take() {
+            outputs.send_message(leader, PaxosMessage::Accepted(accepted));
+        }
+        self.answer_reads(outputs);
+    }
+
+    fn take_changes(&mut self) -> StateChange {
+        let now = self.report();
+        let changes = self.acceptor.log.take_changes();
+        self.reported.add_changes(now, changes)
+    }
+
+    fn inspect(&self, question: &Inspect) -> Option<InspectOk> {
+        let under = |_height| self.acceptor.accepted.map(|ballot| Under::Ballot(ballot.to_string()));
+        Some(ServerView { under, queue: self.requests.iter(), log: &self.acceptor.log }.inspect(question))
+    }
+}

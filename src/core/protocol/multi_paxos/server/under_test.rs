@@ -1,0 +1,147 @@
+//! What the invariant checker reads of Multi-Paxos servers.
+//!
+//! A server's log also holds decided blocks that it has copied from others. Invariants of a ballot are therefore
+//! checked only for blocks that are not chosen yet.
+
+use std::rc::Rc;
+
+use crate::base::NodeName;
+use crate::ledger::Block;
+use crate::protocol::invariants::{
+    Checker, Invariant, InvariantViolation, LogEntry, MessageClaim, ObservedRole, ProtocolTypes, ProtocolUnderTest,
+    ServerState, ServerStep, check,
+};
+use crate::protocol::multi_paxos::messages::PaxosMessage;
+use crate::protocol::multi_paxos::role::PaxosRole;
+use crate::protocol::multi_paxos::server::PaxosBug;
+use crate::protocol::multi_paxos::{Ballot, PaxosServer};
+
+/// Multi-Paxos, as the invariant checker sees it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MultiPaxos;
+
+/// The ballots that a server has promised and accepted.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PaxosPromises {
+    /// The greatest ballot that the server has promised.
+    pub promised: Option<Ballot>,
+    /// The ballot under which the server accepted the end of its log.
+    pub accepted: Option<Ballot>,
+}
+
+impl LogEntry for Rc<Block> {
+    fn block(&self) -> Option<&Rc<Block>> {
+        Some(self)
+    }
+}
+
+impl ProtocolTypes for MultiPaxos {
+    type Number = Ballot;
+    type Promises = PaxosPromises;
+    type Entry = Rc<Block>;
+}
+
+impl ProtocolUnderTest for MultiPaxos {
+    type Server = PaxosServer;
+    type Bug = PaxosBug;
+
+    fn look(server: &PaxosServer) -> ServerState<Self> {
+        let PaxosServer { acceptor, role, .. } = server;
+        let role = match role {
+            PaxosRole::Follower => ObservedRole::Follower,
+            PaxosRole::Preparing(preparation) => ObservedRole::Candidate(preparation.ballot),
+            PaxosRole::Leader(leader) => ObservedRole::Leader(leader.ballot),
+        };
+        ServerState {
+            promises: PaxosPromises { promised: acceptor.promised, accepted: acceptor.accepted },
+            decided: usize::try_from(acceptor.log.decided()).expect("a few blocks"),
+            log: acceptor.log.blocks_after(0).to_vec(),
+            role,
+        }
+    }
+
+    fn is_learner(server: &PaxosServer) -> bool {
+        server.is_learner
+    }
+
+    fn kept_under(state: &ServerState<Self>) -> Option<Ballot> {
+        state.promises.accepted
+    }
+
+    fn is_chosen_by(_: &Rc<Block>, _: Ballot) -> bool {
+        // A leader accepts its whole log anew under its own ballot, so whatever a majority accepts under one ballot is
+        // chosen.
+        true
+    }
+
+    fn check_promises(of: NodeName, before: &PaxosPromises, now: &PaxosPromises) -> Result<(), InvariantViolation> {
+        check(Invariant::PromiseKept, now.promised >= before.promised, || {
+            format!("{of} goes back from the promise of {:?} to {:?}", before.promised, now.promised)
+        })
+    }
+
+    fn check_step(step: &ServerStep<'_, Self>) -> Result<(), InvariantViolation> {
+        let ServerStep { of, before, now, same, is_learner } = *step;
+        let (had, has) = (before.promises, now.promises);
+        check(Invariant::PromiseKept, has.accepted >= had.accepted, || {
+            format!("{of} goes back from {:?} to {:?}", had.accepted, has.accepted)
+        })?;
+        // If the changed log ends with decided blocks, they may only have been copied.
+        let accepts = has.accepted != had.accepted || (same < now.log.len() && now.decided < now.log.len());
+        check(Invariant::PromiseKept, !accepts || has.accepted == has.promised, || {
+            format!("{of} accepts under {:?}, and has promised {:?}", has.accepted, has.promised)
+        })?;
+        let is_voting = accepts || has.promised != had.promised;
+        check(Invariant::PassiveLearner, !(is_learner && is_voting), || format!("{of} takes part: {now:?}"))
+    }
+
+    fn check_log(
+        checker: &Checker<Self>,
+        of: NodeName,
+        now: &ServerState<Self>,
+        same: usize,
+    ) -> Result<(), InvariantViolation> {
+        if let ObservedRole::Leader(ballot) = now.role {
+            return check(Invariant::ElectionSafety, ballot.server == of, || format!("{of} leads {ballot}"));
+        }
+        let Some(led) = now.promises.accepted.and_then(|ballot| checker.leaders.led(ballot)) else { return Ok(()) };
+        for (place, block) in now.log.iter().enumerate().skip(same.min(now.decided)) {
+            let is_leaders = led.log.get(place).is_some_and(|leaders| leaders == block);
+            check(Invariant::LogMatching, is_leaders || checker.chosen.is_at(place, block), || {
+                format!("{of} has under {:?} at {place} {block:?}", now.promises.accepted)
+            })?;
+        }
+        Ok(())
+    }
+
+    fn claim(
+        checker: &Checker<Self>,
+        from: usize,
+        _: NodeName,
+        message: &PaxosMessage,
+    ) -> Result<MessageClaim, InvariantViolation> {
+        let promised = |ballot: Ballot| checker.durable(from).promises.promised >= Some(ballot);
+        let chosen = checker.chosen.length() as u64;
+        let (is_voting, is_durable) = match message {
+            PaxosMessage::Prepare(prepare) => (true, promised(prepare.ballot)),
+            PaxosMessage::Promise(promise) => (true, promised(promise.ballot)),
+            // `accept` leaves before its sender's disk has synced.
+            PaxosMessage::Accept(_) => (true, true),
+            PaxosMessage::Accepted(accepted) => {
+                let kept = checker.leaders.led(accepted.ballot).map_or(0, |led| led.kept[from] as u64);
+                (true, promised(accepted.ballot) && accepted.length <= kept.max(chosen))
+            }
+            PaxosMessage::Decide(decide) => (true, decide.length <= chosen),
+            PaxosMessage::ConfirmOk(confirm) => (true, promised(confirm.ballot)),
+            PaxosMessage::HeartbeatOk(heartbeat) => (heartbeat.is_voter, heartbeat.decided <= chosen),
+            PaxosMessage::ReadIndexOk(answer) => (false, answer.length <= chosen),
+            PaxosMessage::Heartbeat(_)
+            | PaxosMessage::Pull(_)
+            | PaxosMessage::Blocks(_)
+            | PaxosMessage::Forward(_)
+            | PaxosMessage::ReadIndex(_)
+            | PaxosMessage::Confirm(_) => (false, true),
+        };
+        Ok(MessageClaim { is_voting, is_durable })
+    }
+}

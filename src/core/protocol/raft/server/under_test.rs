@@ -1,0 +1,173 @@
+//! What the invariant checker reads of Raft servers.
+//!
+//! An entry is chosen once a majority of disks holds it in the term of the leader that created it, and all entries
+//! before it are chosen with it. A disk counts for a term only while its server is in that term: an entry of an earlier
+//! term is not chosen because a later leader replicates it (figure 8).
+
+use std::rc::Rc;
+
+use crate::base::NodeName;
+use crate::ledger::Block;
+use crate::protocol::invariants::{
+    Checker, Invariant, InvariantViolation, LogEntry, MessageClaim, ObservedRole, ProtocolTypes, ProtocolUnderTest,
+    ServerState, ServerStep, check, server_name,
+};
+use crate::protocol::raft::RaftServer;
+use crate::protocol::raft::messages::{AppendOk, Entries, LogPosition, RaftEntry, RaftMessage};
+use crate::protocol::raft::role::RaftRole;
+use crate::protocol::raft::server::RaftBug;
+
+/// Raft, as the invariant checker sees it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Raft;
+
+/// The term and the vote of a server.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RaftPromises {
+    /// The server's term.
+    pub term: u64,
+    /// The server that it has voted for in this term.
+    pub vote: Option<NodeName>,
+}
+
+impl LogEntry for RaftEntry {
+    fn block(&self) -> Option<&Rc<Block>> {
+        self.block.as_ref()
+    }
+}
+
+impl ProtocolTypes for Raft {
+    type Number = u64;
+    type Promises = RaftPromises;
+    type Entry = RaftEntry;
+}
+
+impl ProtocolUnderTest for Raft {
+    type Server = RaftServer;
+    type Bug = RaftBug;
+
+    fn look(server: &RaftServer) -> ServerState<Self> {
+        let RaftServer { term, vote, ref log, ref role, .. } = *server;
+        let role = match role {
+            RaftRole::Follower => ObservedRole::Follower,
+            RaftRole::PreCandidate(_) | RaftRole::Candidate(_) => ObservedRole::PreCandidate,
+            RaftRole::Leader(_) => ObservedRole::Leader(term),
+        };
+        ServerState {
+            promises: RaftPromises { term, vote },
+            decided: usize::try_from(log.commit()).expect("a few entries"),
+            log: log.entries(0, log.length()).collect(),
+            role,
+        }
+    }
+
+    fn is_learner(server: &RaftServer) -> bool {
+        server.is_learner
+    }
+
+    fn kept_under(state: &ServerState<Self>) -> Option<u64> {
+        Some(state.promises.term)
+    }
+
+    fn is_chosen_by(entry: &RaftEntry, term: u64) -> bool {
+        entry.term == term
+    }
+
+    fn check_promises(of: NodeName, before: &RaftPromises, now: &RaftPromises) -> Result<(), InvariantViolation> {
+        check(Invariant::PromiseKept, now.term >= before.term, || {
+            format!("{of} goes back from term {} to {}", before.term, now.term)
+        })?;
+        let stays = now.term > before.term || before.vote.is_none() || now.vote == before.vote;
+        check(Invariant::OneVotePerTerm, stays, || {
+            format!("{of} votes in term {} for {:?}, and had for {:?}", now.term, now.vote, before.vote)
+        })
+    }
+
+    fn check_step(step: &ServerStep<'_, Self>) -> Result<(), InvariantViolation> {
+        let ServerStep { of, before, now, is_learner, .. } = *step;
+        let votes = now.promises.vote.is_some() && now.promises != before.promises;
+        check(Invariant::PassiveLearner, !(is_learner && votes), || format!("{of} votes: {:?}", now.promises))
+    }
+
+    fn check_log(
+        checker: &Checker<Self>,
+        of: NodeName,
+        now: &ServerState<Self>,
+        same: usize,
+    ) -> Result<(), InvariantViolation> {
+        for place in same..now.log.len() {
+            let term = now.log[place].term;
+            // Logs that share an entry share all entries before it. It suffices to compare them at the last entry of
+            // each term.
+            let is_last_of_term = now.log.get(place + 1).is_none_or(|next| next.term != term);
+            let is_leaders = !is_last_of_term
+                || checker.leaders.led(term).is_some_and(|led| led.log.get(..=place) == now.log.get(..=place));
+            check(Invariant::LogMatching, is_leaders, || {
+                format!("{of} has at {place} an entry of term {term}, and not what its leader has up to there")
+            })?;
+        }
+        Ok(())
+    }
+
+    fn claim(
+        checker: &Checker<Self>,
+        from: usize,
+        to: NodeName,
+        message: &RaftMessage,
+    ) -> Result<MessageClaim, InvariantViolation> {
+        let RaftPromises { term, vote } = checker.durable(from).promises;
+        let has_voted = |in_term: u64, whom: NodeName| {
+            check(Invariant::OneVotePerTerm, term > in_term || vote.is_none_or(|vote| vote == whom), || {
+                format!("{} votes in term {term} for {whom}, and had for {vote:?}", server_name(from))
+            })?;
+            // In a later term the disk no longer holds the vote, so the vote counts as durable.
+            Ok(term > in_term || vote == Some(whom))
+        };
+        let is_chosen = |commit: u64| commit <= checker.chosen.length() as u64;
+        let (is_voting, is_durable) = match message {
+            RaftMessage::PreVote(_) | RaftMessage::Transfer(_) | RaftMessage::TimeoutNow(_) => (true, true),
+            RaftMessage::PreVoteOk(answer) => (true, is_chosen(answer.commit)),
+            RaftMessage::Vote(vote) => (true, has_voted(vote.term, server_name(from))?),
+            RaftMessage::VoteOk(answer) => {
+                (true, (!answer.is_granted || has_voted(answer.term, to)?) && is_chosen(answer.commit))
+            }
+            RaftMessage::Append(append) => (true, is_chosen(append.commit)),
+            RaftMessage::AppendOk(answer) => (answer.is_voter, has_of_leader(checker, from, *answer)),
+            RaftMessage::AppendRefused(answer) => (answer.is_voter, true),
+            RaftMessage::Commit(commit) => (true, is_chosen_at(checker, commit.last)),
+            RaftMessage::Heartbeat(heartbeat) => (true, is_chosen_at(checker, heartbeat.commit)),
+            RaftMessage::HeartbeatOk(answer) => (answer.is_voter, true),
+            RaftMessage::Pull(pull) => (false, is_chosen(pull.index)),
+            RaftMessage::Entries(entries) => (false, has_chosen(checker, entries)),
+            RaftMessage::ReadIndexOk(answer) => (true, answer.length <= checker.chosen.height() as u64),
+            RaftMessage::Forward(_) | RaftMessage::ReadIndex(_) => (false, true),
+        };
+        // The term of a message has to be durable before the message is sent.
+        let is_in_term = message.term().is_none_or(|said| said <= term);
+        Ok(MessageClaim { is_voting, is_durable: is_durable && is_in_term })
+    }
+}
+
+/// Returns whether the entry at a position is chosen.
+fn is_chosen_at(checker: &Checker<Raft>, last: LogPosition) -> bool {
+    let place = usize::try_from(last.index).expect("a few entries").checked_sub(1);
+    place.is_none_or(|place| checker.chosen.log.get(place).is_some_and(|(entry, _)| entry.term == last.term))
+}
+
+/// Returns whether a server's disk holds the part of a leader's log that the server acknowledges, or held it before the
+/// server entered a later term.
+fn has_of_leader(checker: &Checker<Raft>, server: usize, answer: AppendOk) -> bool {
+    let (durable, term) = (checker.durable(server), answer.term);
+    let index = usize::try_from(answer.index).expect("a few entries");
+    index <= checker.chosen.length()
+        || checker.leaders.led(term).is_some_and(|led| {
+            let has_now = durable.log.get(..index).is_some_and(|log| led.log.get(..index) == Some(log));
+            has_now || (durable.promises.term > term && index <= led.kept[server])
+        })
+}
+
+/// Returns whether all entries of a piece are chosen.
+fn has_chosen(checker: &Checker<Raft>, piece: &Entries) -> bool {
+    let skip = usize::try_from(piece.previous.index).expect("a few entries");
+    (skip..).zip(&piece.entries).all(|(place, entry)| checker.chosen.is_at(place, entry))
+}

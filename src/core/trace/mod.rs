@@ -1,0 +1,41 @@
+//! The trace of a run: one stream of events, and its observers.
+//!
+//! Standard output, transcript, saved trace, history, trace hash and statistics are all [`Observer`]s of this one stream.
+//! `event.rs` describes every event, and says how one is added.
+//!
+//! Deliberately missing: files and terminals. Observers write to [`Sink`]s, and do not know what these are.
+
+mod connections;
+mod event;
+mod hash;
+mod json_line;
+mod link_faults;
+mod message;
+mod observer;
+mod packet;
+mod packet_capture;
+mod packet_log;
+mod problem;
+mod saved_trace;
+mod sink;
+mod snapshots;
+mod statistics;
+
+pub use connections::{ConnectionCounts, ConnectionEvent, ConnectionName, Connections};
+pub use event::{
+    Death, Event, FileLoss, MessageEnd, MessageEvent, NodeEvent, NodeProgram, OperationEvent, Requests, ScriptEvent,
+    StepForm, StepMessages, WorkloadTag,
+};
+pub use hash::TraceHash;
+pub use json_line::JsonLine;
+pub use link_faults::{FaultChange, LinkGroups};
+pub use message::{LossReason, MessageCounts, MessageName, is_heartbeat};
+pub use observer::{EventHeader, Leader, Measure, Observer, ServerActivity, ServerMachine, Trace};
+pub use packet::{Segment, ip_packet, is_packet, packet_in_body};
+pub use packet_capture::{PacketCapture, WRITTEN_BY};
+pub use packet_log::PacketLog;
+pub use problem::{Exhibit, LostElement, Problem};
+pub use saved_trace::{Ending, SavedEvent, SavedNodeEvent, SavedTrace, TRACE_VERSION, TraceError, TraceLines};
+pub use sink::{Memory, Sink};
+pub use snapshots::{Snapshot, TakenSnapshots};
+pub use statistics::{Figures, Latencies, Statistics, Traffic};

@@ -1,0 +1,57 @@
+//! Servers and clients in real time: they run the machines of the simulator over TCP, each in a process and a terminal
+//! of its own.
+//!
+//! `server 1` and `client 1` are such processes; docs/by-hand.md shows them in use. The simulator (`master`) uses
+//! nothing in this package, and this package nothing of the simulator.
+//!
+//! # How it runs the machines
+//!
+//! All decisions are made by a [machine](splitbrain_core::machine): its inputs are messages and due timers, and its outputs are
+//! messages, timers and records for its log. In a simulation, the master takes the inputs from one
+//! event queue with virtual time. Here they come from sockets and from a clock, and the outputs go to sockets, timers
+//! and a log file that is synced.
+//!
+//! # A `put`, from the typed line to its answer
+//!
+//! 1. `src/console/input.rs` reads the line. `src/by_hand/console` parses it with the table of commands that scripts
+//!    use, and gives the operation to the client.
+//! 2. [`client`] gives the operation to the machine of the client's session, which returns a request to the leading
+//!    server. `peers.rs` encodes the request as a frame (`frame.rs`), and `connection.rs` writes it to the socket.
+//! 3. [`server`] gives the request to the machine of its protocol, and [`engine`] carries out the outputs: records are
+//!    synced, then messages leave. The machine answers when a majority of the servers has the operation.
+//! 4. The answer returns the same way, and `src/console/terminal.rs` prints it above the line that is being typed.
+//!
+//! Before that, the cluster has to be [founded](founding), and both ends of each connection introduce themselves
+//! (`handshake.rs`).
+//!
+//! # What is guaranteed
+//!
+//! 1. A message leaves after every record on which it depends is on the disk, as in the simulator.
+//! 2. No received data ends a server. A frame that a correct node would not send closes its connection, and changes
+//!    nothing else.
+//! 3. All data that is kept for other nodes is [bounded](bounds).
+//!
+//! The clock, random numbers and signals enter through one file, `system.rs`.
+//!
+//! # What is missing
+//!
+//! Encryption and authentication: any program that reaches a server's port can act as a client or as a server. By
+//! default servers listen only on this machine. Changes of membership are missing, too.
+
+pub mod bounds;
+pub mod client;
+pub mod cluster;
+mod connection;
+mod dialing;
+pub mod engine;
+mod folder;
+pub mod founding;
+mod frame;
+mod handshake;
+mod nomination;
+pub mod options;
+mod peers;
+pub mod recording;
+pub mod server;
+pub mod system;
+mod timer_queue;
