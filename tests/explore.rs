@@ -19,7 +19,6 @@ use splitbrain::trace::{Event, EventHeader, NodeEvent, Observer};
 
 use crate::binary::{Run, golden, kill};
 use crate::maelstrom::is_there;
-use crate::series::one_of;
 
 /// The first seed that finds each bug, as `cargo bench --profile release --bench explore -- planted` prints it. In a
 /// debug build an assertion may find a bug with an earlier seed.
@@ -175,7 +174,8 @@ fn the_first_line_says_what_a_user_would_see() {
 /// An empty run must not pass: every type of message that is sent often meets every fault, and checks do not look away.
 #[test]
 fn nothing_is_found_in_right_servers_though_much_is_tried() {
-    let last = SEEDS / one_of(10) as u64;
+    slow!();
+    let last = SEEDS;
     for protocol in PROTOCOLS {
         let tally = std::sync::Mutex::new(Tally::default());
         let (found, _) = search(&Search {

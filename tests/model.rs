@@ -129,8 +129,9 @@ fn random_scripts_print_the_same_on_processes() {
 /// This shows that the model can fail: it objects to any change of a determinate line, in every script.
 #[test]
 fn the_model_objects_to_every_changed_determinate_line() {
+    slow!();
     let (mut kinds, mut followed) = (std::collections::BTreeMap::new(), 0);
-    let count = 60 / one_of(10) as u64;
+    let count = 60;
     for (number, commands, output) in scripts_with_outputs(count) {
         let output: Vec<_> = output.lines().collect();
         let approval = judge(&commands, &output).expect("the right output");

@@ -353,7 +353,7 @@ fn has_children() -> bool {
     waitid(Id::All, WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT).is_ok()
 }
 
-/// Gives up the capabilities in [`TAKEN_RIGHTS`], for this process and for all programs that it starts.
+/// Gives up the capabilities in `TAKEN_RIGHTS`, for this process and for all programs that it starts.
 ///
 /// # Errors
 /// The kernel refuses.

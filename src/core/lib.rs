@@ -4,12 +4,16 @@
 //! of users depend on `splitbrain`, which exports these modules.
 
 pub mod base;
+#[doc(hidden)]
 pub mod client;
+#[doc(hidden)]
 pub mod fault;
 pub mod ledger;
 pub mod machine;
+#[doc(hidden)]
 pub mod node;
 pub mod protocol;
 pub mod store;
+#[doc(hidden)]
 pub mod trace;
 pub mod wire;

@@ -103,6 +103,7 @@ enum Answer {
     Error { code: ErrorCode, text: String },
 }
 
+#[doc(hidden)]
 impl From<&Request> for ClientFrame {
     fn from(request: &Request) -> Self {
         // The client's name is not sent, because the server knows it from the connection.
@@ -116,6 +117,7 @@ impl From<&Request> for ClientFrame {
     }
 }
 
+#[doc(hidden)]
 impl From<ClientFrame> for Request {
     fn from(asked: ClientFrame) -> Self {
         let ClientFrame { sequence: msg_id, session, operation, after, clock } = asked;
@@ -127,6 +129,7 @@ impl From<ClientFrame> for Request {
     }
 }
 
+#[doc(hidden)]
 impl From<&machine::SessionResponse> for AnswerFrame {
     fn from(machine::SessionResponse { session, response }: &machine::SessionResponse) -> Self {
         let answer = match response.clone() {
@@ -139,6 +142,7 @@ impl From<&machine::SessionResponse> for AnswerFrame {
     }
 }
 
+#[doc(hidden)]
 impl From<AnswerFrame> for Response {
     fn from(answered: AnswerFrame) -> Self {
         let AnswerFrame { session: _, sequence: in_reply_to, answer } = answered;

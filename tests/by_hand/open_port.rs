@@ -415,6 +415,7 @@ fn who_claims_to_lead_and_sends_what_makes_no_log_ends_no_server() {
 /// A few bytes ask for as much of the log as fits into a message.
 #[test]
 fn who_pulls_without_end_and_takes_nothing_costs_no_more_than_a_bound() {
+    slow!();
     let mut cluster = Cluster::of_three("raft");
     let puts: String = (0..300).map(|count| format!("put {count} 'a value'\n")).collect();
     assert_eq!(cluster.answers(50, &puts).len(), 300);

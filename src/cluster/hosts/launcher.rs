@@ -342,7 +342,7 @@ const PLACES: [&str; 22] = [
     "RUSTUP_TOOLCHAIN",
 ];
 
-/// Gives a command an environment that is equal on every machine, apart from [`PLACES`].
+/// Gives a command an environment that is equal on every machine, apart from `PLACES`.
 pub fn fix_environment(command: &mut Command) {
     command.env_clear().env("LANG", "C.UTF-8").env("LC_ALL", "C.UTF-8").env("TZ", "UTC").env("PYTHONHASHSEED", "0");
     // A step is over when its output has arrived, so Python must not buffer it.

@@ -110,7 +110,7 @@ use crate::wire::envelope::StepHeader;
 /// when it is dropped.
 pub trait Host {
     /// Carries out one step: gives the node an input, and collects everything that it puts out until it is done. Use
-    /// [`take_step`], which also carries out the first one.
+    /// `take_step`, which also carries out the first one.
     ///
     /// # Errors
     /// The node broke the protocol, or died.

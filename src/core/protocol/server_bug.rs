@@ -13,6 +13,7 @@ use crate::wire::StateChange;
 use crate::wire::control::{Inspect, InspectOk};
 
 /// A bug that can be planted in a server.
+#[doc(hidden)]
 pub trait ServerBug<S: Machine>: Copy + Debug + Eq {
     /// Handles an input as a server with this bug does.
     ///
@@ -24,6 +25,7 @@ pub trait ServerBug<S: Machine>: Copy + Debug + Eq {
 
 /// A server with a planted bug.
 #[derive(Debug)]
+#[doc(hidden)]
 pub struct BuggyServer<S, B> {
     /// The correct server.
     pub server: S,

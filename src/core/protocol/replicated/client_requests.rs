@@ -22,6 +22,7 @@ use crate::wire::control::ReadMode;
 
 /// Client requests that wait for an answer.
 #[derive(Debug)]
+#[doc(hidden)]
 pub struct ClientRequests<M> {
     own: NodeName,
     read_mode: ReadMode,

@@ -56,6 +56,7 @@ fn response(request: RequestId, result: &OperationResult) -> Response {
 }
 
 /// Splits blocks that follow the first `skipped` blocks of a log into those up to `height` and those above it.
+#[doc(hidden)]
 pub fn split_at_height(height: u64, skipped: u64, blocks: &[Rc<Block>]) -> (&[Rc<Block>], &[Rc<Block>]) {
     let count = usize::try_from(height.saturating_sub(skipped)).unwrap_or(usize::MAX);
     blocks.split_at(count.min(blocks.len()))

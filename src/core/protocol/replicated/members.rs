@@ -5,6 +5,7 @@ use crate::machine::{Message, Outputs, Payload, Setup};
 
 /// The members of a cluster, as one of them sees them.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub struct Members {
     /// This server.
     pub own: NodeName,

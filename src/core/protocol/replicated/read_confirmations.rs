@@ -16,6 +16,7 @@ use crate::protocol::replicated::progress::reached_by_majority;
 
 /// Who leads, as seen by a server that handles requests.
 #[derive(Debug)]
+#[doc(hidden)]
 pub enum Leadership<'l> {
     /// This server leads, and confirms reads here.
     Own(&'l mut ReadConfirmations),
@@ -28,6 +29,7 @@ pub enum Leadership<'l> {
 ///
 /// Invariant: `sent` is in ascending order of sequence numbers and of lengths.
 #[derive(Debug, Default)]
+#[doc(hidden)]
 pub struct ReadConfirmations {
     /// The last sequence number that was sent.
     sequence: u64,

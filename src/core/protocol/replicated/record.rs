@@ -16,6 +16,7 @@ const BYTES_BESIDE_ENTRIES: usize = 32;
 const USUAL_ENTRY_BYTES: usize = 128;
 
 /// A record of a replicated protocol.
+#[doc(hidden)]
 pub trait ReplicatedRecord: Serialize + DeserializeOwned {
     /// An incarnation began. A later incarnation that finds no record at all has lost its disk.
     const LIFE: Self;
@@ -48,6 +49,7 @@ pub trait ReplicatedRecord: Serialize + DeserializeOwned {
 ///
 /// # Errors
 /// If a record cannot be decoded, or does not continue those before it.
+#[doc(hidden)]
 pub fn recover_records<R: ReplicatedRecord>(
     incarnation: Incarnation,
     records: &[Vec<u8>],

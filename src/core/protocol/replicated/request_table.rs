@@ -23,6 +23,7 @@ pub enum Place {
 ///
 /// Invariant: along the log, the requests of each client are in ascending order of session and sequence.
 #[derive(Clone, Debug, Default)]
+#[doc(hidden)]
 pub struct RequestTable {
     last: BTreeMap<NodeName, Last>,
     /// For each undecided block, in order: the client of its request, and that client's previous request.

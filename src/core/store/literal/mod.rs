@@ -34,6 +34,7 @@ use crate::base::limits;
 
 /// A literal, as a tree.
 #[derive(Clone, Debug, PartialEq)]
+#[doc(hidden)]
 pub enum Literal {
     /// `None`
     None,
