@@ -211,3 +211,15 @@ fn a_record_that_is_not_there_is_the_environments_failure() {
     assert_eq!(output.status.code(), Some(4));
     assert!(text(&output.stderr).contains("could not read the trace /proc/none"), "{}", golden(&output));
 }
+
+/// The files in `tests/released` were written before traces and recordings named the revision of the protocols.
+#[test]
+fn what_a_release_has_recorded_is_done_again() {
+    for name in ["nominated-leader-is-deposed", "recording-of-a-server", "recording-of-a-client"] {
+        let output = master(&["replay", &format!("{}/tests/released/{name}.jsonl", env!("CARGO_MANIFEST_DIR"))], "");
+        assert_eq!((output.status.code(), text(&output.stderr).as_str()), (Some(0), ""), "{name}");
+    }
+    let trace = include_str!("released/nominated-leader-is-deposed.jsonl");
+    let revised = trace.replace(r#""protocol":"multi-paxos""#, r#""protocol":"multi-paxos","revision":"2""#);
+    assert!(matches!(replayed(&revised), Err(ReplayStop::Difference(_))), "the trace needs no earlier rule");
+}

@@ -15,7 +15,7 @@ use crate::node::{NodeOutput, StepInput, StepOutput};
 use crate::protocol::{PROTOCOLS, Protocol};
 use crate::trace::{Ending, SavedEvent, SavedNodeEvent, SavedTrace, TraceError};
 use crate::wire::StateChange;
-use crate::wire::control::Init;
+use crate::wire::control::{Init, Revision};
 use crate::wire::disk::{DiskOutput, FileName};
 use crate::wire::envelope::{LineToNode, StepHeader, kind_of};
 
@@ -103,8 +103,10 @@ pub fn replay(
             return Err(ReplayStop::Early(reason));
         }
         let unsound = |reason: &str| ReplayStop::Unsound { event, reason: reason.to_owned() };
-        if let SavedNodeEvent::Started { protocol, run } = what {
+        if let SavedNodeEvent::Started { protocol, run, revision } = what {
             let node = nodes.entry(name).or_insert_with(|| ReplayedNode::new(spawner.files(name)));
+            // A program of the user's must get the very line that it got in the run.
+            node.revision = if run.is_none() { revision } else { Revision::default() };
             let program = program_of(protocol, run).ok_or_else(|| unsound("there is no such protocol"))?;
             // A program with a network of its own takes no steps, and would run outside of any network here.
             node.program = Some(program);
@@ -162,6 +164,8 @@ struct ReplayedNode {
     files: NodeFiles,
     /// The program of a node that was started and has not taken a step yet.
     program: Option<ServerProgram>,
+    /// The rules that the node followed in the run. They are not on its lines.
+    revision: Revision,
     host: Option<Box<dyn Host>>,
     /// The renames of its last step, each with its position among the outputs. They are done when it is known that the
     /// node did not crash before them.
@@ -184,7 +188,14 @@ impl ReplayStop {
 
 impl ReplayedNode {
     fn new(files: NodeFiles) -> Self {
-        Self { files, program: None, host: None, renames: Vec::new(), output: StepOutput::default() }
+        Self {
+            files,
+            program: None,
+            revision: Revision::default(),
+            host: None,
+            renames: Vec::new(),
+            output: StepOutput::default(),
+        }
     }
 
     fn step(&mut self, name: NodeName, event: u64, line: &str, outputs: &[&str]) -> Result<(), ReplayStop> {
@@ -196,8 +207,15 @@ impl ReplayedNode {
         let header = down.now.zip(down.step).map(|(now, step)| StepHeader { now, step });
         let header = header.ok_or_else(|| unsound("the line is no step".to_owned()))?;
         let kind = kind_of(down.body).map_err(|error| unsound(error.to_string()))?;
-        let result = StepInput::read(&down, &kind, |input| take_step(host, header, input, &mut self.output))
-            .map_err(|error| unsound(error.to_string()))?;
+        let take = |input: StepInput<'_>| match input {
+            StepInput::Init(init) => {
+                let mut init = init.clone();
+                init.protocol_options.revision = self.revision;
+                take_step(host, header, StepInput::Init(&init), &mut self.output)
+            }
+            StepInput::Input(_) | StepInput::DiskSpace(_) => take_step(host, header, input, &mut self.output),
+        };
+        let result = StepInput::read(&down, &kind, take).map_err(|error| unsound(error.to_string()))?;
         let result = if host.as_wall_clock_program().is_some() { Err(ProtocolError::NoVirtualTime) } else { result };
         let differs = |then: &[u8], now: &[u8]| {
             let (line, then, now) = (Quoted::new(line.as_bytes()), Quoted::new(then), Quoted::new(now));

@@ -128,6 +128,16 @@ impl Outputs {
         }
     }
 
+    /// Removes the messages for which `keep` returns false. It gets them in the order in which they would leave.
+    pub(crate) fn retain_messages(&mut self, mut keep: impl FnMut(NodeName, &Payload) -> bool) {
+        for outputs in [&mut self.early, &mut self.others] {
+            outputs.retain(|output| match output {
+                Output::Send { to, payload } | Output::SendEarly { to, payload } => keep(*to, payload),
+                _ => true,
+            });
+        }
+    }
+
     /// Returns the number of outputs.
     pub fn count(&self) -> usize {
         self.records.len() + self.early.len() + self.others.len()

@@ -17,6 +17,7 @@ use crate::base::{Incarnation, NodeName, Span, Time};
 use crate::fault::{ClockFault, DiskFault};
 use crate::store::Operation;
 use crate::trace::{ConnectionEvent, ConnectionName, LossReason, MessageCounts, MessageName, Problem};
+use crate::wire::control::Revision;
 use crate::wire::disk::FileName;
 use crate::wire::{Completion, StateChange};
 
@@ -320,7 +321,8 @@ impl NodeEvent<'_> {
                 let visitor = visitor.number("incarnation", u64::from(incarnation.0));
                 match program {
                     NodeProgram::Session(None) => visitor,
-                    NodeProgram::Session(Some(name)) | NodeProgram::Protocol(name) => visitor.saved("protocol", name),
+                    NodeProgram::Session(Some(name)) => visitor.saved("protocol", name),
+                    NodeProgram::Protocol(name) => visitor.saved("protocol", name).saved("revision", Revision::Latest),
                     NodeProgram::Command(words) => visitor.saved("run", words),
                 }
             }

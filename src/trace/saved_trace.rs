@@ -13,6 +13,7 @@ use serde_json::value::RawValue;
 use crate::base::{NodeName, SystemError};
 use crate::trace::json_line::JsonLine;
 use crate::trace::{Event, EventHeader, FaultChange, Memory, Observer, ScriptEvent, Sink};
+use crate::wire::control::Revision;
 use crate::wire::disk::FileName;
 
 /// The version of the format. It grows when a field or a kind of event is removed or changes its meaning, but not when
@@ -137,6 +138,8 @@ pub enum SavedNodeEvent<'a> {
         protocol: Option<String>,
         /// The command line of the program that the node runs, if it is one of the user's.
         run: Option<Vec<String>>,
+        /// The rules of the protocol, if the node is a server that comes with splitbrain.
+        revision: Revision,
     },
     /// The node took a step.
     Step {
@@ -174,6 +177,7 @@ struct Line<'a> {
     node: Option<NodeName>,
     protocol: Option<String>,
     run: Option<Vec<String>>,
+    revision: Option<Revision>,
     #[serde(borrow)]
     line: Option<&'a RawValue>,
     #[serde(borrow, default)]
@@ -263,9 +267,10 @@ impl<R: BufRead> SavedTrace<R> {
 
 fn read_event(text: &str) -> serde_json::Result<SavedEvent<'_>> {
     let missing = serde_json::Error::missing_field;
-    let Line { event, kind, node, protocol, run, line, outputs, after, files, fault } = serde_json::from_str(text)?;
+    let Line { event, kind, node, protocol, run, revision, line, outputs, after, files, fault } =
+        serde_json::from_str(text)?;
     let what = match kind {
-        "started" => SavedNodeEvent::Started { protocol, run },
+        "started" => SavedNodeEvent::Started { protocol, run, revision: revision.unwrap_or(Revision::First) },
         "step" => {
             let line = line.ok_or_else(|| missing("line"))?.get();
             SavedNodeEvent::Step { line, outputs: outputs.into_iter().map(RawValue::get).collect() }

@@ -43,6 +43,23 @@ pub struct ProtocolOptions {
     /// Whether servers of Raft hold a pre-vote.
     #[serde(skip_serializing_if = "is_default")]
     pub prevote: PreVoteMode,
+    /// The rules that servers follow. Only a replay sets this.
+    #[serde(skip_serializing_if = "is_default")]
+    pub revision: Revision,
+}
+
+/// The rules of the protocols that come with splitbrain. A replay expects the recorded outputs, so the rules of earlier
+/// releases stay in the code.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Revision {
+    /// The rules of traces that name no revision. Servers repeat pieces that wait on a slow link, and under Multi-Paxos
+    /// they depose a leader after a round without answers.
+    #[serde(rename = "1")]
+    First,
+    /// The rules of every new run.
+    #[default]
+    #[serde(rename = "2")]
+    Latest,
 }
 
 /// Returns whether the value is the default, which nodes assume for an absent field.

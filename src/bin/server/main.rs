@@ -91,6 +91,7 @@ fn serve(id: u32, arguments: Arguments) -> Result<Verdict, FatalError> {
         protocol_options: ProtocolOptions {
             reads: ReadMode::named(&reads).expect(known),
             prevote: PreVoteMode::named(&prevote).expect(known),
+            ..ProtocolOptions::default()
         },
     };
     console::run_server(options, server)

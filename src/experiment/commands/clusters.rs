@@ -60,8 +60,11 @@ impl Command for Cluster {
         if let Some(seed) = self.seed {
             experiment.set_seed(seed);
         }
-        experiment.settings.protocol_options =
-            ProtocolOptions { reads: self.reads.unwrap_or_default(), prevote: self.prevote.unwrap_or_default() };
+        experiment.settings.protocol_options = ProtocolOptions {
+            reads: self.reads.unwrap_or_default(),
+            prevote: self.prevote.unwrap_or_default(),
+            ..ProtocolOptions::default()
+        };
         experiment.begin()?;
         let servers: Vec<_> = (1..=self.servers).map(NodeName::server).collect();
         // All servers are registered before the first one starts, so that each learns about all others when it starts.

@@ -43,6 +43,8 @@ pub struct Election {
     round: u64,
     leader: Option<Ballot>,
     heard: BTreeMap<NodeName, Candidate>,
+    /// The last round in which this server was nominated.
+    nominated_in: Option<u64>,
 }
 
 /// The result of a round.
@@ -67,6 +69,7 @@ impl Election {
             round: 0,
             leader: None,
             heard: BTreeMap::new(),
+            nominated_in: None,
         }
     }
 
@@ -115,6 +118,12 @@ impl Election {
         }
     }
 
+    /// Notes that this server is nominated. It stays a candidate even if this round brings no majority: the round's
+    /// heartbeats were sent earlier, maybe before the others had started or a link was healed.
+    pub fn note_nomination(&mut self) {
+        self.nominated_in = Some(self.round);
+    }
+
     /// Raises this server's ballot above all that it knows, and returns the new one.
     pub fn raise(&mut self) -> Ballot {
         // A ballot of this server must not be used twice, even if nobody has led with it.
@@ -138,11 +147,12 @@ impl Election {
 
     /// Ends the round with an election, and begins the next one.
     pub fn end_round(&mut self) -> ElectionResult {
+        let is_nominated = self.nominated_in == Some(self.round);
         self.round += 1;
         let heard = std::mem::take(&mut self.heard);
         if heard.len() + 1 < self.majority {
             // The others must not elect a server that does not hear a majority.
-            self.own.is_candidate = false;
+            self.own.is_candidate &= is_nominated;
             return ElectionResult::Unchanged;
         }
         let candidates = heard.values().chain([&self.own]).filter(|candidate| candidate.is_candidate);

@@ -7,12 +7,11 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use crate::base::NodeName;
-use crate::ledger::Block;
 use crate::machine::{Outputs, Payload};
 use crate::protocol::multi_paxos::acceptor::Acceptor;
 use crate::protocol::multi_paxos::ballot::Ballot;
 use crate::protocol::multi_paxos::messages::{
-    Accept, Accepted, AcceptedExtent, Confirm, Decide, PaxosHeartbeatOk, PaxosMessage, Prepare,
+    Accept, Accepted, AcceptedExtent, Confirm, Decide, PaxosHeartbeatOk, PaxosMessage, Prepare, bytes_of,
 };
 use crate::protocol::replicated::{Members, Progress, ReadConfirmations, ReplicatedLog, reached_by_majority, respond};
 
@@ -131,6 +130,14 @@ impl PaxosLeader {
         }
     }
 
+    /// Continues after the blocks that a follower has accepted. It has more than it seems to have been sent if the leader
+    /// began anew while they were in transit.
+    pub fn skip_accepted(&mut self, from: NodeName, accepted: Accepted) {
+        if let Some(follower) = self.followers.get_mut(&from).filter(|_| accepted.ballot == self.ballot) {
+            follower.progress.sent = follower.progress.sent.max(accepted.length);
+        }
+    }
+
     /// Handles the acknowledgement of a follower. A follower that is behind gets the next piece only now, so that at
     /// most one piece for each follower is in memory, however long the log is.
     pub fn handle_accepted(&mut self, from: NodeName, accepted: Accepted, log: &ReplicatedLog, outputs: &mut Outputs) {
@@ -206,10 +213,6 @@ impl PaxosLeader {
             members.broadcast(PaxosMessage::Confirm(question), outputs);
         }
     }
-}
-
-fn bytes_of(blocks: &[Rc<Block>]) -> usize {
-    blocks.iter().map(|block| block.encoded_bytes()).sum()
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::ledger::Block;
 use crate::protocol::messages::protocol_messages;
 use crate::protocol::multi_paxos::ballot::Ballot;
-use crate::protocol::replicated::{Forward, ReadIndex, ReadIndexOk};
+use crate::protocol::replicated::{Forward, LogPiece, ReadIndex, ReadIndexOk};
 
 /// `heartbeat`: asks a server for its ballot, and whether it may lead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -181,6 +181,25 @@ protocol_messages! {
         /// See [`ConfirmOk`].
         ConfirmOk(ConfirmOk) = "confirm_ok",
     }
+}
+
+impl PaxosMessage {
+    /// Returns the piece of a log in this message, if it has one.
+    pub(super) fn piece(&self) -> Option<LogPiece> {
+        let (skip, blocks) = if let Self::Accept(accept) = self {
+            (accept.skip, &accept.blocks)
+        } else if let Self::Blocks(piece) = self {
+            (piece.skip, &piece.blocks)
+        } else {
+            return None;
+        };
+        Some(LogPiece { skip, count: blocks.len(), bytes: bytes_of(blocks) })
+    }
+}
+
+/// Returns the encoded length of these blocks.
+pub(super) fn bytes_of(blocks: &[Rc<Block>]) -> usize {
+    blocks.iter().map(|block| block.encoded_bytes()).sum()
 }
 
 #[cfg(test)]

@@ -7,8 +7,8 @@ use crate::base::NodeName;
 use crate::ledger::Block;
 use crate::protocol::multi_paxos::ballot::Ballot;
 use crate::protocol::multi_paxos::leader::PaxosLeader;
-use crate::protocol::multi_paxos::messages::AcceptedExtent;
-use crate::protocol::replicated::Leadership;
+use crate::protocol::multi_paxos::messages::{AcceptedExtent, Blocks, bytes_of};
+use crate::protocol::replicated::{LONG_PIECE_BYTES, Leadership};
 
 /// A server's role.
 #[derive(Debug, Default)]
@@ -41,6 +41,8 @@ pub struct Preparation {
     pub promises: BTreeMap<NodeName, AcceptedExtent>,
     /// The log that is being adopted, once a majority has promised.
     pub adoption: Option<Adoption>,
+    /// The adoptions that were given up because no piece came, by their source. The piece may still wait on a slow link.
+    pub suspended: BTreeMap<NodeName, Adoption>,
 }
 
 /// The part of another server's log that has arrived.
@@ -58,7 +60,28 @@ pub struct Adoption {
     pub come_before: Option<usize>,
 }
 
+impl Adoption {
+    /// Returns the number of blocks that the next piece has to follow.
+    pub fn next(&self) -> u64 {
+        self.skip + self.blocks.len() as u64
+    }
+}
+
 impl Preparation {
+    /// Resumes a suspended adoption of a long log whose next piece has arrived after all, unless another adoption has made
+    /// progress. Any majority of promises is as good as another.
+    pub fn resume(&mut self, from: NodeName, piece: &Blocks) {
+        let is_continued = |adoption: &Adoption| {
+            adoption.next() == piece.skip && (!adoption.blocks.is_empty() || bytes_of(&piece.blocks) > LONG_PIECE_BYTES)
+        };
+        if piece.ballot == Some(self.ballot)
+            && self.adoption.as_ref().is_none_or(|adoption| adoption.blocks.is_empty())
+            && self.suspended.get(&from).is_some_and(is_continued)
+        {
+            self.adoption = self.suspended.remove(&from);
+        }
+    }
+
     /// Returns the server that has accepted most: under the greatest ballot, and among those the longest log. Among
     /// equals this server is preferred, because its own log is already here.
     pub fn best(&self, own: NodeName) -> (NodeName, AcceptedExtent) {

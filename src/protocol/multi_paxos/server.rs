@@ -23,15 +23,15 @@ use crate::protocol::messages::check_term;
 use crate::protocol::multi_paxos::acceptor::Acceptor;
 use crate::protocol::multi_paxos::ballot::Ballot;
 use crate::protocol::multi_paxos::election::Election;
-use crate::protocol::multi_paxos::messages::{Accepted, Confirm, ConfirmOk, PaxosHeartbeatOk, PaxosMessage};
+use crate::protocol::multi_paxos::messages::{Accepted, Confirm, ConfirmOk, PaxosHeartbeatOk, PaxosMessage, PaxosPull};
 use crate::protocol::multi_paxos::record::PaxosRecord;
 use crate::protocol::multi_paxos::role::PaxosRole;
 #[doc(hidden)]
 pub use crate::protocol::multi_paxos::server::bugs::PaxosBug;
 use crate::protocol::replicated::{
-    ClientRequests, Members, ReplicatedLog, ReportedStatus, ServerView, recover_records,
+    ClientRequests, Members, Receipt, ReplicatedLog, ReportedStatus, ServerView, Transit, recover_records,
 };
-use crate::wire::control::{Control, Inspect, InspectOk};
+use crate::wire::control::{Control, Inspect, InspectOk, Revision};
 use crate::wire::{ServerRole, StateChange};
 
 #[cfg(doc)]
@@ -51,7 +51,9 @@ const ROUND: &str = "heartbeat";
 pub struct PaxosServer {
     members: Members,
     incarnation: Incarnation,
+    revision: Revision,
     round_length: Span,
+    round_begun_at: Time,
     election: Election,
     acceptor: Acceptor,
     role: PaxosRole,
@@ -65,8 +67,11 @@ pub struct PaxosServer {
     heard: BTreeMap<NodeName, PaxosHeartbeatOk>,
     /// Whether only the leader was sent a heartbeat in this round.
     asks_only_leader: bool,
+    /// Whether all servers were asked in the last round, and none answered.
+    has_heard_nobody: bool,
     /// The number of blocks that were decided when the last round ended.
     decided_before: u64,
+    transit: Transit,
     reported: ReportedStatus,
 }
 
@@ -76,7 +81,9 @@ impl PaxosServer {
         let members = Members::new(setup);
         Self {
             incarnation: setup.incarnation,
+            revision: setup.protocol_options.revision,
             round_length: setup.timeouts.election,
+            round_begun_at: Time(0),
             election: Election::new(members.own, members.count()),
             members,
             acceptor: Acceptor::new(ReplicatedLog::new(proof)),
@@ -86,7 +93,9 @@ impl PaxosServer {
             requests: ClientRequests::new(setup),
             heard: BTreeMap::new(),
             asks_only_leader: false,
+            has_heard_nobody: false,
             decided_before: 0,
+            transit: Transit::new(setup),
             reported: ReportedStatus::default(),
         }
     }
@@ -135,6 +144,7 @@ impl PaxosServer {
         message: &PaxosMessage,
         outputs: &mut Outputs,
     ) -> Result<(), Violation> {
+        self.transit.hear(from, self.receipt_in(message));
         match message {
             PaxosMessage::Heartbeat(heartbeat) => self.handle_heartbeat(from, *heartbeat, outputs),
             PaxosMessage::HeartbeatOk(answer) => {
@@ -159,10 +169,15 @@ impl PaxosServer {
                 PaxosRole::Leader(leader) if leader.has_lost_own_blocks(Some(accepted.ballot), accepted.length) => {
                     // Blocks that were proposed since the last flush have to be persisted before this server stops
                     // leading.
-                    self.flush(outputs);
+                    self.end_batch(outputs);
                     self.nominate(outputs)?;
                 }
-                PaxosRole::Leader(leader) => leader.handle_accepted(from, *accepted, &self.acceptor.log, outputs),
+                PaxosRole::Leader(leader) => {
+                    if self.revision != Revision::First {
+                        leader.skip_accepted(from, *accepted);
+                    }
+                    leader.handle_accepted(from, *accepted, &self.acceptor.log, outputs);
+                }
                 PaxosRole::Preparing(_) | PaxosRole::Follower => {}
             },
             PaxosMessage::Decide(decide) => self.handle_decide(*decide),
@@ -192,6 +207,30 @@ impl PaxosServer {
         Ok(())
     }
 
+    /// Returns what a message shows about the pieces that its sender was sent.
+    fn receipt_in(&self, message: &PaxosMessage) -> Receipt {
+        match message {
+            PaxosMessage::Accepted(Accepted { length, .. }) | PaxosMessage::Pull(PaxosPull { skip: length, .. }) => {
+                Receipt::Holds(*length)
+            }
+            PaxosMessage::HeartbeatOk(answer) if answer.round == self.election.round() => {
+                Receipt::AnswerTo(self.round_begun_at)
+            }
+            PaxosMessage::Heartbeat(_)
+            | PaxosMessage::HeartbeatOk(_)
+            | PaxosMessage::Prepare(_)
+            | PaxosMessage::Promise(_)
+            | PaxosMessage::Blocks(_)
+            | PaxosMessage::Accept(_)
+            | PaxosMessage::Decide(_)
+            | PaxosMessage::Forward(_)
+            | PaxosMessage::ReadIndex(_)
+            | PaxosMessage::ReadIndexOk(_)
+            | PaxosMessage::Confirm(_)
+            | PaxosMessage::ConfirmOk(_) => Receipt::Alive,
+        }
+    }
+
     /// Returns the greatest number among the ballots that this server knows.
     fn greatest_number(&self) -> u64 {
         let known = [self.acceptor.promised, self.election.leader(), Some(self.election.own().ballot)];
@@ -202,6 +241,18 @@ impl PaxosServer {
     fn forward_again(&mut self, outputs: &mut Outputs) {
         let leadership = self.role.leadership(self.election.leader());
         self.requests.forward_again(&self.acceptor.log, leadership, outputs);
+    }
+
+    /// Persists, sends and answers what the batched inputs have postponed.
+    fn end_batch(&mut self, outputs: &mut Outputs) {
+        if let PaxosRole::Leader(leader) = &mut self.role {
+            leader.replicate(&self.acceptor, outputs);
+            leader.decide(self.members.count(), &mut self.acceptor.log, outputs);
+        }
+        if let Some((leader, accepted)) = self.acknowledgement.take() {
+            outputs.send_message(leader, PaxosMessage::Accepted(accepted));
+        }
+        self.answer_reads(outputs);
     }
 
     /// Asks the leader about new reads. If this server leads, asks all others to confirm that. Answers the confirmed
@@ -277,10 +328,11 @@ fn is_batched(input: &Input<'_, PaxosMessage>) -> bool {
 impl Machine for PaxosServer {
     type Peer = PaxosMessage;
 
-    fn step(&mut self, _now: Time, input: Input<'_, PaxosMessage>, outputs: &mut Outputs) -> Result<(), Violation> {
+    fn step(&mut self, now: Time, input: Input<'_, PaxosMessage>, outputs: &mut Outputs) -> Result<(), Violation> {
+        self.transit.now = now;
         // Other inputs may end this server's leadership. What it has proposed is persisted and sent before.
         if !is_batched(&input) {
-            self.flush(outputs);
+            self.end_batch(outputs);
         }
         match input {
             Input::Start { records } => self.start(records, outputs)?,
@@ -306,14 +358,8 @@ impl Machine for PaxosServer {
     }
 
     fn flush(&mut self, outputs: &mut Outputs) {
-        if let PaxosRole::Leader(leader) = &mut self.role {
-            leader.replicate(&self.acceptor, outputs);
-            leader.decide(self.members.count(), &mut self.acceptor.log, outputs);
-        }
-        if let Some((leader, accepted)) = self.acknowledgement.take() {
-            outputs.send_message(leader, PaxosMessage::Accepted(accepted));
-        }
-        self.answer_reads(outputs);
+        self.end_batch(outputs);
+        self.transit.drop_repeats(outputs, PaxosMessage::piece);
     }
 
     fn take_changes(&mut self) -> StateChange {

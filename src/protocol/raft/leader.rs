@@ -17,6 +17,7 @@ use crate::protocol::raft::follower::RaftFollower;
 use crate::protocol::raft::log::RaftLog;
 use crate::protocol::raft::messages::{
     Append, AppendOk, AppendRefused, Commit, RaftEntry, RaftHeartbeat, RaftHeartbeatOk, RaftMessage, TimeoutNow,
+    bytes_of,
 };
 use crate::protocol::replicated::{ReadConfirmations, reached_by_majority, respond};
 
@@ -311,10 +312,6 @@ impl RaftLeader {
         }
         is_over
     }
-}
-
-fn bytes_of(entries: &[RaftEntry]) -> usize {
-    entries.iter().map(RaftEntry::encoded_bytes).sum()
 }
 
 #[cfg(test)]

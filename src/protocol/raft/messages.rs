@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ledger::Block;
 use crate::protocol::messages::{protocol_messages, read_term};
-use crate::protocol::replicated::{Forward, ReadIndex, ReadIndexOk};
+use crate::protocol::replicated::{Forward, LogPiece, ReadIndex, ReadIndexOk, Receipt};
 
 /// The index and term of an entry. Two logs that have an entry at the same position are equal up to there.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -277,6 +277,42 @@ impl RaftMessage {
             Self::Entries(entries) => Some(entries.term),
         }
     }
+
+    /// Returns the piece of a log in this message, if it has one.
+    pub(super) fn piece(&self) -> Option<LogPiece> {
+        let (previous, entries) = if let Self::Append(append) = self {
+            (append.previous, &append.entries)
+        } else if let Self::Entries(piece) = self {
+            (piece.previous, &piece.entries)
+        } else {
+            return None;
+        };
+        Some(LogPiece { skip: previous.index, count: entries.len(), bytes: bytes_of(entries) })
+    }
+
+    /// Returns what this message shows about the pieces that its sender was sent.
+    pub(super) fn receipt(&self) -> Receipt {
+        match self {
+            Self::AppendOk(AppendOk { index, .. }) | Self::Pull(RaftPull { index }) => Receipt::Holds(*index),
+            Self::PreVoteOk(_) | Self::VoteOk(_) | Self::AppendRefused(_) | Self::HeartbeatOk(_) => Receipt::Answer,
+            Self::PreVote(_)
+            | Self::Vote(_)
+            | Self::Append(_)
+            | Self::Commit(_)
+            | Self::Heartbeat(_)
+            | Self::Transfer(_)
+            | Self::TimeoutNow(_)
+            | Self::Entries(_)
+            | Self::Forward(_)
+            | Self::ReadIndex(_)
+            | Self::ReadIndexOk(_) => Receipt::Alive,
+        }
+    }
+}
+
+/// Returns the encoded length of these entries.
+pub(super) fn bytes_of(entries: &[RaftEntry]) -> usize {
+    entries.iter().map(RaftEntry::encoded_bytes).sum()
 }
 
 #[cfg(test)]

@@ -21,7 +21,7 @@ use crate::protocol::raft::role::RaftRole;
 #[doc(hidden)]
 pub use crate::protocol::raft::server::bugs::RaftBug;
 use crate::protocol::replicated::{
-    ClientRequests, Members, ReplicatedLog, ReportedStatus, ServerView, recover_records,
+    ClientRequests, Members, ReplicatedLog, ReportedStatus, ServerView, Transit, recover_records,
 };
 use crate::wire::control::{Control, Inspect, InspectOk, PreVoteMode};
 use crate::wire::{ServerRole, StateChange};
@@ -70,6 +70,7 @@ pub struct RaftServer {
     /// When the user nominated this server, and it asked the leader to hand leadership over. The time is kept while the
     /// server waits for a leader: if the leader is gone, this server begins an election as soon as it notices.
     nominated_at: Option<Time>,
+    transit: Transit,
     reported: ReportedStatus,
 }
 
@@ -97,6 +98,7 @@ impl RaftServer {
             requests: ClientRequests::new(setup),
             forwarded_at: Time(0),
             nominated_at: None,
+            transit: Transit::new(setup),
             reported: ReportedStatus::default(),
         }
     }
@@ -131,6 +133,7 @@ impl RaftServer {
         message: &RaftMessage,
         outputs: &mut Outputs,
     ) -> Result<(), Violation> {
+        self.transit.hear(from, message.receipt());
         if let RaftMessage::Vote(vote) = message
             && !vote.is_transfer
             && self.hears_leader(now)
@@ -251,6 +254,21 @@ impl RaftServer {
         self.requests.reads.ask_again::<RaftMessage>(self.role.leadership(self.leader), outputs);
     }
 
+    /// Persists, sends and answers what the batched inputs have postponed.
+    fn end_batch(&mut self, outputs: &mut Outputs) {
+        if let RaftRole::Leader(leader) = &mut self.role {
+            leader.replicate(&self.log, outputs);
+            leader.commit(&mut self.log, outputs);
+        }
+        if let Some((leader, acknowledgement)) = self.acknowledgement.take() {
+            outputs.send_message(leader, RaftMessage::AppendOk(acknowledgement));
+        }
+        self.answer_reads(outputs);
+        if let RaftRole::Leader(leader) = &mut self.role {
+            leader.start_transfer(outputs);
+        }
+    }
+
     /// Asks the leader about new reads. If this server leads, asks all others to confirm that. Answers the confirmed
     /// reads.
     fn answer_reads(&mut self, outputs: &mut Outputs) {
@@ -306,9 +324,10 @@ impl Machine for RaftServer {
     type Peer = RaftMessage;
 
     fn step(&mut self, now: Time, input: Input<'_, RaftMessage>, outputs: &mut Outputs) -> Result<(), Violation> {
+        self.transit.now = now;
         // Other inputs may end this server's leadership. What it has proposed is persisted and sent before.
         if !self.is_batched(&input) {
-            self.flush(outputs);
+            self.end_batch(outputs);
         }
         match input {
             Input::Start { records } => self.start(records, outputs)?,
@@ -335,17 +354,8 @@ impl Machine for RaftServer {
     }
 
     fn flush(&mut self, outputs: &mut Outputs) {
-        if let RaftRole::Leader(leader) = &mut self.role {
-            leader.replicate(&self.log, outputs);
-            leader.commit(&mut self.log, outputs);
-        }
-        if let Some((leader, acknowledgement)) = self.acknowledgement.take() {
-            outputs.send_message(leader, RaftMessage::AppendOk(acknowledgement));
-        }
-        self.answer_reads(outputs);
-        if let RaftRole::Leader(leader) = &mut self.role {
-            leader.start_transfer(outputs);
-        }
+        self.end_batch(outputs);
+        self.transit.drop_repeats(outputs, RaftMessage::piece);
     }
 
     fn take_changes(&mut self) -> StateChange {

@@ -20,11 +20,15 @@ mod read_confirmations;
 mod record;
 mod request_table;
 mod store;
+mod transit;
 
 pub use inspection::{ReportedStatus, ServerView};
 pub use log::{ReplicatedLog, respond};
 pub use request_table::Place;
 pub use store::{OperationResult, Store};
+
+pub(crate) use progress::LONG_PIECE_BYTES;
+pub(crate) use transit::{LogPiece, Receipt, Transit};
 
 /// An older name of [`ReportedStatus`], kept for programs that use this library.
 pub use inspection::ReportedStatus as Report;

@@ -23,7 +23,7 @@ use crate::base::{NodeName, Span, SystemError, Time};
 use crate::machine::{AnyInput, AnyMachine, DecodeError, InputError, Output, Outputs, Payload, Program, Setup};
 use crate::realtime::options::RemarkPrinter;
 use crate::wire::StateChange;
-use crate::wire::control::{Inspect, InspectOk};
+use crate::wire::control::{Inspect, InspectOk, Revision};
 
 /// The version of the format of recordings.
 const FORMAT: u32 = 1;
@@ -67,6 +67,8 @@ enum Line {
 struct Header {
     format: u32,
     protocol: String,
+    /// The rules of the protocol. Recordings without this field were made under the first.
+    revision: Option<Revision>,
     #[serde(flatten)]
     setup: Setup,
     /// The number of the session, if the node is a client.
@@ -142,7 +144,9 @@ impl Recorder {
     pub fn record(self, program: Program, session: Option<u64>, protocol: &'static str) -> Program {
         let Program { name, machine } = program;
         let machine = Box::new(move |setup: Setup| -> Box<dyn AnyMachine> {
-            let header = Header { format: FORMAT, protocol: protocol.to_owned(), setup: setup.clone(), session };
+            let revision = Some(setup.protocol_options.revision);
+            let header =
+                Header { format: FORMAT, protocol: protocol.to_owned(), revision, setup: setup.clone(), session };
             self.write([Line::Recording(header)]);
             Box::new(RecordedMachine { machine: machine(setup), recorder: self.clone(), has_pending: false })
         });

@@ -9,7 +9,7 @@ use crate::machine::{AnyInput, AnyMachine, Outputs, Payload};
 use crate::node;
 use crate::protocol::Protocol;
 use crate::realtime::recording::{FORMAT, Header, Line};
-use crate::wire::control::Control;
+use crate::wire::control::{Control, Revision};
 use crate::wire::envelope::kind_of;
 
 /// The result of a successful replay.
@@ -128,7 +128,8 @@ struct Replay {
 
 impl Replay {
     fn begin(header: Header) -> Result<Self, String> {
-        let Header { format, protocol, setup, session } = header;
+        let Header { format, protocol, revision, mut setup, session } = header;
+        setup.protocol_options.revision = revision.unwrap_or(Revision::First);
         if format != FORMAT {
             return Err(format!("the recording's format is {format}, and this release reads {FORMAT}"));
         }

@@ -69,7 +69,7 @@ impl ServerBug<PaxosServer> for PaxosBug {
             Self::SkipsReadConfirmation => skip_read_confirmation(server),
             Self::ReadsBeforeItHasDecidedAll => begin_reads_at_once(server),
             Self::ReportsPromisedBallot if is_preparing_higher(&input, server) => {
-                server.flush(outputs);
+                server.end_batch(outputs);
                 server.acceptor.accepted = server.acceptor.promised;
             }
             Self::KeepsAdoptedBallot if is_preparing_higher(&input, server) => {
@@ -190,7 +190,7 @@ fn is_preparing_higher(input: &Input<'_, PaxosMessage>, server: &PaxosServer) ->
 
 /// Gives a leader's log the ballot of the adopted log. Only a promise shows that ballot, so this runs just before one.
 fn return_to_adopted_ballot(server: &mut PaxosServer, outputs: &mut Outputs) {
-    server.flush(outputs);
+    server.end_batch(outputs);
     if let PaxosRole::Leader(leader) = &server.role {
         server.acceptor.accepted = leader.adopted.accepted;
     }

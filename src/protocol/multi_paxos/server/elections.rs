@@ -16,6 +16,7 @@ use crate::protocol::multi_paxos::record::PaxosRecord;
 use crate::protocol::multi_paxos::role::{Adoption, PaxosRole, Preparation};
 use crate::protocol::multi_paxos::server::{PaxosServer, ROUND};
 use crate::protocol::replicated::{ReplicatedRecord as _, split_at_height};
+use crate::wire::control::Revision;
 
 /// In a larger cluster, servers that hear their leader send heartbeats only to the leader, because their number would
 /// otherwise grow with the square of the cluster. When the leader is lost they ask all servers, one round later than in
@@ -30,6 +31,7 @@ impl PaxosServer {
             Some(leader) if self.asks_only_leader => outputs.send_message(leader.server, heartbeat),
             Some(_) | None => self.members.broadcast(heartbeat, outputs),
         }
+        self.round_begun_at = self.transit.now;
         outputs.set_timer(ROUND, self.round_length);
     }
 
@@ -41,7 +43,7 @@ impl PaxosServer {
             self.learn_leader();
             self.forward_again(outputs);
             self.election.skip_round();
-        } else if self.asks_only_leader {
+        } else if self.asks_only_leader || self.may_have_missed_leader() {
             self.repeat(outputs)?;
             self.election.skip_round();
         } else {
@@ -55,10 +57,24 @@ impl PaxosServer {
                 }
             }
         }
+        self.has_heard_nobody = self.heard.is_empty() && !self.asks_only_leader;
         self.asks_only_leader = self.members.count() > MOST_THAT_ASK_ALL && self.has_heard_leader();
         self.heard.clear();
         self.begin_round(outputs);
         Ok(())
+    }
+
+    /// Returns whether this server has only just begun to hear others again, and they all follow its leader. Links come
+    /// back one after the other, so the leader gets one more round to answer.
+    fn may_have_missed_leader(&self) -> bool {
+        let Some(leader) = self.election.leader().filter(|leader| leader.server != self.members.own) else {
+            return false;
+        };
+        let follows = |heard: &PaxosHeartbeatOk| heard.leader == Some(leader) && heard.ballot < leader;
+        self.revision != Revision::First
+            && self.has_heard_nobody
+            && !self.heard.contains_key(&leader.server)
+            && self.heard.values().all(follows)
     }
 
     /// Returns whether the leader has answered in this round that it still leads. Always false at the leader itself and
@@ -109,6 +125,9 @@ impl PaxosServer {
         }
         let ballot = self.election.raise();
         self.election.note_leader(ballot);
+        if self.revision != Revision::First {
+            self.election.note_nomination();
+        }
         outputs.persist(PaxosRecord::Raised { number: ballot.number }.encode());
         self.prepare(ballot, outputs)
     }
@@ -120,7 +139,7 @@ impl PaxosServer {
             return Ok(());
         }
         let promises = BTreeMap::from([(self.members.own, self.acceptor.extent())]);
-        self.role = PaxosRole::Preparing(Preparation { ballot, promises, adoption: None });
+        self.role = PaxosRole::Preparing(Preparation { ballot, promises, adoption: None, suspended: BTreeMap::new() });
         self.members.broadcast(PaxosMessage::Prepare(Prepare { ballot }), outputs);
         self.adopt_if_promised(outputs)
     }
@@ -174,8 +193,11 @@ impl PaxosServer {
         }
         // Of logs of two leaders only the decided prefix is certain to be equal.
         let skip = if own.is_part_of_one_log_with(&extent) { own.length } else { own.decided };
-        let pull = PaxosPull { ballot: Some(preparation.ballot), skip };
-        preparation.adoption = Some(Adoption { from, extent, skip, blocks: Vec::new(), come_before: None });
+        let begun =
+            preparation.suspended.remove(&from).filter(|begun| !begun.blocks.is_empty() && begun.extent == extent);
+        let adoption = begun.unwrap_or(Adoption { from, extent, skip, blocks: Vec::new(), come_before: None });
+        let pull = PaxosPull { ballot: Some(preparation.ballot), skip: adoption.next() };
+        preparation.adoption = Some(adoption);
         outputs.send_message(from, PaxosMessage::Pull(pull));
         Ok(())
     }
@@ -189,10 +211,11 @@ impl PaxosServer {
         outputs: &mut Outputs,
     ) -> Result<(), Violation> {
         let PaxosRole::Preparing(preparation) = &mut self.role else { return Ok(()) };
+        preparation.resume(from, piece);
         let Some(adoption) = preparation.adoption.as_mut().filter(|adoption| adoption.from == from) else {
             return Ok(());
         };
-        let next = adoption.skip + adoption.blocks.len() as u64;
+        let next = adoption.next();
         if preparation.ballot != ballot || piece.skip != next {
             // The piece has arrived twice, or belongs to an earlier adoption.
             return Ok(());
@@ -300,6 +323,9 @@ impl PaxosServer {
         }
         // A server that sends no more of its log may be gone. The promises of another majority suffice.
         let from = adoption.from;
+        if let Some(adoption) = preparation.adoption.take().filter(|_| self.revision != Revision::First) {
+            preparation.suspended.insert(from, Adoption { come_before: None, ..adoption });
+        }
         self.give_up_adoption(from, outputs)
     }
 }
