@@ -70,7 +70,10 @@ impl PaxosServer {
         let Some(leader) = self.election.leader().filter(|leader| leader.server != self.members.own) else {
             return false;
         };
-        let follows = |heard: &PaxosHeartbeatOk| heard.leader == Some(leader) && heard.ballot < leader;
+        // A server that was cut off itself names its old leader too, and that one may be gone.
+        let is_in_touch = |heard: &PaxosHeartbeatOk| heard.is_candidate || heard.decided > self.decided();
+        let follows =
+            |heard: &PaxosHeartbeatOk| heard.leader == Some(leader) && heard.ballot < leader && is_in_touch(heard);
         self.revision != Revision::First
             && self.has_heard_nobody
             && !self.heard.contains_key(&leader.server)
