@@ -67,7 +67,7 @@ pub struct PaxosServer {
     heard: BTreeMap<NodeName, PaxosHeartbeatOk>,
     /// Whether only the leader was sent a heartbeat in this round.
     asks_only_leader: bool,
-    /// Whether all servers were asked in the last round, and none answered.
+    /// Whether all servers were asked in the last round, which was not the first, and none answered.
     has_heard_nobody: bool,
     /// The number of blocks that were decided when the last round ended.
     decided_before: u64,

@@ -57,7 +57,8 @@ impl PaxosServer {
                 }
             }
         }
-        self.has_heard_nobody = self.heard.is_empty() && !self.asks_only_leader;
+        // Silence in the first round only shows that the others started later.
+        self.has_heard_nobody = self.heard.is_empty() && !self.asks_only_leader && self.election.round() > 1;
         self.asks_only_leader = self.members.count() > MOST_THAT_ASK_ALL && self.has_heard_leader();
         self.heard.clear();
         self.begin_round(outputs);
