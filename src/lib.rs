@@ -10,7 +10,8 @@
 //!
 //! What this library offers:
 //! - [`run`] runs a script on a protocol that comes with splitbrain, and [`Cluster`] runs it on a server of your own.
-//!   Both return an [`Outcome`]. [`Cluster::explore_scope`] checks every schedule of a small [`Scope`].
+//!   Both return an [`Outcome`]. [`Cluster::explore`] searches random schedules of faults for a [`FailingSchedule`], and
+//!   [`Cluster::explore_scope`] checks every schedule of a small [`Scope`]. A [`Drawing`] shows what happened.
 //! - [`machine`]: the trait [`Machine`](machine::Machine), which your server implements, with its inputs and outputs.
 //! - [`wire`]: the requests of clients, and the answers of servers. [`store`]: keys, values and operations.
 //! - [`protocol::replicated`]: a store, a log of blocks, and answers to clients, for replicated servers. [`ledger`]:
@@ -20,6 +21,9 @@
 //! `docs/library.md` explains them with programs. Names that are documented here keep working in later versions. Other
 //! public items are for the programs `master`, `server` and `client`, and may change. `docs/architecture.md` describes
 //! them.
+
+// Without the programs nobody calls the parts of shared modules that are there for them.
+#![cfg_attr(not(feature = "programs"), allow(dead_code))]
 
 pub mod base;
 pub mod ledger;
@@ -34,6 +38,7 @@ pub mod checker;
 pub mod client;
 #[doc(hidden)]
 pub mod cluster;
+#[cfg(feature = "programs")]
 #[doc(hidden)]
 pub mod console;
 #[doc(hidden)]
@@ -46,8 +51,10 @@ pub mod explore;
 pub mod fault;
 #[doc(hidden)]
 pub mod gateway;
+#[cfg(feature = "programs")]
 #[doc(hidden)]
 pub mod golden;
+#[cfg(feature = "programs")]
 #[doc(hidden)]
 pub mod grade;
 #[doc(hidden)]
@@ -58,11 +65,12 @@ pub mod library;
 pub mod network;
 #[doc(hidden)]
 pub mod node;
+#[cfg(feature = "programs")]
 #[doc(hidden)]
 pub mod realtime;
 #[doc(hidden)]
 pub mod script;
-#[cfg(target_arch = "x86_64")]
+#[cfg(all(feature = "programs", target_arch = "x86_64"))]
 #[doc(hidden)]
 pub mod supervisor;
 #[doc(hidden)]
@@ -70,7 +78,8 @@ pub mod trace;
 #[doc(hidden)]
 pub mod workload;
 
-pub use explore::{Scope, ScopeEnd, ScopeOutcome, ScopeProgress};
+pub use diagram::Drawing;
+pub use explore::{FailingSchedule, Flaw, ScheduleCheck, ScheduleFault, Scope, ScopeEnd, ScopeOutcome, ScopeProgress};
 pub use library::{Cluster, Options, Outcome, run};
 
 /// Runs the examples of `docs/library.md` as documentation tests.

@@ -84,7 +84,7 @@ const ENTRANCES: &[(&str, &[&str])] = &[
     (
         "thread::sleep",
         &[
-            "cluster/hosts/interruption.rs",
+            "cluster/hosts/interruption/signals.rs",
             "cluster/hosts/pipes.rs",
             "cluster/hosts/waits.rs",
             "golden/wall_time.rs",
@@ -95,9 +95,10 @@ const ENTRANCES: &[(&str, &[&str])] = &[
     (
         "time::Duration",
         &[
+            "bin/master/check_process.rs",
             "bin/master/common.rs",
             "bin/master/search_progress.rs",
-            "cluster/hosts/interruption.rs",
+            "cluster/hosts/interruption/signals.rs",
             "cluster/hosts/pipes.rs",
             "cluster/hosts/process.rs",
             "cluster/hosts/waits.rs",

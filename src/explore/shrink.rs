@@ -7,10 +7,13 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+#[cfg(feature = "programs")]
 use crate::base::Span;
 use crate::cluster::Interruption;
-use crate::explore::program::{ProgramSchedule, TAILS};
-use crate::explore::run::{Flaw, KIND_LIMIT_REACHED, ProgramRunner, ServersUnderTest, run_schedule};
+#[cfg(feature = "programs")]
+use crate::explore::processes::ProgramRunner;
+use crate::explore::program::ProgramSchedule;
+use crate::explore::run::{Flaw, KIND_LIMIT_REACHED, ServersUnderTest, run_schedule};
 use crate::explore::schedule::VERIFY_ALL;
 use crate::explore::search::FailingSchedule;
 use crate::explore::simplification::{
@@ -37,6 +40,7 @@ const OTHER_WAITS: [&str; 5] = ["wait 1ms", "wait 10ms", "wait 100ms", "wait 500
 /// A function that executes a script, and returns its flaw.
 pub type Rerun<'r> = dyn Fn(&str) -> Option<Flaw> + 'r;
 
+#[doc(hidden)]
 impl FailingSchedule {
     /// Returns the schedule of state machines with the shortest script that was found to fail in the same way, and with
     /// the flaw of that script.
@@ -72,6 +76,7 @@ impl FailingSchedule {
     /// Returns the schedule of a program with the shortest script that was found to fail in the same way, and with the
     /// flaw of that script. Returns `None` if the script does not fail again.
     #[must_use]
+    #[cfg(feature = "programs")]
     pub fn shortened_for_program(
         &self,
         schedule: &ProgramSchedule,
@@ -88,7 +93,7 @@ impl FailingSchedule {
         };
         let script = self.clone().completed(schedule).script;
         // An impossible answer shows long before the run ends.
-        let tails = TAILS.into_iter().map(Some).chain([None]);
+        let tails = crate::explore::program::TAILS.into_iter().map(Some).chain([None]);
         let (tail, flaw) = tails.into_iter().find_map(|tail| Some((tail, run(&script, tail)?)))?;
         let tries = if flaw.kind == KIND_LIMIT_REACHED { TRIES_WITHOUT_END } else { TRIES_WITH_PROCESSES };
         let shorter = Self { flaw, ..self.clone() }.shorten_faults(schedule, tries, &|script| run(script, tail));
@@ -312,7 +317,7 @@ mod tests {
 
     fn shortened(script: &str, fails: impl Fn(&str) -> bool) -> String {
         let flaw = Flaw { kind: "all".to_owned(), text: String::new() };
-        let found = FailingSchedule { seed: 1, script: script.to_owned(), flaw: flaw.clone(), is_by_the_wall: false };
+        let found = FailingSchedule::new(1, script.to_owned(), flaw.clone());
         found.shortened(&|script| fails(script).then(|| flaw.clone())).script
     }
 
@@ -349,7 +354,7 @@ mod tests {
             (left.get() >= 0).then(|| flaw(text))
         };
         let script = "cluster\na\nb\nc\nd\ne\nf\ng\nverify all\n".to_owned();
-        let found = FailingSchedule { seed: 1, flaw: flaw(&script), script, is_by_the_wall: false }.shortened(&run);
+        let found = FailingSchedule::new(1, script.clone(), flaw(&script)).shortened(&run);
         assert_eq!(found.flaw, flaw(&found.script));
         assert!(lines(&found.script) < 9, "{found}");
     }

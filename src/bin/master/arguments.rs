@@ -149,6 +149,9 @@ pub struct RunArguments {
     /// Writes what came of the script into this file, as JSON: for `master test`.
     #[arg(long, value_name = "FILE", hide = true)]
     pub outcome: Option<PathBuf>,
+    /// Writes how many messages of each type were sent into this file, as JSON: for `master test`.
+    #[arg(long, value_name = "FILE", hide = true)]
+    pub sent: Option<PathBuf>,
     /// Writes the record that a failed run leaves into this folder, however the run ends: for `master test`.
     #[arg(long, value_name = "DIR", hide = true, conflicts_with = "out")]
     pub record: Option<PathBuf>,
@@ -561,6 +564,9 @@ pub struct CheckArguments {
     pub order: bool,
     #[command(flatten)]
     pub limits: WallLimits,
+    /// The process for which this one judges the histories, and with which it ends.
+    #[arg(long, value_name = "PROCESS", hide = true)]
+    pub parent: Option<i32>,
 }
 
 #[derive(Args)]

@@ -5,6 +5,7 @@
 mod answers;
 mod arguments;
 mod check;
+mod check_process;
 mod common;
 mod compare;
 mod completions;
@@ -16,8 +17,10 @@ mod grade;
 mod help;
 mod history;
 mod maelstrom;
+mod memory;
 mod merge;
 mod node;
+mod picture_watch;
 mod repeat;
 mod replay;
 mod search_progress;
@@ -40,11 +43,13 @@ use splitbrain::console::{RecordDestination, RecordError, RunRecord, prompt, red
 use splitbrain::experiment::{
     OnFinding, OutputForm, PlainOutput, RunOptions, ScriptOutcome, SnapshotOutput, check, own_program, run_script,
 };
-use splitbrain::golden::{Mode, TakenSnapshots, UNANSWERED};
+use splitbrain::golden::{Mode, SentTypes, UNANSWERED};
 use splitbrain::node::{follow_parent, signals};
 use splitbrain::protocol::{Consistency, Protocol};
 use splitbrain::script::Source;
-use splitbrain::trace::{ConnectionCounts, Observer, PacketCapture, PacketLog, Sink, TraceHash, WRITTEN_BY};
+use splitbrain::trace::{
+    ConnectionCounts, Observer, PacketCapture, PacketLog, Sink, TakenSnapshots, TraceHash, WRITTEN_BY,
+};
 
 use answers::broken_promise;
 use arguments::{MaelstromCommand, MasterArguments, MasterCommand, RunArguments, ShownPackets};
@@ -88,12 +93,18 @@ fn main() -> ExitCode {
             tell(text);
             Verdict::Mistake
         }
-        Failure::Environment(error) => {
-            tell(format_args!("error: {error}"));
-            Verdict::Environment
-        }
+        Failure::Environment(error) => explain(error),
     });
     signals::exit_code(verdict)
+}
+
+/// Prints a failure of the environment, and returns its verdict.
+#[expect(clippy::needless_pass_by_value, reason = "it is given to `unwrap_or_else`")]
+fn explain(failure: SystemError) -> Verdict {
+    if !failure.is_closed_output() {
+        tell(format_args!("error: {failure}"));
+    }
+    Verdict::Environment
 }
 
 /// Prints what is wrong with the command line, and exits.
@@ -185,7 +196,12 @@ fn run_parsed(
         if options.form == OutputForm::Transcript {
             options.out = transcript_sink(&options.out);
         }
-        let outcome = run_script(&script, options, recording.readers()?);
+        let (mut readers, sent) = (recording.readers()?, SentTypes::default());
+        readers.extend(arguments.sent.is_some().then(|| Box::new(sent.clone()) as Box<dyn Observer>));
+        let outcome = run_script(&script, options, readers);
+        if let Some(path) = &arguments.sent {
+            create(path)?.bytes(sent.to_json().as_bytes())?;
+        }
         if let Some(path) = &arguments.outcome {
             let json = serde_json::to_string(&outcome).expect("an outcome has text keys only");
             create(path)?.bytes(json.as_bytes())?;
@@ -278,6 +294,7 @@ impl Recording {
     fn readers(&self) -> Result<Vec<Box<dyn Observer>>, SystemError> {
         let mut readers = self.record.readers()?;
         readers.push(Box::new(self.snapshots.clone()));
+        readers.push(Box::<memory::MemoryWatch>::default());
         let printed = self.printed.clone().map(|file| PlainOutput::new(file, SnapshotOutput::Separate));
         readers.extend(printed.map(|printed| Box::new(printed) as Box<dyn Observer>));
         if let Some(file) = &self.pcap {
@@ -322,10 +339,6 @@ fn recorded(
     let connections = arguments.connections.then(ConnectionCounts::default);
     let (packets, snapshots) = (arguments.packets, TakenSnapshots::default());
     let recording = Recording { record, hash, packets, pcap, connections, printed, snapshots, mode, interruption, out };
-    let explain = |failure: SystemError| {
-        tell(format_args!("error: {failure}"));
-        Verdict::Environment
-    };
     let verdict = run(&recording).unwrap_or_else(explain);
     // This ends all processes of the run.
     drop((removal, orphans));
@@ -334,7 +347,8 @@ fn recorded(
     if let Some(hash) = &recording.hash {
         tell(format_args!("trace hash: {}", hash.text()));
     }
-    if matches!(source, RunSource::Script { .. }) && (verdict != Verdict::Passed || arguments.transcript) {
+    let is_worth_repeating = (verdict != Verdict::Passed || arguments.transcript) && !recording.out.is_closed();
+    if matches!(source, RunSource::Script { .. }) && is_worth_repeating {
         tell(format_args!("repeat: {}", repeat_line(arguments)));
     }
     // A reader that closes standard output early does not need the record.
