@@ -21,6 +21,7 @@
 //! | `golden_files`, `golden_runner` | golden files of snapshots; `master test` |
 //! | `terminal` | messages and progress fit a terminal; long waits are told; Ctrl-C ends a command of the prompt |
 //! | `record`, `replay`, `compare` | the record of a run, its replay, and protocols side by side |
+//! | `recordings` | replays of single nodes, in the present format and in format 1 |
 //! | `check`, `verify` | each check passes correct histories and clusters, and finds a planted bug |
 //! | `explore` | the search for schedules that fail, and short scripts for them |
 //! | `planted` | each script in `tests/planted` fails with the bug of its name, and passes without |
@@ -75,6 +76,7 @@ mod explore_scope;
 mod gateways;
 mod planted;
 mod record;
+mod recordings;
 mod replay;
 mod show_page;
 mod verify;

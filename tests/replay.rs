@@ -50,7 +50,7 @@ fn whatever_happened_to_its_disk_a_node_does_the_same_again() {
     for kind in ["killed", "crashed", "refused"] {
         assert!(trace.contains(&format!(r#""kind":"{kind}""#)), "no node was {kind}");
     }
-    let TraceReplay { steps, nodes, ending } = replayed(&trace).unwrap();
+    let TraceReplay { steps, nodes, ending, .. } = replayed(&trace).unwrap();
     assert_eq!((steps, nodes, ending), (steps_of(&trace), 4, Ending::End));
 }
 

@@ -30,7 +30,7 @@ pub use hosts::{
 #[cfg(feature = "programs")]
 pub use hosts::{Confinement, Processes, Removal, TimeMode, WallLimit, fix_environment, keep_to_processor, last_lines};
 pub use protocol_error::{NodeFailure, ProtocolError, Quoted, log_in_words};
-pub use replay::{ReplayDifference, ReplayStop, TraceReplay, replay};
+pub use replay::{RecordingEnd, RecordingReplay, ReplayDifference, ReplayStop, TraceReplay, replay};
 pub use run_error::{LimitReached, RunError};
 pub use simulation::{
     ClusterSettings, Conduct, DiskExit, DurableLog, LinkState, NodeExit, OperationId, SimulatedCluster, StartConfig,

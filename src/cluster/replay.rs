@@ -2,18 +2,22 @@
 //!
 //! If a node does not, it has an input that is on no line: a clock, a random number, a file, or the order of a hash
 //! table. A replay has no network and no script, and the disk is changed as the trace says.
+//!
+//! The node of a recording has no disk either, and always runs in the master's memory, where a debugger finds it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::io::BufRead;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use crate::base::{NodeName, SystemError, Time, Verdict};
 use crate::cluster::disk::NodeFiles;
 use crate::cluster::hosts::{Beginning, Host, Interruption, LineCapture, NodeStart, ServerProgram, Spawner, take_step};
 use crate::cluster::protocol_error::{ProtocolError, Quoted};
 use crate::cluster::run_error::RunError;
-use crate::node::{NodeOutput, StepInput, StepOutput};
-use crate::protocol::PROTOCOLS;
-use crate::trace::{Ending, SavedEvent, SavedNodeEvent, SavedTrace, TraceError};
+use crate::machine::{AnyInput, AnyMachine, Outputs};
+use crate::node::{self, NodeOutput, StepInput, StepOutput};
+use crate::protocol::{PROTOCOLS, Protocol};
+use crate::trace::{Ending, MachineStart, SavedEvent, SavedNodeEvent, SavedTrace, TraceError, write_output};
 use crate::wire::StateChange;
 use crate::wire::control::{Init, Revision};
 use crate::wire::disk::{DiskOutput, FileName};
@@ -28,6 +32,34 @@ pub struct TraceReplay {
     pub nodes: usize,
     /// How the recorded run ended.
     pub ending: Ending,
+    /// The result if the trace is a recording, of which the other fields say nothing.
+    pub recording: Option<RecordingReplay>,
+}
+
+/// The result of the replay of a recording.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RecordingReplay {
+    /// The node that was recorded.
+    pub node: NodeName,
+    /// The number of inputs.
+    pub inputs: u64,
+    /// The number of outputs.
+    pub outputs: u64,
+    /// How the recording ends.
+    pub end: RecordingEnd,
+}
+
+/// How a recording ends.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RecordingEnd {
+    /// The recording ends with the outputs of the last input.
+    Whole,
+    /// The outputs of the last input are missing, because the node was killed before it had written them.
+    Unanswered,
+    /// The machine refuses an input, as it did when it was recorded. The replay ends there.
+    Refused(String),
+    /// The machine panics at an input. The replay ends there.
+    Panicked,
 }
 
 /// The reason why a trace was not replayed to its end.
@@ -53,6 +85,16 @@ pub enum ReplayStop {
     /// A node put out other lines than in the run.
     #[error("{0}")]
     Difference(Box<ReplayDifference>),
+    /// The machine of a recording put out something else than was recorded.
+    #[error("line {line}: another output than was recorded\n  recorded: {recorded}\n  now:      {now}")]
+    Output {
+        /// The number of the line, from 1.
+        line: usize,
+        /// The recorded output.
+        recorded: String,
+        /// The output of the replay.
+        now: String,
+    },
     /// The replay was interrupted, or took too long.
     #[error("{0}")]
     Early(RunError),
@@ -95,12 +137,19 @@ pub fn replay(
 ) -> Result<TraceReplay, ReplayStop> {
     // An early end kills nodes, which then seem to put out other lines. The early end is the true reason.
     let true_reason = |stop: ReplayStop| interruption.early_end().map_or(stop, ReplayStop::Early);
-    let mut trace = SavedTrace::new(input)?;
+    let mut trace = SavedTrace::of_run_or_node(input)?;
+    let mut by_hand = trace.recorded().map(NodeByHand::new);
     let mut nodes: BTreeMap<NodeName, ReplayedNode> = BTreeMap::new();
     let mut replayed = TraceReplay::default();
-    while let Some(SavedEvent { event, node: name, what }) = trace.next_event()? {
+    while !by_hand.as_ref().is_some_and(NodeByHand::is_over)
+        && let Some(SavedEvent { event, line, node: name, what }) = trace.next_event()?
+    {
         if let Some(reason) = interruption.early_end() {
             return Err(ReplayStop::Early(reason));
+        }
+        if let Some(node) = &mut by_hand {
+            node.take(line, what, spawner)?;
+            continue;
         }
         let unsound = |reason: &str| ReplayStop::Unsound { event, reason: reason.to_owned() };
         if let SavedNodeEvent::Started { protocol, run, revision } = what {
@@ -115,6 +164,10 @@ pub fn replay(
         let node = nodes.get_mut(&name).ok_or_else(|| unsound("the node was never started"))?;
         match what {
             SavedNodeEvent::Started { .. } => unreachable!("handled above"),
+            SavedNodeEvent::StartedByHand(_)
+            | SavedNodeEvent::Flushed(_)
+            | SavedNodeEvent::Output(_)
+            | SavedNodeEvent::InputRefused(_) => unreachable!("only recordings have these"),
             SavedNodeEvent::Step { line, outputs } => {
                 if let Some(program) = node.program.take() {
                     if outputs.first().is_some_and(|answer| answer.contains(r#""network":"ip""#)) {
@@ -140,6 +193,7 @@ pub fn replay(
     }
     replayed.nodes = nodes.len();
     replayed.ending = trace.ending().clone();
+    replayed.recording = by_hand.map(|node| node.result);
     Ok(replayed)
 }
 
@@ -159,7 +213,15 @@ fn beginning_in(line: &str) -> serde_json::Result<Beginning> {
     Ok(Beginning { now: now.unwrap_or(Time(0)), seed, incarnation })
 }
 
-/// A node of the trace, and its files.
+/// Reads the line of a step, and passes its input to `take`. The error says why the line is no step.
+fn with_input<T>(line: &str, take: impl FnOnce(StepHeader, StepInput<'_>) -> T) -> Result<T, String> {
+    let down: LineToNode<'_> = serde_json::from_str(line).map_err(|error| error.to_string())?;
+    let header = down.now.zip(down.step).map(|(now, step)| StepHeader { now, step }).ok_or("the line is no step")?;
+    let kind = kind_of(down.body).map_err(|error| error.to_string())?;
+    StepInput::read(&down, &kind, |input| take(header, input)).map_err(|error| error.to_string())
+}
+
+/// A node of a run, and its files.
 struct ReplayedNode {
     files: NodeFiles,
     /// The program of a node that was started and has not taken a step yet.
@@ -179,6 +241,7 @@ impl ReplayStop {
     pub fn verdict(&self) -> Verdict {
         match self {
             Self::Difference(_) => Verdict::Failed,
+            Self::Output { .. } => Verdict::NodeFault,
             Self::Unreadable(_) | Self::Unsound { .. } | Self::Networked(_) => Verdict::Mistake,
             Self::System(_) => Verdict::Environment,
             Self::Early(reason) => reason.verdict(),
@@ -203,11 +266,7 @@ impl ReplayedNode {
         self.rename(usize::MAX)?;
         let unsound = |reason: String| ReplayStop::Unsound { event, reason };
         let host = self.host.as_mut().ok_or_else(|| unsound("a dead node takes no step".to_owned()))?;
-        let down: LineToNode<'_> = serde_json::from_str(line).map_err(|error| unsound(error.to_string()))?;
-        let header = down.now.zip(down.step).map(|(now, step)| StepHeader { now, step });
-        let header = header.ok_or_else(|| unsound("the line is no step".to_owned()))?;
-        let kind = kind_of(down.body).map_err(|error| unsound(error.to_string()))?;
-        let take = |input: StepInput<'_>| match input {
+        let take = |header, input: StepInput<'_>| match input {
             StepInput::Init(init) => {
                 let mut init = init.clone();
                 init.protocol_options.revision = self.revision;
@@ -215,7 +274,7 @@ impl ReplayedNode {
             }
             StepInput::Input(_) | StepInput::DiskSpace(_) => take_step(host, header, input, &mut self.output),
         };
-        let result = StepInput::read(&down, &kind, take).map_err(|error| unsound(error.to_string()))?;
+        let result = with_input(line, take).map_err(unsound)?;
         let result = if host.as_wall_clock_program().is_some() { Err(ProtocolError::NoVirtualTime) } else { result };
         let differs = |then: &[u8], now: &[u8]| {
             let (line, then, now) = (Quoted::new(line.as_bytes()), Quoted::new(then), Quoted::new(now));
@@ -278,4 +337,119 @@ impl ReplayedNode {
             Some(_) | None => Ok(()),
         }
     }
+}
+
+/// The node of a recording: a machine without a host.
+struct NodeByHand {
+    machine: Option<Box<dyn AnyMachine>>,
+    /// The outputs of the machine since the last flush.
+    pending: Outputs,
+    /// What the machine has put out or refused, and the recording has to say next.
+    expected: VecDeque<String>,
+    /// The result, if the recording ends here.
+    result: RecordingReplay,
+}
+
+impl NodeByHand {
+    fn new(node: NodeName) -> Self {
+        let result = RecordingReplay { node, inputs: 0, outputs: 0, end: RecordingEnd::Whole };
+        Self { machine: None, pending: Outputs::default(), expected: VecDeque::new(), result }
+    }
+
+    /// Returns whether the machine has refused an input or panicked, and nothing is left to compare.
+    fn is_over(&self) -> bool {
+        matches!(self.result.end, RecordingEnd::Refused(_) | RecordingEnd::Panicked) && self.expected.is_empty()
+    }
+
+    fn take(&mut self, line: usize, what: SavedNodeEvent<'_>, spawner: &dyn Spawner) -> Result<(), ReplayStop> {
+        if !matches!(what, SavedNodeEvent::Output(_) | SavedNodeEvent::InputRefused(_)) {
+            self.compare(line, None)?;
+        }
+        let taken = match what {
+            SavedNodeEvent::StartedByHand(start) => self.start(*start, spawner),
+            SavedNodeEvent::Step { line, outputs } if outputs.is_empty() => {
+                let take = |header: StepHeader, input: StepInput<'_>| match input {
+                    StepInput::Input(input) => self.step(header.now, input),
+                    StepInput::Init(_) | StepInput::DiskSpace(_) => Err("no node by hand gets this line".to_owned()),
+                };
+                with_input(line, take).and_then(|taken| taken)
+            }
+            SavedNodeEvent::Flushed(outputs) => match (self.flush(), outputs) {
+                (Ok(()), Some(outputs)) if !self.is_over() => {
+                    outputs.into_iter().try_for_each(|output| self.compare_output(line, output))?;
+                    return self.compare(line, None);
+                }
+                (flushed, _) => flushed,
+            },
+            SavedNodeEvent::Output(output) => return self.compare_output(line, output),
+            SavedNodeEvent::InputRefused(why) => return self.compare(line, Some(&refusal(&why))),
+            SavedNodeEvent::Started { .. }
+            | SavedNodeEvent::Step { .. }
+            | SavedNodeEvent::Died { .. }
+            | SavedNodeEvent::Disk { .. } => Err("no node by hand has this event".to_owned()),
+        };
+        Ok(taken.map_err(|why| TraceError::Recording { line, why })?)
+    }
+
+    fn start(&mut self, start: MachineStart, spawner: &dyn Spawner) -> Result<(), String> {
+        let MachineStart { at, protocol, revision, mut setup, session, records } = start;
+        let unknown = || format!("there is no protocol `{protocol}`; there is {}", Protocol::names().join(", "));
+        let protocol = spawner.protocol_named(&protocol).ok_or_else(unknown)?;
+        let records: Result<Vec<_>, _> = records.iter().map(const_hex::decode).collect();
+        let records = records.map_err(|_| "a record is hexadecimal digits")?;
+        let program = match session {
+            Some(session) => node::client_in_session(protocol.consistency, session),
+            None => node::server(protocol),
+        };
+        setup.protocol_options.revision = revision;
+        self.machine = Some((program.machine)(setup));
+        self.step(at, AnyInput::Start { records: &records })
+    }
+
+    fn step(&mut self, now: Time, input: AnyInput<'_>) -> Result<(), String> {
+        self.result.inputs += 1;
+        self.result.end = RecordingEnd::Unanswered;
+        if let Some(Err(error)) = self.run(|machine, outputs| machine.step(now, input, outputs))? {
+            self.expected.push_back(refusal(&error.to_string()));
+            self.result.end = RecordingEnd::Refused(error.to_string());
+        }
+        Ok(())
+    }
+
+    fn flush(&mut self) -> Result<(), String> {
+        self.result.end = RecordingEnd::Whole;
+        if self.run(|machine, outputs| machine.flush(outputs))?.is_some() {
+            let mut lines = Vec::new();
+            self.pending.drain().for_each(|output| write_output(&mut lines, self.result.node, &output));
+            self.expected.extend(String::from_utf8_lossy(&lines).lines().map(str::to_owned));
+        }
+        Ok(())
+    }
+
+    /// Lets the machine work. Returns `None` if it panics: the recorded node may have done so, which is a result.
+    fn run<T>(&mut self, work: impl FnOnce(&mut dyn AnyMachine, &mut Outputs) -> T) -> Result<Option<T>, String> {
+        let machine = self.machine.as_deref_mut().ok_or("the node was never started")?;
+        let result = catch_unwind(AssertUnwindSafe(|| work(machine, &mut self.pending)));
+        Ok(result.inspect_err(|_| self.result.end = RecordingEnd::Panicked).ok())
+    }
+
+    fn compare_output(&mut self, line: usize, recorded: &str) -> Result<(), ReplayStop> {
+        self.result.outputs += 1;
+        self.compare(line, Some(recorded))
+    }
+
+    /// Compares what the recording says next with what the machine did next. `None` is the end of the outputs.
+    fn compare(&mut self, line: usize, recorded: Option<&str>) -> Result<(), ReplayStop> {
+        let now = self.expected.pop_front();
+        if now.as_deref() == recorded {
+            return Ok(());
+        }
+        let recorded = recorded.unwrap_or("nothing more").to_owned();
+        let nothing = if recorded.starts_with(&refusal("")) { "it does not" } else { "nothing more" };
+        Err(ReplayStop::Output { line, recorded, now: now.unwrap_or_else(|| nothing.to_owned()) })
+    }
+}
+
+fn refusal(why: &str) -> String {
+    format!("it refuses that: {why}")
 }

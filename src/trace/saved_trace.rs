@@ -3,8 +3,10 @@
 //! `docs/record.md` describes the format. The lines that nodes received and put out are copied into it unchanged, which
 //! is fast: they are JSON without line breaks already. [`SavedTrace::next_event`] skips all events except those of
 //! nodes, because a replay needs no others.
+//!
+//! A recording is the trace of one node by hand (`recording.rs`), and is read here as well.
 
-use std::io::BufRead;
+use std::io::{self, BufRead};
 
 use serde::Deserialize;
 use serde::de::Error as _;
@@ -12,12 +14,14 @@ use serde_json::value::RawValue;
 
 use crate::base::{NodeName, SystemError};
 use crate::trace::json_line::JsonLine;
+use crate::trace::migration::Migration;
+use crate::trace::recording::{FORMAT, MachineStart, RECORDING_VERSION};
 use crate::trace::{Event, EventHeader, FaultChange, Memory, Observer, ScriptEvent, Sink};
 use crate::wire::control::Revision;
 use crate::wire::disk::FileName;
 
-/// The version of the format. It grows when a field or a kind of event is removed or changes its meaning, but not when
-/// one is added.
+/// The version of the trace of a run. It grows when a field or a kind of event is removed or changes its meaning, but
+/// not when one is added. Recordings have version 2, so the next one is 3.
 pub const TRACE_VERSION: u32 = 1;
 
 /// An observer that writes every event as one line of JSON.
@@ -38,7 +42,7 @@ impl TraceLines {
     /// If the sink cannot be written to.
     pub fn new(sink: Sink) -> Result<Self, SystemError> {
         let mut line = JsonLine::default();
-        sink.bytes(line.begin().field("format", "splitbrain trace").field("version", TRACE_VERSION).end())?;
+        sink.bytes(line.begin().field("format", FORMAT).field("version", TRACE_VERSION).end())?;
         Ok(Self { sink, line, command: String::new(), faults: Vec::new() })
     }
 
@@ -81,7 +85,7 @@ impl Observer for TraceLines {
 pub enum TraceError {
     /// The file cannot be read.
     #[error("it cannot be read: {0}")]
-    Io(#[from] std::io::Error),
+    Io(#[from] io::Error),
     /// The first line is not the header of a trace of this version.
     #[error("its first line is not that of a splitbrain trace of version {TRACE_VERSION}")]
     Header,
@@ -93,6 +97,14 @@ pub enum TraceError {
         /// The error of the parser.
         reason: serde_json::Error,
     },
+    /// A line of a recording cannot be used.
+    #[error("line {line}: {why}")]
+    Recording {
+        /// The number of the line, from 1.
+        line: usize,
+        /// The reason.
+        why: String,
+    },
 }
 
 /// A saved trace, read line by line.
@@ -101,6 +113,10 @@ pub struct SavedTrace<R> {
     line: usize,
     text: String,
     ending: Ending,
+    /// The node by hand, if the trace is a recording.
+    recorded: Option<NodeName>,
+    /// Converts each line, if the recording has format 1.
+    migration: Option<Migration>,
 }
 
 /// The end of a trace, as far as it was read.
@@ -122,6 +138,8 @@ pub enum Ending {
 pub struct SavedEvent<'a> {
     /// The number of the event in the trace.
     pub event: u64,
+    /// The number of its line, from 1.
+    pub line: usize,
     /// The node.
     pub node: NodeName,
     /// The kind of the event, with its fields.
@@ -141,13 +159,21 @@ pub enum SavedNodeEvent<'a> {
         /// The rules of the protocol, if the node is a server that comes with splitbrain.
         revision: Revision,
     },
+    /// The machine of a node by hand was started.
+    StartedByHand(Box<MachineStart>),
     /// The node took a step.
     Step {
         /// The line that the node received, without its line break.
         line: &'a str,
-        /// The lines that the node put out, without their line breaks.
+        /// The lines that the node put out, without their line breaks. A node by hand has none until it flushes.
         outputs: Vec<&'a str>,
     },
+    /// A node by hand has flushed, and put out these lines. `None` if they follow one by one.
+    Flushed(Option<Vec<&'a str>>),
+    /// The next line that a node by hand put out at its last flush.
+    Output(&'a str),
+    /// The machine of a node by hand has refused its last input, for this reason.
+    InputRefused(String),
     /// The node died.
     Died {
         /// The index of the first output of the last step that did not happen. `None` if all happened.
@@ -180,31 +206,57 @@ struct Line<'a> {
     revision: Option<Revision>,
     #[serde(borrow)]
     line: Option<&'a RawValue>,
-    #[serde(borrow, default)]
-    outputs: Vec<&'a RawValue>,
+    #[serde(borrow)]
+    outputs: Option<Vec<&'a RawValue>>,
     after: Option<usize>,
     #[serde(default)]
     files: Vec<(FileName, u64)>,
     fault: Option<String>,
+    text: Option<String>,
 }
 
 impl<R: BufRead> SavedTrace<R> {
-    /// Reads the header of a trace.
+    /// Reads the header of the trace of a run.
     ///
     /// # Errors
-    /// If the input is no trace, or one of another version.
+    /// If the input is no such trace, or one of another version.
     pub fn new(input: R) -> Result<Self, TraceError> {
+        Some(Self::of_run_or_node(input)?).filter(|trace| trace.recorded.is_none()).ok_or(TraceError::Header)
+    }
+
+    /// Reads the header of the trace of a run, or of a recording.
+    ///
+    /// # Errors
+    /// If the input is neither, or has an unknown version.
+    pub fn of_run_or_node(input: R) -> Result<Self, TraceError> {
         #[derive(Deserialize)]
         struct Header {
             format: String,
             version: u32,
+            recording: Option<NodeName>,
         }
-        let mut trace = Self { input, line: 0, text: String::new(), ending: Ending::default() };
+        let ending = Ending::default();
+        let mut trace = Self { input, line: 0, text: String::new(), ending, recorded: None, migration: None };
         trace.read_line()?;
-        match serde_json::from_str::<Header>(&trace.text) {
-            Ok(Header { format, version: TRACE_VERSION }) if format == "splitbrain trace" => Ok(trace),
-            Ok(_) | Err(_) => Err(TraceError::Header),
+        trace.migration = Migration::after(&trace.text);
+        let header = serde_json::from_str(&trace.text).ok().filter(|header: &Header| header.format == FORMAT);
+        let ((version, node), known) = match (header, &trace.migration) {
+            (Some(Header { version: TRACE_VERSION, recording: None, .. }), _) => return Ok(trace),
+            (Some(Header { version, recording: Some(node), .. }), _) => ((version, node), RECORDING_VERSION),
+            (None, Some(migration)) => (migration.version_and_node(), 1),
+            (Some(_) | None, _) => return Err(TraceError::Header),
+        };
+        if version != known {
+            let why = format!("the recording's format is {version}, and this release reads {known}");
+            return Err(TraceError::Recording { line: 1, why });
         }
+        Ok(Self { recorded: Some(node), ..trace })
+    }
+
+    /// Returns the node by hand, if the trace is a recording.
+    #[must_use]
+    pub fn recorded(&self) -> Option<NodeName> {
+        self.recorded
     }
 
     /// Returns the line of the next event, or `None` at the end of the file. Empty lines are skipped.
@@ -223,7 +275,10 @@ impl<R: BufRead> SavedTrace<R> {
     /// Returns the error for the last line that was read, which is not an event for this reason.
     #[must_use]
     pub fn error(&self, reason: serde_json::Error) -> TraceError {
-        TraceError::Line { line: self.line, reason }
+        match self.recorded {
+            Some(_) => TraceError::Recording { line: self.line, why: reason.to_string() },
+            None => TraceError::Line { line: self.line, reason },
+        }
     }
 
     /// Returns the next event of a node, or `None` at the end of the trace.
@@ -235,10 +290,10 @@ impl<R: BufRead> SavedTrace<R> {
             if self.next_line()?.is_none() {
                 return Ok(None);
             }
-            let Head { kind, text } =
-                serde_json::from_str(&self.text).map_err(|reason| TraceError::Line { line: self.line, reason })?;
+            let Head { kind, text } = serde_json::from_str(&self.text).map_err(|reason| self.error(reason))?;
             match kind {
                 "started" | "step" | "killed" | "crashed" | "refused" | "disk" => break,
+                "flushed" | "output" | "input_refused" if self.recorded.is_some() => break,
                 "end" => self.ending = Ending::End,
                 "stopped" => self.ending = Ending::Stopped(text.unwrap_or_default()),
                 // Without the omitted events, a replay would not reach the state in which later steps were taken.
@@ -249,7 +304,7 @@ impl<R: BufRead> SavedTrace<R> {
                 _ => {}
             }
         }
-        read_event(&self.text).map(Some).map_err(|reason| TraceError::Line { line: self.line, reason })
+        self.read_event().map(Some).map_err(|reason| self.error(reason))
     }
 
     /// Returns the end of the trace, as far as it was read with [`SavedTrace::next_event`].
@@ -260,24 +315,38 @@ impl<R: BufRead> SavedTrace<R> {
 
     fn read_line(&mut self) -> Result<usize, TraceError> {
         self.line += 1;
-        self.text.clear();
-        Ok(self.input.read_line(&mut self.text)?)
-    }
-}
-
-fn read_event(text: &str) -> serde_json::Result<SavedEvent<'_>> {
-    let missing = serde_json::Error::missing_field;
-    let Line { event, kind, node, protocol, run, revision, line, outputs, after, files, fault } =
-        serde_json::from_str(text)?;
-    let what = match kind {
-        "started" => SavedNodeEvent::Started { protocol, run, revision: revision.unwrap_or(Revision::First) },
-        "step" => {
-            let line = line.ok_or_else(|| missing("line"))?.get();
-            SavedNodeEvent::Step { line, outputs: outputs.into_iter().map(RawValue::get).collect() }
+        // The line is read as bytes, because an incomplete one may end within a character.
+        let mut bytes = std::mem::take(&mut self.text).into_bytes();
+        bytes.clear();
+        self.input.read_until(b'\n', &mut bytes)?;
+        if self.recorded.is_some() && !bytes.ends_with(b"\n") {
+            // The node was killed while it wrote this line.
+            return Ok(0);
         }
-        "disk" => SavedNodeEvent::Disk { fault: fault.ok_or_else(|| missing("fault"))? },
-        // `next_event` passes only the kinds that are handled here, so the others are deaths.
-        _ => SavedNodeEvent::Died { after, files },
-    };
-    Ok(SavedEvent { event, node: node.ok_or_else(|| missing("node"))?, what })
+        if let Some(migration) = self.migration.as_mut().filter(|_| !bytes.trim_ascii().is_empty()) {
+            bytes = migration.convert(&bytes).map(<[u8]>::to_vec).map_err(|reason| self.error(reason))?;
+        }
+        self.text = String::from_utf8(bytes).map_err(|error| self.error(serde_json::Error::custom(error)))?;
+        Ok(self.text.len())
+    }
+
+    fn read_event(&self) -> serde_json::Result<SavedEvent<'_>> {
+        let missing = serde_json::Error::missing_field;
+        let Line { event, kind, node, protocol, run, revision, line, outputs, after, files, fault, text } =
+            serde_json::from_str(&self.text)?;
+        let line = || line.map(RawValue::get).ok_or_else(|| missing("line"));
+        let outputs = outputs.map(|outputs| outputs.into_iter().map(RawValue::get).collect());
+        let what = match kind {
+            "started" if self.recorded.is_some() => SavedNodeEvent::StartedByHand(serde_json::from_str(&self.text)?),
+            "started" => SavedNodeEvent::Started { protocol, run, revision: revision.unwrap_or(Revision::First) },
+            "step" => SavedNodeEvent::Step { line: line()?, outputs: outputs.unwrap_or_default() },
+            "flushed" => SavedNodeEvent::Flushed(outputs),
+            "output" => SavedNodeEvent::Output(line()?),
+            "input_refused" => SavedNodeEvent::InputRefused(text.ok_or_else(|| missing("text"))?),
+            "disk" => SavedNodeEvent::Disk { fault: fault.ok_or_else(|| missing("fault"))? },
+            // `next_event` passes only the kinds that are handled here, so the others are deaths.
+            _ => SavedNodeEvent::Died { after, files },
+        };
+        Ok(SavedEvent { event, line: self.line, node: node.ok_or_else(|| missing("node"))?, what })
+    }
 }

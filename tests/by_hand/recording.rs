@@ -4,9 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use splitbrain::realtime::recording::{self, ReplayMismatch};
-
 use super::harness::{Cluster, Plan, ended, eventually};
+use crate::recordings::{self, difference, with_line};
 
 fn replay(file: &Path) -> Output {
     let folder = file.parent().expect("it is in a folder");
@@ -79,36 +78,23 @@ fn assert_cut_off(file: &Path) {
     let first = bytes.iter().position(|byte| *byte == b'\n').expect("a line") + 1;
     let ends = (first..bytes.len()).step_by((bytes.len() - first) / 20 + 1);
     for end in ends.chain(bytes.len().saturating_sub(20).max(first)..bytes.len()) {
-        recording::replay(&bytes[..end]).unwrap_or_else(|error| panic!("{}, {end} bytes: {error}", file.display()));
+        recordings::replay(&bytes[..end]).unwrap_or_else(|error| panic!("{}, {end} bytes: {error}", file.display()));
     }
 }
 
 /// A changed byte in an output is found, with its line.
 fn assert_changed(file: &Path) {
     let text = fs::read_to_string(file).expect("a recording");
-    let outputs = [
-        "{\"send\":{\"to\":\"",
-        "{\"send_early\":{\"to\":\"",
-        "{\"set_timer\":{\"id\":\"",
-        "{\"persist\":{\"record\":\"",
-    ];
-    for begin in outputs {
-        let Some((number, line)) = (1_u64..).zip(text.lines()).filter(|(_, line)| line.starts_with(begin)).last()
-        else {
-            continue;
-        };
+    for output in [r#""dest":"s"#, r#""early":true"#, r#""type":"set_timer""#, r#""type":"persist""#] {
+        let has_it = |line: &str| line.contains(r#""kind":"flushed""#) && line.contains(output);
+        let Some((number, line)) = (1..).zip(text.lines()).filter(|(_, line)| has_it(line)).last() else { continue };
         // The line is still valid, with another digit in it.
-        let at = line.rfind(|letter: char| letter.is_ascii_digit()).expect("a number");
+        let begin = line.find(output).expect("it is there");
+        let at = begin + line[begin..].find(|letter: char| letter.is_ascii_digit()).expect("a number");
         let digit = if &line[at..=at] == "7" { "8" } else { "7" };
         let changed = format!("{}{digit}{}", &line[..at], &line[at + 1..]);
-        let lines = (1..).zip(text.lines()).map(|(place, other)| if place == number { &changed } else { other });
-        let lines: String = lines.map(|line| format!("{line}\n")).collect();
-        match recording::replay(lines.as_bytes()) {
-            Err(ReplayMismatch::Output { line, recorded, now }) => {
-                assert_eq!((line, recorded == now), (number, false), "{}: {changed}", file.display());
-            }
-            other => panic!("{}:{number}: {changed} is not found: {other:?}", file.display()),
-        }
+        let (line, recorded, now) = difference(&with_line(&text, number, &changed));
+        assert_eq!((line, recorded == now), (number, false), "{}: {changed}", file.display());
     }
 }
 
@@ -136,10 +122,9 @@ fn what_replay_says() {
     // The recording ends with its first input, without outputs.
     let end = text.match_indices('\n').nth(1).expect("two lines").0 + 1;
     fs::write(place("cut.jsonl"), &text[..end]).expect("a file");
-    fs::write(place("changed.jsonl"), text.replacen("{\"sync\":{}}", "{\"cancel_timer\":{\"id\":\"pieces\"}}", 1))
-        .expect("a file");
+    fs::write(place("changed.jsonl"), text.replacen(r#""type":"sync""#, r#""type":"rest""#, 1)).expect("a file");
     fs::write(place("garbage.jsonl"), format!("{}hello\n", &text[..end])).expect("a file");
-    fs::write(place("newer.jsonl"), text.replacen("\"format\":1", "\"format\":2", 1)).expect("a file");
+    fs::write(place("newer.jsonl"), text.replacen("\"version\":2", "\"version\":3", 1)).expect("a file");
     let files = [file, place("cut.jsonl"), place("changed.jsonl"), place("garbage.jsonl"), place("newer.jsonl")];
     let shown: Vec<_> = files.iter().map(|file| shown(&replay(file))).collect();
     insta::assert_snapshot!(shown.join("\n").replace(&format!("server-{}", killed % 3 + 1), "server"));

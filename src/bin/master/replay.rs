@@ -1,12 +1,10 @@
 //! `master replay`: repeats the trace of a run, or the recording of a server or client in real time.
 
 use std::fmt::Display;
-use std::io::BufRead;
 
 use splitbrain::base::{SystemError, Verdict};
-use splitbrain::cluster::{self, Orphans, ReplayStop, TimeMode, TraceReplay};
+use splitbrain::cluster::{self, Orphans, RecordingEnd, RecordingReplay, ReplayStop, TimeMode, TraceReplay};
 use splitbrain::console::TRACE;
-use splitbrain::realtime::recording::{self, RecordingEnd, RecordingReplay, ReplayMismatch};
 use splitbrain::trace::Ending;
 
 use crate::arguments::ReplayArguments;
@@ -17,30 +15,16 @@ use crate::common::{Failure, listen, open_trace, print, prose, remove_at_exit, s
 pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, Failure> {
     let path = if arguments.record.is_dir() { arguments.record.join(TRACE) } else { arguments.record.clone() };
     let name = path.display();
-    let open = || open_trace(&path);
-    let mut file = open()?;
-    let first_line = file.fill_buf().unwrap_or_default().split(|byte| *byte == b'\n').next().unwrap_or_default();
-    if std::str::from_utf8(first_line).is_ok_and(recording::is_recording) {
-        replay_recording(&name, file)
-    } else {
-        replay_trace(&name, &open, arguments)
-    }
-}
-
-fn replay_trace<T: BufRead>(
-    name: &impl Display,
-    open: &dyn Fn() -> Result<T, SystemError>,
-    arguments: &ReplayArguments,
-) -> Result<Verdict, Failure> {
     let _orphans = if arguments.in_process { None } else { Some(Orphans::adopt()?) };
     let interruption = listen()?;
     let _limit = arguments.limits.limit(&interruption)?;
     let replay = |time: TimeMode| {
+        let file = open_trace(&path)?;
         let nodes = tempfile::tempdir().map_err(SystemError::while_trying(|| "make a temporary folder".to_owned()))?;
         let _removal = remove_at_exit(nodes.path(), &interruption);
         let folder = nodes.path().to_owned();
         let mut spawner = spawner(arguments.in_process, folder, &arguments.limits, (time, &interruption));
-        Ok::<_, Failure>(cluster::replay(open()?, &mut *spawner, &interruption, &mut |_, _, _, _| {}))
+        Ok::<_, Failure>(cluster::replay(file, &mut *spawner, &interruption, &mut |_, _, _, _| {}))
     };
     let mut result = replay(TimeMode::Auto)?;
     if matches!(result, Err(ReplayStop::Difference(_))) {
@@ -51,7 +35,8 @@ fn replay_trace<T: BufRead>(
         return Ok(Verdict::Interrupted);
     }
     match result {
-        Ok(TraceReplay { steps, nodes, ending }) => {
+        Ok(TraceReplay { recording: Some(recording), .. }) => print_recording(&name, recording),
+        Ok(TraceReplay { steps, nodes, ending, recording: None }) => {
             let counted = |count: u64, what: &str| format!("{count} {what}{}", if count == 1 { "" } else { "s" });
             let (steps, nodes) = (counted(steps, "step"), counted(nodes as u64, "node"));
             let (end, verdict) = match ending {
@@ -78,17 +63,8 @@ fn replay_trace<T: BufRead>(
     }
 }
 
-fn replay_recording(name: &impl Display, file: impl BufRead) -> Result<Verdict, Failure> {
-    let RecordingReplay { node, inputs, outputs, end } = match recording::replay(file) {
-        Ok(replay) => replay,
-        Err(error) => {
-            tell(format_args!("error: {name}: {error}"));
-            return Ok(match error {
-                ReplayMismatch::Unreadable { .. } => Verdict::Mistake,
-                ReplayMismatch::Output { .. } => Verdict::NodeFault,
-            });
-        }
-    };
+fn print_recording(name: &impl Display, recording: RecordingReplay) -> Result<Verdict, Failure> {
+    let RecordingReplay { node, inputs, outputs, end } = recording;
     let how = match &end {
         RecordingEnd::Whole => String::new(),
         RecordingEnd::Unanswered => {

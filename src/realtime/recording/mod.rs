@@ -1,125 +1,30 @@
-//! Records the inputs and outputs of a server's or client's machine: `--record FILE`, and `master replay FILE`.
+//! Records the inputs and outputs of a server's or client's machine as a trace: `--record FILE`.
 //!
 //! A machine is deterministic: equal inputs lead to equal outputs. So a failure that happened once in real time happens
-//! again in every replay, without sockets, disks and other nodes.
+//! again in every `master replay FILE`, without sockets, disks and other nodes.
 //!
-//! Each line is a JSON object whose only key names its kind (`Line`). An input is written before the machine gets it,
-//! so the last line of a node that crashed is the input that made it crash.
-
-mod replay;
-
-pub use replay::{RecordingEnd, RecordingReplay, ReplayMismatch, is_recording, replay};
+//! An input is written before the machine gets it, so the last line of a node that crashed is the input that made it
+//! crash.
 
 use std::cell::RefCell;
 use std::fs::File;
-use std::io::{self, BufWriter, Write as _};
+use std::io;
 use std::path::Path;
 use std::rc::Rc;
 
-use serde::{Deserialize, Serialize};
-use serde_json::value::{RawValue, to_raw_value};
-
-use crate::base::{NodeName, Span, SystemError, Time};
-use crate::machine::{AnyInput, AnyMachine, DecodeError, InputError, Output, Outputs, Payload, Program, Setup};
+use crate::base::{SystemError, Time};
+use crate::machine::{AnyInput, AnyMachine, DecodeError, InputError, Outputs, Payload, Program, Setup};
+use crate::node::StepInput;
 use crate::realtime::options::RemarkPrinter;
+use crate::trace::{MachineStart, RecordingLines};
 use crate::wire::StateChange;
-use crate::wire::control::{Inspect, InspectOk, Revision};
-
-/// The version of the format of recordings.
-const FORMAT: u32 = 1;
-
-/// One line of a recording.
-#[derive(Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum Line {
-    /// The first line: the options with which the machine was created.
-    Recording(Header),
-    /// Input: the machine starts. The records of its earlier incarnations are in hexadecimal digits.
-    Start { now: Time, records: Vec<String> },
-    /// Input: a message arrives.
-    Message { now: Time, from: NodeName, body: Box<RawValue> },
-    /// Input: a timer is due.
-    Timer { now: Time, id: String },
-    /// Input: a control message of the node itself.
-    Control { now: Time, body: Box<RawValue> },
-    /// Ends a group of inputs. The outputs since the last flush follow.
-    Flush {},
-    /// The machine refused the last input. A replay ends here.
-    Refuse { why: String },
-    /// Output: a record for the log, in hexadecimal digits.
-    Persist { record: String },
-    /// Output: all records have to be on the disk before the outputs that follow.
-    Sync {},
-    /// Output: a message.
-    Send { to: NodeName, body: Box<RawValue> },
-    /// Output: a message that need not wait for the disk.
-    SendEarly { to: NodeName, body: Box<RawValue> },
-    /// Output: a timer is set.
-    SetTimer { id: String, after: Span },
-    /// Output: a timer is cancelled.
-    CancelTimer { id: String },
-    /// Output: an operation has ended.
-    Complete { body: Box<RawValue> },
-}
-
-/// The options with which a machine was created.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Header {
-    format: u32,
-    protocol: String,
-    /// The rules of the protocol. Recordings without this field were made under the first.
-    revision: Option<Revision>,
-    #[serde(flatten)]
-    setup: Setup,
-    /// The number of the session, if the node is a client.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    session: Option<u64>,
-}
-
-impl Line {
-    fn of_input(now: Time, input: AnyInput<'_>) -> Self {
-        match input {
-            AnyInput::Start { records } => {
-                Self::Start { now, records: records.iter().map(const_hex::encode).collect() }
-            }
-            AnyInput::Message { from, payload } => Self::Message { now, from, body: json_of(payload) },
-            AnyInput::Timer { id } => Self::Timer { now, id: id.to_owned() },
-            AnyInput::Control(control) => Self::Control { now, body: raw(control) },
-        }
-    }
-
-    fn of_output(output: &Output) -> Self {
-        match output {
-            Output::Persist(record) => Self::Persist { record: const_hex::encode(record) },
-            Output::Sync => Self::Sync {},
-            Output::Send { to, payload } => Self::Send { to: *to, body: json_of(payload) },
-            Output::SendEarly { to, payload } => Self::SendEarly { to: *to, body: json_of(payload) },
-            Output::SetTimer { id, after } => Self::SetTimer { id: id.clone().into_owned(), after: *after },
-            Output::CancelTimer { id } => Self::CancelTimer { id: id.clone().into_owned() },
-            Output::Complete(completion) => Self::Complete { body: raw(completion) },
-        }
-    }
-}
-
-/// Encodes a message as JSON, whatever form it has in memory.
-fn json_of(payload: &Payload) -> Box<RawValue> {
-    let mut json = Vec::new();
-    payload.encode(&mut json);
-    let json = String::from_utf8(json).expect("JSON is text");
-    RawValue::from_string(json).expect("a body is JSON")
-}
-
-fn raw(body: &impl Serialize) -> Box<RawValue> {
-    to_raw_value(body).expect("bodies are representable in JSON")
-}
-
-type OpenFile = BufWriter<Box<dyn io::Write>>;
+use crate::wire::control::{Inspect, InspectOk};
 
 /// The file of a recording. Clones write to the same file.
 #[derive(Clone)]
 pub struct Recorder {
     /// The open file. `None` after a write has failed.
-    file: Rc<RefCell<Option<OpenFile>>>,
+    file: Rc<RefCell<Option<Box<dyn io::Write>>>>,
     remarks: RemarkPrinter,
 }
 
@@ -136,7 +41,7 @@ impl Recorder {
     /// Records to `file`. If a write fails, a remark is printed and the recording ends there.
     #[must_use]
     pub fn to(file: Box<dyn io::Write>, remarks: RemarkPrinter) -> Self {
-        Self { file: Rc::new(RefCell::new(Some(BufWriter::new(file)))), remarks }
+        Self { file: Rc::new(RefCell::new(Some(file))), remarks }
     }
 
     /// Returns a program that runs the same machine and records it. `session` is the number of a client's session.
@@ -144,24 +49,18 @@ impl Recorder {
     pub fn record(self, program: Program, session: Option<u64>, protocol: &'static str) -> Program {
         let Program { name, machine } = program;
         let machine = Box::new(move |setup: Setup| -> Box<dyn AnyMachine> {
-            let revision = Some(setup.protocol_options.revision);
-            let header =
-                Header { format: FORMAT, protocol: protocol.to_owned(), revision, setup: setup.clone(), session };
-            self.write([Line::Recording(header)]);
-            Box::new(RecordedMachine { machine: machine(setup), recorder: self.clone(), has_pending: false })
+            let (mut lines, recorder) = (RecordingLines::new(setup.name), self.clone());
+            recorder.write(lines.header());
+            let machine = machine(setup.clone());
+            Box::new(RecordedMachine { machine, setup, protocol, session, lines, recorder, has_pending: false })
         });
         Program { name, machine }
     }
 
-    /// Writes lines, and flushes them to the file, so that they are there even if the process is killed next.
-    fn write(&self, lines: impl IntoIterator<Item = Line>) {
+    /// Writes a line without a buffer, so that it is in the file even if the process is killed next.
+    fn write(&self, line: &[u8]) {
         let mut file = self.file.borrow_mut();
-        let Some(open) = &mut *file else { return };
-        let write = |line| {
-            serde_json::to_writer(&mut *open, &line)?;
-            open.write_all(b"\n")
-        };
-        if let Err(error) = lines.into_iter().try_for_each(write).and_then(|()| open.flush()) {
+        if let Some(Err(error)) = file.as_mut().map(|open| open.write_all(line)) {
             *file = None;
             (self.remarks)(&format!("the recording ends here: it could not be written: {error}"));
         }
@@ -171,6 +70,10 @@ impl Recorder {
 /// A machine whose inputs and outputs are recorded.
 struct RecordedMachine {
     machine: Box<dyn AnyMachine>,
+    setup: Setup,
+    protocol: &'static str,
+    session: Option<u64>,
+    lines: RecordingLines,
     recorder: Recorder,
     /// Whether there were inputs since the last flush. If so, the next flush is recorded even without outputs.
     has_pending: bool,
@@ -179,19 +82,27 @@ struct RecordedMachine {
 impl AnyMachine for RecordedMachine {
     fn step(&mut self, now: Time, input: AnyInput<'_>, outputs: &mut Outputs) -> Result<(), InputError> {
         self.has_pending = true;
-        self.recorder.write([Line::of_input(now, input)]);
+        self.recorder.write(if let AnyInput::Start { records } = input {
+            self.lines.started(&MachineStart {
+                at: now,
+                protocol: self.protocol.to_owned(),
+                revision: self.setup.protocol_options.revision,
+                setup: self.setup.clone(),
+                session: self.session,
+                records: records.iter().map(const_hex::encode).collect(),
+            })
+        } else {
+            self.lines.step(now, |line, node, header| StepInput::Input(input).write(line, node, header))
+        });
         let result = self.machine.step(now, input, outputs);
-        if let Err(error) = &result {
-            self.recorder.write([Line::Refuse { why: error.to_string() }]);
-        }
-        result
+        result.inspect_err(|error| self.recorder.write(self.lines.input_refused(&error.to_string())))
     }
 
     fn flush(&mut self, outputs: &mut Outputs) {
         self.machine.flush(outputs);
         let drained: Vec<_> = outputs.drain().collect();
         if std::mem::take(&mut self.has_pending) || !drained.is_empty() {
-            self.recorder.write(std::iter::once(Line::Flush {}).chain(drained.iter().map(Line::of_output)));
+            self.recorder.write(self.lines.flushed(&drained));
         }
         // The outputs were taken out to record them. Put them back for the caller.
         drained.into_iter().for_each(|output| outputs.put(output));
@@ -209,6 +120,3 @@ impl AnyMachine for RecordedMachine {
         self.machine.inspect(question)
     }
 }
-
-#[cfg(test)]
-mod tests;

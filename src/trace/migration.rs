@@ -1,0 +1,108 @@
+//! Converts a recording of format 1 to the lines of a trace, while it is read.
+//!
+//! One line becomes one line, so that errors name the place in the user's file. Format 1 has a line for each output:
+//! its `flushed` has no `outputs`, and events `output` follow it.
+
+use serde::Deserialize;
+use serde::de::Error as _;
+use serde_json::value::RawValue;
+
+use crate::base::{NodeName, Span, Time};
+use crate::machine::{Output, Setup};
+use crate::trace::event::FieldVisitor as _;
+use crate::trace::recording::{MachineStart, RecordingLines, write_output};
+use crate::wire::control::Revision;
+use crate::wire::envelope::{CLOCK, MASTER, Timer, write_early_message, write_line, write_step};
+use crate::wire::json::write_json;
+
+/// The first line, below its only key `recording`.
+#[derive(Deserialize)]
+struct OldHeader {
+    format: u32,
+    protocol: String,
+    revision: Option<Revision>,
+    #[serde(flatten)]
+    setup: Setup,
+    session: Option<u64>,
+}
+
+/// A later line: an object whose only key names its kind.
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum OldLine {
+    Start { now: Time, records: Vec<String> },
+    Message { now: Time, from: NodeName, body: Box<RawValue> },
+    Timer { now: Time, id: String },
+    Control { now: Time, body: Box<RawValue> },
+    Flush {},
+    Refuse { why: String },
+    Persist { record: String },
+    Sync {},
+    Send { to: NodeName, body: Box<RawValue> },
+    SendEarly { to: NodeName, body: Box<RawValue> },
+    SetTimer { id: String, after: Span },
+    CancelTimer { id: String },
+    Complete { body: Box<RawValue> },
+}
+
+/// The conversion of one recording.
+pub(super) struct Migration {
+    header: OldHeader,
+    lines: RecordingLines,
+}
+
+impl Migration {
+    /// Returns the conversion of the recording with this first line, or `None` if it is not the first line of one.
+    pub fn after(first_line: &str) -> Option<Self> {
+        #[derive(Deserialize)]
+        struct First {
+            recording: OldHeader,
+        }
+        let First { recording: header } = serde_json::from_str(first_line).ok()?;
+        Some(Self { lines: RecordingLines::new(header.setup.name), header })
+    }
+
+    /// Returns the version of the format, and the recorded node.
+    pub fn version_and_node(&self) -> (u32, NodeName) {
+        (self.header.format, self.header.setup.name)
+    }
+
+    /// Returns the line of a trace for the next line of the recording.
+    pub fn convert(&mut self, line: &[u8]) -> serde_json::Result<&[u8]> {
+        let Self { header: OldHeader { protocol, revision, setup, session, .. }, lines } = self;
+        let (node, mut output) = (setup.name, Vec::new());
+        let copy = |body: Box<RawValue>| move |out: &mut Vec<u8>| out.extend_from_slice(body.get().as_bytes());
+        match serde_json::from_slice(line)? {
+            OldLine::Start { now: at, records } => {
+                let (protocol, setup, revision) =
+                    (protocol.clone(), setup.clone(), revision.unwrap_or(Revision::First));
+                return Ok(lines.started(&MachineStart { at, protocol, revision, setup, session: *session, records }));
+            }
+            OldLine::Message { now, from, body } => {
+                return Ok(lines.step(now, |out, node, step| write_step(out, from, node, step, copy(body))));
+            }
+            OldLine::Timer { now, id } => {
+                let timer = |out: &mut Vec<u8>| write_json(out, &Timer { id: id.into() });
+                return Ok(lines.step(now, |out, node, step| write_step(out, CLOCK, node, step, timer)));
+            }
+            OldLine::Control { now, body } => {
+                return Ok(lines.step(now, |out, node, step| write_step(out, MASTER, node, step, copy(body))));
+            }
+            OldLine::Flush {} => return Ok(lines.begin("flushed").end()),
+            OldLine::Refuse { why } => return Ok(lines.input_refused(&why)),
+            OldLine::Persist { record } => {
+                let record = const_hex::decode(record).map_err(serde_json::Error::custom)?;
+                write_output(&mut output, node, &Output::Persist(record));
+            }
+            OldLine::Sync {} => write_output(&mut output, node, &Output::Sync),
+            OldLine::Send { to, body } => write_line(&mut output, node, to, copy(body)),
+            OldLine::SendEarly { to, body } => write_early_message(&mut output, node, to, copy(body)),
+            OldLine::SetTimer { id, after } => {
+                write_output(&mut output, node, &Output::SetTimer { id: id.into(), after });
+            }
+            OldLine::CancelTimer { id } => write_output(&mut output, node, &Output::CancelTimer { id: id.into() }),
+            OldLine::Complete { body } => write_line(&mut output, node, MASTER, copy(body)),
+        }
+        Ok(lines.begin("output").line("line", &output).end())
+    }
+}
