@@ -77,6 +77,11 @@ pub use diagram::Drawing;
 pub use explore::{FailingSchedule, Flaw, ScheduleCheck, ScheduleFault, Scope, ScopeEnd, ScopeOutcome, ScopeProgress};
 pub use library::{Cluster, Options, Outcome, run};
 
+/// Reduces long series of test cases. Unit tests and the tests in `tests/` share this file.
+#[cfg(test)]
+#[path = "../tests/series.rs"]
+mod series;
+
 /// Runs the examples of `docs/library.md` as documentation tests.
 #[cfg(doctest)]
 #[doc = include_str!("../docs/library.md")]

@@ -23,6 +23,7 @@ const fn module(name: &'static str, layer: u32, beside: &'static [&'static str])
 /// All modules. A module imports from lower layers, and within its own layer only what is listed.
 const MODULES: &[Module] = &[
     module("base", 0, &[]),
+    module("series", 0, &[]), // only in tests
     module("fault", 0, &["base"]),
     module("store", 0, &["base"]),
     module("ledger", 0, &["base", "store"]),

@@ -4,9 +4,6 @@
 //! `SPLITBRAIN_SCHEDULES=100000 cargo test --lib invariant_tests` runs that many schedules of each protocol.
 //! `SPLITBRAIN_FIRST_SCHEDULE` is the first seed.
 
-#[path = "../../tests/series.rs"]
-mod series;
-
 use std::any::Any;
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -26,10 +23,10 @@ use crate::protocol::invariants::{
 use crate::protocol::multi_paxos::{self, MultiPaxos};
 use crate::protocol::raft::{self, Raft};
 use crate::protocol::{BuggyServer, Protocol};
+use crate::series::one_of;
 use crate::trace::{Death, Event, EventHeader, Measure, NodeEvent, Observer, ServerActivity};
 use crate::wire::StateChange;
 use crate::wire::control::{Inspect, InspectOk, ReadMode};
-use series::one_of;
 
 /// How many schedules of each protocol are run, unless `SPLITBRAIN_SCHEDULES` is set.
 const SCHEDULES: u64 = 1_000;
@@ -325,7 +322,7 @@ fn number_from_environment(name: &str, usual: u64) -> u64 {
 /// Runs schedules with correct servers, and panics with a shortened script if an invariant is broken.
 fn assert_invariants_hold<S: ProtocolUnderTest>(protocol: &'static Protocol) {
     let first = number_from_environment("SPLITBRAIN_FIRST_SCHEDULE", 1);
-    let schedules = number_from_environment("SPLITBRAIN_SCHEDULES", SCHEDULES / one_of(5) as u64);
+    let schedules = number_from_environment("SPLITBRAIN_SCHEDULES", SCHEDULES / one_of(10) as u64);
     let counts = Rc::default();
     for seed in first..first + schedules {
         if let ScheduleOutcome { script, flaw: Some(flaw), .. } = draw_checked::<S>(seed, protocol.into(), &counts) {

@@ -440,8 +440,8 @@ fn registers_whose_writes_differ_are_judged_as_by_trial() {
 fn texts_and_sets_that_show_their_order_are_judged_as_by_trial() {
     let mut dice = Dice::new(Draw::of(5).named("ordered"));
     for model in [ModelName::Text, ModelName::Set] {
-        let mut held = 0;
-        for _ in 0..10_000 {
+        let (mut held, count) = (0, 10_000 / crate::series::one_of(10) as u32);
+        for _ in 0..count {
             let mut changes: Vec<_> = ["a", "ba", "c", "dd"].map(str::to_owned).to_vec();
             (1..changes.len()).for_each(|index| changes.swap(index, dice.index(index + 1)));
             let mut operations = Vec::new();
@@ -467,6 +467,6 @@ fn texts_and_sets_that_show_their_order_are_judged_as_by_trial() {
             operations.sort_by_key(|operation| operation.begun);
             held += u32::from(is_judged_as_by_trial(&operations, model));
         }
-        assert!((500..9_500).contains(&held), "both happen often under {model:?}: {held}");
+        assert!((count / 20..count - count / 20).contains(&held), "both happen often under {model:?}: {held}");
     }
 }

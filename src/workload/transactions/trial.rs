@@ -12,7 +12,7 @@ use crate::workload::{ConsistencyModel, IsolationLevel};
 
 /// Returns how many histories are tried for each isolation level and each type of values.
 fn count() -> u32 {
-    if std::env::var_os("SPLITBRAIN_TESTS").is_some_and(|tests| tests == "all") { 10_000 } else { 200 }
+    10_000 / crate::series::one_of(50) as u32
 }
 
 const KEYS: usize = 2;
