@@ -16,10 +16,12 @@ pub struct Shape {
     reads_often: bool,
     /// Of how many changes one has an unknown outcome.
     unknown_among: u64,
+    /// After how many transactions one of their keys is replaced by a new one.
+    operations_of_a_key: u64,
 }
 
 const fn shape(name: &'static str, model: &'static str, clients: usize, reads_often: bool) -> Shape {
-    Shape { name, model, clients, reads_often, unknown_among: u64::MAX }
+    Shape { name, model, clients, reads_often, unknown_among: u64::MAX, operations_of_a_key: 16 }
 }
 
 pub const SHAPES: &[Shape] = &[
@@ -35,6 +37,7 @@ pub const SHAPES: &[Shape] = &[
     shape("pn-counter", "pn-counter", 5, true),
     shape("transactions on lists", "list-append", 5, true),
     shape("transactions on registers", "rw-register", 5, true),
+    Shape { operations_of_a_key: u64::MAX, ..shape("transactions on ten registers", "rw-register", 5, true) },
 ];
 
 /// Whether the store loses a change that it has acknowledged, just before the last read.
@@ -44,9 +47,8 @@ pub enum Store {
     Forgetful,
 }
 
-/// How many keys transactions use at a time, and after how many operations one of them is replaced.
+/// How many keys transactions use at a time.
 const KEYS: u64 = 10;
-const OPERATIONS_OF_A_KEY: u64 = 16;
 
 /// An operation. Its number is the value that it writes.
 #[derive(Clone, Copy)]
@@ -116,9 +118,10 @@ impl Writer {
         let is_read = if self.shape.reads_often { self.dice.below(2) == 0 } else { number.is_multiple_of(count / 10) };
         let held = self.keys.get(&0).and_then(|values| values.last().copied());
         match (self.shape.model, held) {
-            _ if self.has_transactions() => {
-                Request::Transaction([0; 2].map(|_| number / OPERATIONS_OF_A_KEY + self.dice.below(KEYS)), number)
-            }
+            _ if self.has_transactions() => Request::Transaction(
+                [0; 2].map(|_| number / self.shape.operations_of_a_key + self.dice.below(KEYS)),
+                number,
+            ),
             _ if is_read => Request::Read,
             ("cas-register", Some(held)) if self.dice.below(2) == 0 => Request::Cas(held, number),
             ("register" | "cas-register", _) => Request::Write(number),

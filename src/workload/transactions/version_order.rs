@@ -15,6 +15,7 @@ use crate::workload::isolation::{Cycle, Dependencies, IsolationLevel, Relation};
 /// A key whose writes are in an order that is not known, or only in part.
 pub(super) struct OpenKey {
     pub key: usize,
+    /// In the order of their transactions.
     pub writers: Vec<Writer>,
 }
 
@@ -45,6 +46,8 @@ pub(super) struct Case {
 
 /// How many dependencies the search may visit. A right history of a hundred thousand transactions stays below that.
 const MOST_STEPS: u64 = 1_000_000_000;
+/// One sort of the writers of a key serves for one more decision with each so many of them.
+const WRITERS_FOR_A_DECISION: usize = if cfg!(test) { 2 } else { 32 }; // tests compare short histories with all orders
 
 /// Looks for an order of the versions that the isolation level allows. The dependencies have no cycle that it forbids.
 pub(super) fn find_order(dependencies: &Dependencies, level: IsolationLevel, keys: &[OpenKey]) -> Search {
@@ -127,20 +130,31 @@ impl Decisions<'_> {
             let mut order: Vec<_> = keys[key].writers.iter().collect();
             order.sort_by_key(|writer| self.graph.place(writer.transaction));
             self.graph.steps += order.len() as u64;
+            // A sort for each decision would take quadratic time for a key with many writers.
+            let mut decisions_left = 1 + order.len() / WRITERS_FOR_A_DECISION;
             // With each version before the next one, all are in order.
-            let is_wrong = |pair: &&[&Writer]| {
-                let mut needs = self.graph.needs(pair[0], pair[1].transaction);
-                needs.any(|(from, _, to)| !self.graph.has_in_order(from, to))
-            };
-            if let Some(pair) = order.windows(2).find(is_wrong) {
-                self.decide(key, [pair[0].transaction, pair[1].transaction])?;
-                unchecked.insert(key);
+            for pair in order.windows(2) {
+                if self.is_undecided_conflict(pair[0], pair[1]) {
+                    self.decide(key, [pair[0].transaction, pair[1].transaction])?;
+                    unchecked.insert(key);
+                    decisions_left -= 1;
+                    if decisions_left == 0 {
+                        break;
+                    }
+                }
             }
             for node in std::mem::take(&mut self.graph.moved) {
                 unchecked.extend(&keys_of[self.graph.transaction(node)]);
             }
         }
         Ok(())
+    }
+
+    /// Returns whether the order has `earlier` before `later`, and a reader of the earlier version after `later`.
+    fn is_undecided_conflict(&self, earlier: &Writer, later: &Writer) -> bool {
+        let graph = &self.graph;
+        graph.place(earlier.transaction) < graph.place(later.transaction)
+            && graph.needs(earlier, later.transaction).any(|(from, _, to)| !graph.has_in_order(from, to))
     }
 
     /// Decides which of two writers of a key comes first. Where neither can, an earlier decision is reversed instead.
@@ -203,8 +217,9 @@ impl Decisions<'_> {
     fn put_first(&mut self, index: usize, first: usize) -> Result<(), Refutation> {
         let Pair { key, writers, .. } = self.pairs[index];
         let (earlier, later) = (writers[first], writers[1 - first]);
-        let earlier = self.keys[key].writers.iter().find(|writer| writer.transaction == earlier);
-        let needs: Vec<_> = self.graph.needs(earlier.expect("it writes the key"), later).collect();
+        let of_key = &self.keys[key].writers;
+        let earlier = of_key.binary_search_by_key(&earlier, |writer| writer.transaction).expect("it writes the key");
+        let needs: Vec<_> = self.graph.needs(&of_key[earlier], later).collect();
         for (from, relation, to) in needs {
             if let Err(path) = self.graph.add(from, Edge { to, relation, pair: Some(index) }) {
                 self.graph.remove(index);
