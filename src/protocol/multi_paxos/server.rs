@@ -227,7 +227,7 @@ impl PaxosServer {
             | PaxosMessage::ReadIndex(_)
             | PaxosMessage::ReadIndexOk(_)
             | PaxosMessage::Confirm(_)
-            | PaxosMessage::ConfirmOk(_) => Receipt::Alive,
+            | PaxosMessage::ConfirmOk(_) => Receipt::Nothing,
         }
     }
 

@@ -148,27 +148,30 @@ impl RaftLeader {
         }
     }
 
-    /// Handles a refusal: the follower lacks the entry before the ones that it was sent.
+    /// Handles a refusal: the follower lacks the entry before the ones that it was sent. Returns whether the leader
+    /// begins anew at an earlier entry.
     pub fn handle_append_refused(
         &mut self,
         from: NodeName,
         answer: AppendRefused,
         log: &RaftLog,
         outputs: &mut Outputs,
-    ) {
+    ) -> bool {
         let AppendRefused { index, hint, is_voter, .. } = answer;
-        let Some(follower) = self.followers.get_mut(&from) else { return };
+        let Some(follower) = self.followers.get_mut(&from) else { return false };
         follower.hear(is_voter);
         // Of several appends after a gap only the first refusal matters. If the follower had acknowledged the missing
         // entry, its disk was lost, and the entry no longer counts. If only the refusal is late, the follower
         // acknowledges the entry again at once.
-        if follower.probe.is_none_or(|probe| probe == index) {
+        let begins_anew = follower.probe.is_none_or(|probe| probe == index);
+        if begins_anew {
             // The follower's hint skips a whole term at a time. The append must begin before the missing entry.
             let at = log.last_in_common_with(hint).index.min(index.saturating_sub(1)).min(self.flushed);
             follower.progress.acknowledged = follower.progress.acknowledged.min(at);
             follower.start_probe(at);
             self.send_piece(from, log, outputs);
         }
+        begins_anew
     }
 
     /// Handles the answer to a heartbeat.

@@ -305,7 +305,7 @@ impl RaftMessage {
             | Self::Entries(_)
             | Self::Forward(_)
             | Self::ReadIndex(_)
-            | Self::ReadIndexOk(_) => Receipt::Alive,
+            | Self::ReadIndexOk(_) => Receipt::Nothing,
         }
     }
 }

@@ -170,8 +170,10 @@ impl RaftServer {
                 }
             }
             RaftMessage::AppendRefused(answer) => {
-                if let Some(leader) = self.role.leader_of(answer.term) {
-                    leader.handle_append_refused(from, *answer, &self.log, outputs);
+                if let Some(leader) = self.role.leader_of(answer.term)
+                    && leader.handle_append_refused(from, *answer, &self.log, outputs)
+                {
+                    self.transit.note_refusal(from, answer.index);
                 }
             }
             RaftMessage::HeartbeatOk(answer) => {

@@ -4,8 +4,9 @@
 //! piece, and every copy makes the wait longer. So a server drops its own messages that repeat a piece in transit, in
 //! whatever role, term or ballot it sends them. That is safe, because a network may lose any message.
 //!
-//! A link keeps the order of messages. A piece is therefore no longer in transit when its recipient reports that it
-//! holds it, or answers a question that was sent after it.
+//! A link keeps the order of messages. A piece is therefore no longer in transit when its recipient holds it, refuses
+//! it, or answers a question that was sent after it. Without any of these it counts as lost when the slowest link would
+//! have carried it. The protocol goes on repeating the piece, so the first repeat after that is sent.
 //!
 //! Deliberately missing: pieces that shrink to fit a link. Heartbeats still wait behind a piece, so a leader may change.
 
@@ -36,8 +37,8 @@ pub struct LogPiece {
 /// What a message of a server shows about the pieces that it was sent.
 #[derive(Clone, Copy, Debug)]
 pub enum Receipt {
-    /// Only that the server runs.
-    Alive,
+    /// The message shows nothing.
+    Nothing,
     /// The server holds so many entries.
     Holds(u64),
     /// The server answers a question that was sent at this time.
@@ -58,14 +59,9 @@ pub struct Transit {
 
 #[derive(Debug, Default)]
 struct Recipient {
-    /// When its last message arrived.
-    heard_at: Option<Time>,
-    /// The end of the furthest piece that it was sent, long or short.
-    sent: u64,
     pieces: Option<PiecesInTransit>,
-    /// Set if the last long piece took more than a round trip. Until this time, answers may be to the questions that had
-    /// queued up behind it.
-    backlog_until: Option<Time>,
+    /// Until this time, answers may be to the questions that had queued up behind the last piece.
+    backlog_until: Time,
 }
 
 /// The long pieces on one link: the entries after the first `skip`, up to `end`.
@@ -77,9 +73,6 @@ struct PiecesInTransit {
     since: Time,
     /// When they would have arrived on the slowest link.
     until: Time,
-    /// Whether the recipient was heard shortly before, or since. If not, it is probably down or cut off, and copies delay
-    /// nothing.
-    is_recipient_alive: bool,
 }
 
 impl Transit {
@@ -91,24 +84,30 @@ impl Transit {
 
     /// Notes a message of another server.
     pub fn hear(&mut self, from: NodeName, receipt: Receipt) {
-        let (now, recipient) = (self.now, self.recipients.get_or_default(from));
-        recipient.heard_at = Some(now);
+        let Some(recipient) = self.recipients.get_mut(from) else { return };
         let Some(pieces) = &mut recipient.pieces else { return };
-        pieces.is_recipient_alive = true;
-        let took = now - pieces.since;
+        let (now, took) = (self.now, self.now - pieces.since);
         let is_over = match receipt {
             Receipt::Holds(length) if length > pieces.skip => {
                 // The questions that queued up behind a piece leave faster than they came.
-                recipient.backlog_until = (took > self.round_trip).then_some(now + took);
+                recipient.backlog_until = now + took;
                 (pieces.skip, pieces.since) = (length, now);
                 length >= pieces.end
             }
             Receipt::AnswerTo(asked_at) => asked_at >= pieces.since,
-            Receipt::Answer => took > self.round_trip && recipient.backlog_until.is_none_or(|until| now > until),
-            Receipt::Alive | Receipt::Holds(_) => false,
+            Receipt::Answer => took > self.round_trip && now > recipient.backlog_until,
+            Receipt::Nothing | Receipt::Holds(_) => false,
         };
         if is_over {
             recipient.pieces = None;
+        }
+    }
+
+    /// Notes that a server has refused the entries after the first `skip`. If those belong to the pieces in transit, come
+    /// before them or directly after them, the pieces are lost or of no use.
+    pub fn note_refusal(&mut self, from: NodeName, skip: u64) {
+        if let Some(recipient) = self.recipients.get_mut(from) {
+            recipient.pieces.take_if(|pieces| skip <= pieces.end);
         }
     }
 
@@ -127,27 +126,20 @@ impl Transit {
 
     /// Returns whether a piece is sent.
     fn admit(&mut self, to: NodeName, LogPiece { skip, count, bytes }: LogPiece) -> bool {
-        let (now, round_trip, recipient) = (self.now, self.round_trip, self.recipients.get_or_default(to));
-        // A clock that was set back must not prolong the wait.
-        recipient.pieces.take_if(|pieces| !(pieces.since..pieces.until).contains(&now));
-        if let Some(pieces) = recipient.pieces.filter(|pieces| skip < pieces.end) {
-            let seems_slow = recipient.backlog_until.is_some() || now - pieces.since > round_trip;
-            if seems_slow && pieces.is_recipient_alive {
+        let now = self.now;
+        if let Some(Recipient { pieces, .. }) = self.recipients.get_mut(to) {
+            // A clock that was set back must not prolong the wait.
+            pieces.take_if(|pieces| !(pieces.since..pieces.until).contains(&now));
+            if pieces.is_some_and(|pieces| skip < pieces.end) {
                 return false;
             }
-            recipient.pieces = None;
         }
-        let end = skip + count as u64;
         if bytes > LONG_PIECE_BYTES {
-            // Old entries go to a running server right after its answer, and new ones at any time between two heartbeats.
-            let silence = round_trip.times(if skip < recipient.sent { 1 } else { ROUND_TRIPS_IN_A_TIMEOUT });
-            let is_recipient_alive = recipient.heard_at.is_some_and(|heard_at| now - heard_at <= silence);
-            let first = PiecesInTransit { skip, end, since: now, until: now, is_recipient_alive };
-            let pieces = recipient.pieces.get_or_insert(first);
-            pieces.end = end;
-            pieces.until = pieces.until + round_trip.times(bytes as u64 / SLOWEST_BYTES_IN_A_ROUND_TRIP);
+            let first = PiecesInTransit { skip, end: skip, since: now, until: now };
+            let pieces = self.recipients.get_or_default(to).pieces.get_or_insert(first);
+            pieces.end = skip + count as u64;
+            pieces.until = pieces.until + self.round_trip.times(bytes as u64 / SLOWEST_BYTES_IN_A_ROUND_TRIP);
         }
-        recipient.sent = recipient.sent.max(end);
         true
     }
 }
@@ -161,23 +153,25 @@ mod tests {
     #[derive(Clone, Copy, Debug)]
     enum Step {
         Hear(Receipt),
+        /// The entries after so many are refused.
+        Refused(u64),
         /// A piece of ten entries and 100 KiB after so many entries is sent.
         Sent(u64),
         /// Such a piece is not sent.
         Dropped(u64),
     }
-    use Receipt::{Alive, Answer, AnswerTo, Holds};
-    use Step::{Dropped, Hear, Sent};
+    use Receipt::{Answer, AnswerTo, Holds};
+    use Step::{Dropped, Hear, Refused, Sent};
 
     /// Carries out steps, each at its time in milliseconds, after the first ten entries were sent at the time 1000.
-    fn check(is_heard_before: bool, steps: &[(u64, Step)]) {
+    fn check(steps: &[(u64, Step)]) {
         let (revision, round_trip) = (Revision::Latest, Span::milliseconds(100));
         let mut transit = Transit { revision, round_trip, now: Time(0), recipients: NodeMap::default() };
-        let first = [(1000, Hear(Alive)), (1000, Sent(0))];
-        for &(at, step) in first.iter().skip(usize::from(!is_heard_before)).chain(steps) {
+        for &(at, step) in [(1000, Sent(0))].iter().chain(steps) {
             transit.now = Time(at * 1000);
             match step {
                 Hear(receipt) => transit.hear(OTHER, receipt),
+                Refused(skip) => transit.note_refusal(OTHER, skip),
                 Sent(skip) | Dropped(skip) => {
                     let is_sent = transit.admit(OTHER, LogPiece { skip, count: 10, bytes: 100 * 1024 });
                     assert_eq!(is_sent, matches!(step, Sent(_)), "at {at} of {steps:?}");
@@ -188,27 +182,27 @@ mod tests {
 
     #[test]
     fn a_piece_is_not_repeated_until_the_slowest_link_would_have_carried_it() {
-        check(true, &[(1200, Dropped(0)), (1200, Dropped(9)), (10_999, Dropped(0)), (11_000, Sent(0))]);
-        check(true, &[(1200, Sent(10)), (20_999, Dropped(10)), (21_000, Sent(0))]);
-        check(true, &[(500, Sent(0))]);
+        check(&[(1000, Dropped(0)), (1200, Dropped(9)), (10_999, Dropped(0)), (11_000, Sent(0))]);
+        check(&[(1200, Sent(10)), (20_999, Dropped(10)), (21_000, Sent(0))]);
+        check(&[(500, Sent(0))]);
     }
 
     #[test]
     fn only_the_answer_to_a_later_question_shows_that_a_piece_is_lost() {
-        check(true, &[(1002, Hear(Answer)), (1200, Dropped(0)), (1202, Hear(Answer)), (1202, Sent(0))]);
-        check(true, &[(1200, Hear(AnswerTo(Time(999_000)))), (1200, Dropped(0))]);
-        check(true, &[(1002, Hear(AnswerTo(Time(1_000_000)))), (1300, Sent(0))]);
+        check(&[(1002, Hear(Answer)), (1200, Dropped(0)), (1202, Hear(Answer)), (1202, Sent(0))]);
+        check(&[(1200, Hear(AnswerTo(Time(999_000)))), (1200, Dropped(0))]);
+        check(&[(1002, Hear(AnswerTo(Time(1_000_000)))), (1300, Sent(0))]);
+    }
+
+    #[test]
+    fn a_piece_is_repeated_at_once_if_the_next_entries_are_refused() {
+        check(&[(1002, Refused(11)), (1002, Dropped(0)), (1004, Refused(10)), (1004, Sent(0))]);
     }
 
     #[test]
     fn answers_that_queued_up_behind_a_piece_say_nothing_about_the_next() {
         let slow = [(3000, Hear(Holds(10))), (3000, Sent(10)), (3000, Dropped(10))];
         let later = [(4000, Hear(Answer)), (4000, Dropped(10)), (5001, Hear(Answer)), (5001, Sent(10))];
-        check(true, &[slow.as_slice(), &later].concat());
-    }
-
-    #[test]
-    fn a_silent_server_is_sent_copies_until_it_is_heard() {
-        check(false, &[(1300, Sent(0)), (1600, Sent(0)), (1700, Hear(Alive)), (1900, Dropped(0))]);
+        check(&[slow.as_slice(), &later].concat());
     }
 }
