@@ -13,7 +13,10 @@ use crate::protocol::multi_paxos::ballot::Ballot;
 use crate::protocol::multi_paxos::messages::{
     Accept, Accepted, AcceptedExtent, Confirm, Decide, PaxosHeartbeatOk, PaxosMessage, Prepare, bytes_of,
 };
-use crate::protocol::replicated::{Members, Progress, ReadConfirmations, ReplicatedLog, reached_by_majority, respond};
+use crate::protocol::replicated::{
+    LONG_PIECE_BYTES, Members, Progress, ReadConfirmations, ReplicatedLog, reached_by_majority, respond,
+};
+use crate::wire::control::Revision;
 
 /// The state of a server that leads.
 #[derive(Debug)]
@@ -29,6 +32,7 @@ pub struct PaxosLeader {
     followers: BTreeMap<NodeName, PaxosFollower>,
     /// Reads that wait until a majority has confirmed the ballot.
     pub confirmations: ReadConfirmations,
+    revision: Revision,
 }
 
 /// A server that has promised the leader's ballot.
@@ -39,6 +43,9 @@ struct PaxosFollower {
     /// The number of blocks that the follower was sent, and has: accepted ones, or only staged ones as long as there is
     /// a `base`.
     progress: Progress,
+    /// Whether a long piece with decided blocks was sent in this round, and is not acknowledged. If it waits on a slow
+    /// link, a `decide` has to follow it, or the follower would pull the same blocks once more.
+    is_decide_due: bool,
 }
 
 impl PaxosFollower {
@@ -55,9 +62,9 @@ impl PaxosFollower {
 
 impl PaxosLeader {
     /// Creates a leader that has adopted a log, and has no followers yet.
-    pub fn new(ballot: Ballot, adopted: AcceptedExtent) -> Self {
+    pub fn new(ballot: Ballot, adopted: AcceptedExtent, revision: Revision) -> Self {
         let (followers, confirmations) = (BTreeMap::new(), ReadConfirmations::default());
-        Self { ballot, adopted, flushed: adopted.length, followers, confirmations }
+        Self { ballot, adopted, flushed: adopted.length, followers, confirmations, revision }
     }
 
     /// Returns whether a server has accepted more blocks under this ballot than its leader has ever sent. Only an
@@ -71,7 +78,10 @@ impl PaxosLeader {
         // A repeated promise must not restart the transfer of the log.
         if !self.followers.contains_key(&name) {
             let base = self.base_for(extent);
-            self.followers.insert(name, PaxosFollower { base: Some(base), progress: Progress::new(base, base) });
+            self.followers.insert(
+                name,
+                PaxosFollower { base: Some(base), progress: Progress::new(base, base), is_decide_due: false },
+            );
             self.send_piece(name, log, outputs);
         }
     }
@@ -86,7 +96,7 @@ impl PaxosLeader {
     /// Handles the pull of a follower that takes over the leader's log. It has the first `length` blocks, and gets the
     /// next piece.
     pub fn handle_pull(&mut self, from: NodeName, length: u64, log: &ReplicatedLog, outputs: &mut Outputs) {
-        let Some(PaxosFollower { base, progress }) = self.followers.get_mut(&from) else { return };
+        let Some(PaxosFollower { base, progress, .. }) = self.followers.get_mut(&from) else { return };
         if base.is_some() && length <= self.flushed {
             (progress.sent, progress.acknowledged) = (length, length);
             self.send_piece(from, log, outputs);
@@ -95,10 +105,15 @@ impl PaxosLeader {
 
     /// Sends a follower the next piece of the flushed log.
     fn send_piece(&mut self, to: NodeName, log: &ReplicatedLog, outputs: &mut Outputs) {
-        let Some(&mut PaxosFollower { base, ref mut progress }) = self.followers.get_mut(&to) else { return };
+        let Some(&mut PaxosFollower { base, ref mut progress, ref mut is_decide_due }) = self.followers.get_mut(&to)
+        else {
+            return;
+        };
         let skip = progress.sent;
         let (blocks, more) = log.piece(skip, self.flushed);
-        progress.send(blocks.len(), bytes_of(&blocks));
+        let bytes = bytes_of(&blocks);
+        progress.send(blocks.len(), bytes);
+        *is_decide_due = bytes > LONG_PIECE_BYTES && skip < log.decided() && self.revision != Revision::First;
         let accept = Accept { ballot: self.ballot, skip, blocks, base, more: more && base.is_some() };
         outputs.send_early(to, Payload::peer(PaxosMessage::Accept(Rc::new(accept))));
     }
@@ -130,20 +145,16 @@ impl PaxosLeader {
         }
     }
 
-    /// Continues after the blocks that a follower has accepted. It has more than it seems to have been sent if the leader
-    /// began anew while they were in transit.
-    pub fn skip_accepted(&mut self, from: NodeName, accepted: Accepted) {
-        if let Some(follower) = self.followers.get_mut(&from).filter(|_| accepted.ballot == self.ballot) {
-            follower.progress.sent = follower.progress.sent.max(accepted.length);
-        }
-    }
-
     /// Handles the acknowledgement of a follower. A follower that is behind gets the next piece only now, so that at
     /// most one piece for each follower is in memory, however long the log is.
     pub fn handle_accepted(&mut self, from: NodeName, accepted: Accepted, log: &ReplicatedLog, outputs: &mut Outputs) {
         let Some(follower) = self.followers.get_mut(&from).filter(|_| accepted.ballot == self.ballot) else { return };
         follower.progress.acknowledged = follower.accepted().max(accepted.length);
-        follower.base = None;
+        (follower.base, follower.is_decide_due) = (None, false);
+        if self.revision != Revision::First {
+            // The follower has more than it seems to have been sent if the leader began anew while a piece was in transit.
+            follower.progress.sent = follower.progress.sent.max(accepted.length);
+        }
         if follower.progress.sent < self.flushed && follower.progress.is_up_to_date() {
             self.send_piece(from, log, outputs);
         }
@@ -188,13 +199,14 @@ impl PaxosLeader {
                 continue;
             };
             let is_heard = heard.contains_key(&other);
+            let is_decide_due = std::mem::take(&mut follower.is_decide_due);
             if follower.is_stalled() && (is_heard || !follower.progress.may_be_in_transit()) {
                 // A restarted follower has lost its staged blocks, so a log that is taken over is sent from its base
                 // again.
                 let start = follower.base.unwrap_or(follower.progress.acknowledged);
                 (follower.progress.sent, follower.progress.acknowledged) = (start, start);
                 stalled.push(other);
-            } else if heard.get(&other).is_some_and(|heard| heard.decided < decide.length) {
+            } else if is_decide_due || heard.get(&other).is_some_and(|heard| heard.decided < decide.length) {
                 outputs.send_message(other, PaxosMessage::Decide(decide));
             }
             // `PaxosFollower::is_stalled` checks whether the follower is behind, so every round counts here.
@@ -222,8 +234,8 @@ mod tests {
     #[test]
     fn a_follower_that_takes_the_log_over_has_accepted_nothing_before_its_end() {
         let nothing = AcceptedExtent { accepted: None, length: 7, decided: 0, has_copied: false };
-        let mut leader = PaxosLeader::new(Ballot::first(NodeName::server(1)), nothing);
-        let follower = PaxosFollower { base: Some(5), progress: Progress::new(5, 5) };
+        let mut leader = PaxosLeader::new(Ballot::first(NodeName::server(1)), nothing, Revision::Latest);
+        let follower = PaxosFollower { base: Some(5), progress: Progress::new(5, 5), is_decide_due: false };
         leader.followers.insert(NodeName::server(2), follower);
         assert_eq!(leader.accepted_by_majority(3), 0);
         leader.followers.get_mut(&NodeName::server(2)).unwrap().base = None;

@@ -18,6 +18,8 @@
 //!    already promised.
 //! 5. Gets may be answered [without a block](crate::protocol::replicated).
 //! 6. With more than ten servers a follower sends heartbeats only to its leader, as long as the leader answers.
+//! 7. A server that has heard nobody waits one more round for its leader, and a nominated server stays a candidate in
+//!    the round of its nomination. Both keep a healthy leader in its role.
 //!
 //! Source: Lamport 2001, "Paxos Made Simple"; Ng, Haridi, Carbone 2023, "Omni-Paxos: Breaking the Barriers of Partial
 //! Connectivity", sections 4 (Sequence Paxos) and 5.2 (elections).

@@ -29,7 +29,7 @@ use crate::protocol::multi_paxos::role::PaxosRole;
 #[doc(hidden)]
 pub use crate::protocol::multi_paxos::server::bugs::PaxosBug;
 use crate::protocol::replicated::{
-    ClientRequests, Members, Receipt, ReplicatedLog, ReportedStatus, ServerView, Transit, recover_records,
+    ClientRequests, Members, Receipt, ReplicatedLog, ReportedStatus, ServerView, TransitTable, recover_records,
 };
 use crate::wire::control::{Control, Inspect, InspectOk, Revision};
 use crate::wire::{ServerRole, StateChange};
@@ -71,7 +71,7 @@ pub struct PaxosServer {
     has_heard_nobody: bool,
     /// The number of blocks that were decided when the last round ended.
     decided_before: u64,
-    transit: Transit,
+    transit: TransitTable,
     reported: ReportedStatus,
 }
 
@@ -95,7 +95,7 @@ impl PaxosServer {
             asks_only_leader: false,
             has_heard_nobody: false,
             decided_before: 0,
-            transit: Transit::new(setup),
+            transit: TransitTable::new(setup),
             reported: ReportedStatus::default(),
         }
     }
@@ -172,12 +172,7 @@ impl PaxosServer {
                     self.end_batch(outputs);
                     self.nominate(outputs)?;
                 }
-                PaxosRole::Leader(leader) => {
-                    if self.revision != Revision::First {
-                        leader.skip_accepted(from, *accepted);
-                    }
-                    leader.handle_accepted(from, *accepted, &self.acceptor.log, outputs);
-                }
+                PaxosRole::Leader(leader) => leader.handle_accepted(from, *accepted, &self.acceptor.log, outputs),
                 PaxosRole::Preparing(_) | PaxosRole::Follower => {}
             },
             PaxosMessage::Decide(decide) => self.handle_decide(*decide),

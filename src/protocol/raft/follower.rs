@@ -12,6 +12,8 @@ pub struct RaftFollower {
     pub progress: Progress,
     /// The greatest commit index that the follower was sent.
     pub commit_sent: u64,
+    /// Whether a long piece with committed entries was sent since the last heartbeat, and is not acknowledged.
+    pub is_commit_due: bool,
     /// Whether the follower votes and counts for majorities. Once a learner, it never does again: a late message of an
     /// earlier incarnation must not change that.
     pub is_voter: bool,
@@ -31,6 +33,7 @@ impl RaftFollower {
             probe: Some(index),
             progress,
             commit_sent: 0,
+            is_commit_due: false,
             is_voter: true,
             is_stalled: false,
             is_active: true,
@@ -53,7 +56,7 @@ impl RaftFollower {
     /// Notes that the follower has the first `index` entries of the leader's log.
     pub fn acknowledge(&mut self, index: u64) {
         self.probe = None;
-        self.is_stalled = false;
+        (self.is_stalled, self.is_commit_due) = (false, false);
         self.progress.acknowledged = index.max(self.progress.acknowledged);
         self.progress.sent = self.progress.sent.max(self.progress.acknowledged);
     }

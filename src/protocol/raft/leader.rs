@@ -19,7 +19,8 @@ use crate::protocol::raft::messages::{
     Append, AppendOk, AppendRefused, Commit, RaftEntry, RaftHeartbeat, RaftHeartbeatOk, RaftMessage, TimeoutNow,
     bytes_of,
 };
-use crate::protocol::replicated::{ReadConfirmations, reached_by_majority, respond};
+use crate::protocol::replicated::{LONG_PIECE_BYTES, ReadConfirmations, reached_by_majority, respond};
+use crate::wire::control::Revision;
 
 /// The number of heartbeats that are sent in the shortest election timeout.
 pub const HEARTBEATS_IN_A_TIMEOUT: u32 = 3;
@@ -40,6 +41,8 @@ pub struct RaftLeader {
     pub transfer: Option<LeaderTransfer>,
     /// Reads that wait until a majority has confirmed this leader.
     pub confirmations: ReadConfirmations,
+    /// The rules that the leader follows.
+    pub revision: Revision,
     /// The number of heartbeats that the leader sends before it checks whether a majority has answered.
     heartbeats_in_a_check: u32,
     /// The number of heartbeats that are left until the next check.
@@ -78,6 +81,7 @@ impl RaftLeader {
             followers: others.iter().map(|&other| (other, RaftFollower::new(flushed))).collect(),
             transfer: None,
             confirmations: ReadConfirmations::default(),
+            revision: Revision::default(),
             heartbeats_in_a_check,
             heartbeats_left: heartbeats_in_a_check,
         }
@@ -126,7 +130,9 @@ impl RaftLeader {
         let Some(follower) = self.followers.get_mut(&to) else { return };
         let skip = follower.progress.sent;
         let (entries, _) = log.piece(skip, self.flushed);
-        follower.progress.send(entries.len(), bytes_of(&entries));
+        let bytes = bytes_of(&entries);
+        follower.progress.send(entries.len(), bytes);
+        follower.is_commit_due = bytes > LONG_PIECE_BYTES && skip < log.commit() && self.revision != Revision::First;
         // The follower commits only entries up to the last one that the append brings.
         follower.commit_sent = follower.commit_sent.max(self.committed_by_followers.min(follower.progress.sent));
         outputs.send_early(to, self.append(skip, entries, log));
@@ -254,6 +260,7 @@ impl RaftLeader {
 
     /// Sends the next heartbeat, unless no majority has answered since the last check.
     pub fn beat(&mut self, log: &RaftLog, outputs: &mut Outputs) -> HeartbeatResult {
+        self.send_due_commits(log, outputs);
         self.followers.values_mut().for_each(RaftFollower::end_round);
         self.heartbeats_left -= 1;
         if self.heartbeats_left == 0 {
@@ -276,6 +283,17 @@ impl RaftLeader {
             }
         }
         HeartbeatResult::Leads
+    }
+
+    /// Sends a `commit` behind each long piece that may wait on a slow link. The leader may step down before the piece is
+    /// acknowledged, and the follower would pull the same entries once more.
+    fn send_due_commits(&mut self, log: &RaftLog, outputs: &mut Outputs) {
+        for (&name, follower) in &mut self.followers {
+            if std::mem::take(&mut follower.is_commit_due) {
+                let last = log.position(log.commit().min(follower.progress.sent));
+                outputs.send_message(name, RaftMessage::Commit(Commit { term: self.term, last }));
+            }
+        }
     }
 
     /// Returns how many voters were heard since the last call, the leader itself included.

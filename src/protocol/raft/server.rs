@@ -21,9 +21,9 @@ use crate::protocol::raft::role::RaftRole;
 #[doc(hidden)]
 pub use crate::protocol::raft::server::bugs::RaftBug;
 use crate::protocol::replicated::{
-    ClientRequests, Members, ReplicatedLog, ReportedStatus, ServerView, Transit, recover_records,
+    ClientRequests, Members, ReplicatedLog, ReportedStatus, ServerView, TransitTable, recover_records,
 };
-use crate::wire::control::{Control, Inspect, InspectOk, PreVoteMode};
+use crate::wire::control::{Control, Inspect, InspectOk, PreVoteMode, Revision};
 use crate::wire::{ServerRole, StateChange};
 
 /// The timer after which a server that hears no leader stands for election.
@@ -46,6 +46,7 @@ pub struct RaftServer {
     /// The shortest election timeout. Each timeout is drawn between this one and twice as much.
     election_timeout: Span,
     prevote: PreVoteMode,
+    revision: Revision,
     /// Draws election timeouts.
     draw: Draw,
     draws: u64,
@@ -70,7 +71,7 @@ pub struct RaftServer {
     /// When the user nominated this server, and it asked the leader to hand leadership over. The time is kept while the
     /// server waits for a leader: if the leader is gone, this server begins an election as soon as it notices.
     nominated_at: Option<Time>,
-    transit: Transit,
+    transit: TransitTable,
     reported: ReportedStatus,
 }
 
@@ -83,6 +84,7 @@ impl RaftServer {
             incarnation,
             election_timeout: timeouts.election,
             prevote: protocol_options.prevote,
+            revision: protocol_options.revision,
             draw: Draw::of(seed).named(&name.to_string()).numbered(u64::from(incarnation.0)).named(ELECTION),
             draws: 0,
             measured_election: None,
@@ -98,7 +100,7 @@ impl RaftServer {
             requests: ClientRequests::new(setup),
             forwarded_at: Time(0),
             nominated_at: None,
-            transit: Transit::new(setup),
+            transit: TransitTable::new(setup),
             reported: ReportedStatus::default(),
         }
     }
@@ -244,6 +246,7 @@ impl RaftServer {
     fn become_leader(&mut self, outputs: &mut Outputs) {
         // The leader is created before the no-op is appended, so that `replicate` persists the no-op.
         let mut leader = RaftLeader::new(self.term, &self.log, &self.members.others, self.heartbeats_in_a_check());
+        leader.revision = self.revision;
         self.leader = Some(self.members.own);
         self.log.begin_term(self.term);
         self.requests.propose_queued(self.log.blocks_mut(), outputs);

@@ -28,7 +28,7 @@ pub use request_table::Place;
 pub use store::{OperationResult, Store};
 
 pub(crate) use progress::LONG_PIECE_BYTES;
-pub(crate) use transit::{LogPiece, Receipt, Transit};
+pub(crate) use transit::{LogPiece, Receipt, TransitTable};
 
 /// An older name of [`ReportedStatus`], kept for programs that use this library.
 pub use inspection::ReportedStatus as Report;

@@ -49,7 +49,7 @@ pub enum Receipt {
 
 /// The long pieces that a server has in transit to the others.
 #[derive(Debug)]
-pub struct Transit {
+pub struct TransitTable {
     revision: Revision,
     round_trip: Span,
     /// The time of the server's last input.
@@ -75,7 +75,7 @@ struct PiecesInTransit {
     until: Time,
 }
 
-impl Transit {
+impl TransitTable {
     /// Creates the state of a server that has sent nothing.
     pub fn new(setup: &Setup) -> Self {
         let round_trip = Span(setup.timeouts.election.0 / ROUND_TRIPS_IN_A_TIMEOUT);
@@ -166,7 +166,7 @@ mod tests {
     /// Carries out steps, each at its time in milliseconds, after the first ten entries were sent at the time 1000.
     fn check(steps: &[(u64, Step)]) {
         let (revision, round_trip) = (Revision::Latest, Span::milliseconds(100));
-        let mut transit = Transit { revision, round_trip, now: Time(0), recipients: NodeMap::default() };
+        let mut transit = TransitTable { revision, round_trip, now: Time(0), recipients: NodeMap::default() };
         for &(at, step) in [(1000, Sent(0))].iter().chain(steps) {
             transit.now = Time(at * 1000);
             match step {

@@ -280,7 +280,7 @@ impl PaxosServer {
         };
         self.acceptor.replace_after(ballot, skip, blocks, outputs).map_err(|error| invalid_blocks(from, &error))?;
         let log = &mut self.acceptor.log;
-        let mut leader = PaxosLeader::new(ballot, AcceptedExtent { length: log.accepted(), ..adopted });
+        let mut leader = PaxosLeader::new(ballot, AcceptedExtent { length: log.accepted(), ..adopted }, self.revision);
         for (follower, extent) in promises.into_iter().filter(|(follower, _)| *follower != self.members.own) {
             leader.add_follower(follower, extent, log, outputs);
         }
