@@ -114,18 +114,47 @@ fn a_log_that_takes_longer_than_a_round_to_adopt_is_adopted() {
     }
 }
 
-/// The link carries the 300 kB that s3 lacks in 2.4 s, unless copies of them fill it.
-#[test]
-fn a_server_catches_up_over_a_slow_link() {
+/// Returns the lengths of the pieces that reach s3, which has missed 30 values of 10 kB. It must have caught up within
+/// so many seconds after the commands of `comeback`.
+fn pieces_for_s3(protocol: &'static Protocol, comeback: &str, seconds: u32) -> Vec<usize> {
     let value = "v".repeat(10_000);
     let puts: String = (0..30).map(|number| format!("put c1 k{number} {value}\n")).collect();
+    let script = format!(
+        "cluster servers=3 clients=1\nnominate s1\ncrash s3\n{puts}{comeback}\n\
+         expect chains equal within {seconds}s\nput c1 last 1\nstabilize\nprintBlockchain s1\nprintBlockchain s3\n"
+    );
+    let lengths = Rc::default();
+    let kinds = KINDS.map(|kind| word(protocol, kind));
+    let pieces = Pieces { server: NodeName::server(3), kinds, lengths: Rc::clone(&lengths) };
+    let ended = consensus::run(&in_words_of(protocol, &script), protocol, vec![Box::new(pieces)]);
+    assert_eq!(ended.objections(), [], "{}: {comeback}", protocol.name);
+    lengths.take()
+}
+
+/// Each limit is a little more than the link needs for 300 kB.
+#[test]
+fn blocks_on_a_slow_link_are_sent_once() {
+    // Without s2 the leader loses its majority meanwhile. A nominated s3 pulls the blocks.
+    let cases = [
+        ("crash s2\nrate s1 -> s3 1mbit\nrestart s3", 4, 1),
+        ("crash s2\nrate s1 -> s3 200kbit\nrestart s3", 15, 1),
+        ("crash s2\nrate s1 -> s3 100kbit\nrestart s3", 29, 1),
+        ("crash s2\nrate s1 -> s3 200kbit\nrestart s3\nnominate s3", 15, 1),
+        ("rate s1,s2 -> s3 200kbit\nrestart s3", 15, 2),
+    ];
     for protocol in protocols() {
-        let script = format!(
-            "protocol {}\ncluster servers=3 clients=1\nnominate s1\ncrash s3\n{puts}crash s2\nrate s1 -> s3 1mbit\n\
-             restart s3\nasync x = put c1 b 1\nwait 30s\nexpect answered x\n",
-            protocol.name
-        );
-        let outcome = splitbrain::run(&script, &splitbrain::Options::default());
-        assert_eq!(outcome.verdict, splitbrain::base::Verdict::Passed, "{}: {}", protocol.name, outcome.reported);
+        for (comeback, seconds, links) in cases {
+            let bytes: usize = pieces_for_s3(protocol, comeback, seconds).iter().sum();
+            assert!((300_000..links * 330_000).contains(&bytes), "{}: {bytes} bytes after {comeback}", protocol.name);
+        }
+    }
+}
+
+/// The answer to a later question shows the loss, long before the slowest link would have carried the piece.
+#[test]
+fn a_long_piece_that_is_lost_is_sent_again() {
+    for protocol in protocols() {
+        let comeback = "crash s2\ndrop accept s1 -> s3\ndrop blocks s1 -> s3\nrestart s3\nwait 2s\nheal";
+        pieces_for_s3(protocol, comeback, 2);
     }
 }
