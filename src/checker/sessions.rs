@@ -40,7 +40,7 @@ pub fn judge_sessions(calls: &[Call]) -> HistoryVerdict {
         if call.stamp().is_some() || session.keys.contains_key(call.operation().key()) {
             judged += 1;
             violated.extend(session.take(call));
-        } else if let Some(flaw) = flaw_of_value(&calls[..index], call) {
+        } else if let Some(flaw) = flaw_of_value(calls, index) {
             judged += 1;
             violated.extend(flaw);
         }
@@ -82,9 +82,11 @@ impl<'h> Session<'h> {
     }
 }
 
-/// Judges a value without a stamp, by the client's last write of the key that the same server acknowledged before. The
-/// outer result is `None` if there is no such write, and the inner one if the read may find this value.
-fn flaw_of_value(before: &[Call], read: &Call) -> Option<Option<Problem>> {
+/// Judges the call with this index, which has no stamp, by the client's last write of the key that the same server
+/// acknowledged before. The outer result is `None` if there is no such write, and the inner one if the read may find
+/// this value.
+fn flaw_of_value(calls: &[Call], index: usize) -> Option<Option<Problem>> {
+    let (before, read) = (&calls[..index], &calls[index]);
     if read.written().is_some() {
         return None;
     }
@@ -98,7 +100,9 @@ fn flaw_of_value(before: &[Call], read: &Call) -> Option<Option<Problem>> {
         let is_open = index >= last || !is_own(other) || other.outcome == CallOutcome::Unknown;
         is_open && writes_there(other) && other.written() == read.found()
     };
-    let is_possible = before.iter().enumerate().any(may_be);
+    // A write that begins while the read waits for its answer may come first.
+    let meanwhile = calls[index..].iter().take_while(|other| Some(other.begun) < read.ended).count();
+    let is_possible = calls[..index + meanwhile].iter().enumerate().rev().any(may_be);
     Some((!is_possible).then(|| explain(read, &before[last])))
 }
 
@@ -130,6 +134,7 @@ fn explain(call: &Call, known: &Call) -> Problem {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::{Dice, Draw};
     use crate::history::read_history;
 
     /// Returns the calls of client c1 that were answered: the operation, its value, and the clock of the stamp, 0 if
@@ -146,6 +151,43 @@ mod tests {
         };
         let header = "{\"format\":\"splitbrain history\",\"version\":1}\n".to_owned();
         read_history(&(header + &operations.iter().map(line).collect::<String>())).unwrap()
+    }
+
+    /// Three clients use one register without stamps. Each operation takes effect at a drawn moment before its answer.
+    #[test]
+    fn a_linearizable_store_keeps_every_session() {
+        for seed in 0..300 {
+            let mut dice = Dice::new(Draw::of(seed));
+            let mut text = "{\"format\":\"splitbrain history\",\"version\":1}\n".to_owned();
+            // For each client that waits: its operation, the value, and whether the operation has taken effect.
+            let (mut held, mut waiting) = (0, [None; 3]);
+            for time in 1..100 {
+                let client = dice.index(3);
+                let mut line = |phase: &str, f: &str, value: u64| {
+                    let value = (value > 0).then_some(value);
+                    let event = serde_json::json!({"time": time, "process": client, "client": format!("c{client}"),
+                        "type": phase, "f": f, "key": "x", "value": value, "server": "s1"});
+                    text += &format!("{event}\n");
+                };
+                waiting[client] = match waiting[client] {
+                    None => {
+                        let (f, value) = dice.one_of(&[("get", 0), ("put", time)]);
+                        line("invoke", f, value);
+                        Some((f, value, false))
+                    }
+                    Some((f, value, false)) => {
+                        held = if f == "put" { value } else { held };
+                        Some((f, held, true))
+                    }
+                    Some((f, value, true)) => {
+                        line("ok", f, value);
+                        None
+                    }
+                };
+            }
+            let said = judge_sessions(&read_history(&text).unwrap());
+            assert_eq!(said.verdict, Verdict::Passed, "seed {seed}: {}", said.text);
+        }
     }
 
     #[test]
