@@ -121,7 +121,7 @@ const ENTRANCES: &[(&str, &[&str])] = &[
 
 /// A source file.
 struct SourceFile {
-    /// The path below `src`: `cluster/process.rs`.
+    /// The path below `src`: `cluster/replay.rs`.
     name: String,
     /// The lines without comments.
     lines: Vec<String>,
@@ -140,7 +140,7 @@ impl SourceFile {
         Self { name: self.name.clone(), lines: self.lines.iter().take_while(is_code).cloned().collect() }
     }
 
-    /// Returns the path of the file's module: `["cluster", "process"]`, and `["cluster"]` for `cluster/mod.rs`. The
+    /// Returns the path of the file's module: `["cluster", "replay"]`, and `["cluster"]` for `cluster/mod.rs`. The
     /// packages are seen as the library exports them: `core/base` is `["base"]`.
     fn path(&self) -> Vec<String> {
         let path = self.name.trim_start_matches("core/").trim_end_matches(".rs").trim_end_matches("/mod");

@@ -38,6 +38,7 @@
 //! | `python_raft` | a Raft for Maelstrom is right, and each of its mistakes has a script that fails |
 //! | `orphans`, `wall_limit` | no process outlives a run, however it ends; limits of wall time |
 //! | `own_machine`, `library_08d5ad4` | protocols of library users; earlier programs still compile |
+//! | `library_search` | searches and drawings through the library |
 //! | `own_log`, `console_by_hand`, `by_hand` | servers and clients by hand: disks, consoles, clusters over TCP |
 
 /// Ends a test that takes more than a few seconds, unless `SPLITBRAIN_TESTS=all` is set.

@@ -40,13 +40,14 @@ pub fn replay(bytes: impl AsRef<[u8]>) -> Result<RecordingReplay, ReplayStop> {
 
 fn replay_with(bytes: &[u8], spawner: &mut dyn Spawner) -> Result<RecordingReplay, ReplayStop> {
     let replayed = cluster::replay(bytes, spawner, &Interruption::default(), &mut |_, _, _, _| {})?;
-    Ok(replayed.recording.expect("it is a recording"))
+    let cluster::Replayed::Recording(recording) = replayed else { panic!("no recording: {replayed:?}") };
+    Ok(recording)
 }
 
 /// Returns the line, the recorded output and the new one, of a replay that must find a difference.
 pub fn difference(text: &str) -> (usize, String, String) {
     match replay(text) {
-        Err(ReplayStop::Output { line, recorded, now }) => (line, recorded, now),
+        Err(ReplayStop::RecordingDifference { line, recorded, now }) => (line, recorded, now),
         other => panic!("no difference is found: {other:?}"),
     }
 }
@@ -209,7 +210,9 @@ fn a_machine_follows_the_recorded_revision() {
     let new = recording("gossip");
     let earlier = new.replacen(r#""revision":"2""#, r#""revision":"1""#, 1);
     for (text, revision) in [(new, "latest"), (earlier, "first"), (released("a-server"), "first")] {
-        let Err(ReplayStop::Output { now, .. }) = replay_with(text.as_bytes(), &mut Planted) else { panic!("{text}") };
+        let Err(ReplayStop::RecordingDifference { now, .. }) = replay_with(text.as_bytes(), &mut Planted) else {
+            panic!("{text}")
+        };
         assert!(now.contains(revision), "{now}");
     }
 }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Output;
 
-use splitbrain::cluster::{InMemory, Interruption, ReplayStop, TraceReplay, replay};
+use splitbrain::cluster::{InMemory, Interruption, ReplayStop, Replayed, TraceReplay, replay};
 use splitbrain::protocol::PROTOCOLS;
 use splitbrain::trace::Ending;
 use tempfile::TempDir;
@@ -20,7 +20,9 @@ const EVERYTHING: &str = "joinServer 0\njoinServer 1\njoinServer 2\njoinClient 9
     restart 1\ndisk 1 wipe\nrestart 1\nkill 2\nstabilize\nprintStore 1\n";
 
 fn replayed(trace: &str) -> Result<TraceReplay, ReplayStop> {
-    replay(trace.as_bytes(), &mut InMemory, &Interruption::default(), &mut |_, _, _, _| {})
+    let replayed = replay(trace.as_bytes(), &mut InMemory, &Interruption::default(), &mut |_, _, _, _| {})?;
+    let Replayed::Run(run) = replayed else { panic!("no run: {replayed:?}") };
+    Ok(run)
 }
 
 fn trace_in_memory(script: &str) -> String {
@@ -50,7 +52,7 @@ fn whatever_happened_to_its_disk_a_node_does_the_same_again() {
     for kind in ["killed", "crashed", "refused"] {
         assert!(trace.contains(&format!(r#""kind":"{kind}""#)), "no node was {kind}");
     }
-    let TraceReplay { steps, nodes, ending, .. } = replayed(&trace).unwrap();
+    let TraceReplay { steps, nodes, ending } = replayed(&trace).unwrap();
     assert_eq!((steps, nodes, ending), (steps_of(&trace), 4, Ending::End));
 }
 

@@ -6,7 +6,7 @@
 //!
 //! `simulation` is the cluster itself, and `queue.rs` orders the events. The master controls the disk (`disk`) and the
 //! clock (`clock.rs`) of each node, so that it can give them faults. `hosts` starts nodes, as processes or in memory.
-//! `replay.rs` replays a saved trace.
+//! `replay.rs` replays a saved trace or a recording.
 //!
 //! Deliberately missing: the commands of scripts, which are in [`experiment`](crate::experiment).
 
@@ -30,7 +30,7 @@ pub use hosts::{
 #[cfg(feature = "programs")]
 pub use hosts::{Confinement, Processes, Removal, TimeMode, WallLimit, fix_environment, keep_to_processor, last_lines};
 pub use protocol_error::{NodeFailure, ProtocolError, Quoted, log_in_words};
-pub use replay::{RecordingEnd, RecordingReplay, ReplayDifference, ReplayStop, TraceReplay, replay};
+pub use replay::{RecordingEnd, RecordingReplay, ReplayDifference, ReplayStop, Replayed, TraceReplay, replay};
 pub use run_error::{LimitReached, RunError};
 pub use simulation::{
     ClusterSettings, Conduct, DiskExit, DurableLog, LinkState, NodeExit, OperationId, SimulatedCluster, StartConfig,

@@ -4,6 +4,7 @@
 //! table. A replay has no network and no script, and the disk is changed as the trace says.
 //!
 //! The node of a recording has no disk either, and always runs in the master's memory, where a debugger finds it.
+//! A panic of that node is a result, not an error.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::BufRead;
@@ -24,6 +25,15 @@ use crate::wire::disk::{DiskOutput, FileName};
 use crate::wire::envelope::{LineToNode, StepHeader, kind_of};
 
 /// The result of a replay.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Replayed {
+    /// The file is the trace of a run.
+    Run(TraceReplay),
+    /// The file is the recording of a node by hand.
+    Recording(RecordingReplay),
+}
+
+/// The result of the replay of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TraceReplay {
     /// The number of steps.
@@ -32,8 +42,6 @@ pub struct TraceReplay {
     pub nodes: usize,
     /// How the recorded run ended.
     pub ending: Ending,
-    /// The result if the trace is a recording, of which the other fields say nothing.
-    pub recording: Option<RecordingReplay>,
 }
 
 /// The result of the replay of a recording.
@@ -87,7 +95,7 @@ pub enum ReplayStop {
     Difference(Box<ReplayDifference>),
     /// The machine of a recording put out something else than was recorded.
     #[error("line {line}: another output than was recorded\n  recorded: {recorded}\n  now:      {now}")]
-    Output {
+    RecordingDifference {
         /// The number of the line, from 1.
         line: usize,
         /// The recorded output.
@@ -124,8 +132,8 @@ pub struct ReplayDifference {
 /// what the step has changed.
 pub type NodeLook<'l> = dyn FnMut(u64, NodeName, &mut dyn Host, &StateChange) + 'l;
 
-/// Replays a saved trace with nodes from `spawner`, and calls `look` after each step of a node. `interruption` may end
-/// the replay early.
+/// Replays the trace of a run, or a recording. The nodes of a run come from `spawner`, and `look` is called after each
+/// of their steps. `interruption` may end the replay early.
 ///
 /// # Errors
 /// If a node puts out other lines, the file is no trace, a node cannot be started, or the replay has to end early.
@@ -134,22 +142,35 @@ pub fn replay(
     spawner: &mut dyn Spawner,
     interruption: &Interruption,
     look: &mut NodeLook<'_>,
-) -> Result<TraceReplay, ReplayStop> {
-    // An early end kills nodes, which then seem to put out other lines. The early end is the true reason.
-    let true_reason = |stop: ReplayStop| interruption.early_end().map_or(stop, ReplayStop::Early);
+) -> Result<Replayed, ReplayStop> {
     let mut trace = SavedTrace::of_run_or_node(input)?;
-    let mut by_hand = trace.recorded().map(NodeByHand::new);
-    let mut nodes: BTreeMap<NodeName, ReplayedNode> = BTreeMap::new();
-    let mut replayed = TraceReplay::default();
-    while !by_hand.as_ref().is_some_and(NodeByHand::is_over)
-        && let Some(SavedEvent { event, line, node: name, what }) = trace.next_event()?
+    let Some(mut node) = trace.recorded().map(NodeByHand::new) else {
+        return replay_run(trace, spawner, interruption, look).map(Replayed::Run);
+    };
+    while !node.is_over()
+        && let Some(SavedEvent { line, what, .. }) = trace.next_event()?
     {
         if let Some(reason) = interruption.early_end() {
             return Err(ReplayStop::Early(reason));
         }
-        if let Some(node) = &mut by_hand {
-            node.take(line, what, spawner)?;
-            continue;
+        node.take(line, what, spawner)?;
+    }
+    Ok(Replayed::Recording(node.result))
+}
+
+fn replay_run(
+    mut trace: SavedTrace<impl BufRead>,
+    spawner: &mut dyn Spawner,
+    interruption: &Interruption,
+    look: &mut NodeLook<'_>,
+) -> Result<TraceReplay, ReplayStop> {
+    // An early end kills nodes, which then seem to put out other lines. The early end is the true reason.
+    let true_reason = |stop: ReplayStop| interruption.early_end().map_or(stop, ReplayStop::Early);
+    let mut nodes: BTreeMap<NodeName, ReplayedNode> = BTreeMap::new();
+    let mut replayed = TraceReplay::default();
+    while let Some(SavedEvent { event, node: name, what, .. }) = trace.next_event()? {
+        if let Some(reason) = interruption.early_end() {
+            return Err(ReplayStop::Early(reason));
         }
         let unsound = |reason: &str| ReplayStop::Unsound { event, reason: reason.to_owned() };
         if let SavedNodeEvent::Started { protocol, run, revision } = what {
@@ -157,7 +178,7 @@ pub fn replay(
             // A program of the user's must get the very line that it got in the run.
             node.revision = if run.is_none() { revision } else { Revision::default() };
             let program = program_of(protocol, run, spawner).ok_or_else(|| unsound("there is no such protocol"))?;
-            // A program with a network of its own takes no steps, and would run outside of any network here.
+            // The node starts at its first step: a program with a network of its own takes none, and must not run here.
             node.program = Some(program);
             continue;
         }
@@ -193,7 +214,6 @@ pub fn replay(
     }
     replayed.nodes = nodes.len();
     replayed.ending = trace.ending().clone();
-    replayed.recording = by_hand.map(|node| node.result);
     Ok(replayed)
 }
 
@@ -241,7 +261,7 @@ impl ReplayStop {
     pub fn verdict(&self) -> Verdict {
         match self {
             Self::Difference(_) => Verdict::Failed,
-            Self::Output { .. } => Verdict::NodeFault,
+            Self::RecordingDifference { .. } => Verdict::NodeFault,
             Self::Unreadable(_) | Self::Unsound { .. } | Self::Networked(_) => Verdict::Mistake,
             Self::System(_) => Verdict::Environment,
             Self::Early(reason) => reason.verdict(),
@@ -446,7 +466,7 @@ impl NodeByHand {
         }
         let recorded = recorded.unwrap_or("nothing more").to_owned();
         let nothing = if recorded.starts_with(&refusal("")) { "it does not" } else { "nothing more" };
-        Err(ReplayStop::Output { line, recorded, now: now.unwrap_or_else(|| nothing.to_owned()) })
+        Err(ReplayStop::RecordingDifference { line, recorded, now: now.unwrap_or_else(|| nothing.to_owned()) })
     }
 }
 

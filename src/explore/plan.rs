@@ -78,7 +78,7 @@ pub enum ScheduleCheck {
     /// because Raft needs pre-votes for it, and a leader that steps down.
     Available,
     /// If servers report digests: these become equal once the faults are lifted. Without consensus, schedules also
-    /// have `stabilize`.
+    /// have `stabilize` while links are cut: servers must converge over any path that remains, as gossip does.
     Converged,
     /// Each client has a put and a get answered once the faults are lifted. On under consensus.
     Progress,

@@ -16,8 +16,8 @@
 //! these, and `master test` runs many scripts.
 
 mod cluster;
+mod drawing;
 mod outcome;
-mod recording;
 mod scope;
 mod script;
 

@@ -13,13 +13,13 @@
 //!
 //! # A `put`, from the typed line to its answer
 //!
-//! 1. `src/console/input.rs` reads the line. `src/by_hand/console` parses it with the table of commands that scripts
-//!    use, and gives the operation to the client.
+//! 1. In the package `splitbrain`, `console/input.rs` reads the line. `by_hand/console` parses it with the table of
+//!    commands that scripts use, and gives the operation to the client.
 //! 2. [`client`] gives the operation to the machine of the client's session, which returns a request to the leading
 //!    server. `peers.rs` encodes the request as a frame (`frame.rs`), and `connection.rs` writes it to the socket.
 //! 3. [`server`] gives the request to the machine of its protocol, and [`engine`] carries out the outputs: records are
 //!    synced, then messages leave. The machine answers when a majority of the servers has the operation.
-//! 4. The answer returns the same way, and `src/console/terminal.rs` prints it above the line that is being typed.
+//! 4. The answer returns the same way, and `console/terminal.rs` prints it above the line that is being typed.
 //!
 //! Before that, the cluster has to be [founded](founding), and both ends of each connection introduce themselves
 //! (`handshake.rs`).

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use splitbrain::base::{SystemError, Verdict};
-use splitbrain::cluster::{self, Orphans, RecordingEnd, RecordingReplay, ReplayStop, TimeMode, TraceReplay};
+use splitbrain::cluster::{self, Orphans, RecordingEnd, RecordingReplay, ReplayStop, Replayed, TimeMode, TraceReplay};
 use splitbrain::console::TRACE;
 use splitbrain::trace::Ending;
 
@@ -35,8 +35,8 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, Failure> {
         return Ok(Verdict::Interrupted);
     }
     match result {
-        Ok(TraceReplay { recording: Some(recording), .. }) => print_recording(&name, recording),
-        Ok(TraceReplay { steps, nodes, ending, recording: None }) => {
+        Ok(Replayed::Recording(recording)) => print_recording(&name, recording),
+        Ok(Replayed::Run(TraceReplay { steps, nodes, ending })) => {
             let counted = |count: u64, what: &str| format!("{count} {what}{}", if count == 1 { "" } else { "s" });
             let (steps, nodes) = (counted(steps, "step"), counted(nodes as u64, "node"));
             let (end, verdict) = match ending {

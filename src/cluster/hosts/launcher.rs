@@ -28,6 +28,9 @@ use crate::cluster::hosts::{Beginning, ServerProgram};
 use crate::container::{FOLDER_OF_NODES, SMALL_ALLOCATOR, node_command, receive_descriptors, send_descriptors};
 use crate::node::DATA_FOLDER;
 
+/// The longest text in which a guard says why it could not enter its folders.
+const MOST_REASON_BYTES: usize = 1024;
+
 /// Everything that it takes to start the process of one node, once or several times.
 pub(super) struct Launcher {
     pub name: NodeName,
@@ -157,7 +160,7 @@ impl Launcher {
         let (child, socket) = spawn_with_socket(command, kept_tmp).map_err(self.not_started())?;
         // This comes before the wait, so that an interruption or an early return ends the guard.
         let pipes = self.take_over(child, NodeProcess::Guard)?;
-        let mut reason = [0; 1024];
+        let mut reason = [0; MOST_REASON_BYTES];
         let (length, mut files) = receive_descriptors(&socket, &mut reason).map_err(self.not_started())?;
         if length == 0 {
             return Err(self.not_started()(io::Error::other("it has ended")));
@@ -297,6 +300,7 @@ impl Launcher {
 fn spawn_with_socket(mut command: Command, kept_tmp: Option<&OwnedFd>) -> io::Result<(Child, UnixStream)> {
     let ((socket, its_socket), (its_input, input)) = (UnixStream::pair()?, io::pipe()?);
     let files: Vec<_> = kept_tmp.iter().map(|folder| folder.as_fd()).chain([its_input.as_fd()]).collect();
+    // Descriptors travel only with at least one byte.
     send_descriptors(&socket, &files, b"-")?;
     let mut child = command.stdin(OwnedFd::from(its_socket)).spawn()?;
     child.stdin = Some(OwnedFd::from(input).into());

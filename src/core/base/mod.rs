@@ -1,6 +1,6 @@
 //! Basics for all other modules: names of nodes, time, random draws, limits, and the ways in which a run can fail.
 //!
-//! Nothing here does I/O or imports another module.
+//! Nothing here imports another module.
 
 #[doc(hidden)]
 pub mod clock_rate;

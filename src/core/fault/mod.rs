@@ -14,7 +14,7 @@
 //!    that shows it to `scripts/`. `ACCEPT=1 cargo test --test suite faults::` writes the table of `docs/faults.md`.
 //!
 //! Deliberately missing: `kill`, `crash` without a point, and `pause`. They have no parameters to describe, and are
-//! functions of the [cluster](crate::cluster::SimulatedCluster).
+//! functions of `SimulatedCluster` in the package `splitbrain`.
 
 mod delay;
 

@@ -84,9 +84,9 @@ pub(super) fn match_block<'a>(
             None => open.push(slot),
         }
     }
-    let (texts, room): (Vec<_>, _) =
+    let (texts, unmatched): (Vec<_>, _) =
         lines.iter().filter_map(|line| left.remove_entry(line)).filter(|(_, count)| *count > 0).unzip();
-    let mut search = Search::new(open, &texts, room, bindings);
+    let mut search = Search::new(open, &texts, unmatched, bindings);
     if search.match_all()? {
         return Ok(Unmatched { missing, extra: Vec::new() });
     }
@@ -112,21 +112,21 @@ struct Search<'a> {
     /// The different texts of the run, in the order of their first appearance.
     texts: &'a [&'a str],
     /// How many lines of the run with each text are unmatched.
-    room: Vec<usize>,
+    unmatched: Vec<usize>,
     /// The texts that fit each kind, if names may have any value.
     fits: Vec<Vec<usize>>,
     bindings: &'a mut Bindings,
     /// How many more times a text may be tried for a line with names.
     tries: usize,
     /// How many more steps matchings may take.
-    looks: usize,
+    steps_left: usize,
 }
 
 impl<'a> Search<'a> {
     fn new(
         mut open: Vec<&'a TemplateLine>,
         texts: &'a [&'a str],
-        room: Vec<usize>,
+        unmatched: Vec<usize>,
         bindings: &'a mut Bindings,
     ) -> Self {
         open.sort_by_key(|slot| (!slot.pattern.has_names(), slot.pattern.has_any()));
@@ -137,12 +137,12 @@ impl<'a> Search<'a> {
         let compared = texts.len().min(UNORDERED_COMPARISONS / patterns.len().max(1));
         let fits = |pattern: &Pattern| (0..compared).filter(|&text| pattern.has_shape_of(texts[text])).collect();
         let fits = patterns.into_iter().map(fits).collect();
-        Self { slots, named, texts, room, fits, bindings, tries: UNORDERED_TRIES, looks: UNORDERED_LOOKS }
+        Self { slots, named, texts, unmatched, fits, bindings, tries: UNORDERED_TRIES, steps_left: UNORDERED_LOOKS }
     }
 
     /// Returns whether each line can have a text, with no text left over. Only then are names bound.
     fn match_all(&mut self) -> Result<bool, TooManyWays> {
-        if self.slots.len() != self.room.iter().sum::<usize>() {
+        if self.slots.len() != self.unmatched.iter().sum::<usize>() {
             return Ok(false);
         }
         if self.fits.len() * self.texts.len() > UNORDERED_COMPARISONS {
@@ -164,13 +164,13 @@ impl<'a> Search<'a> {
                 continue;
             }
             let Some((text, names)) = choices.pop() else { return Ok(false) };
-            self.room[text] += 1;
+            self.unmatched[text] += 1;
             self.bindings.unbind(&names);
             from = text + 1;
         }
     }
 
-    /// Matches without going back, and adds the lines that get no text to `missing`. Returns the room that is left.
+    /// Matches without going back, and adds the lines that get no text to `missing`. Returns how many of each text are left.
     /// The run is known to differ, so reaching a limit only makes the difference longer.
     fn match_greedily(mut self, missing: &mut BTreeSet<usize>) -> Vec<usize> {
         self.tries = UNORDERED_TRIES;
@@ -179,15 +179,15 @@ impl<'a> Search<'a> {
                 missing.insert(self.slots[at].0.line);
             }
         }
-        let mut matching = Matching::new(&self.fits, &self.room, &mut self.looks);
+        let mut matching = Matching::new(&self.fits, &self.unmatched, &mut self.steps_left);
         let unmatched = self.slots[self.named..].iter().filter(|(_, kind)| matching.add(*kind) != Ok(true));
         missing.extend(unmatched.map(|(slot, _)| slot.line));
-        self.room.iter().zip(&matching.holders).map(|(room, holders)| room - holders.len()).collect()
+        self.unmatched.iter().zip(&matching.holders).map(|(unmatched, holders)| unmatched - holders.len()).collect()
     }
 
     /// Returns whether each line from the index `first` on can have a text, if names may have any value.
     fn shapes_match(&mut self, first: usize) -> Result<bool, TooManyWays> {
-        let mut matching = Matching::new(&self.fits, &self.room, &mut self.looks);
+        let mut matching = Matching::new(&self.fits, &self.unmatched, &mut self.steps_left);
         self.slots[first..].iter().try_fold(true, |all, (_, kind)| Ok(all && matching.add(*kind)?))
     }
 
@@ -196,10 +196,11 @@ impl<'a> Search<'a> {
     fn choose(&mut self, at: usize, from: usize) -> Result<Option<(usize, Vec<String>)>, TooManyWays> {
         let (slot, kind) = self.slots[at];
         let fits = &self.fits[kind];
-        for &text in fits[fits.partition_point(|&text| text < from)..].iter().filter(|&&text| self.room[text] > 0) {
+        for &text in fits[fits.partition_point(|&text| text < from)..].iter().filter(|&&text| self.unmatched[text] > 0)
+        {
             self.tries = self.tries.checked_sub(1).ok_or(TooManyWays)?;
             if let Some(names) = slot.pattern.bind(self.texts[text], slot.line, self.bindings) {
-                self.room[text] -= 1;
+                self.unmatched[text] -= 1;
                 return Ok(Some((text, names)));
             }
         }
@@ -210,8 +211,8 @@ impl<'a> Search<'a> {
 /// A bipartite matching of kinds with texts, which grows by augmenting paths.
 struct Matching<'a> {
     fits: &'a [Vec<usize>],
-    room: &'a [usize],
-    looks: &'a mut usize,
+    unmatched: &'a [usize],
+    steps_left: &'a mut usize,
     /// The kinds of the lines that have each text.
     holders: Vec<Vec<usize>>,
     /// How many of the first texts that fit each kind are known to be full. A full text stays full.
@@ -221,9 +222,9 @@ struct Matching<'a> {
 }
 
 impl<'a> Matching<'a> {
-    fn new(fits: &'a [Vec<usize>], room: &'a [usize], looks: &'a mut usize) -> Self {
-        let (holders, full) = (vec![Vec::new(); room.len()], vec![0; fits.len()]);
-        Self { fits, room, looks, holders, full, dead: BTreeSet::new() }
+    fn new(fits: &'a [Vec<usize>], unmatched: &'a [usize], steps_left: &'a mut usize) -> Self {
+        let (holders, full) = (vec![Vec::new(); unmatched.len()], vec![0; fits.len()]);
+        Self { fits, unmatched, steps_left, holders, full, dead: BTreeSet::new() }
     }
 
     /// Finds a text for one more line of a kind, breadth-first. Other lines may move on for it. Returns whether there
@@ -234,7 +235,7 @@ impl<'a> Matching<'a> {
         let (mut waiting, mut seen) = (VecDeque::from([start]), BTreeSet::new());
         while let Some(mut kind) = waiting.pop_front() {
             let fits = if self.dead.contains(&kind) { continue } else { &self.fits[kind] };
-            let is_full = |text: &&usize| self.holders[**text].len() == self.room[**text];
+            let is_full = |text: &&usize| self.holders[**text].len() == self.unmatched[**text];
             self.full[kind] += fits[self.full[kind]..].iter().take_while(is_full).count();
             if let Some(&free) = fits.get(self.full[kind]) {
                 self.holders[free].push(kind);
@@ -244,7 +245,7 @@ impl<'a> Matching<'a> {
                 }
                 return Ok(true);
             }
-            *self.looks = self.looks.checked_sub(fits.len()).ok_or(TooManyWays)?;
+            *self.steps_left = self.steps_left.checked_sub(fits.len()).ok_or(TooManyWays)?;
             for &text in fits.iter().filter(|&&text| seen.insert(text)) {
                 for (at, &holder) in self.holders[text].iter().enumerate() {
                     reached.entry(holder).or_insert_with(|| {
@@ -279,17 +280,17 @@ mod tests {
 
     #[test]
     fn a_line_moves_on_for_another_only_once() {
-        let mut looks = UNORDERED_LOOKS;
+        let mut steps_left = UNORDERED_LOOKS;
         let fits = [vec![0, 1, 2], vec![0]];
-        let mut matching = Matching::new(&fits, &[1, 1, 1], &mut looks);
+        let mut matching = Matching::new(&fits, &[1, 1, 1], &mut steps_left);
         assert_eq!([0, 1, 1].map(|kind| matching.add(kind)), [Ok(true), Ok(true), Ok(false)]);
     }
 
     #[test]
     fn looking_has_a_limit() {
-        let mut looks = 0;
+        let mut steps_left = 0;
         let fits = [vec![0]];
-        let mut matching = Matching::new(&fits, &[1], &mut looks);
+        let mut matching = Matching::new(&fits, &[1], &mut steps_left);
         assert_eq!([matching.add(0), matching.add(0)], [Ok(true), Err(TooManyWays)]);
     }
 

@@ -1,7 +1,7 @@
 //! A program that talks TCP or UDP. In virtual time its supervisor sends packets as messages (`stepped.rs`). By the wall clock
 //! it has a network device, whose packets the master reads and writes.
 //!
-//! The program does not know the node protocol. By the wall clock `node/namespaces.rs` starts it.
+//! The program does not know the node protocol. By the wall clock `container/namespaces.rs` starts it.
 //!
 //! - `addresses.rs` writes the file with the names and addresses of all nodes.
 //! - `device.rs` gets the network device of a node from the node's guard, and `device_host.rs` is its host.
