@@ -158,3 +158,19 @@ fn a_long_piece_that_is_lost_is_sent_again() {
         pieces_for_s3(protocol, comeback, 2);
     }
 }
+
+/// The slowest link would take 20 s for each of these pieces.
+#[test]
+fn a_lost_piece_is_soon_sent_again_after_a_pause_and_in_answer_to_a_pull() {
+    let put = format!("put c1 x {}", "v".repeat(200_000));
+    let after_pause = format!("pause s3\n{put}\nwait 10s\nresume s3\nwait 1s\ndrop next accept s1 -> s3\n{put}");
+    let pulled = format!("isolate s3\n{put}\ndrop next blocks s2 -> s3\nmend s2 s3");
+    for protocol in protocols() {
+        for (name, servers, steps) in [("a pause", 3, &after_pause), ("a pull", 3, &pulled), ("a pull", 11, &pulled)] {
+            let script =
+                format!("cluster servers={servers} clients=1\nnominate s1\n{steps}\nexpect chains equal within 3s");
+            let ended = consensus::run(&in_words_of(protocol, &script), protocol, Vec::new());
+            assert!(ended.objections().is_empty(), "{}: {name}, {servers} servers", protocol.name);
+        }
+    }
+}

@@ -193,7 +193,8 @@ impl PaxosMessage {
         } else {
             return None;
         };
-        Some(LogPiece { skip, count: blocks.len(), bytes: bytes_of(blocks) })
+        let is_for_adoption = matches!(self, Self::Blocks(piece) if piece.ballot.is_some());
+        Some(LogPiece { skip, count: blocks.len(), bytes: bytes_of(blocks), is_for_adoption })
     }
 }
 

@@ -206,15 +206,13 @@ impl PaxosServer {
     /// Returns what a message shows about the pieces that its sender was sent.
     fn receipt_in(&self, message: &PaxosMessage) -> Receipt {
         match message {
-            PaxosMessage::Accepted(Accepted { length, .. }) | PaxosMessage::Pull(PaxosPull { skip: length, .. }) => {
-                Receipt::Holds(*length)
-            }
+            PaxosMessage::Accepted(Accepted { length, .. }) => Receipt::Holds(*length),
+            PaxosMessage::Pull(PaxosPull { skip, .. }) => Receipt::Pull(*skip),
+            PaxosMessage::Heartbeat(_) | PaxosMessage::Prepare(_) => Receipt::Question,
             PaxosMessage::HeartbeatOk(answer) if answer.round == self.election.round() => {
                 Receipt::AnswerTo(self.round_begun_at)
             }
-            PaxosMessage::Heartbeat(_)
-            | PaxosMessage::HeartbeatOk(_)
-            | PaxosMessage::Prepare(_)
+            PaxosMessage::HeartbeatOk(_)
             | PaxosMessage::Promise(_)
             | PaxosMessage::Blocks(_)
             | PaxosMessage::Accept(_)

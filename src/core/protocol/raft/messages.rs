@@ -287,17 +287,17 @@ impl RaftMessage {
         } else {
             return None;
         };
-        Some(LogPiece { skip: previous.index, count: entries.len(), bytes: bytes_of(entries) })
+        Some(LogPiece { skip: previous.index, count: entries.len(), bytes: bytes_of(entries), is_for_adoption: false })
     }
 
     /// Returns what this message shows about the pieces that its sender was sent.
     pub(super) fn receipt(&self) -> Receipt {
         match self {
-            Self::AppendOk(AppendOk { index, .. }) | Self::Pull(RaftPull { index }) => Receipt::Holds(*index),
+            Self::AppendOk(AppendOk { index, .. }) => Receipt::Holds(*index),
+            Self::Pull(RaftPull { index }) => Receipt::Pull(*index),
+            Self::PreVote(_) | Self::Vote(_) => Receipt::Question,
             Self::PreVoteOk(_) | Self::VoteOk(_) | Self::AppendRefused(_) | Self::HeartbeatOk(_) => Receipt::Answer,
-            Self::PreVote(_)
-            | Self::Vote(_)
-            | Self::Append(_)
+            Self::Append(_)
             | Self::Commit(_)
             | Self::Heartbeat(_)
             | Self::Transfer(_)

@@ -5,7 +5,7 @@
 //! whatever role, term or ballot it sends them. That is safe, because a network may lose any message.
 //!
 //! A link keeps the order of messages. A piece is therefore no longer in transit when its recipient holds it, refuses
-//! it, or answers a question that was sent after it. Without any of these it counts as lost when the slowest link would
+//! it, or reacts to a message that was sent after it. Without any of these it counts as lost when the slowest link would
 //! have carried it. The protocol goes on repeating the piece, so the first repeat after that is sent.
 //!
 //! Deliberately missing: pieces that shrink to fit a link. Heartbeats still wait behind a piece, so a leader may change.
@@ -22,6 +22,8 @@ const ROUND_TRIPS_IN_A_TIMEOUT: u64 = 3;
 /// The bytes that the slowest link carries in one such round trip: 82 kbit/s with the default timeout. A piece that takes
 /// longer counts as lost, even if its recipient answers nothing.
 const SLOWEST_BYTES_IN_A_ROUND_TRIP: u64 = 1024;
+/// Messages that have queued up on a link arrive at least so many times in a round trip, which heartbeats do not.
+const QUEUED_IN_A_ROUND_TRIP: u64 = 4;
 
 /// The part of a log in a message.
 #[derive(Clone, Copy, Debug)]
@@ -32,6 +34,8 @@ pub struct LogPiece {
     pub count: usize,
     /// The encoded length of these entries.
     pub bytes: usize,
+    /// Whether the piece is for a candidate that adopts the log. A candidate ignores all other pieces.
+    pub is_for_adoption: bool,
 }
 
 /// What a message of a server shows about the pieces that it was sent.
@@ -41,6 +45,10 @@ pub enum Receipt {
     Nothing,
     /// The server holds so many entries.
     Holds(u64),
+    /// The server asks a question, and pulls what it lacks when it has the answer.
+    Question,
+    /// The server holds so many entries, and asks for the next ones.
+    Pull(u64),
     /// The server answers a question that was sent at this time.
     AnswerTo(Time),
     /// The server answers a question, and the message does not say which.
@@ -60,8 +68,10 @@ pub struct TransitTable {
 #[derive(Debug, Default)]
 struct Recipient {
     pieces: Option<PiecesInTransit>,
-    /// Until this time, answers may be to the questions that had queued up behind the last piece.
+    /// Until this time, a message may be a reaction to one that had queued up behind the last piece.
     backlog_until: Time,
+    /// The latest end of that backlog: messages that queued up behind a piece leave faster than they came.
+    backlog_limit: Time,
 }
 
 /// The long pieces on one link: the entries after the first `skip`, up to `end`.
@@ -73,6 +83,9 @@ struct PiecesInTransit {
     since: Time,
     /// When they would have arrived on the slowest link.
     until: Time,
+    is_for_adoption: bool,
+    /// Whether the recipient has asked a question after `since`. The answer is behind the pieces.
+    has_asked: bool,
 }
 
 impl TransitTable {
@@ -87,15 +100,26 @@ impl TransitTable {
         let Some(recipient) = self.recipients.get_mut(from) else { return };
         let Some(pieces) = &mut recipient.pieces else { return };
         let (now, took) = (self.now, self.now - pieces.since);
+        let is_in_backlog = now <= recipient.backlog_until;
+        let is_later = took > self.round_trip && !is_in_backlog;
+        let gap = Span(self.round_trip.0 / QUEUED_IN_A_ROUND_TRIP);
+        if is_in_backlog {
+            recipient.backlog_until = recipient.backlog_limit.min(now + gap);
+        }
         let is_over = match receipt {
-            Receipt::Holds(length) if length > pieces.skip => {
-                // The questions that queued up behind a piece leave faster than they came.
-                recipient.backlog_until = now + took;
-                (pieces.skip, pieces.since) = (length, now);
+            Receipt::Holds(length) | Receipt::Pull(length) if length > pieces.skip => {
+                (recipient.backlog_until, recipient.backlog_limit) = (now + gap, now + took);
+                (pieces.skip, pieces.since, pieces.has_asked) = (length, now, false);
                 length >= pieces.end
             }
+            Receipt::Question => {
+                pieces.has_asked = true;
+                false
+            }
+            // Without a question the pull may come from a timer.
+            Receipt::Pull(_) => pieces.has_asked && is_later,
             Receipt::AnswerTo(asked_at) => asked_at >= pieces.since,
-            Receipt::Answer => took > self.round_trip && now > recipient.backlog_until,
+            Receipt::Answer => is_later,
             Receipt::Nothing | Receipt::Holds(_) => false,
         };
         if is_over {
@@ -125,17 +149,18 @@ impl TransitTable {
     }
 
     /// Returns whether a piece is sent.
-    fn admit(&mut self, to: NodeName, LogPiece { skip, count, bytes }: LogPiece) -> bool {
+    fn admit(&mut self, to: NodeName, LogPiece { skip, count, bytes, is_for_adoption }: LogPiece) -> bool {
         let now = self.now;
         if let Some(Recipient { pieces, .. }) = self.recipients.get_mut(to) {
             // A clock that was set back must not prolong the wait.
             pieces.take_if(|pieces| !(pieces.since..pieces.until).contains(&now));
+            pieces.take_if(|pieces| is_for_adoption && !pieces.is_for_adoption);
             if pieces.is_some_and(|pieces| skip < pieces.end) {
                 return false;
             }
         }
         if bytes > LONG_PIECE_BYTES {
-            let first = PiecesInTransit { skip, end: skip, since: now, until: now };
+            let first = PiecesInTransit { skip, end: skip, since: now, until: now, is_for_adoption, has_asked: false };
             let pieces = self.recipients.get_or_default(to).pieces.get_or_insert(first);
             pieces.end = skip + count as u64;
             pieces.until = pieces.until + self.round_trip.times(bytes as u64 / SLOWEST_BYTES_IN_A_ROUND_TRIP);
@@ -160,7 +185,7 @@ mod tests {
         /// Such a piece is not sent.
         Dropped(u64),
     }
-    use Receipt::{Answer, AnswerTo, Holds};
+    use Receipt::{Answer, AnswerTo, Holds, Pull, Question};
     use Step::{Dropped, Hear, Refused, Sent};
 
     /// Carries out steps, each at its time in milliseconds, after the first ten entries were sent at the time 1000.
@@ -173,7 +198,8 @@ mod tests {
                 Hear(receipt) => transit.hear(OTHER, receipt),
                 Refused(skip) => transit.note_refusal(OTHER, skip),
                 Sent(skip) | Dropped(skip) => {
-                    let is_sent = transit.admit(OTHER, LogPiece { skip, count: 10, bytes: 100 * 1024 });
+                    let is_sent =
+                        transit.admit(OTHER, LogPiece { skip, count: 10, bytes: 100 * 1024, is_for_adoption: false });
                     assert_eq!(is_sent, matches!(step, Sent(_)), "at {at} of {steps:?}");
                 }
             }
@@ -202,7 +228,18 @@ mod tests {
     #[test]
     fn answers_that_queued_up_behind_a_piece_say_nothing_about_the_next() {
         let slow = [(3000, Hear(Holds(10))), (3000, Sent(10)), (3000, Dropped(10))];
-        let later = [(4000, Hear(Answer)), (4000, Dropped(10)), (5001, Hear(Answer)), (5001, Sent(10))];
-        check(&[slow.as_slice(), &later].concat());
+        let queued: Vec<_> = (1..=50).map(|number| (3000 + 10 * number, Hear(Answer))).collect();
+        check(&[slow.as_slice(), &queued, &[(3500, Dropped(10)), (3600, Hear(Answer)), (3600, Sent(10))]].concat());
+    }
+
+    #[test]
+    fn a_pull_shows_a_loss_only_after_a_question() {
+        check(&[
+            (1300, Hear(Pull(0))),
+            (1300, Dropped(0)),
+            (1600, Hear(Question)),
+            (1602, Hear(Pull(0))),
+            (1602, Sent(0)),
+        ]);
     }
 }
