@@ -14,7 +14,7 @@ use crate::protocol::multi_paxos::messages::{
     Accept, Accepted, AcceptedExtent, Confirm, Decide, PaxosHeartbeatOk, PaxosMessage, Prepare, bytes_of,
 };
 use crate::protocol::replicated::{
-    LONG_PIECE_BYTES, Members, Progress, ReadConfirmations, ReplicatedLog, reached_by_majority, respond,
+    Members, Progress, ReadConfirmations, ReplicatedLog, TRACKED_PIECE_BYTES, reached_by_majority, respond,
 };
 use crate::wire::control::Revision;
 
@@ -113,7 +113,7 @@ impl PaxosLeader {
         let (blocks, more) = log.piece(skip, self.flushed);
         let bytes = bytes_of(&blocks);
         progress.send(blocks.len(), bytes);
-        *is_decide_due = bytes > LONG_PIECE_BYTES && skip < log.decided() && self.revision != Revision::First;
+        *is_decide_due = bytes > TRACKED_PIECE_BYTES && skip < log.decided() && self.revision != Revision::First;
         let accept = Accept { ballot: self.ballot, skip, blocks, base, more: more && base.is_some() };
         outputs.send_early(to, Payload::peer(PaxosMessage::Accept(Rc::new(accept))));
     }

@@ -8,7 +8,7 @@ use crate::ledger::Block;
 use crate::protocol::multi_paxos::ballot::Ballot;
 use crate::protocol::multi_paxos::leader::PaxosLeader;
 use crate::protocol::multi_paxos::messages::{AcceptedExtent, Blocks, bytes_of};
-use crate::protocol::replicated::{LONG_PIECE_BYTES, Leadership};
+use crate::protocol::replicated::{Leadership, TRACKED_PIECE_BYTES};
 
 /// A server's role.
 #[derive(Debug, Default)]
@@ -72,7 +72,8 @@ impl Preparation {
     /// progress. Any majority of promises is as good as another.
     pub fn resume(&mut self, from: NodeName, piece: &Blocks) {
         let is_continued = |adoption: &Adoption| {
-            adoption.next() == piece.skip && (!adoption.blocks.is_empty() || bytes_of(&piece.blocks) > LONG_PIECE_BYTES)
+            adoption.next() == piece.skip
+                && (!adoption.blocks.is_empty() || bytes_of(&piece.blocks) > TRACKED_PIECE_BYTES)
         };
         if piece.ballot == Some(self.ballot)
             && self.adoption.as_ref().is_none_or(|adoption| adoption.blocks.is_empty())

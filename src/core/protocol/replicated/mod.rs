@@ -27,8 +27,7 @@ pub use log::{ReplicatedLog, respond};
 pub use request_table::Place;
 pub use store::{OperationResult, Store};
 
-pub(crate) use progress::LONG_PIECE_BYTES;
-pub(crate) use transit::{LogPiece, Receipt, TransitTable};
+pub(crate) use transit::{LogPiece, Receipt, TRACKED_PIECE_BYTES, TransitTable};
 
 /// An older name of [`ReportedStatus`], kept for programs that use this library.
 pub use inspection::ReportedStatus as Report;

@@ -20,7 +20,7 @@ pub struct Progress {
 }
 
 /// Pieces of more bytes are long: on a slow link, repeated copies of one would delay all other messages.
-pub const LONG_PIECE_BYTES: usize = 4 * 1024;
+const LONG_PIECE_BYTES: usize = 4 * 1024;
 /// How often a long piece is due again in consecutive rounds. After that the interval doubles each time, up to
 /// [`MOST_ROUNDS`].
 const QUICK_REPEATS: u32 = 6;

@@ -14,9 +14,11 @@ use std::any::Any;
 
 use crate::base::{NodeMap, NodeName, Span, Time};
 use crate::machine::{Message, Outputs, Payload, Setup};
-use crate::protocol::replicated::progress::LONG_PIECE_BYTES;
 use crate::wire::control::Revision;
 
+/// Pieces of more bytes are tracked. Shorter ones are repeated, less and less often: see `progress.rs`. A lower bound
+/// would change the transcripts of ordinary scripts, in which a server misses some dozen puts.
+pub const TRACKED_PIECE_BYTES: usize = 32 * 1024;
 /// The election timeout is so many times the longest round trip of a short message.
 const ROUND_TRIPS_IN_A_TIMEOUT: u64 = 3;
 /// The bytes that the slowest link carries in one such round trip: 82 kbit/s with the default timeout. A piece that takes
@@ -159,7 +161,7 @@ impl TransitTable {
                 return false;
             }
         }
-        if bytes > LONG_PIECE_BYTES {
+        if bytes > TRACKED_PIECE_BYTES {
             let first = PiecesInTransit { skip, end: skip, since: now, until: now, is_for_adoption, has_asked: false };
             let pieces = self.recipients.get_or_default(to).pieces.get_or_insert(first);
             pieces.end = skip + count as u64;
