@@ -113,6 +113,8 @@ impl KeptRecords {
     pub fn take(&self, record: &Path) -> Result<PathBuf, SystemError> {
         let take = || {
             self.make_own_folder()?;
+            // The ends of long files were written after room was made.
+            self.remove_old(size_of(record), None);
             // An empty folder reserves the name, and is replaced.
             let place = tempfile::Builder::new().prefix("").tempdir_in(&self.folder)?.keep();
             fs::rename(record, &place)?;
