@@ -11,6 +11,8 @@ use crate::histories::{SHAPES, Store, history};
 const MASTER: &str = env!("CARGO_BIN_EXE_master");
 /// A script whose record is large.
 const LONG_RUN: &str = "cluster servers=5 clients=1 protocol=raft\nput c1 x 1\nwait 2000s\n";
+/// The limit on the records of all failed runs together: room for two of them.
+const KEPT_MEGABYTES: u64 = 5;
 
 /// The end of a program.
 struct Ended {
@@ -47,6 +49,7 @@ impl Rows<'_> {
         let mut command = Command::new("prlimit");
         command.args([limit, "--core=0", program]).args(arguments.split(' '));
         command.current_dir(self.folder).env("TMPDIR", self.folder.join("tmp"));
+        command.env("SPLITBRAIN_KEEP_MB", KEPT_MEGABYTES.to_string());
         command
     }
 
@@ -92,16 +95,16 @@ impl Rows<'_> {
     }
 
     fn large_runs(&mut self) {
-        self.write("run.txt", LONG_RUN);
+        let puts: String = (0..20_000).map(|number| format!("put c1 x {number}\n")).collect();
+        self.write("run.txt", &format!("cluster servers=5 clients=1 protocol=raft\n{puts}"));
         let ended = self.master(4_000, "show run.txt --svg run.svg");
-        self.row("refuse the picture of a long run", &ended, 10, ended.code != Some(0));
+        self.row("refuse the picture of a long run", &ended, 10, ended.said.contains("--html"));
         self.write("run.txt", &format!("{LONG_RUN}expect get c1 x == 2\n"));
-        let mut kept = Vec::new();
-        for _ in 0..5 {
+        for number in 1..=5 {
             let ended = self.master(4_000, "run.txt");
-            kept.push(bytes_below(&self.folder.join("tmp")));
-            let name = format!("failed run {} in a row, {} MB kept", kept.len(), kept[kept.len() - 1] / 1_000_000);
-            self.row(&name, &ended, 60, ended.code == Some(1) && kept[kept.len() - 1] <= 3 * kept[0]);
+            let kept = bytes_below(&self.folder.join("tmp"));
+            let name = format!("failed run {number} in a row, {} of {KEPT_MEGABYTES} MB kept", kept / 1_000_000);
+            self.row(&name, &ended, 60, ended.code == Some(1) && (1..=KEPT_MEGABYTES * 1_000_000).contains(&kept));
         }
     }
 
