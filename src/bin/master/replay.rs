@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use splitbrain::base::{SystemError, Verdict};
+use splitbrain::base::{SystemError, Verdict, counted};
 use splitbrain::cluster::{self, Orphans, RecordingEnd, RecordingReplay, ReplayStop, Replayed, TimeMode, TraceReplay};
 use splitbrain::console::TRACE;
 use splitbrain::trace::Ending;
@@ -37,7 +37,6 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, Failure> {
     match result {
         Ok(Replayed::Recording(recording)) => print_recording(&name, recording),
         Ok(Replayed::Run(TraceReplay { steps, nodes, ending })) => {
-            let counted = |count: u64, what: &str| format!("{count} {what}{}", if count == 1 { "" } else { "s" });
             let (steps, nodes) = (counted(steps, "step"), counted(nodes as u64, "node"));
             let (end, verdict) = match ending {
                 Ending::End => (String::new(), Verdict::Passed),

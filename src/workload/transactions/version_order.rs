@@ -46,8 +46,9 @@ pub(super) struct Case {
 
 /// How many dependencies the search may visit. A right history of a hundred thousand transactions stays below that.
 const MOST_STEPS: u64 = 1_000_000_000;
-/// One sort of the writers of a key serves for one more decision with each so many of them.
-const WRITERS_FOR_A_DECISION: usize = if cfg!(test) { 2 } else { 32 }; // tests compare short histories with all orders
+/// After sorting the writers of a key, the search decides up to `1 + writers / WRITERS_FOR_A_DECISION` pairs. Unit tests
+/// use a small value, so that their short histories have several decisions after one sort.
+const WRITERS_FOR_A_DECISION: usize = if cfg!(test) { 2 } else { 32 };
 
 /// Looks for an order of the versions that the isolation level allows. The dependencies have no cycle that it forbids.
 pub(super) fn find_order(dependencies: &Dependencies, level: IsolationLevel, keys: &[OpenKey]) -> Search {

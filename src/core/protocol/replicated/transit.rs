@@ -16,7 +16,7 @@ use crate::base::{NodeMap, NodeName, Span, Time};
 use crate::machine::{Message, Outputs, Payload, Setup};
 use crate::wire::control::Revision;
 
-/// Pieces of more bytes are tracked. Shorter ones are repeated, less and less often: see `progress.rs`. A lower bound
+/// Pieces longer than this are tracked. Shorter ones are repeated with backoff: see `progress.rs`. A smaller value
 /// would change the transcripts of ordinary scripts, in which a server misses some dozen puts.
 pub const TRACKED_PIECE_BYTES: usize = 32 * 1024;
 /// The election timeout is so many times the longest round trip of a short message.
@@ -24,7 +24,7 @@ const ROUND_TRIPS_IN_A_TIMEOUT: u64 = 3;
 /// The bytes that the slowest link carries in one such round trip: 82 kbit/s with the default timeout. A piece that takes
 /// longer counts as lost, even if its recipient answers nothing.
 const SLOWEST_BYTES_IN_A_ROUND_TRIP: u64 = 1024;
-/// Messages that have queued up on a link arrive at least so many times in a round trip, which heartbeats do not.
+/// Messages at most `round_trip / QUEUED_IN_A_ROUND_TRIP` apart count as a backlog. Heartbeats are further apart.
 const QUEUED_IN_A_ROUND_TRIP: u64 = 4;
 
 /// The part of a log in a message.
