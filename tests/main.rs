@@ -37,6 +37,7 @@
 //! | `wrong_programs` | what is said of common mistakes in programs for Maelstrom |
 //! | `python_raft` | a Raft for Maelstrom is right, and each of its mistakes has a script that fails |
 //! | `orphans`, `wall_limit` | no process outlives a run, however it ends; limits of wall time |
+//! | `trust` | no lost write, no harm to the host, no check that passes without checking |
 //! | `own_machine`, `library_08d5ad4` | protocols of library users; earlier programs still compile |
 //! | `library_search` | searches and drawings through the library |
 //! | `own_log`, `console_by_hand`, `by_hand` | servers and clients by hand: disks, consoles, clusters over TCP |
@@ -116,6 +117,8 @@ mod wall_limit;
 mod workloads;
 #[cfg(target_arch = "x86_64")]
 mod wrong_programs;
+
+mod trust;
 
 mod library_08d5ad4;
 mod library_search;

@@ -1,0 +1,1 @@
+//! Golden files that earlier releases wrote still pass.

@@ -1,0 +1,1 @@
+//! Ordinary input files are read correctly, or refused with the reason.

@@ -1,0 +1,9 @@
+//! Tests of what users must be able to rely on: no lost write, no harm to the host, and no check that passes without
+//! checking.
+
+mod earlier_golden_files;
+mod host;
+mod input_files;
+mod printed_commands;
+mod standalone;
+mod vacuous_checks;

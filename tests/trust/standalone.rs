@@ -1,0 +1,1 @@
+//! A standalone server keeps acknowledged writes, whichever options change at a restart.

@@ -1,0 +1,1 @@
+//! No check passes, or blames a program, without evidence.
