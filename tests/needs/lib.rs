@@ -1,0 +1,76 @@
+//! Provides `#[needs(…)]`, which keeps a test that cannot run from being counted as passed.
+//!
+//! The standard test harness cannot skip a test at run time, so requirements are checked when the tests are compiled.
+//! `build.rs` has them compiled again when `PATH` or a `bin` directory on it changes. A change of the kernel's settings
+//! or of the user is not noticed: run `cargo clean -p test-needs` then.
+
+use std::env;
+use std::os::unix::fs::PermissionsExt as _;
+
+use proc_macro::{Delimiter, Group, TokenStream, TokenTree};
+
+/// Requirements that are not programs, with their descriptions. `build.rs` probes them.
+const FEATURES: [(&str, &str); 4] = [
+    ("ptrace", "ptrace on x86-64"),
+    ("namespaces", "permission to create namespaces"),
+    ("tun", "access to /dev/net/tun"),
+    ("root", "root"),
+];
+
+/// Declares what a test needs: `#[needs(python3, "redis-server", namespaces)]`, written above `#[test]`.
+///
+/// A requirement is `ptrace`, `namespaces`, `tun`, `root`, or a program: a name on `PATH`, an absolute path, or several
+/// of these separated by `|`, of which one is enough. If a requirement is not met, the test is reported as ignored,
+/// with the reason. Under `--include-ignored`, as in CI, it then fails.
+#[proc_macro_attribute]
+pub fn needs(requirements: TokenStream, test: TokenStream) -> TokenStream {
+    let mut tokens: Vec<_> = test.into_iter().collect();
+    if find_attribute(&tokens, "test").is_none() {
+        return parse(r#"compile_error!("write `#[needs]` above `#[test]`");"#);
+    }
+    let names = requirements.into_iter().filter(|token| !matches!(token, TokenTree::Punct(_)));
+    let missing: Vec<_> = names.filter_map(|name| describe_if_missing(name.to_string().trim_matches('"'))).collect();
+    if missing.is_empty() {
+        return tokens.into_iter().collect();
+    }
+    let reason = format!("needs {}", missing.join(", "));
+    if let Some(index) = find_attribute(&tokens, "ignore") {
+        tokens.drain(index..index + 2);
+    }
+    // The body stays, so that it is compiled and linted on every machine.
+    let mut body = parse(&format!("fn fail() {{ panic!(\"this test {{}}\", {reason:?}) }} fail();"));
+    body.extend(tokens.pop());
+    tokens.push(Group::new(Delimiter::Brace, body).into());
+    parse(&format!("#[ignore = {reason:?}] #[allow(unused_braces)]")).into_iter().chain(tokens).collect()
+}
+
+/// Returns the description of a requirement, unless this machine meets it.
+fn describe_if_missing(name: &str) -> Option<String> {
+    match FEATURES.into_iter().find(|(feature, _)| *feature == name) {
+        Some((_, description)) => {
+            (!env!("OFFERED_FEATURES").split(',').any(|offered| offered == name)).then(|| description.to_owned())
+        }
+        None => (!name.split('|').any(is_installed)).then(|| name.replace('|', " or ")),
+    }
+}
+
+fn is_installed(program: &str) -> bool {
+    // `join` leaves an absolute path as it is.
+    env::split_paths(&env::var_os("PATH").unwrap_or_default())
+        .filter_map(|directory| directory.join(program).metadata().ok())
+        .any(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
+}
+
+/// Returns the index of the `#` that begins the attribute with this name.
+fn find_attribute(tokens: &[TokenTree], name: &str) -> Option<usize> {
+    tokens.windows(2).position(|pair| match pair {
+        [TokenTree::Punct(hash), TokenTree::Group(attribute)] if hash.as_char() == '#' => {
+            attribute.stream().into_iter().next().is_some_and(|first| first.to_string() == name)
+        }
+        _ => false,
+    })
+}
+
+fn parse(code: &str) -> TokenStream {
+    code.parse().expect("the generated code is valid")
+}
