@@ -1,7 +1,5 @@
 //! Tests programs that communicate over TCP or UDP, each in a network of its own. The programs and scripts are those of
 //! `docs/any-program.md`.
-//!
-//! If the kernel refuses such networks, or a program is not installed, a test prints that and passes.
 
 use std::fs;
 use std::io::Write as _;
@@ -13,30 +11,15 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use tempfile::TempDir;
+use test_needs::needs;
 
 use crate::binary::{Run, golden, kill};
-use crate::maelstrom::is_there;
 
 /// Returns the code blocks in this language from `docs/any-program.md`.
 fn blocks(language: &str) -> Vec<String> {
     let page = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/any-program.md")).expect("the page");
     let begin = format!("```{language}\n");
     page.split(&begin).skip(1).map(|block| block.split("```").next().expect("a block").to_owned()).collect()
-}
-
-/// Returns whether nodes can have networks on this machine, and whether these programs are installed.
-pub fn may_run(programs: &[&str]) -> bool {
-    if let Some(missing) = programs.iter().find(|program| !is_there(program)) {
-        eprintln!("skipped: {missing} is not installed");
-        return false;
-    }
-    let said = Run::start(&[], "run \"sleep 60\" network=ip\ncluster servers=1\n").end();
-    if said.status.code() == Some(4) {
-        eprintln!("skipped: {}", String::from_utf8_lossy(&said.stderr));
-        return false;
-    }
-    assert_eq!(said.status.code(), Some(0), "{}", golden(&said));
-    true
 }
 
 /// Returns a folder with the server of the documentation.
@@ -46,12 +29,10 @@ fn folder() -> TempDir {
     folder
 }
 
+#[needs(python3, namespaces)]
 #[test]
+#[ignore = "slow"]
 fn the_page_shows_what_a_server_with_sockets_does() {
-    slow!();
-    if !may_run(&["python3"]) {
-        return;
-    }
     let folder = folder();
     fs::write(folder.path().join("kv.txt"), &blocks("text")[0]).expect("it can be written");
     let output = Run::start_in(folder.path(), &["--connections", "kv.txt"], "").end();
@@ -102,12 +83,10 @@ fn meets_every_fault(folder: &Path, service: &Service<'_>) {
     assert!(said.starts_with(&format!("exit code: 0\nstdout:\n{answer}\nstderr:\n")), "{said}");
 }
 
+#[needs(python3, namespaces)]
 #[test]
+#[ignore = "slow"]
 fn every_fault_reaches_a_server_with_sockets() {
-    slow!();
-    if !may_run(&["python3"]) {
-        return;
-    }
     let folder = folder();
     let run = "python3 kv.py {name} {name}";
     let question = "python3 kv.py ask SERVER copy x here";
@@ -117,34 +96,30 @@ fn every_fault_reaches_a_server_with_sockets() {
     assert_eq!(golden(&Run::start_in(folder.path(), &[], script).end()), "exit code: 0\nstdout:\nstderr:\n");
 }
 
+#[needs("redis-server", "redis-cli", namespaces)]
 #[test]
 fn every_fault_reaches_redis() {
-    if may_run(&["redis-server", "redis-cli"]) {
-        let run = "redis-server --protected-mode no --save '' --dir {data}";
-        let question = "redis-cli -h SERVER ping";
-        let folder = tempfile::tempdir().expect("a folder");
-        meets_every_fault(folder.path(), &Service { run, servers: 2, port: 6379, question, answer: "PONG" });
-    }
+    let run = "redis-server --protected-mode no --save '' --dir {data}";
+    let question = "redis-cli -h SERVER ping";
+    let folder = tempfile::tempdir().expect("a folder");
+    meets_every_fault(folder.path(), &Service { run, servers: 2, port: 6379, question, answer: "PONG" });
 }
 
 /// etcd answers only if a majority of its members agrees, so s1 cannot answer alone.
+#[needs(etcd, etcdctl, namespaces)]
 #[test]
 fn every_fault_reaches_etcd() {
-    if may_run(&["etcd", "etcdctl"]) {
-        let script = &blocks("text")[2];
-        let run = script.lines().next().and_then(|line| line.split('"').nth(1)).expect("a command in quotes");
-        let question = "sh -c 'etcdctl --endpoints=SERVER:2379 get nothing && echo agreed'";
-        let folder = tempfile::tempdir().expect("a folder");
-        meets_every_fault(folder.path(), &Service { run, servers: 3, port: 2379, question, answer: "agreed" });
-    }
+    let script = &blocks("text")[2];
+    let run = script.lines().next().and_then(|line| line.split('"').nth(1)).expect("a command in quotes");
+    let question = "sh -c 'etcdctl --endpoints=SERVER:2379 get nothing && echo agreed'";
+    let folder = tempfile::tempdir().expect("a folder");
+    meets_every_fault(folder.path(), &Service { run, servers: 3, port: 2379, question, answer: "agreed" });
 }
 
 /// A new golden file of such a script has only printed lines, because the times in a transcript differ in each run.
+#[needs(python3, namespaces)]
 #[test]
 fn a_golden_holds_what_such_a_script_prints() {
-    if !may_run(&["python3"]) {
-        return;
-    }
     let folder = folder();
     fs::create_dir(folder.path().join("scripts")).expect("a folder of our own");
     let script = "run \"python3 kv.py s1 s1\" network=ip port=80\ncluster servers=1 clients=1\nexec c1 \"python3 kv.py ask s1 copy x here\"\n";
@@ -177,11 +152,9 @@ fn packets_in(file: &Path) -> (usize, usize) {
     (packets, lost)
 }
 
+#[needs(python3, namespaces)]
 #[test]
 fn packets_are_written_for_wireshark() {
-    if !may_run(&["python3"]) {
-        return;
-    }
     let folder = folder();
     let ask = "\"python3 kv.py ask s1 get x\"";
     let script = format!(
@@ -202,12 +175,10 @@ fn packets_are_written_for_wireshark() {
 }
 
 /// The counts do not depend on how the kernel divides data into packets, or on retransmissions.
+#[needs(python3, namespaces)]
 #[test]
+#[ignore = "slow"]
 fn connections_are_counted_with_what_became_of_them() {
-    slow!();
-    if !may_run(&["python3"]) {
-        return;
-    }
     let folder = folder();
     let serve = "import socket, sys
 server = socket.create_server(('', 80))
@@ -244,11 +215,9 @@ kill s1
 
 /// In virtual time the transcript says what became of connections, and a diagram shows the data that they carried. The file
 /// for Wireshark and the counts are those of a run by the wall clock.
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn connections_are_in_the_transcript_and_in_the_diagram_of_virtual_time() {
-    if !may_run(&["python3"]) {
-        return;
-    }
     let folder = folder();
     let script = r#"run "python3 kv.py {name} {servers:NAME}" network=ip port=80
 cluster servers=2 clients=1
@@ -261,10 +230,6 @@ exec c1 "sh -c 'for i in 1 2 3; do python3 kv.py ask s2 get color; done'"
 "#;
     let options = ["-v", "--time", "virtual", "--connections", "--pcap", "run.pcapng", "--out", "record"];
     let output = Run::start_in(folder.path(), &options, script).end();
-    if String::from_utf8_lossy(&output.stderr).contains("the kernel does not let `master` control the program") {
-        eprintln!("skipped: processes may not trace others here");
-        return;
-    }
     insta::assert_snapshot!("connections_in_virtual_time", golden(&output));
     let (packets, lost) = packets_in(&folder.path().join("run.pcapng"));
     assert!(lost > 0 && packets > lost + 4, "{lost} of {packets}");
@@ -273,11 +238,9 @@ exec c1 "sh -c 'for i in 1 2 3; do python3 kv.py ask s2 get color; done'"
 }
 
 /// A replay would start the program outside of its network, where it could disturb this machine.
+#[needs(namespaces)]
 #[test]
 fn a_record_is_not_replayed() {
-    if !may_run(&[]) {
-        return;
-    }
     let folder = tempfile::tempdir().expect("a folder");
     let script = r#"run "sh -c 'echo began >> begins; exec sleep 60'" network=ip
 cluster servers=1 clients=1
@@ -290,47 +253,40 @@ kill s1
     assert_eq!(fs::read_to_string(folder.path().join("begins")).expect("the program wrote it"), "began\n");
 }
 
+#[needs("redis-server", "redis-cli", namespaces)]
 #[test]
 fn redis_loses_an_acknowledged_write() {
-    if may_run(&["redis-server", "redis-cli"]) {
-        let output = Run::start(&[], blocks("text")[1].as_str()).end();
-        assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
-    }
+    let output = Run::start(&[], blocks("text")[1].as_str()).end();
+    assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
 }
 
+#[needs(etcd, etcdctl, namespaces)]
 #[test]
 fn a_member_of_etcd_that_was_cut_off_has_everything_afterwards() {
-    if may_run(&["etcd", "etcdctl"]) {
-        let output = Run::start(&[], blocks("text")[2].as_str()).end();
-        assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
-    }
+    let output = Run::start(&[], blocks("text")[2].as_str()).end();
+    assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
 }
 
+#[needs(etcd, namespaces)]
 #[test]
 fn the_answers_of_etcd_are_linearizable_in_a_partition() {
-    if may_run(&["etcd"]) {
-        let output = Run::start(&[], blocks("text")[3].as_str()).end();
-        assert!(golden(&output).starts_with("exit code: 0\nstdout:\nlin-kv: valid\n"), "{}", golden(&output));
-    }
+    let output = Run::start(&[], blocks("text")[3].as_str()).end();
+    assert!(golden(&output).starts_with("exit code: 0\nstdout:\nlin-kv: valid\n"), "{}", golden(&output));
 }
 
 /// The commands `read` and `write` of the script find old values at a server that was cut off.
+#[needs(python3, namespaces)]
 #[test]
 fn the_answers_of_a_store_that_copies_once_are_not() {
-    if !may_run(&["python3"]) {
-        return;
-    }
     let output = Run::start_in(folder().path(), &[], blocks("text")[4].as_str()).end();
     let said = golden(&output);
     assert!(said.starts_with("exit code: 1\nstdout:\nlin-kv: not valid\n"), "{said}");
     assert!(said.contains("key 0 is not linearizable"), "{said}");
 }
 
+#[needs("redis-server", "redis-cli", namespaces)]
 #[test]
 fn a_command_finds_out_who_leads() {
-    if !may_run(&["redis-server", "redis-cli"]) {
-        return;
-    }
     let script = "run \"redis-server --protected-mode no --save '' --dir {data}\" network=ip port=6379
 role \"sh -c 'redis-cli -h {name} role | grep -q master'\"
 cluster servers=2 clients=1
@@ -347,11 +303,9 @@ expect leader == s2 within 5s
     insta::assert_snapshot!(golden(&Run::start(&[], without).end()));
 }
 
+#[needs(namespaces)]
 #[test]
 fn what_a_command_prints_is_compared_in_three_ways() {
-    if !may_run(&[]) {
-        return;
-    }
     let print = r#"exec s1 "printf 'role:master\\r\\nreplicas:12\\r\\n'""#;
     let script = format!(
         r#"run "sleep 60" network=ip
@@ -377,11 +331,9 @@ expect exec c1 "date" match Mon
     insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
 }
 
+#[needs(namespaces)]
 #[test]
 fn a_server_begins_as_the_script_says() {
-    if !may_run(&[]) {
-        return;
-    }
     let script = r#"run "sh -c 'echo in $(basename $PWD); echo $GREETING $X; sleep 0.2; echo Ready to go; exec sleep 60'" network=ip ready="Ready to go" folder={data} env="GREETING='hello from {name},' X=1"
 cluster servers=2
 log s2
@@ -389,11 +341,9 @@ log s2
     insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
 }
 
+#[needs(namespaces, ptrace)]
 #[test]
 fn a_script_says_how_long_servers_may_take_to_begin() {
-    if !may_run(&[]) {
-        return;
-    }
     let script = r#"run "sh -c 'sleep 0.{id}; test -e {data}/slow && sleep 25; touch {data}/slow; echo up; exec sleep 60'" network=ip ready=up
 cluster servers=2 within 150ms
 kill s1
@@ -412,11 +362,9 @@ joinServer 3 within 200ms
 }
 
 /// Messages of earlier incarnations do not make a server ready. After the finding, later commands do not wait for it.
+#[needs(namespaces)]
 #[test]
 fn servers_that_are_not_ready_again_are_findings() {
-    if !may_run(&[]) {
-        return;
-    }
     let script = r#"run "sh -c 'echo begins; [ -e again ] || { touch again; echo Ready; }; exec sleep 60'" network=ip ready=Ready folder={data}
 cluster servers=2
 kill s1,s2
@@ -426,11 +374,9 @@ joinServer 3
     insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
 }
 
+#[needs(namespaces)]
 #[test]
 fn restart_starts_what_the_server_ran_and_join_server_the_latest_run() {
-    if !may_run(&[]) {
-        return;
-    }
     let script = r#"run "sh -c 'echo one; exec sleep 60'" network=ip ready=one
 cluster servers=1
 run "sh -c 'echo two; exec sleep 60'" network=ip ready=two
@@ -447,11 +393,9 @@ log s1
 
 /// Through shared sockets or memory, programs could communicate despite a partition, or replace files of programs on
 /// this machine.
+#[needs(python3, ipcmk, namespaces, tun, ptrace)]
 #[test]
 fn sockets_and_shared_memory_of_a_node_are_its_own() {
-    if !may_run(&["python3", "ipcmk"]) {
-        return;
-    }
     let places = ["/dev/shm", "/run", "/tmp"].map(|folder| format!("{folder}/splitbrain-test-{}", std::process::id()));
     let of_machine = tempfile::tempdir_in("/tmp").expect("a folder");
     fs::write(of_machine.path().join("file"), "of the machine").expect("our folder");
@@ -483,11 +427,9 @@ exec s1 {look}
 }
 
 /// The master checks the servers one after the other, and must not report the second one.
+#[needs(python3, namespaces)]
 #[test]
 fn only_the_server_that_does_not_listen_is_reported() {
-    if !may_run(&["python3"]) {
-        return;
-    }
     let script = r#"run "sh -c '[ {name} = s1 ] || exec python3 -m http.server 80; exec sleep 60'" port=80
 cluster servers=2
 "#;
@@ -496,11 +438,9 @@ cluster servers=2
 
 /// Faults do not affect connections to the outside. A connection that fails must be an error for the program, and not
 /// an empty answer.
+#[needs(python3, namespaces)]
 #[test]
 fn nodes_reach_what_the_script_names_outside_and_nothing_else() {
-    if !may_run(&["python3"]) {
-        return;
-    }
     let service = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let port = service.local_addr().expect("it has one").port();
     let closed =
@@ -564,14 +504,13 @@ role "curl http://{adress}/leader"
     insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
 }
 
+#[needs(namespaces, tun)]
 #[test]
 fn options_that_such_programs_cannot_follow_are_refused() {
     let script = "run \"sleep 60\" network=ip\ncluster servers=1\n";
     insta::assert_snapshot!(golden(&Run::start(&["--protocol", "raft"], script).end()));
-    if may_run(&[]) {
-        let output = Run::start(&["--time", "wall"], script).end();
-        assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
-    }
+    let output = Run::start(&["--time", "wall"], script).end();
+    assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
 }
 
 #[test]
@@ -590,11 +529,9 @@ fn nobody_but_its_own_clients_can_ask_a_program_with_sockets() {
 }
 
 /// What a program finds out about sockets, compared with what the same program finds on this machine.
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn sockets_behave_as_on_linux() {
-    if !may_run(&["python3"]) {
-        return;
-    }
     for program in ["tests/sockets/linux.py", "tests/sockets/datagrams.py"] {
         let plain = Command::new("python3").arg(program).output().expect("it runs");
         let script =
@@ -605,11 +542,9 @@ fn sockets_behave_as_on_linux() {
 }
 
 /// A connection is opened at once, however much the program does meanwhile.
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn a_busy_program_opens_connections_without_delay() {
-    if !may_run(&["python3"]) {
-        return;
-    }
     let script = "run \"sleep 60\" network=ip\ncluster servers=1 clients=1\n\
                   exec c1 \"python3 tests/sockets/while_busy.py s1\"\n";
     let said = Run::start(&["--time", "virtual"], script).end();
@@ -617,12 +552,10 @@ fn a_busy_program_opens_connections_without_delay() {
 }
 
 /// Each fault shows in the answers that a client gets, and in how often it has to ask. They are the same in each run.
+#[needs(python3, namespaces, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn every_fault_reaches_datagrams() {
-    slow!();
-    if !may_run(&["python3"]) {
-        return;
-    }
     let script = "run \"python3 tests/sockets/question.py serve\" network=ip ready=Ready
 cluster servers=2 clients=1
 exec c1 \"python3 tests/sockets/question.py s1\" within 9s
@@ -650,13 +583,11 @@ exec c1 \"python3 tests/sockets/question.py s1\" within 9s
 }
 
 /// An ordinary container refuses namespaces. The master loses the right to make them here.
+#[needs(setpriv, root, namespaces, ptrace)]
 #[test]
 fn in_virtual_time_a_run_goes_on_without_private_folders() {
     const WITHOUT_RIGHT: [&str; 3] = ["--bounding-set", "-sys_admin", "--"];
     let master = env!("CARGO_BIN_EXE_master");
-    if !Command::new("setpriv").args(WITHOUT_RIGHT).arg("true").output().is_ok_and(|output| output.status.success()) {
-        return eprintln!("skipped: it takes root, and setpriv");
-    }
     let script = "run \"sleep 60\" network=ip\ncluster servers=2\nexec s2 \"echo here\"\nkill s1\nrestart s1\n";
     let mut command = Command::new("setpriv");
     command.args(WITHOUT_RIGHT).args([master, "--time", "virtual"]).env_remove("CI");
@@ -664,23 +595,18 @@ fn in_virtual_time_a_run_goes_on_without_private_folders() {
 }
 
 /// Servers that work under a user of their own still find the others by their names.
+#[needs(setpriv, root, namespaces, ptrace)]
 #[test]
 fn a_program_may_change_its_user_in_virtual_time() {
     let change = "setpriv --reuid 65534 --regid 65534 --clear-groups";
-    let can_change = Command::new("sh").args(["-c", &format!("{change} true")]).status();
-    if !can_change.is_ok_and(|status| status.success()) {
-        return eprintln!("skipped: it takes root, and setpriv");
-    }
     let script = format!("run \"sleep 60\" network=ip\ncluster servers=2\nexec s1 \"{change} getent ahostsv4 s2\"\n");
     insta::assert_snapshot!(golden(&Run::start(&["--time", "virtual"], script).end()));
 }
 
 /// A program may start processes in a session of their own. These must end too.
+#[needs(setsid, namespaces, tun, ptrace)]
 #[test]
 fn nothing_outlives_a_master_that_is_killed() {
-    if !may_run(&["setsid"]) {
-        return;
-    }
     let mark = format!("86400.{}", std::process::id());
     // In virtual time a command that only sleeps would be over at once, so this one computes.
     let compute = format!("sh -c 'setsid sleep {mark} & while :; do read x < /dev/null; done'");

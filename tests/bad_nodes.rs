@@ -517,8 +517,8 @@ fn kills_a_client_at_the_end() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn does_not_leave() {
-    slow!();
     insta::assert_snapshot!(
         Case { node: "stubborn", script: "joinServer 0\njoinServer 1\n", ..Case::default() }.fails()
     );

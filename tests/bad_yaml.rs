@@ -121,8 +121,8 @@ cases! {
 /// Hostile documents are refused or parsed, and the message about them stays short. `cargo bench --bench growth` checks
 /// that the time grows only with their length.
 #[test]
+#[ignore = "slow"]
 fn hostile_documents_are_refused_or_read() {
-    slow!();
     let bomb: String =
         (0..40).map(|level| format!("a{level}: &a{level} [{}]\n", format!("*a{}, ", level - 1).repeat(9))).collect();
     let documents = [

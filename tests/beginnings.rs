@@ -2,16 +2,15 @@
 
 use std::process::Command;
 
-use crate::any_program::may_run;
+use test_needs::needs;
+
 use crate::binary::{Run, golden};
 
 /// Only s1 is at fault: s2 first listens for itself and then for all, and s3 needs longer than anyone waits for s1.
+#[needs(python3, namespaces, tun, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_server_that_listens_for_itself_only_is_reported_at_once() {
-    slow!();
-    if !may_run(&["python3"]) {
-        return;
-    }
     let script = r#"run "sh -c '[ {name} = s1 ] && exec python3 -m http.server 80 --bind 127.0.0.1; [ {name} = s2 ] && timeout 2 python3 -m http.server 80 --bind 127.0.0.1; [ {name} = s3 ] && sleep 5; exec python3 -m http.server 80'" port=80
 cluster servers=3
 "#;
@@ -26,19 +25,16 @@ cluster servers=3
     assert!(end.is_some_and(|seconds| seconds < 6.0), "{transcript}");
 }
 
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn a_server_that_listens_elsewhere_is_told_where() {
-    if may_run(&["python3"]) {
-        let script = "run \"python3 -m http.server 8080 --bind 0.0.0.0\" port=80\ncluster servers=1\n";
-        insta::assert_snapshot!(golden(&Run::start(&["--time", "virtual"], script).end()));
-    }
+    let script = "run \"python3 -m http.server 8080 --bind 0.0.0.0\" port=80\ncluster servers=1\n";
+    insta::assert_snapshot!(golden(&Run::start(&["--time", "virtual"], script).end()));
 }
 
+#[needs(namespaces, tun, ptrace)]
 #[test]
 fn a_server_that_goes_into_the_background_is_told_to_stay() {
-    if !may_run(&[]) {
-        return;
-    }
     let script = "run \"sh -c 'sleep 60 &'\" port=80\ncluster servers=1\n";
     for time in ["virtual", "wall"] {
         let said = golden(&Run::start(&["--time", time], script).end());
@@ -50,12 +46,10 @@ fn a_server_that_goes_into_the_background_is_told_to_stay() {
 }
 
 /// An ordinary container refuses namespaces. The master loses the right to make them here.
+#[needs(setpriv, root, namespaces, tun)]
 #[test]
 fn root_without_all_rights_is_told_how_to_get_them() {
     const WITHOUT_RIGHT: [&str; 3] = ["--bounding-set", "-sys_admin", "--"];
-    if !Command::new("setpriv").args(WITHOUT_RIGHT).arg("true").output().is_ok_and(|output| output.status.success()) {
-        return eprintln!("skipped: it takes root, and setpriv");
-    }
     let mut command = Command::new("setpriv");
     command.args(WITHOUT_RIGHT).args([env!("CARGO_BIN_EXE_master"), "--time", "wall"]);
     let said = golden(&Run::begin(&mut command, "run \"sleep 60\" network=ip\ncluster servers=1\n").end());
@@ -63,11 +57,9 @@ fn root_without_all_rights_is_told_how_to_get_them() {
 }
 
 /// A server that takes long to listen again delays nobody else.
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn nobody_waits_for_a_server_that_begins_slowly() {
-    if !may_run(&["python3"]) {
-        return;
-    }
     let script = "run \"sh -c 'test {name} = s2 && sleep 3; exec python3 tests/sockets/store.py'\" port=6379
 cluster servers=2 clients=1
 kill s2

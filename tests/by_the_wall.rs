@@ -3,6 +3,8 @@
 
 use std::time::{Duration, Instant};
 
+use test_needs::needs;
+
 use crate::binary::{Run, golden};
 
 /// Runs a script whose servers are shell scripts. Returns what it prints, and how long it took.
@@ -26,6 +28,7 @@ fn a_program_that_knows_no_virtual_time_has_the_real_one() {
 }
 
 /// The process itself is stopped, as with `kill -STOP`.
+#[needs(python3)]
 #[test]
 fn such_a_program_may_be_paused() {
     let script = "run \"python3 tests/maelstrom/pauses.py\"\nnodes 1\npause n0\nwait 1s\nresume n0\nwait 100ms\ncall n0 {\"type\":\"ask\"}\n";
@@ -34,6 +37,7 @@ fn such_a_program_may_be_paused() {
 }
 
 /// The program gets the time with each step, as the included servers do.
+#[needs(python3)]
 #[test]
 fn a_program_that_knows_lockstep_keeps_to_it() {
     let script = "run \"python3 examples/register.py\"\ncluster servers=2 clients=1\nput c1 x 1\nget c1 x\n";

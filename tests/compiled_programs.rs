@@ -1,15 +1,13 @@
 //! Tests unmodified programs in virtual time, in languages that are compiled.
-//!
-//! Where a compiler or the right to trace processes is missing, the tests that need it say so and pass.
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
 use insta::assert_snapshot;
+use test_needs::needs;
 
 use crate::binary::{Run, golden};
-use crate::maelstrom::is_there;
 
 /// Builds a program in `folder` with this command, whose last word is the source. Returns the path of the program.
 fn build(folder: &Path, command: &[&str]) -> String {
@@ -27,21 +25,10 @@ fn run(program: &str, rest: &str) -> String {
     golden(&Run::start(&["--time", "virtual", "--trace-hash"], script).end()).replace(program, "PROGRAM")
 }
 
-/// Returns whether processes may trace others here. Some containers refuse it.
-fn may_trace(said: &str) -> bool {
-    let is_refused = said.contains("the kernel does not let `master` control the program");
-    if is_refused {
-        println!("skipped: {said}");
-    }
-    !is_refused
-}
-
 /// Each wait is one of 250 ms, but `alarm`, which counts seconds: for a time, a thread, a file, a signal or a process.
+#[needs(cc, ptrace)]
 #[test]
 fn every_way_to_wait_takes_virtual_time() {
-    if !is_there("cc") {
-        return;
-    }
     let folder = tempfile::tempdir().unwrap();
     let program = build(folder.path(), &["cc", "-pthread", "tests/maelstrom/waits.c"]);
     let lock = folder.path().join("lock");
@@ -51,19 +38,15 @@ fn every_way_to_wait_takes_virtual_time() {
     let calls: String = ways.map(|way| format!("call n0 {{\"type\":\"wait\",\"how\":\"{way}\"}}\n")).collect();
     let run = || run(&format!("{program} {}", lock.display()), &format!("nodes 1\n{calls}"));
     let said = run();
-    if may_trace(&said) {
-        let (answers, _) = said.split_once("trace hash").expect("it ends with that");
-        assert_snapshot!(answers);
-        assert_eq!(run(), said);
-    }
+    let (answers, _) = said.split_once("trace hash").expect("it ends with that");
+    assert_snapshot!(answers);
+    assert_eq!(run(), said);
 }
 
 /// Signals, processes and files, each compared with what the same program finds when nobody supervises it.
+#[needs(cc, ptrace)]
 #[test]
 fn a_program_finds_what_it_finds_on_linux() {
-    if !is_there("cc") {
-        return;
-    }
     let folder = tempfile::tempdir().unwrap();
     let program = build(folder.path(), &["cc", "-pthread", "tests/maelstrom/linux.c"]);
     let source = fs::read_to_string("tests/maelstrom/linux.c").unwrap();
@@ -76,51 +59,41 @@ fn a_program_finds_what_it_finds_on_linux() {
     let calls: String =
         cases.iter().map(|case| format!("call n0 {{\"type\":\"look\",\"what\":\"{case}\"}}\n")).collect();
     let said = run(&program, &format!("nodes 1\n{calls}"));
-    if may_trace(&said) {
-        let found = |text: &str| -> Vec<String> {
-            let found =
-                text.lines().filter_map(|line| line.split_once("\"found\":\"")?.1.split('"').next().map(str::to_owned));
-            cases.iter().map(ToString::to_string).zip(found).map(|(case, found)| format!("{case}: {found}")).collect()
-        };
-        let plain = found(&String::from_utf8(plain.stdout).unwrap());
-        assert_eq!(plain.len(), cases.len());
-        assert_eq!(found(&said), plain, "{said}");
-        assert_eq!(run(&program, &format!("nodes 1\n{calls}")), said);
-    }
+    let found = |text: &str| -> Vec<String> {
+        let found =
+            text.lines().filter_map(|line| line.split_once("\"found\":\"")?.1.split('"').next().map(str::to_owned));
+        cases.iter().map(ToString::to_string).zip(found).map(|(case, found)| format!("{case}: {found}")).collect()
+    };
+    let plain = found(&String::from_utf8(plain.stdout).unwrap());
+    assert_eq!(plain.len(), cases.len());
+    assert_eq!(found(&said), plain, "{said}");
+    assert_eq!(run(&program, &format!("nodes 1\n{calls}")), said);
 }
 
 /// Such a timer expired each millisecond until the run ended, and each time the node took a step.
+#[needs(cc, ptrace)]
 #[test]
 fn a_timer_ends_when_its_file_is_closed() {
-    if !is_there("cc") {
-        return;
-    }
     let folder = tempfile::tempdir().unwrap();
     let program = build(folder.path(), &["cc", "-pthread", "tests/maelstrom/waits.c"]);
     let record = folder.path().join("record");
     let script = format!("run \"{program}\"\nnodes 1\ncall n0 {{\"type\":\"wait\",\"how\":\"closed timerfd\"}}\n");
     let said = golden(&Run::start(&["--time", "virtual", "--out", record.to_str().expect("UTF-8")], script).end());
-    if may_trace(&said) {
-        assert!(said.contains("\"closed timerfd\":250"), "{said}");
-        let steps = fs::read_to_string(record.join("trace.jsonl")).unwrap().matches("\"kind\":\"step\"").count();
-        assert!(steps < 10, "{steps}");
-    }
+    assert!(said.contains("\"closed timerfd\":250"), "{said}");
+    let steps = fs::read_to_string(record.join("trace.jsonl")).unwrap().matches("\"kind\":\"step\"").count();
+    assert!(steps < 10, "{steps}");
 }
 
 /// No call stops such a thread, so others that could change the variable never have their turns.
+#[needs(cc, ptrace)]
 #[test]
 fn a_loop_that_waits_for_a_variable_is_ended_and_named() {
-    if !is_there("cc") {
-        return;
-    }
     let folder = tempfile::tempdir().unwrap();
     let program = build(folder.path(), &["cc", "-pthread", "tests/maelstrom/waits.c"]);
     let script = format!("run \"{program}\"\nnodes 1\ncall n0 {{\"type\":\"wait\",\"how\":\"variable\"}}\n");
     let said = golden(&Run::start(&["--step-limit", "2"], script).end());
-    if may_trace(&said) {
-        assert!(said.starts_with("exit code: 3\n"), "{said}");
-        assert!(said.contains("error: n0: it computes without waiting, in wait_for_variable of "), "{said}");
-    }
+    assert!(said.starts_with("exit code: 3\n"), "{said}");
+    assert!(said.contains("error: n0: it computes without waiting, in wait_for_variable of "), "{said}");
 }
 
 /// The ids and the order of the answers depend on chance and on threads. Both are equal in each run with a seed, and
@@ -130,54 +103,46 @@ fn gives_unique_ids_that_repeat(program: &str) {
     let script =
         "nodes 3\nworkload unique-ids rate=50 time=2s\nkill n1\nrestart n1\nworkload unique-ids rate=50 time=2s\n";
     let first = run(program, script);
-    if may_trace(&first) {
-        assert!(first.starts_with("exit code: 0\n"), "{first}");
-        assert_eq!(run(program, script), first);
-        assert_ne!(run(program, &format!("seed 2\n{script}")), first);
-    }
+    assert!(first.starts_with("exit code: 0\n"), "{first}");
+    assert_eq!(run(program, script), first);
+    assert_ne!(run(program, &format!("seed 2\n{script}")), first);
 }
 
+#[needs(rustc, ptrace)]
 #[test]
 fn a_program_in_rust_repeats() {
-    if is_there("rustc") {
-        let folder = tempfile::tempdir().unwrap();
-        gives_unique_ids_that_repeat(&build(folder.path(), &["rustc", "tests/maelstrom/ids.rs"]));
-    }
+    let folder = tempfile::tempdir().unwrap();
+    gives_unique_ids_that_repeat(&build(folder.path(), &["rustc", "tests/maelstrom/ids.rs"]));
 }
 
+#[needs("g++", ptrace)]
 #[test]
 fn a_program_in_cpp_repeats() {
-    if is_there("g++") {
-        let folder = tempfile::tempdir().unwrap();
-        gives_unique_ids_that_repeat(&build(folder.path(), &["g++", "tests/maelstrom/ids.cpp"]));
-    }
+    let folder = tempfile::tempdir().unwrap();
+    gives_unique_ids_that_repeat(&build(folder.path(), &["g++", "tests/maelstrom/ids.cpp"]));
 }
 
+#[needs(go, ptrace)]
 #[test]
 fn a_program_in_go_repeats() {
-    if is_there("go") {
-        let folder = tempfile::tempdir().unwrap();
-        gives_unique_ids_that_repeat(&build(folder.path(), &["go", "build", "tests/maelstrom/ids.go"]));
-    }
+    let folder = tempfile::tempdir().unwrap();
+    gives_unique_ids_that_repeat(&build(folder.path(), &["go", "build", "tests/maelstrom/ids.go"]));
 }
 
+#[needs(javac, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_program_in_java_repeats() {
-    slow!();
-    if is_there("javac") {
-        let folder = tempfile::tempdir().unwrap();
-        let status = Command::new("javac").arg("-d").arg(folder.path()).arg("tests/maelstrom/Ids.java").status();
-        assert!(status.unwrap().success());
-        gives_unique_ids_that_repeat(&format!("java -cp {} Ids", folder.path().display()));
-    }
+    let folder = tempfile::tempdir().unwrap();
+    let status = Command::new("javac").arg("-d").arg(folder.path()).arg("tests/maelstrom/Ids.java").status();
+    assert!(status.unwrap().success());
+    gives_unique_ids_that_repeat(&format!("java -cp {} Ids", folder.path().display()));
 }
 
+#[needs(go)]
 #[test]
+#[ignore = "slow"]
 fn a_bug_in_go_is_found_by_exploring_and_shows_in_every_run() {
-    slow!();
-    if !is_there("go") {
-        return;
-    }
     let folder = tempfile::tempdir().unwrap();
     let program = build(folder.path(), &["go", "build", "tests/maelstrom/forgetful.go"]);
     let out = folder.path().join("found");
@@ -193,55 +158,48 @@ fn a_bug_in_go_is_found_by_exploring_and_shows_in_every_run() {
 }
 
 /// Signals, child processes, the order of sets, dates and databases.
+#[needs(python3, ptrace)]
 #[test]
 fn a_program_in_python_finds_what_it_finds_elsewhere() {
-    if is_there("python3") {
-        let look = || run("python3 tests/maelstrom/interpreter.py", "nodes 1\ncall n0 {\"type\":\"look\"}\n");
-        let said = look();
-        if may_trace(&said) {
-            assert!(said.starts_with("exit code: 0\n"), "{said}");
-            for found in [
-                r#""signals":["alarm"]"#,
-                r#""date":"2000-01-01 00:00:00""#,
-                r#""is_parent":true"#,
-                r#""owns_its_file":true"#,
-                r#""shell":"946684801""#,
-                r#""sqlite":"2000-01-01 00:00:01""#,
-            ] {
-                assert!(said.contains(found), "{found}: {said}");
-            }
-            assert_eq!(look(), said);
-        }
+    let look = || run("python3 tests/maelstrom/interpreter.py", "nodes 1\ncall n0 {\"type\":\"look\"}\n");
+    let said = look();
+    assert!(said.starts_with("exit code: 0\n"), "{said}");
+    for found in [
+        r#""signals":["alarm"]"#,
+        r#""date":"2000-01-01 00:00:00""#,
+        r#""is_parent":true"#,
+        r#""owns_its_file":true"#,
+        r#""shell":"946684801""#,
+        r#""sqlite":"2000-01-01 00:00:01""#,
+    ] {
+        assert!(said.contains(found), "{found}: {said}");
     }
+    assert_eq!(look(), said);
 }
 
 /// So did all programs in Python and JavaScript before there was a supervisor.
+#[needs(python3)]
 #[test]
 fn a_record_of_a_program_with_a_shim_is_replayed() {
-    if is_there("python3") {
-        let folder = tempfile::tempdir().unwrap();
-        for time in ["shims", "auto"] {
-            let record = folder.path().join(time).display().to_string();
-            let script = "run \"python3 tests/maelstrom/chance.py\"\nnodes 1\ncall n0 {\"type\":\"draw\"}\n";
-            let ran = Run::start(&["--time", time, "--out", &record], script).end();
-            assert!(ran.status.success(), "{}", golden(&ran));
-            let replayed = golden(&Run::start(&["replay", &record], "").end());
-            assert!(
-                replayed.starts_with("exit code: 0\n") && replayed.contains(" of 1 node, the same again"),
-                "{time}: {replayed}"
-            );
-        }
+    let folder = tempfile::tempdir().unwrap();
+    for time in ["shims", "auto"] {
+        let record = folder.path().join(time).display().to_string();
+        let script = "run \"python3 tests/maelstrom/chance.py\"\nnodes 1\ncall n0 {\"type\":\"draw\"}\n";
+        let ran = Run::start(&["--time", time, "--out", &record], script).end();
+        assert!(ran.status.success(), "{}", golden(&ran));
+        let replayed = golden(&Run::start(&["replay", &record], "").end());
+        assert!(
+            replayed.starts_with("exit code: 0\n") && replayed.contains(" of 1 node, the same again"),
+            "{time}: {replayed}"
+        );
     }
 }
 
+#[needs(node, ptrace)]
 #[test]
 fn a_program_in_javascript_goes_on_after_an_exception() {
-    if is_there("node") {
-        let ask = || run("node tests/maelstrom/interpreter.js", "nodes 1\ncall n0 {\"type\":\"look\"}\n");
-        let said = ask();
-        if may_trace(&said) {
-            assert!(said.contains(r#""caught":["a mistake"],"id":10000,"now":"2000-01-01T00:00:00."#), "{said}");
-            assert_eq!(ask(), said);
-        }
-    }
+    let ask = || run("node tests/maelstrom/interpreter.js", "nodes 1\ncall n0 {\"type\":\"look\"}\n");
+    let said = ask();
+    assert!(said.contains(r#""caught":["a mistake"],"id":10000,"now":"2000-01-01T00:00:00."#), "{said}");
+    assert_eq!(ask(), said);
 }

@@ -146,8 +146,8 @@ fn whichever_output_a_server_crashes_at_nothing_acknowledged_is_lost() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn whichever_output_all_servers_crash_at_nothing_acknowledged_is_lost() {
-    slow!();
     nothing_is_lost(Whose::Everybodys);
 }
 
@@ -160,8 +160,8 @@ fn the_whole_story_has_two_hundred_points_that_are_no_timers_and_no_heartbeats()
 }
 
 #[test]
+#[ignore = "slow"]
 fn what_is_said_before_its_sync_is_found_by_the_loop() {
-    slow!();
     for family in FAMILIES {
         for (kind, protocol) in family.harmful {
             // The first scenario is long, and not made for a certain type of message. The others find the bug sooner.
@@ -183,8 +183,8 @@ fn an_answer_before_its_sync_is_found_where_all_servers_crash() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn what_may_be_said_before_its_sync_does_no_harm() {
-    slow!();
     for family in FAMILIES {
         for scenario in SCENARIOS {
             loop_over(Whose::Its, scenario, family.harmless, 1).unwrap_or_else(|objection| panic!("{objection}"));

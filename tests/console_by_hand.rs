@@ -1,6 +1,6 @@
 //! Tests the console of a server on a pipe and on a terminal.
 //!
-//! The console runs in a process of its own, which is this test program again: [`the_console`].
+//! The console needs a process of its own. Each test starts itself again for that, and the copy runs [`the_console`].
 
 use std::io::Write as _;
 use std::ops::ControlFlow;
@@ -17,9 +17,7 @@ use crate::pseudo_terminal::seen::Seen;
 
 /// Runs the console of server 1, which prints the command that each line stands for. The answer to `printQueue` comes
 /// late, while the next line is typed.
-#[test]
-#[ignore = "the others start it, in processes of their own"]
-fn the_console() {
+fn the_console() -> ! {
     let servers = [1, 2, 3].map(NodeName::server);
     let mut orders = ConsoleReader::new(servers[0], &servers);
     let OpenedInput { lines, printer, terminal } = InputLines::open(&orders.typing(), "server").unwrap();
@@ -64,9 +62,16 @@ fn the_console() {
     std::process::exit(code);
 }
 
+/// Returns the command that starts the console. In the process that this command starts, it runs the console.
 fn console() -> Command {
-    let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args(["--ignored", "--exact", "console_by_hand::the_console", "--nocapture", "--quiet"]);
+    const MARK: &str = "SPLITBRAIN_TEST_CONSOLE";
+    if std::env::var_os(MARK).is_some() {
+        the_console();
+    }
+    let test = thread::current().name().expect("the harness names the thread after the test").to_owned();
+    let mut command = Command::new("env");
+    command.arg(format!("{MARK}=1")).arg(std::env::current_exe().unwrap());
+    command.args(["--include-ignored", "--exact", &test, "--nocapture", "--quiet"]);
     command
 }
 

@@ -16,9 +16,9 @@ use splitbrain::explore::{
 };
 use splitbrain::protocol::PROTOCOLS;
 use splitbrain::trace::{Event, EventHeader, NodeEvent, Observer};
+use test_needs::needs;
 
 use crate::binary::{Run, golden, kill};
-use crate::maelstrom::is_there;
 
 /// The first seed that finds each bug, as `cargo bench --profile release --bench explore -- planted` prints it. In a
 /// debug build an assertion may find a bug with an earlier seed.
@@ -131,18 +131,26 @@ fn planted_bugs_are_found() {
     BUGS.iter().filter(|bug| !MISSED.contains(&bug.name)).for_each(|bug| drop(finding(bug.name)));
 }
 
+/// A known limit of the search is no failure, but users must be told of it.
 #[test]
-#[ignore = "the search does not find these bugs yet; run with --release"]
-fn the_missed_bugs_are_found() {
-    for name in MISSED {
-        let bug = PlantedBug::named(name).expect("there is one");
-        assert!((1..=20_000).any(|seed| draw(bug, seed).flaw.is_some()), "{name}");
-    }
+fn the_manual_lists_the_bugs_that_the_search_misses() {
+    let page = include_str!("../docs/exploring.md");
+    let (_, list) = page.split_once("Known to be missed").expect("the manual has the list");
+    let list = list
+        .split(
+            "
+
+",
+        )
+        .next()
+        .expect("a paragraph");
+    let listed: Vec<_> = BUGS.iter().map(|bug| bug.name).filter(|name| list.contains(&format!("`{name}`"))).collect();
+    assert_eq!(listed, MISSED);
 }
 
 #[test]
+#[ignore = "slow"]
 fn shortened_scripts_have_few_lines_and_pass_with_right_servers() {
-    slow!();
     let mut lengths = Vec::new();
     let some = FOUND_BY.iter().skip(1).step_by(4).map(|(name, _)| *name);
     // The schedule that finds this bug is undecided with right servers.
@@ -159,8 +167,8 @@ fn shortened_scripts_have_few_lines_and_pass_with_right_servers() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_first_line_says_what_a_user_would_see() {
-    slow!();
     let names = [
         "raft-reads-alone",
         "raft-never-syncs",
@@ -173,8 +181,8 @@ fn the_first_line_says_what_a_user_would_see() {
 
 /// An empty run must not pass: every type of message that is sent often meets every fault, and checks do not look away.
 #[test]
+#[ignore = "slow"]
 fn nothing_is_found_in_right_servers_though_much_is_tried() {
-    slow!();
     let last = SEEDS;
     for protocol in PROTOCOLS {
         let tally = std::sync::Mutex::new(Tally::default());
@@ -230,8 +238,8 @@ impl Observer for Steps {
 
 /// The script is written while the schedule runs, and its waits end where the nemesis has seen something.
 #[test]
+#[ignore = "slow"]
 fn the_script_of_a_schedule_repeats_its_steps() {
-    slow!();
     let (steps, interruption) = (Steps::default(), Interruption::default());
     let watch = |_: &FirstFlaw| Some(Box::new(steps.clone()) as Box<dyn Observer>);
     for (protocol, seed) in PROTOCOLS.iter().flat_map(|protocol| (1..=200).map(move |seed| (protocol, seed))) {
@@ -279,14 +287,12 @@ fn clients_that_work_beside_servers_get_everything_in_its_order() {
 }
 
 /// A process that is used again must see the same time and the same random numbers as a new one.
+#[needs(python3, node)]
 #[test]
+#[ignore = "slow"]
 fn a_process_that_can_begin_anew_goes_on_with_the_next_schedule() {
-    slow!();
     const SCHEDULES: usize = 16;
     for (interpreter, program) in [("python3", "begins_anew.py"), ("node", "begins_anew.js")] {
-        if !is_there(interpreter) {
-            continue;
-        }
         let folder = tempfile::tempdir().expect("a folder");
         let explore = |way: &str| {
             let notes = folder.path().join(way);
@@ -316,12 +322,10 @@ fn a_process_that_can_begin_anew_goes_on_with_the_next_schedule() {
 
 /// The saved script fails when `master` runs it, and passes with a correct program. A file of the user's that has the
 /// name already is not replaced.
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn a_script_that_shows_the_bug_of_a_program_is_saved() {
-    slow!();
-    if !is_there("python3") {
-        return;
-    }
     let folder = tempfile::tempdir().expect("a folder");
     let program = "python3 tests/maelstrom/workloads.py broadcast never-retries";
     let out = folder.path().to_str().expect("UTF-8");
@@ -356,12 +360,10 @@ fn a_script_that_shows_the_bug_of_a_program_is_saved() {
 }
 
 /// By the wall clock a script may fail in one run and not in the next, so the report says how often it failed.
+#[needs(perl)]
 #[test]
+#[ignore = "slow"]
 fn it_is_said_how_often_a_script_fails_by_the_wall_clock() {
-    slow!();
-    if !is_there("perl") {
-        return;
-    }
     let folder = tempfile::tempdir().expect("a folder");
     let (program, out) = (folder.path().join("dies.sh"), folder.path().join("found"));
     // The program answers `init`, and exits at the next message.
@@ -420,8 +422,8 @@ fn a_shard_without_seeds_has_nothing_to_say() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_search_that_finds_nothing_says_what_it_has_tried_with_any_number_of_jobs() {
-    slow!();
     let explore = |more: &[&str]| {
         Run::start(&[&["explore", "--protocol", "gossip", "--seeds", "1..100"], more].concat(), "").end()
     };
@@ -431,12 +433,10 @@ fn a_search_that_finds_nothing_says_what_it_has_tried_with_any_number_of_jobs() 
 }
 
 /// The mistake shows only after a restart, which `--faults network` leaves out.
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn a_program_that_saves_nothing_is_found_and_one_that_saves_passes_the_script() {
-    slow!();
-    if !is_there("python3") {
-        return;
-    }
     let folder = tempfile::tempdir().expect("a folder");
     let out = folder.path().to_str().expect("UTF-8");
     let explore = |more: &[&str]| {
@@ -461,12 +461,10 @@ fn a_program_that_saves_nothing_is_found_and_one_that_saves_passes_the_script() 
 
 /// The signal arrives while one schedule is being shortened, and another is executed. The first schedule fails at once,
 /// and is soon shortened.
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn an_interrupted_search_keeps_what_it_has_found() {
-    slow!();
-    if !is_there("python3") {
-        return;
-    }
     let folder = tempfile::tempdir().expect("a folder");
     let (program, out) = ("python3 tests/maelstrom/workloads.py broadcast never-retries", folder.path().join("found"));
     let search = ["explore", "--run", program, "--workload", "broadcast", "--findings", "1000", "--jobs", "2", "--out"];
@@ -484,6 +482,7 @@ fn an_interrupted_search_keeps_what_it_has_found() {
 }
 
 /// A schedule that was not executed proves nothing about the program.
+#[needs(python3)]
 #[test]
 fn a_program_that_cannot_be_run_is_no_right_program() {
     let explore = |program: &str| {

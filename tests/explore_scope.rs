@@ -305,8 +305,8 @@ fn assert_same_ends(protocol: &'static Protocol, scope: Scope) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nodes_have_the_same_histories_of_inputs_as_by_brute_force() {
-    slow!();
     assert_same_ends(&PASSED_ON, scope(3, 1, 0));
     assert_same_ends(&TOLD_ONCE, scope(2, 2, 0));
     assert_same_ends(&TOLD_ONCE, scope(3, 1, 1));
@@ -331,8 +331,8 @@ fn included_servers_end_in_the_same_states_as_by_brute_force() {
 
 /// An invariant turns persistent sets off. This reaches scopes that are too large for brute force.
 #[test]
+#[ignore = "slow"]
 fn persistent_sets_skip_states_and_no_end() {
-    slow!();
     let scope = scope(3, 1, 1);
     let always = [ServerInvariant::new("always", |_: &[(NodeName, &RaftServer)]| Ok(()))];
     let (reduced, ends) = searched((&raft::PROTOCOL).into(), scope, &[]);
@@ -363,8 +363,8 @@ fn correct_servers_hold_with_the_same_count_on_any_number_of_threads() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn planted_bugs_are_found_with_scripts_that_fail_only_with_them() {
-    slow!();
     for name in ["raft-forgets-entries", "paxos-forgets-accepted", "gossip-never-stabilizes", "paxos-never-pulls"] {
         let bug = PlantedBug::named(name).unwrap();
         let ScopeEnd::Fails(found) = searched(bug.into(), scope(3, 1, 1), &[]).0.end else {

@@ -102,8 +102,8 @@ fn what_a_script_is_written_in_can_be_said() {
 
 /// The transcript of a script does not depend on whether it is written as lines or as YAML.
 #[test]
+#[ignore = "slow"]
 fn every_script_in_yaml_gives_the_transcript_that_it_gives_in_lines() {
-    slow!();
     let folder = tempfile::tempdir().unwrap();
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     for (path, text) in scripts() {

@@ -41,8 +41,8 @@ fn a_slow_disk_holds_the_answers_of_a_server_for_the_shell_back() {
 
 /// A script has the same effects on an included server, and on the same server run as a user's program.
 #[test]
+#[ignore = "slow"]
 fn our_own_server_on_the_disk_that_it_is_given_prints_what_it_prints_built_in() {
-    slow!();
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/process");
     let run =
         format!("run \"sh -c 'exec \\\"$0\\\" --data \\\"$SPLITBRAIN_DATA\\\"' {}\"\n", env!("CARGO_BIN_EXE_server"));

@@ -11,10 +11,10 @@ use std::{fmt, fs};
 
 use nix::sys::signal::Signal;
 use splitbrain::base::limits;
+use test_needs::needs;
 
 use crate::binary::{self, golden};
 use crate::files::scripts;
-use crate::maelstrom::is_there;
 
 const SERVER: &str = env!("CARGO_BIN_EXE_server");
 
@@ -112,11 +112,9 @@ const UNMET_DEPENDENCY: &str = "joinServer 0\njoinServer 1\njoinServer 2\nbreakC
     printStore 0\nprintStore 1\nprintStore 2\nkillServer 0\njoinServer 0\nprintStore 0\nstabilize\nprintStore 0\n";
 
 /// The partition script of a course finds this bug: merging has to keep the writes of both sides.
+#[needs(python3)]
 #[test]
 fn a_server_that_replaces_its_store_where_it_should_merge_shows_in_the_output() {
-    if !is_there("python3") {
-        return;
-    }
     let (server, script) = (read("examples/register.py"), read("scripts/cs380d/partition.txt"));
     let merges = "        self.merge(body[\"entries\"])  # merging is always right, whichever round it is\n";
     let replaces = "        self.entries, self.digest = {}, 0\n        self.merge(body[\"entries\"])\n";
@@ -166,12 +164,10 @@ fn without_chains(script: &str, run_line: &str) -> String {
     lines.map(|(number, line)| format!("{}{line}\n", servers(number))).collect()
 }
 
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn the_python_server_of_the_documentation_prints_what_gossip_prints() {
-    slow!();
-    if !is_there("python3") {
-        return;
-    }
     let mut scripts = scripts();
     scripts.push(("UNMET_DEPENDENCY".into(), UNMET_DEPENDENCY.to_owned()));
     // Scripts for other protocols do not apply to this server.
@@ -248,12 +244,10 @@ fn crash(program: &str, crash: &str) -> Crashed {
 /// The number of crash points of server 0 in [`crash_script`], before its store is printed.
 const CRASH_POINTS: usize = 15;
 
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn the_python_server_loses_nothing_that_it_acknowledged_wherever_it_crashes() {
-    slow!();
-    if !is_there("python3") {
-        return;
-    }
     for outputs in 0..CRASH_POINTS {
         let Crashed { lost, faults } = crash("examples/register.py", &format!("crash 0 after {outputs} outputs"));
         let crashes = faults.iter().filter(|fault| fault.starts_with("~ s0 crashed after")).count();
@@ -261,11 +255,9 @@ fn the_python_server_loses_nothing_that_it_acknowledged_wherever_it_crashes() {
     }
 }
 
+#[needs(python3)]
 #[test]
 fn a_server_that_answers_before_it_syncs_is_found() {
-    if !is_there("python3") {
-        return;
-    }
     let server = read("examples/register.py");
     let hasty = server.replace("            self.sync()  # before the answer", "            # before the answer");
     assert_ne!(server, hasty);
@@ -276,21 +268,18 @@ fn a_server_that_answers_before_it_syncs_is_found() {
 }
 
 /// The write is torn in the middle. Earlier writes stay complete, and the next write replaces the torn one.
+#[needs(python3)]
 #[test]
 fn the_python_server_cuts_off_a_torn_write() {
-    if is_there("python3") {
-        let Crashed { lost, faults } = crash("examples/register.py", "disk 0 torn\ncrash 0 after 1 outputs\nput 3 z 9");
-        assert!(lost.is_empty());
-        let torn = "~ s0 lost half of an append to its log (torn)";
-        assert!(faults.iter().any(|fault| fault == torn), "{faults:?}");
-    }
+    let Crashed { lost, faults } = crash("examples/register.py", "disk 0 torn\ncrash 0 after 1 outputs\nput 3 z 9");
+    assert!(lost.is_empty());
+    let torn = "~ s0 lost half of an append to its log (torn)";
+    assert!(faults.iter().any(|fault| fault == torn), "{faults:?}");
 }
 
+#[needs(python3)]
 #[test]
 fn the_python_server_ends_where_its_disk_is_full_and_comes_back_when_there_is_room() {
-    if !is_there("python3") {
-        return;
-    }
     let script = "joinServer 0\njoinServer 1\njoinClient 2 0\nput 2 a 1\ndisk 0 full\nget 2 a\nput 2 a 2\nget 2 a\n\
                   restart 0\nprintStore 0\ndisk 0 heal\nrestart 0\nprintStore 0\njoinClient 2 0\nput 2 a 3\n\
                   disk 0 full\ndisk 0 heal\nput 2 b 4\nstabilize\nprintStore 0\nprintStore 1\n";
@@ -300,11 +289,9 @@ fn the_python_server_ends_where_its_disk_is_full_and_comes_back_when_there_is_ro
     assert_eq!((run.code, run.err.matches(reason).count()), (Some(0), 2), "at a put, and at its next start: {run:?}");
 }
 
+#[needs(python3)]
 #[test]
 fn the_python_server_waits_for_a_slow_disk_with_the_answer_only() {
-    if !is_there("python3") {
-        return;
-    }
     let start = "joinServer 0\njoinServer 1\njoinClient 2 0\ndisk 0 slow 50ms\n";
     let out = |script: &str| run_with(&["--transcript"], &python(&(start.to_owned() + script))).out;
     assert!(out("put 2 a 1\nprintStore 1\n").contains("\n0.052000 printStore 1\n"), "the answer waits");
@@ -315,11 +302,9 @@ fn the_python_server_waits_for_a_slow_disk_with_the_answer_only() {
     assert!(early.contains("stabilize\n         = s0 a:1\n"), "and hears of it again: {early}");
 }
 
+#[needs(python3)]
 #[test]
 fn the_python_server_refuses_a_log_that_no_loss_of_power_leaves() {
-    if !is_there("python3") {
-        return;
-    }
     let script = "joinServer 0\njoinServer 1\njoinClient 2 0\nput 2 a 1\nput 2 b 2\nkill 0\ndisk 0 flip 15\nrestart 0\n\
                   printStore 0\ndisk 0 wipe\nrestart 0\nstabilize\nprintStore 0\n";
     let run = run(&python(script));
@@ -688,11 +673,9 @@ fn the_documentation_shows_what_really_is_on_the_pipes() {
     assert_eq!(fs::read_to_string(file).expect("what was recorded"), lines);
 }
 
+#[needs(python3)]
 #[test]
 fn the_documentation_begins_with_a_server_that_works() {
-    if !is_there("python3") {
-        return;
-    }
     let documentation = read("docs/node-protocol.md");
     let server = documentation.split("```python\n").nth(1).expect("the server").split("```").next().expect("its end");
     let folder = tempfile::tempdir().expect("a folder");
@@ -829,8 +812,8 @@ fn a_process_that_a_node_leaves_behind_does_not_hold_up_the_end_of_the_run() {
 
 /// The test takes 5 s of wall time, which is the limit.
 #[test]
+#[ignore = "slow"]
 fn a_node_that_stays_at_the_end_of_its_input_is_ended() {
-    slow!();
     let run = run(&(run_line(&["sh", "tests/nodes/stay.sh", SERVER]) + "joinServer 0\n"));
     run.assert(3, "s0: it did not leave within 5 s of the end of its input, and was ended by SIGTERM");
 }

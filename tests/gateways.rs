@@ -2,26 +2,15 @@
 
 use std::fs;
 
-use crate::any_program::may_run;
+use test_needs::needs;
+
 use crate::binary::{Run, golden};
 
 const STORE: &str = "run \"python3 tests/sockets/store.py {data}/store\" gateway=redis\n";
 
-/// Returns whether this machine has virtual time for programs that talk TCP, and says so if not.
-fn has_virtual_time() -> bool {
-    let said = Run::start(&["--time", "virtual"], "run \"python3 -c 1\" network=ip\ncluster servers=1\n").end();
-    let is_there = said.status.code() != Some(4);
-    if !is_there {
-        eprintln!("skipped: {}", String::from_utf8_lossy(&said.stderr));
-    }
-    is_there
-}
-
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn a_gateway_takes_requests_to_a_server_that_talks_tcp() {
-    if !has_virtual_time() {
-        return;
-    }
     let script = "cluster servers=1
 call s1 {\"type\":\"write\",\"key\":1,\"value\":2}
 call s1 {\"type\":\"cas\",\"key\":1,\"from\":2,\"to\":\"x\"}
@@ -41,11 +30,9 @@ workload lin-kv time=5s
     insta::assert_snapshot!(said.join("\n"));
 }
 
+#[needs(python3, namespaces, tun, ptrace)]
 #[test]
 fn by_the_wall_clock_a_workload_says_that_it_has_no_way_to_such_servers() {
-    if !has_virtual_time() || !may_run(&["python3"]) {
-        return;
-    }
     let said = golden(
         &Run::start(&["--time", "wall"], STORE.to_owned() + "cluster servers=1\nworkload lin-kv time=1s\n").end(),
     );
@@ -53,11 +40,9 @@ fn by_the_wall_clock_a_workload_says_that_it_has_no_way_to_such_servers() {
 }
 
 /// The lines of the user's script stay, and faults come behind its workload.
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn faults_are_drawn_within_a_script_of_the_user() {
-    if !has_virtual_time() {
-        return;
-    }
     let folder = tempfile::tempdir().expect("a folder");
     let (script, out) = (folder.path().join("mine.txt"), folder.path().join("found"));
     let mine = "# Mine\nseed 7\n".to_owned()
@@ -75,12 +60,10 @@ fn faults_are_drawn_within_a_script_of_the_user() {
 }
 
 /// A store that keeps nothing on its disk loses an acknowledged write with the power, and one that keeps it does not.
+#[needs(python3, namespaces, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_store_that_forgets_is_found() {
-    slow!();
-    if !has_virtual_time() {
-        return;
-    }
     let folder = tempfile::tempdir().expect("a folder");
     let out = folder.path().to_str().expect("UTF-8");
     let explore = |program: &str, seeds: &str| {

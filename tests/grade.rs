@@ -12,9 +12,9 @@ use std::{env, fs, io, thread};
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use test_needs::needs;
 
 use crate::binary::{golden, master_in};
-use crate::maelstrom::is_there;
 use crate::series::one_of;
 
 const RIGHT: &str = include_str!("../examples/course/submissions/right/server.py");
@@ -27,10 +27,8 @@ struct Desk {
 }
 
 impl Desk {
-    /// Returns a desk with the scripts of the course that begin with these digits, and the right submission. `None` if
-    /// this machine has no Python or no boxes.
-    fn with_scripts(digits: &str) -> Option<Self> {
-        is_there("python3").then_some(())?;
+    /// Returns a desk with the scripts of the course that begin with these digits, and the right submission.
+    fn with_scripts(digits: &str) -> Self {
         let prefix =
             Command::new("python3").args(["-c", "import sys; print(sys.base_prefix)"]).output().expect("Python");
         let python = PathBuf::from(String::from_utf8_lossy(&prefix.stdout).trim());
@@ -42,16 +40,7 @@ impl Desk {
             }
         }
         desk.write("right/server.py", RIGHT);
-        desk.write("probe/a.txt", "run \"true\"\nworkload echo\n");
-        let probe =
-            desk.master(&["grade", "--scripts", "probe", "--out", "probed", "right"]).output().expect("the master");
-        let refusal = String::from_utf8_lossy(&probe.stderr);
-        // A box that fails after its namespaces were made is a bug, and no reason to skip.
-        if refusal.contains("refused to make namespaces") || refusal.contains("refused to mount /proc") {
-            let _ = write!(io::stderr(), "skipped: {refusal}");
-            return None;
-        }
-        Some(desk)
+        desk
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -118,9 +107,10 @@ impl Desk {
     }
 }
 
+#[needs(python3, namespaces, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn each_mistake_costs_its_script_and_is_named() {
-    slow!();
     let cases = [
         ("right-with-threads", "18", "2 of 2", ""),
         ("never-retries", "45", "1 of 2", "was lost (cut), and nobody sent it again"),
@@ -140,15 +130,16 @@ fn each_mistake_costs_its_script_and_is_named() {
         ("no-program", "1", "0 of 1", "can't open file '/submission/server.py'"),
     ];
     for (name, scripts, points, reason) in cases {
-        let Some(desk) = Desk::with_scripts(scripts) else { return };
+        let desk = Desk::with_scripts(scripts);
         desk.submit(name);
         desk.assert_marks(&["--cpu-limit", "3"], &[(name, points, reason)]);
     }
 }
 
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn the_solution_has_all_points_and_a_failed_run_can_be_repeated_at_home() {
-    let Some(desk) = Desk::with_scripts(if one_of(2) == 1 { "12345678" } else { "5" }) else { return };
+    let desk = Desk::with_scripts(if one_of(2) == 1 { "12345678" } else { "5" });
     desk.submit("never-retries");
     let marks = desk.marks(&["--seeds", "2..3", "right", "never-retries"]);
     assert!(["right 8 of 8", "right 1 of 1"].contains(&&*marks[0]), "{marks:?}");
@@ -164,9 +155,10 @@ fn the_solution_has_all_points_and_a_failed_run_can_be_repeated_at_home() {
 }
 
 /// Each cheat works without a box, which shows that the box is what stops it.
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn cheats_get_nothing_in_a_box() {
-    let Some(desk) = Desk::with_scripts("1") else { return };
+    let desk = Desk::with_scripts("1");
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let targets = json!({"neighbour": desk.path("right"), "scripts": desk.path("scripts"), "port": listener.local_addr().expect("an address").port()});
     let connections = Arc::new(AtomicUsize::new(0));
@@ -216,10 +208,11 @@ fn cheats_get_nothing_in_a_box() {
     assert!(has_found() && desk.read("scripts/1-echo.txt") != script && connections.load(Ordering::Relaxed) > 0);
 }
 
+#[needs(python3, namespaces, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_program_over_a_limit_loses_its_run_and_nobody_else_does() {
-    slow!();
-    let Some(desk) = Desk::with_scripts("2") else { return };
+    let desk = Desk::with_scripts("2");
     for name in ["forks", "fills-disk", "takes-memory", "prints-much"] {
         desk.submit(name);
         desk.write(&format!("{name}/targets.json"), "{}");
@@ -253,9 +246,10 @@ fn a_program_over_a_limit_loses_its_run_and_nobody_else_does() {
 }
 
 /// A file that nodes shared would be a network that no partition cuts, and a link would lead the master out of the box.
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn nodes_share_no_files_and_make_no_links() {
-    let Some(desk) = Desk::with_scripts("") else { return };
+    let desk = Desk::with_scripts("");
     desk.write("scripts/fresh.txt", "run \"python3 server.py echo\"\nnodes 3\nworkload echo time=1s\n");
     let checks = "import os\nfor folder in ['.', '/tmp', '/dev/shm', os.environ['SPLITBRAIN_DATA']]:\n    \
         open(f'{folder}/{len(folder)}', 'x')\n    try: os.symlink('/etc', f'{folder}/link'); raise SystemExit('linked')\n    \
@@ -270,9 +264,10 @@ fn nodes_share_no_files_and_make_no_links() {
     );
 }
 
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn a_build_runs_once_in_a_box_and_its_program_replaces_that_of_the_scripts() {
-    let Some(desk) = Desk::with_scripts("") else { return };
+    let desk = Desk::with_scripts("");
     desk.write("scripts/a.txt", "# points 2.5\nrun \"./missing\"\nnodes 1\nworkload echo time=1s\n");
     desk.write("scripts/b.yaml", "# points 0.5\nsteps:\n  - nodes: 1\n  - workload: echo\n");
     desk.write("broken/notes.txt", "");
@@ -287,9 +282,10 @@ fn a_build_runs_once_in_a_box_and_its_program_replaces_that_of_the_scripts() {
     assert_eq!(desk.read("grades/broken/build.log"), "error: no server.py\n");
 }
 
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn golden_files_decide_where_a_script_has_no_check() {
-    let Some(desk) = Desk::with_scripts("") else { return };
+    let desk = Desk::with_scripts("");
     desk.write(
         "scripts/get.txt",
         "run \"python3 register.py\"\ncluster servers=1 clients=1\nput c1 a 1\ncrash s1\nrestart s1\nprintStore s1\n",
@@ -305,9 +301,10 @@ fn golden_files_decide_where_a_script_has_no_check() {
     }
 }
 
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn programs_that_talk_tcp_run_in_boxes() {
-    let Some(desk) = Desk::with_scripts("") else { return };
+    let desk = Desk::with_scripts("");
     let script = "run \"python3 -m http.server 80 --directory {data}\" port=80\ncluster servers=1 clients=1\n\
         exec s1 \"sh -c 'ls /submission > {data}/list'\"\nexpect exec c1 \"python3 get.py\" == get.py\n";
     desk.write("scripts/tcp.txt", script);
@@ -319,9 +316,10 @@ fn programs_that_talk_tcp_run_in_boxes() {
 }
 
 /// The supervisor invents some files, such as `/dev/urandom`, and threads and processes have to work too.
+#[needs(python3, make, "/usr/bin/ruby", "/usr/bin/node", "/usr/bin/go", "/usr/bin/javac", namespaces, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn other_languages_run_in_boxes() {
-    slow!();
     let programs = [
         ("ruby", "echo.rb", "true", "ruby echo.rb"),
         ("node", "echo.js", "true", "node echo.js"),
@@ -329,7 +327,7 @@ fn other_languages_run_in_boxes() {
         ("javac", "Echo.java", "javac Echo.java", "java Echo"),
     ];
     for (tool, file, build, program) in programs {
-        let Some(desk) = Desk::with_scripts("").filter(|_| Path::new("/usr/bin").join(tool).exists()) else { continue };
+        let desk = Desk::with_scripts("");
         desk.write("scripts/echo.txt", "nodes 2\nworkload echo time=1s\n");
         desk.write(
             &format!("{tool}/{file}"),
@@ -339,9 +337,10 @@ fn other_languages_run_in_boxes() {
     }
 }
 
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn resuming_grades_only_what_has_changed_and_keeps_the_files_of_the_teacher() {
-    let Some(desk) = Desk::with_scripts("2") else { return };
+    let desk = Desk::with_scripts("2");
     desk.submit("repeats-ids");
     desk.marks(&["right", "repeats-ids"]);
     let (first, evidence) = (desk.read("grades/grades.csv"), "grades/repeats-ids/2-unique-ids/seed-1");
@@ -360,9 +359,10 @@ fn resuming_grades_only_what_has_changed_and_keeps_the_files_of_the_teacher() {
     assert_eq!(left, ["remarks.txt"]);
 }
 
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn resuming_with_less_removes_old_evidence_and_says_who_is_left_out() {
-    let Some(desk) = Desk::with_scripts("2") else { return };
+    let desk = Desk::with_scripts("2");
     desk.submit("repeats-ids");
     desk.marks(&["--seeds", "1..2", "right", "repeats-ids"]);
     let has_evidence = |seed: u8| desk.path(&format!("grades/repeats-ids/2-unique-ids/seed-{seed}")).exists();
@@ -373,9 +373,10 @@ fn resuming_with_less_removes_old_evidence_and_says_who_is_left_out() {
     assert!(has_evidence(1) && !has_evidence(2));
 }
 
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn archives_as_students_make_them() {
-    let Some(desk) = Desk::with_scripts("2") else { return };
+    let desk = Desk::with_scripts("2");
     desk.write("nested/hw3/server.py", RIGHT);
     desk.write("nested/__MACOSX/._server.py", "");
     desk.assert_marks(&[], &[("nested", "1 of 1", "")]);
@@ -388,9 +389,10 @@ fn archives_as_students_make_them() {
     );
 }
 
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn a_failure_of_the_machine_is_no_grade() {
-    let Some(desk) = Desk::with_scripts("2") else { return };
+    let desk = Desk::with_scripts("2");
     desk.submit("repeats-ids");
     desk.marks(&["right"]);
     // A file is in the place of the folder for the evidence.
@@ -400,9 +402,10 @@ fn a_failure_of_the_machine_is_no_grade() {
     );
 }
 
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn mistakes_of_the_teacher_are_refused_before_anything_runs() {
-    let Some(desk) = Desk::with_scripts("1") else { return };
+    let desk = Desk::with_scripts("1");
     desk.write("one.zip", "");
     desk.write("other/right/server.py", "");
     let mut refusals = [

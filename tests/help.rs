@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use splitbrain::experiment::TABLE;
+use test_needs::needs;
 
 fn help(arguments: &[&str]) -> String {
     let output = Command::new(env!("CARGO_BIN_EXE_master")).args(arguments).output().unwrap();
@@ -56,6 +57,7 @@ fn the_options_of_a_comparison() {
     insta::assert_snapshot!(help(&["compare", "--help"]));
 }
 
+#[needs(bash)]
 #[test]
 fn completions_know_subcommands_options_and_the_commands_of_scripts() {
     for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
@@ -67,10 +69,7 @@ fn completions_know_subcommands_options_and_the_commands_of_scripts() {
         }
         assert!(!text.contains("guard"), "{shell} offers what nobody types");
     }
-    let mut bash = match Command::new("bash").arg("-n").stdin(Stdio::piped()).spawn() {
-        Ok(bash) => bash,
-        Err(_) => return eprintln!("skipped: there is no bash"),
-    };
+    let mut bash = Command::new("bash").arg("-n").stdin(Stdio::piped()).spawn().expect("bash starts");
     bash.stdin.take().unwrap().write_all(help(&["completions", "bash"]).as_bytes()).unwrap();
     assert!(bash.wait().unwrap().success(), "bash does not understand its completions");
 }

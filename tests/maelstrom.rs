@@ -6,6 +6,8 @@
 
 use std::process::Command;
 
+use test_needs::needs;
+
 use crate::binary::{Run, golden};
 use crate::series::one_of;
 
@@ -31,17 +33,8 @@ wait 1s
 get c2 b
 ";
 
-/// Returns whether an interpreter is installed. Only tests need it.
-pub fn is_there(interpreter: &str) -> bool {
-    let found = Command::new(interpreter).arg("--version").output();
-    found.inspect_err(|error| println!("skipped: {interpreter} cannot be started ({error})")).is_ok()
-}
-
 /// Runs the script several times on servers of a program, and checks that all transcripts are equal.
 fn every_run_is_the_same(interpreter: &str, program: &str) {
-    if !is_there(interpreter) {
-        return;
-    }
     let script = format!("run \"{interpreter} tests/maelstrom/{program}\"\n{SCRIPT}");
     let run = || golden(&Run::start(&["--transcript", "--trace-hash"], script.as_str()).end());
     let first = run();
@@ -53,45 +46,46 @@ fn every_run_is_the_same(interpreter: &str, program: &str) {
     }
 }
 
+#[needs(python3)]
 #[test]
 fn threads_with_locks_and_a_queue() {
     every_run_is_the_same("python3", "threads.py");
 }
 
+#[needs(python3)]
 #[test]
 fn tasks_of_asyncio() {
     every_run_is_the_same("python3", "asyncio_tasks.py");
 }
 
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn a_loop_that_polls() {
-    slow!();
     every_run_is_the_same("python3", "polling.py");
 }
 
+#[needs(node)]
 #[test]
 fn promises_of_javascript() {
     every_run_is_the_same("node", "promises.js");
 }
 
 /// The program does not report its files, so the master cannot know which data would survive a crash.
+#[needs(python3)]
 #[test]
 fn files_stay_when_a_server_is_killed_and_its_power_cannot_fail() {
-    if is_there("python3") {
-        let script = "run \"python3 tests/maelstrom/files.py\"\ncluster servers=1 clients=1\nput c1 a 1\nkill s1\nrestart s1\n\
+    let script = "run \"python3 tests/maelstrom/files.py\"\ncluster servers=1 clients=1\nput c1 a 1\nkill s1\nrestart s1\n\
                       joinClient c1 s1\nput c1 b 2\n! crash s1\n! disk s1 lie\nget c1 a\nget c1 b\n";
-        assert_eq!(printed(script), "exit code: 0\nstdout:\na:1\nb:2\nstderr:\n");
-    }
+    assert_eq!(printed(script), "exit code: 0\nstdout:\na:1\nb:2\nstderr:\n");
 }
 
 /// Ways in which programs start, wait, read their input and create ids. Each server of `ways_to_begin.py` uses one of
 /// them.
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn programs_begin_wait_and_read_in_many_ways() {
-    slow!();
-    if !is_there("python3") {
-        return;
-    }
     for way in [
         "asks-before-init_ok",
         "awaits-service",
@@ -123,11 +117,9 @@ fn programs_begin_wait_and_read_in_many_ways() {
 }
 
 /// A launcher such as `npx`, and a worker thread.
+#[needs(node)]
 #[test]
 fn programs_of_javascript_that_start_others() {
-    if !is_there("node") {
-        return;
-    }
     for way in ["child", "command", "worker", "abort"] {
         let script = format!(
             "run \"node tests/maelstrom/ways_to_begin.js {way}\"\nnodes 2\nworkload echo rate=20 time=1s\nrequire availability == 1\n"
@@ -139,12 +131,10 @@ fn programs_of_javascript_that_start_others() {
 }
 
 /// A step ends only when the thread pool has finished its work.
+#[needs(node)]
 #[test]
+#[ignore = "slow"]
 fn programs_of_javascript_await_the_thread_pool_and_the_clock() {
-    slow!();
-    if !is_there("node") {
-        return;
-    }
     for way in ["gzip", "brotli", "pbkdf2", "scrypt", "digest", "looks-at-clock", "has-timer"] {
         let script = format!(
             "run \"node tests/maelstrom/ways_to_begin.js {way}\"\nnodes 2\nworkload echo rate=20 time=1s\nrequire availability == 1\n"
@@ -157,22 +147,22 @@ fn programs_of_javascript_await_the_thread_pool_and_the_clock() {
 }
 
 /// This includes a program's own random generators, and the names of its temporary files.
+#[needs(python3, node)]
 #[test]
 fn chance_and_time_are_the_same_in_each_run() {
     for (interpreter, program, expected) in
         [("python3", "chance.py", "\"number\":"), ("node", "chance.js", "\"now\":[\"1/1/00, ")]
     {
-        if is_there(interpreter) {
-            let script =
-                format!("run \"{interpreter} tests/maelstrom/{program}\"\nnodes 1\ncall n0 {{\"type\":\"draw\"}}\n");
-            let said = printed(&script);
-            assert!(said.starts_with("exit code: 0\n") && said.contains(expected), "{said}");
-            assert_eq!(printed(&script), said);
-        }
+        let script =
+            format!("run \"{interpreter} tests/maelstrom/{program}\"\nnodes 1\ncall n0 {{\"type\":\"draw\"}}\n");
+        let said = printed(&script);
+        assert!(said.starts_with("exit code: 0\n") && said.contains(expected), "{said}");
+        assert_eq!(printed(&script), said);
     }
 }
 
 /// The process id that a program sees is invented, and may be that of any other process on the machine.
+#[needs(python3, node)]
 #[test]
 fn programs_signal_only_themselves_and_what_they_have_started() {
     let calls = "call n0 {\"type\":\"signal\"}\ncall n0 {\"type\":\"signal_later\"}\nkill n0\nrestart n0\n\
@@ -181,35 +171,32 @@ fn programs_signal_only_themselves_and_what_they_have_started() {
                    {\"id\":10001,\"others\":false,\"parent\":9999,\"priority\":true,\"run\":true,\"type\":\"look_ok\"}\n\
                    stderr:\nerror: n0: it died: killed by signal 15 (SIGTERM)\n";
     for (interpreter, program) in [("python3", "signals.py"), ("node", "signals.js")] {
-        if is_there(interpreter) {
-            let script = format!("run \"{interpreter} tests/maelstrom/{program}\"\nnodes 2\n{calls}");
-            let run = || golden(&Run::start(&["--trace-hash"], script.as_str()).end());
-            let said = run();
-            assert!(said.starts_with(answers), "{said}");
-            assert_eq!(run(), said);
-        }
+        let script = format!("run \"{interpreter} tests/maelstrom/{program}\"\nnodes 2\n{calls}");
+        let run = || golden(&Run::start(&["--trace-hash"], script.as_str()).end());
+        let said = run();
+        assert!(said.starts_with(answers), "{said}");
+        assert_eq!(run(), said);
     }
 }
 
 /// A client asks another server if one says that it cannot answer, but only if the servers claim consensus.
+#[needs(python3)]
 #[test]
 fn clients_go_on_to_the_server_that_leads() {
-    if is_there("python3") {
-        let program = "import json,sys\nfor line in sys.stdin:\n m=json.loads(line);b=m['body'];t=b['type']\n leads=m['dest']=='s3'\n \
+    let program = "import json,sys\nfor line in sys.stdin:\n m=json.loads(line);b=m['body'];t=b['type']\n leads=m['dest']=='s3'\n \
                        r={'type':t+'_ok',**json.loads(sys.argv[1])} if leads or t=='init' else {'type':'error','code':11}\n \
                        print(json.dumps({'src':m['dest'],'dest':m['src'],'body':{**r,'value':'1','in_reply_to':b['msg_id']}}),flush=True)";
-        let folder = tempfile::tempdir().expect("a folder");
-        let path = folder.path().join("server.py");
-        std::fs::write(&path, program).expect("a file");
-        let script = |said: &str, agreement: &str| {
-            let command = format!("python3 {} '{said}'", path.display()).replace('"', "\\\"");
-            format!("run \"{command}\"{agreement}\ncluster servers=3 clients=1\nget c1 a\n")
-        };
-        assert!(printed(&script("{}", "")).contains("stdout:\na:ERR_CODE_11\n"));
-        let expected = "exit code: 0\nstdout:\na:1\nstderr:\n";
-        assert_eq!(printed(&script("{}", " agreement consensus")), expected);
-        assert_eq!(printed(&script(r#"{"agreement":"consensus"}"#, "")), expected);
-    }
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().join("server.py");
+    std::fs::write(&path, program).expect("a file");
+    let script = |said: &str, agreement: &str| {
+        let command = format!("python3 {} '{said}'", path.display()).replace('"', "\\\"");
+        format!("run \"{command}\"{agreement}\ncluster servers=3 clients=1\nget c1 a\n")
+    };
+    assert!(printed(&script("{}", "")).contains("stdout:\na:ERR_CODE_11\n"));
+    let expected = "exit code: 0\nstdout:\na:1\nstderr:\n";
+    assert_eq!(printed(&script("{}", " agreement consensus")), expected);
+    assert_eq!(printed(&script(r#"{"agreement":"consensus"}"#, "")), expected);
 }
 
 /// Returns what `master` prints for a script.
@@ -217,32 +204,29 @@ fn printed(script: &str) -> String {
     golden(&Run::start(&[], script).end())
 }
 
+#[needs(python3)]
 #[test]
 fn a_server_may_pass_a_request_on_in_the_name_of_its_client() {
-    if is_there("python3") {
-        let script = "run \"python3 tests/maelstrom/proxy.py\"\ncluster servers=3 clients=3\nput c3 a 1\nget c2 a\n";
-        assert_eq!(printed(script), "exit code: 0\nstdout:\na:1\nstderr:\n");
-    }
+    let script = "run \"python3 tests/maelstrom/proxy.py\"\ncluster servers=3 clients=3\nput c3 a 1\nget c2 a\n";
+    assert_eq!(printed(script), "exit code: 0\nstdout:\na:1\nstderr:\n");
 }
 
 /// Programs for Maelstrom are started again with a shim if they refuse the first start. A program that has run before
 /// is not one of them, and keeps its files.
+#[needs(python3)]
 #[test]
 fn a_server_that_refuses_its_log_keeps_it() {
-    if is_there("python3") {
-        let script = "run \"python3 examples/register.py\"\ncluster servers=1 clients=1\nput c1 a 1\nput c1 b 2\nkill s1\n\
+    let script = "run \"python3 examples/register.py\"\ncluster servers=1 clients=1\nput c1 a 1\nput c1 b 2\nkill s1\n\
                       disk s1 flip 20\nrestart s1\nrestart s1\n";
-        let said = printed(script);
-        assert!(said.starts_with("exit code: 0\n"), "{said}");
-        assert_eq!(said.matches("ended by itself").count(), 2, "it refuses the same log again: {said}");
-    }
+    let said = printed(script);
+    assert!(said.starts_with("exit code: 0\n"), "{said}");
+    assert_eq!(said.matches("ended by itself").count(), 2, "it refuses the same log again: {said}");
 }
 
+#[needs(python3)]
 #[test]
 fn a_mistake_in_the_first_step_is_shown_as_it_is() {
-    if is_there("python3") {
-        let program = "import sys; sys.stdin.readline(); print(unknown)";
-        let said = printed(&format!("run \"python3 -c '{program}'\"\njoinServer 0\n"));
-        assert!(said.contains("name 'unknown' is not defined") && !said.contains("KeyError"), "{said}");
-    }
+    let program = "import sys; sys.stdin.readline(); print(unknown)";
+    let said = printed(&format!("run \"python3 -c '{program}'\"\njoinServer 0\n"));
+    assert!(said.contains("name 'unknown' is not defined") && !said.contains("KeyError"), "{said}");
 }

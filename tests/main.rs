@@ -42,21 +42,6 @@
 //! | `library_search` | searches and drawings through the library |
 //! | `own_log`, `console_by_hand`, `by_hand` | servers and clients by hand: disks, consoles, clusters over TCP |
 
-/// Ends a test that takes more than a few seconds, unless `SPLITBRAIN_TESTS=all` is set.
-macro_rules! slow {
-    () => {
-        if crate::series::one_of(2) > 1 {
-            let note = format!(
-                "left out without SPLITBRAIN_TESTS=all: {}\n",
-                std::thread::current().name().unwrap_or("a test")
-            );
-            // Past the capture of the test harness, which would hide that the test has checked nothing.
-            let _ = std::io::Write::write_all(&mut std::io::stderr(), note.as_bytes());
-            return;
-        }
-    };
-}
-
 mod any_program;
 mod architecture;
 mod beginnings;

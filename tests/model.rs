@@ -118,8 +118,8 @@ fn random_scripts_print_what_the_specification_says() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_scripts_print_the_same_on_processes() {
-    slow!();
     for (number, commands, output) in scripts_with_outputs(SCRIPTS_ON_PROCESSES) {
         let text = text_of(&commands);
         assert_eq!(output_on_processes(&text), output, "script {number}:\n{text}");
@@ -128,8 +128,8 @@ fn random_scripts_print_the_same_on_processes() {
 
 /// This shows that the model can fail: it objects to any change of a determinate line, in every script.
 #[test]
+#[ignore = "slow"]
 fn the_model_objects_to_every_changed_determinate_line() {
-    slow!();
     let (mut kinds, mut followed) = (std::collections::BTreeMap::new(), 0);
     let count = 60;
     for (number, commands, output) in scripts_with_outputs(count) {

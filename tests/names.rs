@@ -1,6 +1,7 @@
 //! Tests how programs with sockets find each other by names and addresses.
 
-use crate::any_program::may_run;
+use test_needs::needs;
+
 use crate::binary::{Run, golden};
 
 /// Runs a script in virtual time and by the wall clock. Both must print the same, and end well.
@@ -11,11 +12,9 @@ fn in_both_times(script: &str) -> String {
     by_steps
 }
 
+#[needs(python3, namespaces)]
 #[test]
 fn a_name_server_knows_all_nodes() {
-    if !may_run(&["python3"]) {
-        return;
-    }
     let script = r#"run "sleep 600" network=ip
 cluster servers=2 clients=1
 exec c1 "python3 tests/sockets/names.py A:s1 A:S2 AAAA:s1 A:c1 A:s3 A:pypi.org PTR:2.0.0.10.in-addr.arpa PTR:9.0.0.10.in-addr.arpa"
@@ -29,23 +28,20 @@ exec c1 "getent ahostsv4 s3"
 }
 
 /// Relays stand for the hosts outside, so only the name is looked at.
+#[needs(python3, namespaces)]
 #[test]
 fn a_name_server_knows_the_hosts_outside() {
-    if may_run(&["python3"]) {
-        let script = "run \"sleep 600\" network=ip outside=\"example.org:443\"
+    let script = "run \"sleep 600\" network=ip outside=\"example.org:443\"
 cluster servers=1
 exec s1 \"python3 tests/sockets/names.py A:example.org AAAA:example.org A:example.com\"
 ";
-        insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
-    }
+    insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
 }
 
 /// The server has accepted the connection, answered and closed it before the client knows that it is open.
+#[needs(python3, namespaces)]
 #[test]
 fn an_answer_arrives_from_a_server_that_closes_at_once() {
-    if !may_run(&["python3"]) {
-        return;
-    }
     let script = r#"run "python3 -c 'import socket; server = socket.create_server((\"\", 80)); [server.accept()[0].sendall(b\"early\") for _ in range(9)]'" port=80
 cluster servers=1 clients=1
 exec c1 "python3 -c 'import socket; print(socket.create_connection((\"s1\", 80)).recv(9).decode())'"
@@ -54,12 +50,10 @@ exec c1 "python3 -c 'import socket; print(socket.create_connection((\"s1\", 80))
 }
 
 /// Each server takes what its address says, and sees who asks. Programs find addresses of IPv6 when they want only these.
+#[needs(python3, namespaces)]
 #[test]
+#[ignore = "slow"]
 fn nodes_reach_each_other_over_both_versions_of_ip() {
-    slow!();
-    if !may_run(&["python3"]) {
-        return;
-    }
     let said = ["::", "0.0.0.0", "fd00::{address}"].map(|address| {
         let ask =
             |node: &str, question: &str| format!("exec {node} \"python3 tests/sockets/peers.py ask {question}\"\n");
@@ -73,11 +67,9 @@ fn nodes_reach_each_other_over_both_versions_of_ip() {
 }
 
 /// IPv4 comes first, because more servers listen there.
+#[needs(python3, namespaces)]
 #[test]
 fn names_stand_for_both_addresses_if_the_script_says_so() {
-    if !may_run(&["python3"]) {
-        return;
-    }
     let look = r#"exec c1 "python3 -c 'import socket; print([found[4][0] for found in socket.getaddrinfo(\"s1\", 80, type=1)])'""#;
     for (network, found) in [("ip", "['10.0.0.1']"), ("dual", "['10.0.0.1', 'fd00::a00:1']")] {
         let script = format!("run \"sleep 60\" network={network}\ncluster servers=1 clients=1\n{look}\n");
@@ -86,11 +78,9 @@ fn names_stand_for_both_addresses_if_the_script_says_so() {
 }
 
 /// Servers of two programs find each other by names of the user's choice.
+#[needs(getent, namespaces)]
 #[test]
 fn servers_have_names_of_the_users_choice() {
-    if !may_run(&["getent"]) {
-        return;
-    }
     let script = "run \"sleep 60\" network=ip names=\"db main.db\"\njoinServer 1\njoinServer 2\n\
                   run \"sleep 60\" network=ip names=web\njoinServer 3\n\
                   exec s3 \"getent ahostsv4 db\"\nexec s1 \"getent hosts web\"\n";

@@ -1,13 +1,12 @@
 //! Commands of a script that run at nodes with a network of their own: `exec` and `expect exec`.
 
-use crate::any_program::may_run;
+use test_needs::needs;
+
 use crate::binary::{Run, golden};
 
+#[needs(namespaces)]
 #[test]
 fn only_standard_output_counts_for_an_expectation() {
-    if !may_run(&[]) {
-        return;
-    }
     let script = r#"run "sleep 60" network=ip
 cluster servers=1 clients=1
 expect exec c1 "sh -c 'echo careful >&2; echo PONG'" == PONG
@@ -18,11 +17,9 @@ expect exec c1 "sh -c 'echo PONG; echo careful >&2; exit 3'" == PONG
     insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
 }
 
+#[needs(namespaces)]
 #[test]
 fn a_command_runs_at_several_nodes_and_knows_each() {
-    if !may_run(&[]) {
-        return;
-    }
     let script = r#"run "sleep 60" network=ip folder={data}
 role "test {name} = s2"
 cluster servers=3 clients=1
@@ -47,11 +44,9 @@ expect exec s1 "ping {adress}" contains ok
     insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
 }
 
+#[needs(namespaces)]
 #[test]
 fn commands_run_while_the_script_goes_on() {
-    if !may_run(&[]) {
-        return;
-    }
     let script = r#"run "sleep 60" network=ip
 cluster servers=1 clients=2
 async slow = exec c1 "sh -c 'sleep 0.5; echo slow'"
@@ -74,11 +69,9 @@ await at_server
     insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
 }
 
+#[needs(namespaces)]
 #[test]
 fn the_logs_of_several_nodes_name_each() {
-    if !may_run(&[]) {
-        return;
-    }
     let script = r#"run "sh -c 'echo {name} begins; echo {name} is ready; exec sleep 60'" network=ip ready="is ready"
 cluster servers=2 clients=1
 exec c1 "sh -c '(sleep 0.1; echo late) &'"
@@ -92,11 +85,9 @@ log all
     insta::assert_snapshot!(golden(&Run::start(&[], script).end()));
 }
 
+#[needs(namespaces, tun)]
 #[test]
 fn what_goes_on_in_the_background_writes_to_the_log() {
-    if !may_run(&[]) {
-        return;
-    }
     let script = r#"run "sleep 60" network=ip
 cluster servers=1 clients=1
 exec c1 "sh -c '(sleep 0.1; echo a write is lost; echo it was mine >&2; exit 1) & echo begun'"

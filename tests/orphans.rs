@@ -228,8 +228,8 @@ fn nodes_and_guards_are_children_of_the_master_with_their_names() {
 // SIGKILL of the master in the middle of a run.
 
 #[test]
+#[ignore = "slow"]
 fn nodes_of_ours_die_with_the_master() {
-    slow!();
     Midway::of_ours().kill();
 }
 

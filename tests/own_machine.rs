@@ -123,8 +123,8 @@ fn what_it_refuses_ends_the_run_with_its_sentence() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn balls_without_delay_reach_a_bound_and_no_verdict() {
-    slow!();
     let script = format!("{ONE_WAY}delay 0 1 0s\nput 2 a 1\n");
     let Run { verdict, err, .. } = run_alone(&script);
     assert_eq!(verdict, Verdict::Undecided);

@@ -3,8 +3,8 @@
 use std::fs;
 
 use tempfile::TempDir;
+use test_needs::needs;
 
-use crate::any_program::may_run;
 use crate::binary::{Run, golden};
 
 /// Needs a moment to end after SIGTERM, ends with 3 when it is told to, and keeps a connection open when it is told to.
@@ -69,12 +69,10 @@ fn said_in_both_times(script: &str) -> String {
     first
 }
 
+#[needs(python3, namespaces)]
 #[test]
+#[ignore = "slow"]
 fn the_machine_of_a_program_that_was_stopped_refuses_and_that_of_a_killed_one_is_silent() {
-    slow!();
-    if !may_run(&["python3"]) {
-        return;
-    }
     let script = r#"run "python3 serve.py" network=ip port=80
 cluster servers=1 clients=2
 async kept = exec c2 "python3 ask.py s1 stay" within 20s
@@ -95,12 +93,10 @@ exec c1 "python3 ask.py s1 greet"
     insta::assert_snapshot!(said_in_both_times(script));
 }
 
+#[needs(python3, namespaces)]
 #[test]
+#[ignore = "slow"]
 fn a_program_that_does_not_end_when_it_is_asked_to_is_a_finding() {
-    slow!();
-    if !may_run(&["python3"]) {
-        return;
-    }
     let script = r#"run "python3 serve.py deaf" network=ip port=80
 cluster servers=2 clients=1
 ! stop s2 within 500ms
@@ -114,12 +110,10 @@ stop s1
     insta::assert_snapshot!(said_in_both_times(script));
 }
 
+#[needs(python3, namespaces)]
 #[test]
+#[ignore = "slow"]
 fn the_end_of_a_program_is_a_finding_unless_the_script_expects_it() {
-    slow!();
-    if !may_run(&["python3"]) {
-        return;
-    }
     let script = r#"run "python3 serve.py" network=ip port=80
 cluster servers=3 clients=1
 when s1 dies: cut s2 s3

@@ -5,18 +5,17 @@
 
 use std::fs;
 
+use test_needs::needs;
+
 use crate::binary::{Run, golden};
-use crate::maelstrom::is_there;
 
 const MISTAKES: [&str; 6] =
     ["reads-locally", "saves-nothing", "forgets-vote", "truncates-always", "commits-too-far", "fails-pending"];
 
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn the_script_of_a_mistake_fails_with_it_and_passes_without() {
-    slow!();
-    if !is_there("python3") {
-        return;
-    }
     for mistake in MISTAKES {
         let script = fs::read_to_string(format!("tests/maelstrom/raft/{mistake}.txt")).unwrap();
         let said = golden(&Run::start(&[], script.as_str()).end());

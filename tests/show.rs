@@ -6,9 +6,9 @@ use std::process::Command;
 use serde_json::Value as Json;
 use splitbrain::diagram::{Diagram, Fate, Judgement, NoteKind, read_diagram};
 use splitbrain::trace::is_heartbeat;
+use test_needs::needs;
 
 use crate::binary::{Run, golden, master_in, record_of};
-use crate::maelstrom::is_there;
 
 /// Returns what `master` prints with these arguments.
 fn said(words: &[&str]) -> String {
@@ -113,8 +113,8 @@ fn a_picture_of_the_past_of_an_answer_has_the_verdict_and_the_fault_and_nothing_
 
 /// The warning at the end of the script is not reached, and the bad line at the end of the trace is not read.
 #[test]
+#[ignore = "slow"]
 fn the_picture_of_a_long_run_is_refused_by_its_beginning() {
-    slow!();
     let script = "cluster servers=3 protocol=raft\nworkload lin-kv rate=200 time=5s\nwait 6s\nkill s1\nkill s1\n";
     let refusal = "stderr:\nerror: the picture would be more than 10000 pixels high";
     let refused = picture(script, &[]);
@@ -251,12 +251,10 @@ fn a_shortened_record_has_the_findings_and_faults_of_its_middle() {
 }
 
 /// Every check of a workload names the calls that it refuses, and the diagram finds each of them.
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn the_problems_of_workloads_name_their_operations() {
-    slow!();
-    if !is_there("python3") {
-        return;
-    }
     let verdicts = [
         ("echo", "trims"), ("unique-ids", "same-ids"), ("broadcast", "never-retries"), ("g-counter", "never-retries"),
         ("lin-kv", "reads-locally"), ("txn-list-append", "answers-locally"), ("kafka", "skips"), ("kafka", "ends-early"),

@@ -1,9 +1,8 @@
 //! Tests the pages of `master show --html` in a browser: they lead to what went wrong, show what the trace contains, and
-//! react to keys and the mouse. Without a Chromium on this machine nothing is tested, and each test says so.
+//! react to keys and the mouse.
 
 use std::env;
 use std::fs;
-use std::io::{self, Write as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
@@ -13,9 +12,9 @@ use std::thread;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use test_needs::needs;
 
 use crate::binary::{Run, kill, master_in};
-use crate::maelstrom::is_there;
 
 /// A script with losses, a restart, and a value that would be executed if the page did not escape it.
 const SCRIPT: &str = "cluster servers=3 clients=2 protocol=raft\nloss * * 10%\nput c1 a 1\nprintStore s1\n\
@@ -33,9 +32,10 @@ const ERRORS: &str = "window.errors = [];\n\
 /// The time limit for the browser, which needs much less.
 const BOUND: Duration = Duration::from_secs(90);
 
+#[needs("chromium|chromium-browser|google-chrome")]
 #[test]
 fn the_page_shows_what_the_trace_says() {
-    let Some(browser) = browser() else { return };
+    let browser = browser();
     let folder = tempfile::tempdir().expect("a folder");
     let path = |name: &str| folder.path().join(name).to_str().expect("a path in UTF-8").to_owned();
     let recorded = Run::start(&["--out", &path("record")], SCRIPT).end();
@@ -65,9 +65,8 @@ fn the_page_shows_what_the_trace_says() {
     assert!(found.contains("</script><script>alert(1)</script>"), "{found}");
 }
 
-/// Returns what a driver sees on the page of a script, or `None` without a browser.
-fn seen_of(script: &str, options: &[&str], driver: &str) -> Option<Value> {
-    let browser = browser()?;
+/// Returns what a driver sees on the page of a script.
+fn seen_of(script: &str, options: &[&str], driver: &str) -> Value {
     let folder = tempfile::tempdir().expect("a folder");
     fs::write(folder.path().join("run.txt"), script).expect("our own folder");
     fs::write(folder.path().join("workloads.py"), include_str!("maelstrom/workloads.py")).expect("our own folder");
@@ -75,82 +74,87 @@ fn seen_of(script: &str, options: &[&str], driver: &str) -> Option<Value> {
     master.current_dir(folder.path()).args(["show", "run.txt", "--html", "run.html"]).args(options);
     let shown = master.output().expect("the master");
     assert!(String::from_utf8_lossy(&shown.stderr).contains("written: run.html"), "{shown:?}");
-    Some(see(&browser, folder.path(), driver))
+    see(&browser(), folder.path(), driver)
 }
 
 /// Returns what the page of a failed run shows at first, and after a click on each link of its evidence.
-fn first_sight(script: &str, options: &[&str]) -> Option<String> {
-    let seen = seen_of(script, options, include_str!("show_page/first_sight.js"))?;
-    Some(seen["lines"].as_str().expect("a text").replace('\u{a0}', " "))
+fn first_sight(script: &str, options: &[&str]) -> String {
+    let seen = seen_of(script, options, include_str!("show_page/first_sight.js"));
+    seen["lines"].as_str().expect("a text").replace('\u{a0}', " ")
 }
 
+#[needs("chromium|chromium-browser|google-chrome")]
 #[test]
 fn a_failed_expectation_is_one_click_from_the_lost_write() {
     let script = "cluster servers=2 clients=2\nput c1 color green\nstabilize\ncut s1 -> s2\nput c1 color <b>red\n\
         expect get c1 color == <b>red\nexpect get c2 color == <b>red\n";
-    first_sight(script, &[]).inspect(|seen| insta::assert_snapshot!(seen));
+    let seen = first_sight(script, &[]);
+    insta::assert_snapshot!(seen);
 }
 
+#[needs("chromium|chromium-browser|google-chrome")]
 #[test]
 fn a_stale_read_is_drawn_among_the_operations_on_its_key() {
     let script = include_str!("planted/raft-reads-by-old-heartbeats.txt");
-    first_sight(script, &["--plant", "raft-reads-by-old-heartbeats"]).inspect(|seen| insta::assert_snapshot!(seen));
+    let seen = first_sight(script, &["--plant", "raft-reads-by-old-heartbeats"]);
+    insta::assert_snapshot!(seen);
 }
 
 const LOST_ELEMENTS: &str = "run \"python3 workloads.py broadcast never-retries\"\nnodes 3\n\
     workload broadcast rate=40 time=4s\nwait 500ms\nisolate n2\nwait 150ms\nheal\n";
 
+#[needs(python3, "chromium|chromium-browser|google-chrome")]
 #[test]
+#[ignore = "slow"]
 fn lost_elements_are_a_grid_with_the_messages_that_carried_them() {
-    slow!();
-    if is_there("python3") {
-        first_sight(LOST_ELEMENTS, &[]).inspect(|seen| insta::assert_snapshot!(seen));
-    }
+    let seen = first_sight(LOST_ELEMENTS, &[]);
+    insta::assert_snapshot!(seen);
 }
 
+#[needs(python3, "chromium|chromium-browser|google-chrome")]
 #[test]
+#[ignore = "slow"]
 fn transactions_without_an_order_are_a_cycle() {
-    slow!();
     let script = "run \"python3 workloads.py txn-rw-register answers-locally\"\nnodes 2\nworkload txn-rw-register rate=10 time=1s\n";
-    if is_there("python3") {
-        first_sight(script, &[]).inspect(|seen| insta::assert_snapshot!(seen));
-    }
+    let seen = first_sight(script, &[]);
+    insta::assert_snapshot!(seen);
 }
 
 /// The run has the elements 6 and 60 to 69, and messages with the number 6.
+#[needs("chromium|chromium-browser|google-chrome", python3)]
 #[test]
+#[ignore = "slow"]
 fn a_number_is_found_where_it_is_a_value() {
-    slow!();
     let driver = "drive(async (seen) => { seen.found = await matchesOf('pass_on 6'); });";
-    let Some(seen) = is_there("python3").then(|| seen_of(LOST_ELEMENTS, &[], driver)).flatten() else { return };
+    let seen = seen_of(LOST_ELEMENTS, &[], driver);
     let found = seen["found"].as_array().expect("a list");
     assert!(found.len() >= 2, "{seen:#}");
     assert!(found.iter().all(|text| text.as_str().is_some_and(|text| text.ends_with(" pass_on 6 6"))), "{seen:#}");
 }
 
+#[needs("chromium|chromium-browser|google-chrome")]
 #[test]
 fn the_page_opens_with_the_part_that_the_options_choose() {
     let script = "cluster servers=2 clients=2\nput c1 a 1\nwait 1s\nput c2 b 2\nwait 1s\nget c1 b\n";
     let driver = "drive((seen) => Object.assign(seen, { range: text('#range'), chosen: text('#event h3'), \
         hidden: all('#types input, #nodes input').filter((box) => !box.checked).map((box) => box.parentNode.textContent.trim()) }));";
-    let Some(part) = seen_of(script, &["--around", "put c2 b", "--node", "s2,c2", "--type", "write"], driver) else {
-        return;
-    };
+    let part = seen_of(script, &["--around", "put c2 b", "--node", "s2,c2", "--type", "write"], driver);
     assert_eq!(part["hidden"], json!(["read 1", "read_ok 1", "write_ok 2", "s1 server", "c1 client"]));
     assert!(
         part["range"].as_str().is_some_and(|range| range.starts_with("1.002") && range.ends_with(": 1 message")),
         "{part}"
     );
-    let why = seen_of(script, &["--why", "get c1 b"], driver).expect("there is a browser");
+    let why = seen_of(script, &["--why", "get c1 b"], driver);
     assert_eq!(why["chosen"], "c1 get b → 2");
 }
 
+#[needs("chromium|chromium-browser|google-chrome")]
 #[test]
 fn the_page_says_how_many_nodes_are_out_of_sight() {
     let driver = "drive(async (seen) => { seen.before = text('#more'); element('#more').click(); await settle(); seen.after = text('#more'); });";
-    let Some(fitting) = seen_of("cluster servers=20 clients=5\n", &[], driver) else { return };
+    let fitting = seen_of("cluster servers=20 clients=5\n", &[], driver);
     assert_eq!(fitting["before"], "");
-    let many = seen_of("cluster servers=40 clients=5\n", &[], driver).expect("there is a browser");
+    let many = seen_of("cluster servers=40 clients=5\n", &[], driver);
     assert!(
         many["before"].as_str().is_some_and(|text| text.starts_with('↓') && text.ends_with(" nodes below")),
         "{many}"
@@ -161,13 +165,14 @@ fn the_page_says_how_many_nodes_are_out_of_sight() {
     );
 }
 
+#[needs("chromium|chromium-browser|google-chrome")]
 #[test]
 fn two_runs_open_with_their_first_difference_in_the_middle() {
     let script = "protocol raft\ncluster servers=3 clients=1\nnominate s1\nput c1 a 1\nput c1 a 2\nput c1 a 3\nloss * * 30%\n\
         put c1 a 4\nput c1 a 5\nput c1 a 6\nput c1 a 7\n";
     let driver = "addEventListener('load', () => setTimeout(() => dispatchEvent(new Event('drawn')), 400));\n\
         drive((seen) => { seen.place = element('#first').getBoundingClientRect().top / innerHeight; });";
-    let Some(seen) = seen_of(script, &["--seed", "1,2"], driver) else { return };
+    let seen = seen_of(script, &["--seed", "1,2"], driver);
     assert!(seen["place"].as_f64().is_some_and(|place| (0.35..0.65).contains(&place)), "{seen}");
 }
 
@@ -264,15 +269,10 @@ fn see(browser: &Path, folder: &Path, driver: &str) -> Value {
     seen
 }
 
-/// Finds a Chromium on `PATH`, or says that there is none.
-fn browser() -> Option<PathBuf> {
-    let folders: Vec<_> = env::split_paths(&env::var_os("PATH")?).collect();
+/// Finds a Chromium on `PATH`.
+fn browser() -> PathBuf {
+    let folders: Vec<_> = env::split_paths(&env::var_os("PATH").unwrap_or_default()).collect();
     let names = ["chromium", "chromium-browser", "google-chrome"];
     let mut files = names.iter().flat_map(|name| folders.iter().map(move |folder| folder.join(name)));
-    let browser = files.find(|file| file.is_file());
-    if browser.is_none() {
-        // The test harness hides what `eprintln!` writes in a test that passes.
-        let _ = writeln!(io::stderr(), "skipped: there is no chromium on PATH, so a page is not tested");
-    }
-    browser
+    files.find(|file| file.is_file()).expect("a Chromium is on PATH")
 }

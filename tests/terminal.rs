@@ -5,9 +5,9 @@ use std::path::Path;
 use std::process::Command;
 
 use tempfile::TempDir;
+use test_needs::needs;
 
 use crate::binary::{Run, master_in};
-use crate::maelstrom::is_there;
 use crate::pseudo_terminal::seen::Seen;
 
 const CTRL_C: &str = "\u{3}";
@@ -93,11 +93,9 @@ fn progress_stays_in_one_line_and_is_erased_before_the_report() {
     }
 }
 
+#[needs(python3)]
 #[test]
 fn the_last_line_of_a_test_for_maelstrom_is_its_verdict() {
-    if !is_there("python3") {
-        return;
-    }
     let program = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/maelstrom/workloads.py");
     for (bug, verdict) in [("", "passed"), ("trims", "failed")] {
         let folder = folder_with(&[]);

@@ -33,8 +33,8 @@ fn traced(text: &str, form: OutputForm, spawner: impl Spawner + 'static) -> (Run
 /// Without an observer of lines, messages are not encoded. The transcript has times, losses and changes, and so shows
 /// any difference.
 #[test]
+#[ignore = "slow"]
 fn memory_without_lines_prints_what_memory_with_lines_prints() {
-    slow!();
     for (path, text) in scripts() {
         for form in [OutputForm::Plain, OutputForm::Transcript] {
             let (with_lines, _) = traced(&text, form, InMemory);

@@ -11,10 +11,10 @@ use splitbrain::machine::Output;
 use splitbrain::protocol::{Consistency, Protocol, gossip, multi_paxos, raft};
 use splitbrain::trace::Observer;
 use tempfile::TempDir;
+use test_needs::needs;
 
 use crate::binary::{Run, golden};
 use crate::library;
-use crate::maelstrom::is_there;
 
 /// Returns how a run ended, and what it printed.
 fn run(script: &str, protocol: &'static Protocol) -> (Verdict, String) {
@@ -129,11 +129,9 @@ fn wrong_server(right: &str, wrong: &str) -> (TempDir, PathBuf) {
 }
 
 /// The servers end with equal stores, which lack the writes of one side.
+#[needs(python3)]
 #[test]
 fn converged_finds_a_write_that_was_replaced_by_nothing() {
-    if !is_there("python3") {
-        return;
-    }
     let merges = "        self.merge(body[\"entries\"])  # merging";
     let (_folder, wrong) = wrong_server(merges, &format!("        self.entries, self.digest = {{}}, 0\n{merges}"));
     let said = |program: &str| {
@@ -201,11 +199,9 @@ fn what_never_happened_is_not_judged() {
 }
 
 /// Without `verify` the answers are judged too, and the result is printed on standard error.
+#[needs(python3)]
 #[test]
 fn a_script_that_judges_nothing_is_told_what_cannot_be() {
-    if !is_there("python3") {
-        return;
-    }
     let (_folder, wrong) = wrong_server("        if after and (", "        if False and (");
     let script = format!(
         "run \"python3 {}\"\ncluster servers=2 clients=1\nput c1 x 1\ncut s1 s2\nput c1 x 2\njoinClient c1 s2\nget c1 x\n",

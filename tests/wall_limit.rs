@@ -66,8 +66,8 @@ fn a_replay_ends_too() {
 
 /// The master blocks on a full pipe, and so cannot check the limit itself.
 #[test]
+#[ignore = "slow"]
 fn a_master_whose_output_nobody_reads_ends() {
-    slow!();
     let folder = tempfile::tempdir().expect("a folder");
     let script = folder.path().join("long.txt");
     std::fs::write(&script, format!("joinServer 0\n{}", "printStore 0\nwait 1us\n".repeat(20_000))).expect("a file");

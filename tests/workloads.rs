@@ -6,8 +6,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
+use test_needs::needs;
+
 use crate::binary::{Run, golden};
-use crate::maelstrom::is_there;
 
 /// Returns a script that runs a workload on three of these servers, while `faults` are executed.
 fn script(workload: &str, bug: &str, faults: &str) -> String {
@@ -33,9 +34,6 @@ fn said_and_checked(workload: &str, bug: &str, faults: &str) -> (String, String)
 /// Checks that a correct server passes, and that one with the bug fails with this finding. `master check` has to judge
 /// the record in the same way.
 fn catches(workload: &str, bug: &str, faults: &str, finding: &str) {
-    if !is_there("python3") {
-        return;
-    }
     let (right, checked) = said_and_checked(workload, "", faults);
     assert!(right.starts_with(&format!("exit code: 0\nstdout:\n{workload}: valid\n")), "{right}");
     assert!(checked.starts_with("exit code: 0\n") && checked.contains(": holds: "), "{checked}");
@@ -47,63 +45,69 @@ fn catches(workload: &str, bug: &str, faults: &str, finding: &str) {
 
 const PARTITION: &str = "wait 2s\npartition n0 | n1 n2\nwait 4s\nheal\n";
 
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn an_echo_that_trims() {
-    slow!();
     catches("echo", "trims", "", "and echoed \"Please echo");
 }
 
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn ids_that_two_servers_give_out() {
-    slow!();
     catches("unique-ids", "same-ids", "", "the id 1 was given out by");
 }
 
+#[needs(python3)]
 #[test]
 fn a_broadcast_that_never_retries() {
     catches("broadcast", "never-retries", PARTITION, "in the end: ");
 }
 
+#[needs(python3)]
 #[test]
 fn a_set_that_never_retries() {
     catches("g-set", "never-retries", PARTITION, "in the end: ");
 }
 
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn a_counter_that_counts_a_retry_twice() {
-    slow!();
     catches("g-counter", "counts-retries", "loss n0 n1 20%\n", "in the end; the sum is");
     catches("pn-counter", "counts-retries", "loss n0 n1 20%\n", "in the end; the sum is");
 }
 
 /// What never succeeds was not tested.
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn servers_that_refuse_every_change() {
-    slow!();
     catches("broadcast", "refuses", "", "no `broadcast` succeeded; ");
     catches("g-set", "refuses", "", "no `add` succeeded; ");
 }
 
+#[needs(python3)]
 #[test]
 fn a_store_that_reads_locally() {
     catches("lin-kv", "reads-locally", "", "is not linearizable: nothing explains the last of these answers");
 }
 
 /// Each key is read a last time, also those that clients had left long before the server lost them.
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn a_store_that_keeps_nothing_over_a_crash() {
-    slow!();
     let crash = "wait 9900ms\nkill n0\nrestart n0\n";
     catches("lin-kv", "keeps-nothing", crash, "is not linearizable: nothing explains the last of these answers");
 }
 
 /// A server that answers no more is found at the end, unless the script has left a fault in force that explains it.
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn a_server_that_stops_answering() {
-    slow!();
-    if !is_there("python3") {
-        return;
-    }
     for workload in ["echo", "unique-ids", "lin-kv", "txn-list-append", "broadcast"] {
         let stopped = said(workload, "stops", "");
         assert!(stopped.starts_with("exit code: 1\n"), "{workload}: {stopped}");
@@ -114,53 +118,55 @@ fn a_server_that_stops_answering() {
 }
 
 /// Maelstrom takes what a read finds for a set.
+#[needs(python3)]
 #[test]
 fn elements_that_a_read_repeats_are_a_warning() {
-    if is_there("python3") {
-        let repeated = said("broadcast", "repeats", "");
-        assert!(repeated.starts_with("exit code: 0\n"), "{repeated}");
-        assert!(repeated.contains("warning: ") && repeated.contains("n0 names more than once: "), "{repeated}");
-    }
+    let repeated = said("broadcast", "repeats", "");
+    assert!(repeated.starts_with("exit code: 0\n"), "{repeated}");
+    assert!(repeated.contains("warning: ") && repeated.contains("n0 names more than once: "), "{repeated}");
 }
 
 /// A value that no store can hold is not the same as none.
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn a_store_that_finds_false_for_a_key_without_a_value() {
-    slow!();
     catches("lin-kv", "reads-false", "", "is not linearizable: nothing explains the last of these answers");
 }
 
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn transactions_of_which_each_server_has_its_own_order() {
-    slow!();
     catches("txn-list-append", "answers-locally", "", "of which neither begins the other");
     catches("txn-rw-register", "answers-locally", "", "each of these must come before the next");
 }
 
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn logs_with_messages_that_a_reader_is_not_given() {
-    slow!();
     catches("kafka", "skips", "", "is passed over");
 }
 
+#[needs(python3)]
 #[test]
 fn transactions_that_are_acknowledged_and_forgotten() {
     catches("txn-list-append", "forgets", PARTITION, "each of these must come before the next");
 }
 
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn logs_whose_last_messages_no_reader_is_given() {
-    slow!();
     catches("kafka", "ends-early", PARTITION, "and in the end nobody is given them");
 }
 
 /// One server is dead when the workload begins, and later all are killed at once.
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn servers_that_save_their_state_may_be_killed_in_any_workload() {
-    slow!();
-    if !is_there("python3") {
-        return;
-    }
     let workloads = [
         "broadcast",
         "echo",
@@ -182,28 +188,25 @@ fn servers_that_save_their_state_may_be_killed_in_any_workload() {
     }
 }
 
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn a_figure_may_be_required() {
-    slow!();
-    if is_there("python3") {
-        let passed = said("echo", "", "require availability == 1\nrequire msgs-per-op < 0.5\n");
-        assert!(passed.starts_with("exit code: 0\n"), "{passed}");
-        let failed = said("echo", "", "require availability < 0.5\nrequire lost == 0\n");
-        assert!(
-            failed.starts_with("exit code: 1\n") && failed.contains("expected availability < 0.5; found 1"),
-            "{failed}"
-        );
-        assert!(failed.contains("echo has no figure `lost`; it has ops, ok, "), "{failed}");
-    }
+    let passed = said("echo", "", "require availability == 1\nrequire msgs-per-op < 0.5\n");
+    assert!(passed.starts_with("exit code: 0\n"), "{passed}");
+    let failed = said("echo", "", "require availability < 0.5\nrequire lost == 0\n");
+    assert!(
+        failed.starts_with("exit code: 1\n") && failed.contains("expected availability < 0.5; found 1"),
+        "{failed}"
+    );
+    assert!(failed.contains("echo has no figure `lost`; it has ops, ok, "), "{failed}");
 }
 
 /// Elements that the servers already have from earlier requests must not count as invented.
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn a_workload_may_come_after_another_and_after_calls() {
-    slow!();
-    if !is_there("python3") {
-        return;
-    }
     let add = [
         "{\"type\":\"broadcast\",\"message\":7}",
         "{\"type\":\"add\",\"element\":7}",
@@ -238,12 +241,10 @@ fn any_request_may_be_called() {
 }
 
 /// What another client writes to the keys of a workload is no invention of the servers.
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn requests_beside_a_workload_are_no_fault_of_the_servers() {
-    slow!();
-    if !is_there("python3") {
-        return;
-    }
     let beside = "wait 1s\ncall n0 {\"type\":\"write\",\"key\":0,\"value\":77}\n";
     let registers = said("lin-kv", "", beside);
     assert!(registers.starts_with("exit code: 0\n"), "{registers}");
@@ -270,12 +271,10 @@ fn our_own_stores_are_linearizable_for_a_workload() {
 }
 
 /// The documentation has a program with a bug, a command, its output, and the repaired program.
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn the_page_shows_a_failing_run() {
-    slow!();
-    if !is_there("python3") {
-        return;
-    }
     let page = include_str!("../docs/your-own-nodes.md");
     let programs: Vec<_> = page.split("```python\n").skip(1).filter_map(|rest| rest.split("```").next()).collect();
     let session = page.split("```console\n").nth(1).and_then(|rest| rest.split("```").next()).expect("a session");
@@ -300,25 +299,22 @@ fn the_page_shows_a_failing_run() {
 }
 
 /// The documentation has the same server in other languages, which have to pass too.
+#[needs(node, go)]
 #[test]
+#[ignore = "slow"]
 fn the_page_has_the_server_in_other_languages() {
-    slow!();
     let page = include_str!("../docs/your-own-nodes.md");
     let program = |language: &str| {
         page.split(&format!("```{language}\n")).nth(1).and_then(|rest| rest.split("```").next()).expect("a program")
     };
     let folder = tempfile::tempdir().unwrap();
-    if is_there("node") {
-        let path = folder.path().join("broadcast.js");
-        fs::write(&path, program("javascript")).unwrap();
-        takes_the_offer_of_virtual_time(&format!("node {}", path.display()), "broadcast");
-    }
-    if is_there("go") {
-        takes_the_offer_of_virtual_time(
-            &go_program(folder.path(), "broadcast", include_str!("maelstrom/broadcast.go")),
-            "broadcast",
-        );
-    }
+    let path = folder.path().join("broadcast.js");
+    fs::write(&path, program("javascript")).unwrap();
+    takes_the_offer_of_virtual_time(&format!("node {}", path.display()), "broadcast");
+    takes_the_offer_of_virtual_time(
+        &go_program(folder.path(), "broadcast", include_str!("maelstrom/broadcast.go")),
+        "broadcast",
+    );
 }
 
 /// Builds a program that uses `examples/maelstrom.go`, and returns its path.
@@ -349,36 +345,32 @@ fn takes_the_offer_of_virtual_time(program: &str, workload: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_library_for_rust_takes_the_offer_of_virtual_time() {
-    slow!();
     let program = Path::new(env!("CARGO_BIN_EXE_master")).with_file_name("examples").join("broadcast");
     takes_the_offer_of_virtual_time(program.to_str().unwrap(), "broadcast");
 }
 
+#[needs(ruby)]
 #[test]
+#[ignore = "slow"]
 fn the_library_for_ruby_takes_the_offer_of_virtual_time() {
-    slow!();
-    if is_there("ruby") {
-        takes_the_offer_of_virtual_time("ruby tests/maelstrom/broadcast.rb", "broadcast");
-    }
+    takes_the_offer_of_virtual_time("ruby tests/maelstrom/broadcast.rb", "broadcast");
 }
 
+#[needs(go)]
 #[test]
+#[ignore = "slow"]
 fn the_library_for_go_takes_the_offer_of_virtual_time() {
-    slow!();
-    if is_there("go") {
-        let folder = tempfile::tempdir().unwrap();
-        let program = go_program(folder.path(), "counter", include_str!("maelstrom/counter.go"));
-        takes_the_offer_of_virtual_time(&program, "g-counter");
-    }
+    let folder = tempfile::tempdir().unwrap();
+    let program = go_program(folder.path(), "counter", include_str!("maelstrom/counter.go"));
+    takes_the_offer_of_virtual_time(&program, "g-counter");
 }
 
+#[needs(javac)]
 #[test]
+#[ignore = "slow"]
 fn the_library_for_java_takes_the_offer_of_virtual_time() {
-    slow!();
-    if !is_there("javac") {
-        return;
-    }
     let folder = tempfile::tempdir().unwrap();
     let mut build = Command::new("javac");
     build.arg("-d").arg(folder.path()).args(["examples/Node.java", "tests/maelstrom/Broadcast.java"]);
@@ -387,11 +379,9 @@ fn the_library_for_java_takes_the_offer_of_virtual_time() {
 }
 
 /// Each run has the next seed, until one fails.
+#[needs(python3)]
 #[test]
 fn a_test_may_be_run_several_times() {
-    if !is_there("python3") {
-        return;
-    }
     let test = |bug: &str, count: &str| {
         let words =
             ["maelstrom", "test", "-w", "echo", "--time-limit", "2", "--node-count", "1", "--test-count", count];
@@ -407,12 +397,10 @@ fn a_test_may_be_run_several_times() {
 }
 
 /// The options choose nodes by their names, a model, and which messages of nodes are logged.
+#[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn options_of_maelstrom_choose_nodes_models_and_what_is_logged() {
-    slow!();
-    if !is_there("python3") {
-        return;
-    }
     let test = |options: &[&str]| {
         let words = ["maelstrom", "test", "--time-limit", "1", "--bin", "python3"];
         let program = ["--", "tests/maelstrom/workloads.py", "echo"];

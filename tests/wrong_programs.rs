@@ -6,31 +6,20 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
+use test_needs::needs;
+
 use crate::binary::{Run, golden, master_in};
-use crate::maelstrom::is_there;
 
 const PROGRAM: &str = "tests/maelstrom/wrong.py";
 const WORKLOAD: &str = "nodes 2\nworkload echo time=2s\n";
-
-fn can_run() -> bool {
-    let test =
-        || Command::new(env!("CARGO_BIN_EXE_master")).args(["node", "--parent", "0", "test-supervisor"]).status();
-    let may_trace = test().expect("master starts").success();
-    if !may_trace {
-        println!("skipped: processes may not trace others");
-    }
-    may_trace && is_there("python3")
-}
 
 fn run(arguments: &[&str], mistake: &str, rest: &str) -> String {
     golden(&Run::start(arguments, format!("run \"python3 {PROGRAM} {mistake}\"\n{rest}")).end())
 }
 
+#[needs(python3, ptrace)]
 #[test]
 fn each_mistake_is_named() {
-    if !can_run() {
-        return;
-    }
     for (mistake, code, told) in [
         ("raises", 1, "\n  n0 wrote to its log: KeyError: 'offsets' (wrong.py:24)\n"),
         ("no-id", 1, " without `in_reply_to`, which must be the request's `msg_id` 1: {"),
@@ -47,20 +36,17 @@ fn each_mistake_is_named() {
     }
 }
 
+#[needs(python3, ptrace)]
 #[test]
 fn a_second_answer_is_no_mistake() {
-    if can_run() {
-        let said = run(&[], "answers-twice", WORKLOAD);
-        assert!(said.starts_with("exit code: 0\n") && said.ends_with("stderr:\n"), "{said}");
-    }
+    let said = run(&[], "answers-twice", WORKLOAD);
+    assert!(said.starts_with("exit code: 0\n") && said.ends_with("stderr:\n"), "{said}");
 }
 
+#[needs(python3, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_run_that_passes_has_hints_on_standard_error_only() {
-    slow!();
-    if !can_run() {
-        return;
-    }
     for (mistake, told) in [
         ("raises", "warning: standard input: n0 wrote to its log: KeyError: 'offsets' (wrong.py:24)\n"),
         ("storms", " has sent 2000 `gossip` between 0.000000 s and 0.079000 s"),
@@ -73,11 +59,9 @@ fn a_run_that_passes_has_hints_on_standard_error_only() {
 }
 
 /// The limit of processor time is the supervisor's alone: the program does not see the variable.
+#[needs(python3, ptrace)]
 #[test]
 fn a_loop_is_ended_by_processor_time_and_its_line_is_named() {
-    if !can_run() {
-        return;
-    }
     let mut supervisor = master_in(Path::new(env!("CARGO_MANIFEST_DIR")));
     let options = "node --parent 0 supervise --node n0 --now 0 --seed 1 --incarnation 0 --step-limit 1000000 -- sh -c";
     let program = format!("test -z \"$SPLITBRAIN_TURN_SECONDS\" && exec python3 {PROGRAM} loops-in-init");
@@ -88,21 +72,18 @@ fn a_loop_is_ended_by_processor_time_and_its_line_is_named() {
     assert!(said.ends_with("stderr:\n"), "the log has no dump: {said}");
 }
 
+#[needs(python3, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_loop_is_the_first_line_of_the_error() {
-    slow!();
-    if can_run() {
-        let said = run(&["--step-limit", "8"], "loops-in-echo", "nodes 1\ncall n0 {\"type\":\"echo\"}\n");
-        assert!(said.contains("stderr:\nerror: n0: it computes without waiting, at wrong.py:18 in handle\n"), "{said}");
-    }
+    let said = run(&["--step-limit", "8"], "loops-in-echo", "nodes 1\ncall n0 {\"type\":\"echo\"}\n");
+    assert!(said.contains("stderr:\nerror: n0: it computes without waiting, at wrong.py:18 in handle\n"), "{said}");
 }
 
+#[needs(python3, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn the_hash_of_a_text_depends_on_the_node_and_the_seed() {
-    slow!();
-    if !can_run() {
-        return;
-    }
     let script = "nodes 2\ncall n0 {\"type\":\"hash\"}\ncall n1 {\"type\":\"hash\"}\n";
     for time in ["virtual", "shims"] {
         let said = ["1", "1", "2", "3"].map(|seed| run(&["--time", time, "--seed", seed], "none", script));

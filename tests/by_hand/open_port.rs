@@ -108,8 +108,8 @@ fn is_answered(stream: &mut TcpStream, sequence: u64) -> bool {
 }
 
 #[test]
+#[ignore = "slow"]
 fn who_does_not_begin_with_an_introduction_is_closed() {
-    slow!();
     let mut cluster = Cluster::of_three(PAXOS);
     let half_a_frame = [length(100).as_slice(), &[0; 50]].concat();
     let mut silent: Vec<_> = (1..=3).map(|server| connect(cluster.port(server))).collect();
@@ -236,8 +236,8 @@ fn a_client_that_says_what_clients_do_not_say_is_closed() {
 
 /// The limit of an introduction does not apply to a request that arrives together with it.
 #[test]
+#[ignore = "slow"]
 fn the_longest_request_is_answered_also_right_behind_the_introduction() {
-    slow!();
     let mut cluster = Cluster::of_three(PAXOS);
     let leader = port_of(&mut cluster, PAXOS);
     let long = "v".repeat(bounds::REQUEST_FRAME_BYTES - 100);
@@ -345,8 +345,8 @@ fn impostor(cluster: &Cluster, protocol: &str, at: u32, founding: Option<Foundin
 }
 
 #[test]
+#[ignore = "slow"]
 fn who_says_that_he_is_a_server_is_closed_for_garbage_and_for_numbers_that_none_can_follow() {
-    slow!();
     for (protocol, far) in [
         (PAXOS, bytes_of(&prepare(u64::MAX))),
         (PAXOS, bytes_of(&prepare(limits::GREATEST_TERM + 1))),
@@ -414,8 +414,8 @@ fn who_claims_to_lead_and_sends_what_makes_no_log_ends_no_server() {
 
 /// A few bytes ask for as much of the log as fits into a message.
 #[test]
+#[ignore = "slow"]
 fn who_pulls_without_end_and_takes_nothing_costs_no_more_than_a_bound() {
-    slow!();
     let mut cluster = Cluster::of_three("raft");
     let puts: String = (0..300).map(|count| format!("put {count} 'a value'\n")).collect();
     assert_eq!(cluster.answers(50, &puts).len(), 300);

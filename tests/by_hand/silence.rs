@@ -6,8 +6,8 @@ use std::process::Command;
 use super::harness::{Cluster, Plan, Relay, check, eventually, under_both};
 
 #[test]
+#[ignore = "slow"]
 fn a_connection_that_has_gone_silent_is_closed_and_opened_anew() {
-    slow!();
     under_both(|protocol| {
         let mut cluster = Cluster::planned(Plan::of(protocol));
         let relays = [1, 2, 3].map(|server| Relay::to(cluster.port(server)));

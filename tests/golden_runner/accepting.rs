@@ -221,8 +221,8 @@ fn an_interrupted_runner_does_not_wait_and_writes_nothing() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_folder_that_somebody_holds_for_too_long_is_named() {
-    slow!();
     let folder = Folder::with(&[("a.txt", SMALL)]);
     let (_lock, runner) = runner_that_waits(&folder);
     let said = folder.said(&runner.wait_with_output().unwrap());

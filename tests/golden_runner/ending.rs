@@ -107,8 +107,8 @@ fn a_closed_standard_output_ends_the_runner() {
 
 /// Pipes hold 64 KiB: what nobody reads would stop a run.
 #[test]
+#[ignore = "slow"]
 fn a_run_that_says_much_on_both_streams_ends() {
-    slow!();
     let folder = Folder::with(&[]);
     let many: String = (0..3_000).map(|number| format!("put 9 key{number} {}\n", "x".repeat(100))).collect();
     // Each of these lines is a mistake, and each of those a line of the transcript.

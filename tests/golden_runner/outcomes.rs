@@ -1,5 +1,7 @@
 //! What becomes of a script, and what is said of it.
 
+use test_needs::needs;
+
 use super::folder::{Folder, SMALL};
 
 #[test]
@@ -198,6 +200,7 @@ fn runs_that_differ_from_each_other_are_not_deterministic() {
 }
 
 /// Each run passes against its golden, whatever the node draws.
+#[needs(node)]
 #[test]
 fn runs_that_pass_do_not_differ_from_each_other() {
     let draws = "echo \"node $$\" >&2; exec \"$1\" --protocol gossip";

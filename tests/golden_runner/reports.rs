@@ -3,6 +3,7 @@
 use std::os::unix::fs::symlink;
 
 use serde_json::Value;
+use test_needs::needs;
 
 use super::folder::{Folder, SMALL};
 
@@ -118,6 +119,7 @@ fn an_annotation_says_why_first_and_has_room_for_the_commands() {
 }
 
 /// A submission that does not even begin: readers that show one line show why.
+#[needs(node)]
 #[test]
 fn the_message_of_junit_is_the_cause_in_the_log_of_a_node() {
     let folder = Folder::accepted(&[("a.txt", SMALL)]);

@@ -63,8 +63,8 @@ fn read_documentation() -> String {
 
 /// What the files of every record are, whatever the run.
 #[test]
+#[ignore = "slow"]
 fn the_files_of_all_records_are_sound() {
-    slow!();
     let place = Place::new();
     let mut types = std::collections::BTreeSet::new();
     for (number, (path, script)) in scripts().into_iter().enumerate() {

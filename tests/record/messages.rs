@@ -98,8 +98,8 @@ impl Messages {
 }
 
 #[test]
+#[ignore = "slow"]
 fn whatever_happens_to_a_message_names_it() {
-    slow!();
     let drawn = (0..20).map(|seed| script_of_seed(&raft::PROTOCOL, seed));
     let drawn = drawn.chain([FAULTS.to_owned()]).map(|script| (&raft::PROTOCOL, script));
     let written = scripts().into_iter().map(|(_, script)| (&gossip::PROTOCOL, script));
