@@ -1,0 +1,5 @@
+// The JavaScript here runs either in Node.js (nodes and the shim) or in a browser (HTML reports and their tests).
+const js = require('@eslint/js');
+const globals = require('globals');
+
+module.exports = [js.configs.recommended, { languageOptions: { globals: { ...globals.browser, ...globals.node } } }];
