@@ -4,8 +4,6 @@
 //! The programs in `tests/maelstrom` are stores that send each write to the other servers until these have it, in
 //! several styles of programming. If an interpreter is missing, its tests print that and pass.
 
-use std::process::Command;
-
 use test_needs::needs;
 
 use crate::binary::{Run, golden};

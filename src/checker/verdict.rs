@@ -1,6 +1,6 @@
 //! Judges a history, and explains the verdict.
 
-use crate::base::{Verdict, counted};
+use crate::base::{ShellCommand, Verdict, counted};
 use crate::checker::key::{Budget, Found, NumberedKey};
 use crate::checker::linearizable::{KeyVerdict, judge_key, order_before};
 use crate::checker::operation::{
@@ -40,7 +40,7 @@ pub struct Question<'q> {
     /// What each key holds at first, as the history writes it.
     pub initial: Option<&'q str>,
     /// The command that shows the run, if it is known: `master show run`.
-    pub shown_by: Option<&'q str>,
+    pub shown_by: Option<&'q ShellCommand>,
     /// Whether to write an order that explains all answers, if there is one: for linearizability, one key after the
     /// other.
     pub with_order: bool,
@@ -146,7 +146,12 @@ struct Evidence {
 }
 
 /// Judges linearizability key by key: a history is linearizable if the operations on each key are.
-fn judge_keys(all: &[CheckedOperation], model: ModelName, shown_by: Option<&str>, budget: &Budget<'_>) -> Evidence {
+fn judge_keys(
+    all: &[CheckedOperation],
+    model: ModelName,
+    shown_by: Option<&ShellCommand>,
+    budget: &Budget<'_>,
+) -> Evidence {
     let mut evidence = Evidence::default();
     for (key, places) in &by_key(all) {
         // The verdict stands, and further keys would delay it beyond the limit.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::counted;
+use crate::base::{ShellCommand, counted};
 use crate::checker::key::{Budget, Found, NumberedKey};
 use crate::checker::linearizable::find_order;
 use crate::checker::operation::{CheckedOperation, HistoryAction, ModelName};
@@ -45,7 +45,7 @@ impl<'h> WrongAnswer<'h> {
     }
 
     /// Describes the answer, with the operations before it, and what a read could have found instead.
-    pub fn explain(&self, name: &str, shown_by: Option<&str>, budget: &Budget<'_>) -> Problem {
+    pub fn explain(&self, name: &str, shown_by: Option<&ShellCommand>, budget: &Budget<'_>) -> Problem {
         let (broken, end, before) = (self.broken(), self.end(), self.before());
         let place = if broken.command.is_some() { "at" } else { "in line" };
         let at = broken.ended_text();
@@ -74,8 +74,8 @@ impl<'h> WrongAnswer<'h> {
             text.push_str(&format!("\n  possible was: {}", possible.join(", ")));
         }
         let Some(command) = &broken.command else { return text.into() };
-        let show = shown_by.unwrap_or("master show SCRIPT");
-        text.push_str(&format!("\n  what led to it: {show} --why '{}'", command.text));
+        let show = shown_by.cloned().unwrap_or_else(|| ShellCommand::new("master show SCRIPT"));
+        text.push_str(&format!("\n  what led to it: {}", show.option("--why", &command.text)));
         Problem { text, ..self.register_problem(&possible) }
     }
 

@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 
-use crate::base::{SystemError, Verdict, limits, shell_word};
+use crate::base::{ShellCommand, SystemError, Verdict, limits};
 use crate::experiment::{PlainOutput, SnapshotOutput, Transcript};
 use crate::history::History;
 use crate::trace::{Observer, Sink, TraceLines};
@@ -57,7 +57,7 @@ pub struct KeptRecord {
 /// Returns the command that shows the run of this record.
 #[must_use]
 pub fn show_command(record: &Path) -> String {
-    format!("master show {}", shell_word(record))
+    ShellCommand::new("master show").path(record).to_string()
 }
 
 impl RunRecord {

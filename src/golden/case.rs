@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
-use crate::base::{limits, shell_word};
+use crate::base::limits;
 use crate::experiment::{Statement, TABLE, listed_protocols, own_program};
 use crate::protocol::{PROTOCOLS, Protocol};
 use crate::script::{self, CommandInfo, Source};
@@ -51,12 +51,6 @@ impl Case {
     pub fn shown(&self) -> String {
         let protocol = self.protocol.map(|protocol| format!(" ({})", protocol.name)).unwrap_or_default();
         format!("{}{protocol}", self.script.display())
-    }
-
-    /// Returns the script and its protocol as arguments of a command line.
-    pub(super) fn command_arguments(&self) -> String {
-        let protocol = self.protocol.map(|protocol| format!(" --protocol {}", protocol.name)).unwrap_or_default();
-        format!("{}{protocol}", shell_word(&self.script))
     }
 }
 

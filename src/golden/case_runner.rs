@@ -7,7 +7,7 @@ use std::sync::mpsc::{Sender, channel};
 
 use tempfile::TempDir;
 
-use crate::base::{SystemError, Verdict, shell_word};
+use crate::base::{ShellCommand, SystemError, Verdict};
 use crate::console::KeptRecords;
 use crate::golden::case::{Case, TRANSCRIPT, can_fail, has_checks, has_network};
 use crate::golden::comparison::{self, accepted, compare, expect_own, kind_of};
@@ -65,7 +65,7 @@ impl CaseRunner<'_> {
             evidence: RunEvidence::default(),
             run: None,
             accept: None,
-            repeat: self.command_line(["master -v".to_owned()], case, ""),
+            repeat: self.with_case(ShellCommand::new("master -v"), case).to_string(),
         };
         match self.run_and_compare(&mut outcome) {
             Ok(record) if outcome.status.needs_evidence() && !self.starter.processes.is_shutting_down() => {
@@ -99,7 +99,7 @@ impl CaseRunner<'_> {
                 // The standard error of a failed run explains more than that of one that passed.
                 let told = if first.end.success() { run } else { first };
                 outcome.stderr = stderr_of_script(&told);
-                outcome.repeat = self.command(&outcome.case, &format!("--repeat {}", self.repeat));
+                outcome.repeat = self.command(&outcome.case).option("--repeat", self.repeat.to_string()).to_string();
                 return Ok(told.record);
             }
         }
@@ -174,7 +174,7 @@ impl CaseRunner<'_> {
     fn compare_files(&self, outcome: &mut CaseOutcome, files: &GoldenFiles) -> Result<(), SystemError> {
         if outcome.golden == GoldenKind::Expectations && !can_fail(&outcome.case.script) {
             outcome.status = CaseStatus::Failed;
-            outcome.repeat = self.command(&outcome.case, "");
+            outcome.repeat = self.command(&outcome.case).to_string();
             let path = outcome.case.golden.join(TRANSCRIPT);
             outcome.findings.push(Finding { path, what: FindingKind::Fault(GoldenFault::ChecksNothing) });
             return Ok(());
@@ -199,9 +199,9 @@ impl CaseRunner<'_> {
             Mode::Accept(_) | Mode::Compare => {
                 if outcome.status != CaseStatus::Failed {
                     // `master test` and not `master run`, because the run itself would pass.
-                    outcome.repeat = self.command(&outcome.case, "");
+                    outcome.repeat = self.command(&outcome.case).to_string();
                     let must_be_edited = |finding: &Finding| matches!(&finding.what, FindingKind::Fault(fault) if fault.must_be_edited());
-                    let accept = || self.command(&outcome.case, "--accept");
+                    let accept = || self.command(&outcome.case).literal("--accept").to_string();
                     outcome.accept = (!findings.iter().any(must_be_edited)).then(accept);
                 }
                 outcome.findings.extend(findings);
@@ -264,18 +264,21 @@ impl CaseRunner<'_> {
     }
 
     /// Returns the `master test` command line that runs the case again.
-    fn command(&self, case: &Case, options: &str) -> String {
+    fn command(&self, case: &Case) -> ShellCommand {
         let ScriptSelection { scripts, snapshots, .. } = self.selection;
-        let folders = [(scripts, SCRIPTS), (snapshots, SNAPSHOTS)].into_iter();
-        let folders = folders.filter(|(folder, name)| *folder != Path::new(name));
-        let folders = folders.map(|(folder, name)| format!("--{name} {}", shell_word(folder)));
-        self.command_line(std::iter::once("master test".to_owned()).chain(folders), case, options)
+        let folders = [("--scripts", scripts, SCRIPTS), ("--snapshots", snapshots, SNAPSHOTS)].into_iter();
+        let folders = folders.filter(|(_, folder, default)| *folder != Path::new(default));
+        let test = folders.fold(ShellCommand::new("master test"), |test, (name, folder, _)| test.option(name, folder));
+        self.with_case(test, case)
     }
 
-    /// Returns a command line that begins with `begin`, and has the options of the runs and the arguments of the case.
-    fn command_line(&self, begin: impl IntoIterator<Item = String>, case: &Case, options: &str) -> String {
-        let begin: Vec<_> = begin.into_iter().chain(self.starter.options.iter().cloned()).collect();
-        format!("{} {} {options}", begin.join(" "), case.command_arguments()).trim_end().to_owned()
+    /// Adds the options of the runs and the arguments of the case to a command.
+    fn with_case(&self, command: ShellCommand, case: &Case) -> ShellCommand {
+        let options = self.starter.options.iter().flat_map(|option| option.split(' '));
+        command
+            .arguments(options)
+            .script(&case.script)
+            .optional("--protocol", case.protocol.map(|protocol| protocol.name))
     }
 }
 

@@ -355,7 +355,7 @@ impl JobStarter {
         let programs: BTreeSet<_> = programs.chain(builder).collect();
         // Any other program is a file of the submission.
         for program in programs.into_iter().filter(|program| program.starts_with('/') || !program.contains('/')) {
-            if !succeeds(format!("command -v {}", shell_word(Path::new(program))))? {
+            if !succeeds(format!("command -v {}", shell_word(program)))? {
                 return mistake(missing_program(program));
             }
         }

@@ -11,7 +11,7 @@ use splitbrain::checker::{Guarantee, ModelName};
 use splitbrain::cluster::{Interruption, TimeMode, WallLimit};
 use splitbrain::experiment::HELP_WIDTH;
 use splitbrain::explore::SeedRange;
-use splitbrain::explore::planted::BUGS;
+use splitbrain::explore::planted::{BUGS, PlantedBug};
 use splitbrain::gateway::GATEWAYS;
 use splitbrain::golden::{GoldenKind, SCRIPTS, SNAPSHOTS};
 use splitbrain::protocol::Protocol;
@@ -395,7 +395,7 @@ pub struct ExploreArguments {
     pub seeds: SeedRange,
     /// Plants a known bug into the cluster, to see it found; without a name, lists the bugs.
     #[arg(long, value_name = "NAME", hide_possible_values = true, conflicts_with = "protocol", value_parser = PossibleValuesParser::new(BUGS.iter().map(|bug| bug.name)))]
-    pub plant: Option<String>,
+    pub plant: Option<Option<String>>,
     /// How many schedules have to fail until the search ends.
     #[arg(long, value_name = "N", default_value = "1", allow_negative_numbers = true, value_parser = whole_number::<NonZeroUsize>(1..=u64::MAX))]
     pub findings: NonZeroUsize,
@@ -420,6 +420,13 @@ pub struct ExploreArguments {
     /// How many seconds of wall time the search may take; what it has found by then is saved.
     #[arg(long, value_name = "SECONDS", allow_negative_numbers = true, value_parser = whole_number::<u64>(1..=u64::MAX))]
     pub wall_limit: Option<u64>,
+}
+
+impl ExploreArguments {
+    /// Returns the bug that `--plant` names.
+    pub fn bug(&self) -> Option<&'static PlantedBug> {
+        PlantedBug::named(self.plant.as_ref()?.as_ref()?)
+    }
 }
 
 #[derive(Subcommand)]

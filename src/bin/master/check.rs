@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
-use splitbrain::base::{SystemError, Verdict};
+use splitbrain::base::{ShellCommand, SystemError, Verdict};
 use splitbrain::checker::{Budget, Guarantee, HistoryVerdict, ModelName, Question, judge, verdict_word};
 use splitbrain::cluster::Interruption;
 use splitbrain::console::{HISTORY, TRACE};
@@ -198,9 +198,9 @@ impl<'a> CheckOptions<'a> {
             }
         };
         let folder = path.parent().filter(|folder| history.is_own && folder.join(TRACE).is_file());
-        let shown_by = folder.map(|folder| format!("master show {}", folder.display()));
+        let shown_by = folder.map(|folder| ShellCommand::new("master show").path(folder));
         let Self { model, initial, with_order, .. } = *self;
-        let question = Question { model, guarantee, initial, shown_by: shown_by.as_deref(), with_order };
+        let question = Question { model, guarantee, initial, shown_by: shown_by.as_ref(), with_order };
         parts.push(judge(calls, &question, &Budget::until(self.is_over)).map_err(|error| error.to_string())?);
         Ok(parts)
     }

@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use clap::CommandFactory as _;
 use splitbrain::base::input_text::without_mark;
-use splitbrain::base::{SystemError, Verdict, limits, shell_word};
+use splitbrain::base::{ShellCommand, SystemError, Verdict, limits};
 use splitbrain::cluster::{InMemory, Interruption, Processes, Removal, Spawner, TimeMode, Waits};
 use splitbrain::console::colour::standard_error;
 use splitbrain::console::{TRACE, fitted};
 use splitbrain::experiment::{Script, TABLE};
-use splitbrain::golden::Mode;
+use splitbrain::golden::{Mode, SCRIPTS};
 use splitbrain::script::{DiagnosticReport, Notation, Source, nearest};
 
 use crate::arguments::{MasterArguments, WallLimits};
@@ -124,12 +124,20 @@ fn missing(name: &str) -> Failure {
 
 /// Returns the mistake that a folder was named in place of a script, with the subcommand that takes this folder.
 fn folder(path: &Path) -> Failure {
-    let word = shell_word(path);
     let advice = match path.join(TRACE).exists() {
-        true => format!("it is the record of a run, which `master show {word}` shows"),
-        false => format!("name a script in it, or run all with `master test {word}`"),
+        true => format!("it is the record of a run, which `{}` shows", ShellCommand::new("master show").path(path)),
+        false => format!("name a script in it, or run all with `{}`", test_command(path)),
     };
     Failure::Mistake(format!("error: {} is a folder, and no script; {advice}", path.display()))
+}
+
+/// Returns the command that runs all scripts in a directory. `master test` takes paths only below its scripts directory.
+fn test_command(directory: &Path) -> ShellCommand {
+    let test = ShellCommand::new("master test");
+    match (directory.canonicalize(), Path::new(SCRIPTS).canonicalize()) {
+        (Ok(resolved), Ok(scripts)) if resolved.starts_with(&scripts) => test.path(directory),
+        _ => test.option("--scripts", directory),
+    }
 }
 
 /// Prints warnings about keys and values that were probably not meant as they are written.

@@ -6,9 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use splitbrain::base::{Shard, SystemError, Verdict, shell_word};
+use splitbrain::base::{Shard, ShellCommand, SystemError, Verdict};
 use splitbrain::cluster::{Interruption, Orphans, Processes, TimeMode, WallLimit};
-use splitbrain::explore::planted::PlantedBug;
 use splitbrain::explore::{
     Coverage, FailingSchedule, FailureCount, FinishedSchedule, Flaw, ProgramRunner, ProgramSchedule, ProgramUnderTest,
     ReportedSchedule, ScheduleOutcome, ScheduleRunner, Search, SearchReport, SearchedPart, SeedRange, ServersUnderTest,
@@ -51,7 +50,7 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, Failure> {
         Some(schedule) => Explored::Program { schedule, folder: folder.path() },
         None => {
             let named = arguments.protocol.as_deref().and_then(Protocol::named).unwrap_or(&raft::PROTOCOL);
-            let bug = arguments.plant.as_deref().and_then(PlantedBug::named);
+            let bug = arguments.bug();
             Explored::Protocol { servers: bug.map_or(named.into(), ServersUnderTest::from), folder: folder.path() }
         }
     };
@@ -117,28 +116,25 @@ fn all_schedules(arguments: &ExploreArguments) -> Result<Option<ProgramSchedule>
 
 /// Returns the command line that repeats the search on one machine.
 fn search_line(arguments: &ExploreArguments, explored: &Explored<'_>) -> String {
-    let mut line = "master explore".to_owned();
-    match (explored, &arguments.script, &arguments.run) {
+    let ExploreArguments { gateway, servers, workload, seeds, findings, .. } = arguments;
+    let explore = ShellCommand::new("master explore");
+    let explore = match (explored, &arguments.script, &arguments.run) {
         (Explored::Protocol { servers, .. }, ..) => match servers.bug {
-            Some(bug) => line += &format!(" --plant {}", bug.name),
-            None => line += &format!(" --protocol {}", servers.protocol.name),
+            Some(bug) => explore.option("--plant", bug.name),
+            None => explore.option("--protocol", servers.protocol.name),
         },
-        (_, Some(script), _) => line += &format!(" --script {}", shell_word(script)),
-        (_, None, run) => {
-            let run = shell_word(Path::new(run.as_deref().unwrap_or_default()));
-            let ExploreArguments { gateway, servers, workload, .. } = arguments;
-            let gateway = gateway.as_ref().map(|name| format!(" --gateway {name}")).unwrap_or_default();
-            line += &format!(" --run {run}{gateway} --servers {servers} --workload {workload}");
-        }
-    }
-    if arguments.faults == FaultsOf::Network {
-        line += " --faults network";
-    }
-    line += &format!(" --seeds {}..{}", arguments.seeds.first, arguments.seeds.last);
-    if arguments.findings.get() > 1 {
-        line += &format!(" --findings {}", arguments.findings);
-    }
-    line
+        (_, Some(script), _) => explore.option("--script", script),
+        (_, None, run) => explore
+            .optional("--run", run.as_ref())
+            .optional("--gateway", gateway.as_ref())
+            .option("--servers", servers.to_string())
+            .option("--workload", workload),
+    };
+    explore
+        .flag("--faults network", arguments.faults == FaultsOf::Network)
+        .option("--seeds", format!("{}..{}", seeds.first, seeds.last))
+        .optional("--findings", Some(findings).filter(|findings| findings.get() > 1))
+        .to_string()
 }
 
 /// What the schedules of a search have reached so far.

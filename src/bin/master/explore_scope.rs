@@ -7,7 +7,6 @@ use std::thread::available_parallelism;
 use serde_json::json;
 use splitbrain::base::Verdict;
 use splitbrain::cluster::{Interruption, WallLimit};
-use splitbrain::explore::planted::PlantedBug;
 use splitbrain::explore::{
     FailingSchedule, ReportedSchedule, Scope, ScopeEnd, ScopeOutcome, ScopeProgress, ScopeSearch, ScopeSubject,
     ServersUnderTest, StateView, search_scope,
@@ -25,7 +24,7 @@ pub fn explore_scope(scope: Scope, arguments: &ExploreArguments) -> Result<Verdi
     let interruption = Interruption::listen()?;
     let _limit = arguments.wall_limit.map(|seconds| WallLimit::start(seconds, &interruption)).transpose()?;
     let protocol = arguments.protocol.as_deref().and_then(Protocol::named).unwrap_or(&raft::PROTOCOL);
-    let bug = arguments.plant.as_deref().and_then(PlantedBug::named);
+    let bug = arguments.bug();
     let servers = bug.map_or(protocol.into(), ServersUnderTest::from);
     let view = StateView::of_included(servers);
     let subject = ScopeSubject { servers, view, invariants: &[], interruption: &interruption, at_end: &|_| {} };
@@ -42,7 +41,7 @@ pub fn explore_scope(scope: Scope, arguments: &ExploreArguments) -> Result<Verdi
     };
     print(match arguments.format {
         ReportFormat::Human => {
-            let finding = found.as_ref().map(|found| text_of_finding("", found, arguments.plant.as_deref()));
+            let finding = found.as_ref().map(|found| text_of_finding("", found, bug.map(|bug| bug.name)));
             finding.unwrap_or_default() + &prose(&outcome.summary())
         }
         ReportFormat::Json => json_of(&outcome, found.as_ref()),

@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use splitbrain::base::{SystemError, Verdict, shell_word};
+use splitbrain::base::{ShellCommand, SystemError, Verdict, shell_word};
 use splitbrain::explore::{ReportedSchedule, SearchReport, ServersUnderTest};
 
 use crate::arguments::ReportFormat;
@@ -61,14 +61,13 @@ pub fn text_of_finding(label: &str, found: &ReportedSchedule, plant: Option<&str
     let body = |text: &str| {
         format!("{}\n\n{script}\n{}", prose(&format!("{label}{text}")), prose(&format!("{repeated}{hint}")))
     };
-    let Some(path) = saved.as_deref().map(shell_word) else { return body(text) };
-    let (repeat, show) = match plant {
-        // `master` runs the correct servers, which pass the script.
-        Some(bug) => (String::new(), format!("master show --plant {bug} {path}")),
-        None => (format!("repeat: master -v {path}\n"), format!("master show {path}")),
-    };
+    let Some(path) = saved else { return body(text) };
+    let show = ShellCommand::new("master show").optional("--plant", plant).path(path);
+    // `master` runs the correct servers, which pass the script of a planted bug.
+    let repeat = plant.is_none().then(|| format!("repeat: {}\n", ShellCommand::new("master -v").script(path)));
     // The evidence of an impossible answer names the command that shows what led to it.
-    format!("{}saved: {path}\n{repeat}show: {show}\n\n", body(&text.replace("master show SCRIPT", &show)))
+    let text = text.replace(": master show SCRIPT --why ", &format!(": {show} --why "));
+    format!("{}saved: {}\n{}show: {show}\n\n", body(&text), shell_word(path), repeat.unwrap_or_default())
 }
 
 /// Returns the name of the file for a finding in included servers. `origin` is the seed, or another word for the search.

@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use splitbrain::base::{Verdict, shell_word};
+use splitbrain::base::{ShellCommand, Verdict};
 use splitbrain::experiment::parse_checked;
 use splitbrain::golden::write_whole;
 use splitbrain::script;
@@ -18,9 +18,9 @@ pub fn fmt(arguments: &FormatArguments) -> Result<Verdict, Failure> {
     let (source, bytes) = read_source(path, arguments.format, Extent::Whole)?;
     // `master fmt FILE > FILE`: the shell has truncated the script before this program started.
     if let Some(path) = path.filter(|path| bytes.is_empty() && is_standard_output(path)) {
-        let path = shell_word(path);
+        let (write, path) = (ShellCommand::new("master fmt --write").path(path), path.display());
         return Err(Failure::Mistake(format!(
-            "error: {path} is empty: the shell has emptied it for the output; `master fmt --write {path}` writes in place"
+            "error: {path} is empty: the shell has emptied it for the output; `{write}` writes in place"
         )));
     }
     let script = parse_checked(&source, |_| Vec::new())?;

@@ -3,9 +3,10 @@
 use clap::CommandFactory as _;
 use splitbrain::base::Verdict;
 use splitbrain::experiment::{nearest_command, reference, reference_of, reference_of_topic, reference_of_yaml};
+use splitbrain::explore::planted::BUGS;
 
 use crate::arguments::MasterArguments;
-use crate::common::{Failure, print};
+use crate::common::{Failure, print, prose};
 
 /// Explains a topic. With the topic `commands`, `name` is the command to explain; if it is empty, all commands are
 /// listed.
@@ -36,4 +37,10 @@ fn subcommand_help(name: &str) -> Option<String> {
     // Without `build`, the usage line would lack the name of the program.
     arguments.build();
     arguments.find_subcommand_mut(name).map(|command| command.render_help().to_string())
+}
+
+/// Prints the bugs that `--plant` accepts, each with what it does wrong.
+pub fn list_planted_bugs() -> Result<Verdict, Failure> {
+    let width = BUGS.iter().map(|bug| bug.name.len()).max().unwrap_or(0);
+    print(BUGS.iter().map(|bug| prose(&format!("{:width$}  {}\n", bug.name, bug.summary))).collect::<String>())
 }

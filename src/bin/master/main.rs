@@ -36,7 +36,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory as _, Parser as _};
 use mimalloc::MiMalloc;
 use splitbrain::base::whole_file::may_be_replaced;
-use splitbrain::base::{SystemError, Verdict, shell_word};
+use splitbrain::base::{ShellCommand, SystemError, Verdict};
 use splitbrain::cluster::{Interruption, Orphans};
 use splitbrain::console::colour::{exit_with, has_colours, standard_error, transcript_sink};
 use splitbrain::console::{RecordDestination, RecordError, RunRecord, prompt, redirect_output_to_terminal};
@@ -79,6 +79,7 @@ fn main() -> ExitCode {
         Some(MasterCommand::Compare(arguments)) => compare::compare(&arguments),
         Some(MasterCommand::Replay(arguments)) => replay::replay(&arguments),
         Some(MasterCommand::Show(arguments)) => show::show(&arguments),
+        Some(MasterCommand::Explore(arguments)) if arguments.plant == Some(None) => help::list_planted_bugs(),
         Some(MasterCommand::Explore(arguments)) => match arguments.scope {
             Some(scope) => explore_scope::explore_scope(scope, &arguments),
             None => explore::explore(&arguments),
@@ -122,8 +123,12 @@ fn advice_on_script(error: &clap::Error) -> Option<String> {
     let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else { return None };
     if std::env::args_os().nth(1).is_some_and(|command| command == "explore") {
         let path = Path::new(word);
-        return (path.extension().is_some() || path.is_file())
-            .then(|| format!("a script to explore follows an option: `master explore --script {}`", shell_word(path)));
+        return (path.extension().is_some() || path.is_file()).then(|| {
+            format!(
+                "a script to explore follows an option: `{}`",
+                ShellCommand::new("master explore").option("--script", path)
+            )
+        });
     }
     let follows_script = match error.get(ContextKind::PriorArg) {
         Some(ContextValue::String(prior)) => prior == SCRIPT,

@@ -2,11 +2,10 @@
 //!
 //! A script from a pipe cannot be read again, so the command line has a placeholder for it.
 
-use std::fmt::Display;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use splitbrain::base::{limits, shell_word};
+use splitbrain::base::{ShellCommand, limits};
 use splitbrain::cluster::TimeMode;
 use splitbrain::protocol::Protocol;
 
@@ -15,19 +14,21 @@ use crate::arguments::{CompareArguments, RunArguments, TIME_MODES, WallLimits};
 /// Returns the command line that repeats this run.
 pub fn repeat_line(arguments: &RunArguments) -> String {
     // The folder contains the record of this run, so the next one has to replace it.
-    let out = arguments.out.as_ref().map(|folder| format!("--out {} --force", shell_word(folder)));
-    run_line(arguments, out)
+    run_line(arguments, |command| match &arguments.out {
+        Some(folder) => command.option("--out", folder).literal("--force"),
+        None => command,
+    })
 }
 
 /// Returns the command line that repeats this run with a complete record. The user replaces `DIR` by the name of a
 /// folder.
 pub fn record_line(arguments: &RunArguments) -> String {
-    run_line(arguments, Some("--out DIR".to_owned()))
+    run_line(arguments, |command| command.literal("--out DIR"))
 }
 
-/// Returns the command line that repeats this run; `out` are the options for its record. All fields are named here, so
+/// Returns the command line that repeats this run; `with_out` adds the options for its record. All fields are named here, so
 /// that a new option cannot be forgotten.
-fn run_line(arguments: &RunArguments, out: Option<String>) -> String {
+fn run_line(arguments: &RunArguments, with_out: impl FnOnce(ShellCommand) -> ShellCommand) -> String {
     let RunArguments {
         script,
         seed,
@@ -54,62 +55,50 @@ fn run_line(arguments: &RunArguments, out: Option<String>) -> String {
         limits,
     } = arguments;
     let time_name = TIME_MODES.iter().find(|(_, mode)| mode == time && *mode != TimeMode::Auto).map(|(name, _)| name);
-    let options = [
-        value("--seed", seed.as_ref()),
-        value("--protocol", protocol.as_ref()),
-        switch("--transcript", *transcript),
-        switch("--trace-hash", *trace_hash),
-        switch("--in-process", *in_process),
-        value("--time", time_name),
-        switch("--fail-fast", *fail_fast),
-        switch("--strict", *strict),
-        out,
-        snapshots.as_ref().map(|folder| format!("--snapshots {}", shell_word(folder))),
-        switch("--accept", *accept),
-        switch("--connections", *connections),
-        value("--format", format.as_ref()),
-    ];
-    command_line(options, limits, script.as_deref())
+    let command = ShellCommand::new("master")
+        .optional("--seed", seed.as_ref())
+        .optional("--protocol", protocol.as_ref())
+        .flag("--transcript", *transcript)
+        .flag("--trace-hash", *trace_hash)
+        .flag("--in-process", *in_process)
+        .optional("--time", time_name)
+        .flag("--fail-fast", *fail_fast)
+        .flag("--strict", *strict);
+    let command = snapshots
+        .iter()
+        .fold(with_out(command), |command, folder| command.option("--snapshots", folder))
+        .flag("--accept", *accept)
+        .flag("--connections", *connections)
+        .optional("--format", format.as_ref());
+    with_script(command, limits, script.as_deref())
 }
 
 /// Returns the command line that runs the script of a comparison under one protocol.
 pub fn repeat_under_line(arguments: &CompareArguments, protocol: &Protocol) -> String {
     let CompareArguments { script, protocols: _, seed, in_process, format: _, limits } = arguments;
-    let options = [
-        value("--seed", seed.as_ref()),
-        value("--protocol", Some(&protocol.name)),
-        switch("--in-process", *in_process),
-    ];
-    command_line(options, limits, script.as_deref())
+    let command = ShellCommand::new("master")
+        .optional("--seed", seed.as_ref())
+        .option("--protocol", protocol.name)
+        .flag("--in-process", *in_process);
+    with_script(command, limits, script.as_deref())
 }
 
-fn value(option: &str, value: Option<&impl Display>) -> Option<String> {
-    value.map(|value| format!("{option} {value}"))
-}
-
-fn switch(option: &str, is_given: bool) -> Option<String> {
-    is_given.then(|| option.to_owned())
-}
-
-fn command_line<const N: usize>(options: [Option<String>; N], limits: &WallLimits, script: Option<&Path>) -> String {
-    let options = options.into_iter().flatten().chain(limit_options(limits));
-    let words: Vec<_> = std::iter::once("master".to_owned()).chain(options).chain([input(script)]).collect();
-    words.join(" ")
-}
-
-/// Returns the options for limits that differ from the defaults.
+/// Returns the arguments for limits that differ from the defaults.
 pub fn limit_options(WallLimits { step, run }: &WallLimits) -> impl Iterator<Item = String> {
-    let step = Some(step).filter(|seconds| **seconds != limits::STEP_WALL_SECONDS);
-    [value("--step-limit", step), value("--wall-limit", run.as_ref())].into_iter().flatten()
+    let step = Some(*step).filter(|seconds| *seconds != limits::STEP_WALL_SECONDS);
+    let given = [("--step-limit", step), ("--wall-limit", *run)].into_iter();
+    given.filter_map(|(name, seconds)| Some(format!("{name} {}", seconds?)))
 }
 
-/// Returns the part of the command line that names the script.
-fn input(script: Option<&Path>) -> String {
-    match (script.filter(|path| *path != Path::new("-")), script_behind_standard_input()) {
-        (Some(path), _) => shell_word(path),
-        (None, Some(path)) => format!("< {}", shell_word(&path)),
-        (None, None) => "< SCRIPT (it came through a pipe)".to_owned(),
-    }
+/// Completes a command line with the limits and the script.
+fn with_script(command: ShellCommand, limits: &WallLimits, script: Option<&Path>) -> String {
+    let command = limit_options(limits).fold(command, |command, option| command.arguments(option.split(' ')));
+    let command = match (script.filter(|path| *path != Path::new("-")), script_behind_standard_input()) {
+        (Some(path), _) => command.script(path),
+        (None, Some(path)) => command.input(path),
+        (None, None) => command.literal("< SCRIPT (it came through a pipe)"),
+    };
+    command.to_string()
 }
 
 /// Returns whether the script is in a file, so that the run can be repeated.

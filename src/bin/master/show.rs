@@ -5,9 +5,9 @@ use std::io::{self, BufRead, BufReader, BufWriter, IsTerminal as _};
 use std::path::{Path, PathBuf};
 
 use anstyle::{AnsiColor, Style};
-use splitbrain::base::whole_file::may_be_replaced;
 use splitbrain::base::wrap::wrapped;
 use splitbrain::base::{NodeName, SystemError, Time, Verdict};
+use splitbrain::base::{ShellCommand, whole_file::may_be_replaced};
 use splitbrain::cluster::{Interruption, Orphans, Spawner, TimeMode};
 use splitbrain::console::colour::{has_colours, standard_error};
 use splitbrain::console::{TRACE, width};
@@ -130,9 +130,8 @@ fn as_text(diagram: &Diagram, view: &View, paint: &dyn Fn(Tone, &str) -> String)
         return if is_terminal { columns + &verdict } else { verdict + &columns };
     };
     let operation = finding.operation(diagram).map(|index| &diagram.operations[index]);
-    let why =
-        operation.and_then(|one| Some(shlex::try_quote(&format!("{} {}", one.client, one.text)).ok()?.into_owned()));
-    let why = why.map(|why| format!("what led to it: --why {}\n", visible(&why))).unwrap_or_default();
+    let why = operation.map(|one| ShellCommand::new("").option("--why", format!("{} {}", one.client, one.text)));
+    let why = why.map(|why| format!("what led to it: {why}\n")).unwrap_or_default();
     let verdict = wrap(&format!("{} (at {})", diagram.verdict(), finding.wrong_moment(diagram).at));
     let verdict = format!("{}\n{why}", paint(Tone::Loss, &verdict));
     if is_terminal { columns + &verdict } else { verdict + &columns }

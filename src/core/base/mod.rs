@@ -25,6 +25,7 @@ pub mod outside;
 pub mod series;
 #[doc(hidden)]
 pub mod shard;
+mod shell_command;
 #[doc(hidden)]
 pub mod text;
 #[doc(hidden)]
@@ -54,7 +55,8 @@ pub use offset::Offset;
 pub use outside::OutsideService;
 #[doc(hidden)]
 pub use shard::{Shard, ShardError};
+pub use shell_command::{ShellCommand, shell_word};
 #[doc(hidden)]
-pub use text::{beginning, counted, decimal, is_printable, parse_decimal, shell_word, whole_number};
+pub use text::{beginning, counted, decimal, is_printable, parse_decimal, whole_number};
 pub use time::{NotASpan, Span, Time};
 pub use verdict::{SystemError, Verdict};

@@ -1,8 +1,7 @@
-//! Parts of messages to users: counted nouns, decimal numbers, and quoted paths. Also parses the numbers of command
+//! Parts of messages to users: counted nouns and decimal numbers. Also parses the numbers of command
 //! lines.
 
 use std::ops::RangeInclusive;
-use std::path::Path;
 use std::str::FromStr;
 
 /// Writes a count with its noun: `1 key`, `2 keys`.
@@ -30,14 +29,6 @@ pub fn parse_decimal(text: &str, places: usize) -> Option<u64> {
         return None;
     }
     format!("{whole}{fraction:0<places$}").parse().ok()
-}
-
-/// Quotes a path so that a shell reads it as one word.
-#[doc(hidden)]
-pub fn shell_word(path: &Path) -> String {
-    let path = path.display().to_string();
-    // Quoting fails only for a NUL byte, which no path of a real file has.
-    shlex::try_quote(&path).map_or_else(|_| path.clone(), |quoted| quoted.into_owned())
 }
 
 /// Returns a parser for a whole number on a command line, which must be within `range`.
@@ -86,11 +77,5 @@ mod tests {
         for text in ["", "-1", "1.2345", ".5", "1.", "1e3", "99999999999999999999"] {
             assert_eq!(parse_decimal(text, 3), None, "{text}");
         }
-    }
-
-    #[test]
-    fn only_what_a_shell_would_split_is_quoted() {
-        assert_eq!(shell_word(Path::new("scripts/a.txt")), "scripts/a.txt");
-        assert_eq!(shell_word(Path::new("my scripts/a.txt")), "'my scripts/a.txt'");
     }
 }

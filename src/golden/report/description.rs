@@ -6,7 +6,7 @@
 use std::path::PathBuf;
 
 use crate::base::limits::UNREFERENCED_SHOWN;
-use crate::base::{Shard, Verdict, counted, shell_word};
+use crate::base::{Shard, ShellCommand, Verdict, counted, shell_word};
 use crate::golden::difference::{DiffSide, visible_text};
 use crate::golden::outcome::{CaseOutcome, Finding, UNANSWERED};
 use crate::golden::suite::{SuiteEnd, Summary};
@@ -105,12 +105,13 @@ pub(super) fn stray_files(summary: &Summary) -> impl Iterator<Item = (&'static s
 
 /// Lists the golden files that no script makes, with the command that removes them. `None` if there are none.
 pub(super) fn unreferenced_goldens(unreferenced: &[PathBuf]) -> Option<Vec<String>> {
-    let (words, more) = first_paths(unreferenced)?;
+    let (_, more) = first_paths(unreferenced)?;
+    let remove = unreferenced.iter().take(UNREFERENCED_SHOWN).fold(ShellCommand::new("rm"), ShellCommand::path);
     let mut lines: Vec<_> =
         unreferenced.iter().take(UNREFERENCED_SHOWN).map(|path| path.display().to_string()).collect();
     lines.extend(more.iter().map(|more| format!("…{more}")));
     // The rest is a shell comment, so that the whole line can be copied as a command.
-    lines.push(format!("remove: rm {words}{}", more.map(|more| format!(" #{more}")).unwrap_or_default()));
+    lines.push(format!("remove: {remove}{}", more.map(|more| format!(" #{more}")).unwrap_or_default()));
     Some(lines)
 }
 
@@ -122,7 +123,7 @@ pub(super) fn left_out_scripts(left_out: &[PathBuf]) -> Option<String> {
 
 /// Returns the first paths as words of a shell, and ` and 5 more` if there are more. `None` if there is no path.
 fn first_paths(paths: &[PathBuf]) -> Option<(String, Option<String>)> {
-    let shown: Vec<_> = paths.iter().take(UNREFERENCED_SHOWN).map(|path| shell_word(path)).collect();
+    let shown: Vec<_> = paths.iter().take(UNREFERENCED_SHOWN).map(shell_word).collect();
     let more = paths.len() - shown.len();
     (!shown.is_empty()).then(|| (shown.join(" "), (more > 0).then(|| format!(" and {more} more"))))
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use textwrap::core::display_width;
 
-use crate::base::shell_word;
+use crate::base::ShellCommand;
 use crate::diagram::visible;
 use crate::grade::marks::{RunGrade, SCRIPT_FILE, ScriptMarks, SubmissionMarks};
 use crate::grade::reports::words::{NO_GRADE, NO_GRADE_ADVICE, failed_runs, first_reason, seeds_passed, sign, total};
@@ -69,7 +69,5 @@ fn script_lines(script: &ScriptMarks) -> Vec<String> {
 }
 
 fn repeat_command(evidence: &Path, seed: u64) -> String {
-    // `master` would take a path that begins with a dash for an option.
-    let start = if evidence.to_string_lossy().starts_with('-') { "." } else { "" };
-    format!("master {} --seed {seed}", shell_word(&Path::new(start).join(evidence).join(SCRIPT_FILE)))
+    ShellCommand::new("master").script(evidence.join(SCRIPT_FILE)).option("--seed", seed.to_string()).to_string()
 }
