@@ -1,8 +1,9 @@
-//! The folder of a server, with two files: `founding.json`, which names the owner of the folder and holds the founding
-//! record, and the log.
+//! The folder of a server, with three files: `founding.json`, which names the owner of the folder and holds the
+//! founding record; `members.json`, which lists the [members](crate::members) under consensus; and the log.
 //!
-//! `founding.json` is replaced by a rename after the new file is synced, so a crash leaves the old file or the new one.
-//! It is written before the log exists.
+//! The JSON files are replaced by a rename after the new file is synced, so a crash leaves the old file or the new one.
+//! They are written before the log exists. The members have their own file because earlier releases refuse unknown
+//! fields in `founding.json`.
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write as _};
@@ -11,7 +12,8 @@ use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::founding::{DiskNumber, DiskStanding, Founding};
+use crate::founding::{DiskNumber, DiskStanding, Founding, Quorum};
+use crate::members::{MemberMismatch, RecordedMembers};
 use crate::options::NodeOptions;
 use crate::system;
 use splitbrain_core::base::{Incarnation, NodeName, SystemError, limits};
@@ -24,7 +26,7 @@ use splitbrain_core::wire::disk::{DiskSpace, FileName};
 /// The version of the format of `founding.json`.
 const FORMAT: u32 = 1;
 const NAME: &str = "founding.json";
-const NEW_NAME: &str = "founding.json.new";
+const MEMBERS_NAME: &str = "members.json";
 
 /// The contents of `founding.json`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,6 +78,31 @@ pub enum ServerFolderError {
         /// The server that wants to use the folder.
         expected: String,
     },
+    /// The folder belongs to a cluster with other members.
+    #[error("{place}: {mismatch}")]
+    OtherMembers {
+        /// The folder.
+        place: String,
+        /// The two member sets.
+        mismatch: Box<MemberMismatch>,
+    },
+    /// A server without an id was given the folder of a standalone server.
+    #[error(
+        "{place}: this data directory belongs to a standalone server. Nothing was changed; start the server with its id, \
+         or use another directory (--data)"
+    )]
+    Standalone {
+        /// The folder.
+        place: String,
+    },
+    /// `members.json` cannot be parsed.
+    #[error("{place}: this is not a list of servers: {why}. Nothing was changed; copy the file from another server")]
+    UnreadableMembers {
+        /// The file.
+        place: String,
+        /// The reason.
+        why: serde_json::Error,
+    },
     /// There is a log without a `founding.json`.
     #[error(
         "{place} is missing, and there is a log beside it: what stands in it is needed to know that this is the disk which the \
@@ -115,6 +142,8 @@ impl FoundingFile {
 pub struct ServerFolder {
     folder: Rc<LockedFolder>,
     file: FoundingFile,
+    /// The members, until they are saved in `members.json`. Always `None` under gossip.
+    unsaved_members: Option<Vec<NodeName>>,
     /// Only clusters under consensus are founded. Under gossip there are no members.
     consistency: Consistency,
     /// A random number for this incarnation, from which its seed is taken.
@@ -125,8 +154,8 @@ impl ServerFolder {
     /// Locks the folder, and checks that it belongs to this server. A new folder gets a new disk number.
     ///
     /// # Errors
-    /// The folder belongs to another server, is damaged, or cannot be read or written.
-    pub fn open(path: &Path, options: &NodeOptions) -> Result<Self, ServerFolderError> {
+    /// The folder belongs to another server or member set, is damaged, or cannot be read or written.
+    pub fn open(path: &Path, options: &NodeOptions, quorum: Quorum) -> Result<Self, ServerFolderError> {
         create_durably(path)?;
         let folder = Rc::new(LockedFolder::open(path)?);
         let place = path.join(NAME);
@@ -151,11 +180,57 @@ impl ServerFolder {
             Err(_) => (new, true),
         };
         let consistency = options.protocol.consistency;
-        let folder = Self { folder, file, consistency, number: system::unique_number()? };
+        let mut folder = Self { folder, file, unsaved_members: None, consistency, number: system::unique_number()? };
+        if consistency == Consistency::Consensus {
+            folder.check_members(options, quorum)?;
+        }
         if is_new {
             folder.write()?;
         }
         Ok(folder)
+    }
+
+    /// Returns whether a directory belongs to a standalone server.
+    #[must_use]
+    pub fn exists_at(path: &Path) -> bool {
+        [NAME, MEMBERS_NAME].iter().any(|name| path.join(name).exists())
+    }
+
+    /// Compares the members that the options name with those that the folder records, if it records any.
+    fn check_members(&mut self, options: &NodeOptions, quorum: Quorum) -> Result<(), ServerFolderError> {
+        let saved = self.read_members()?;
+        self.unsaved_members = saved.is_none().then(|| options.cluster.servers().collect());
+        let founders = self.file.founding.as_ref().map(|founding| founding.disks.keys().copied().collect());
+        let Some(recorded) = saved.map(RecordedMembers::All).or(founders.map(RecordedMembers::Founders)) else {
+            return Ok(());
+        };
+        recorded.check(options.node, &options.cluster, quorum).map_err(|mismatch| ServerFolderError::OtherMembers {
+            place: self.folder.path().display().to_string(),
+            mismatch: Box::new(mismatch),
+        })
+    }
+
+    fn read_members(&self) -> Result<Option<Vec<NodeName>>, ServerFolderError> {
+        let path = self.folder.path().join(MEMBERS_NAME);
+        match fs::read(&path) {
+            Ok(bytes) => serde_json::from_slice(&bytes)
+                .map(Some)
+                .map_err(|why| ServerFolderError::UnreadableMembers { place: path.display().to_string(), why }),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(FolderError::while_trying("read", &path)(error).into()),
+        }
+    }
+
+    /// Binds the folder to the current members. This waits until another server agrees on them or the cluster is
+    /// founded, so that a single start with wrong options can be corrected.
+    ///
+    /// # Errors
+    /// The file cannot be written.
+    pub fn save_members(&mut self) -> Result<(), ServerFolderError> {
+        match self.unsaved_members.take() {
+            Some(members) => Ok(self.replace(MEMBERS_NAME, &members)?),
+            None => Ok(()),
+        }
     }
 
     /// Returns the absolute path of the folder, which does not depend on the working directory.
@@ -165,10 +240,14 @@ impl ServerFolder {
         std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
     }
 
-    /// Replaces `founding.json`, so that a crash leaves the old file or the new one.
     fn write(&self) -> Result<(), FolderError> {
-        let (path, new) = (self.folder.path().join(NAME), self.folder.path().join(NEW_NAME));
-        let mut text = serde_json::to_vec_pretty(&self.file).expect("a founding record is representable in JSON");
+        self.replace(NAME, &self.file)
+    }
+
+    /// Replaces a JSON file, so that a crash leaves the old file or the new one.
+    fn replace(&self, name: &str, content: &impl Serialize) -> Result<(), FolderError> {
+        let (path, new) = (self.folder.path().join(name), self.folder.path().join(format!("{name}.new")));
+        let mut text = serde_json::to_vec_pretty(content).expect("names and numbers are representable in JSON");
         text.push(b'\n');
         let write = || {
             let mut file = File::create(&new)?;
@@ -203,6 +282,7 @@ impl ServerFolder {
     /// # Errors
     /// The file cannot be written.
     pub fn save_founding(&mut self, founding: &Founding) -> Result<(), ServerFolderError> {
+        self.save_members()?;
         self.file.founding = Some(founding.clone());
         Ok(self.write()?)
     }
@@ -289,7 +369,8 @@ mod tests {
     #[test]
     fn what_is_written_is_there_in_the_next_life() {
         let folder = tempfile::tempdir().unwrap();
-        let open = || ServerFolder::open(&folder.path().join("data/server-1"), &options(1, "raft")).unwrap();
+        let open =
+            || ServerFolder::open(&folder.path().join("data/server-1"), &options(1, "raft"), Quorum::All).unwrap();
         let mut first = open();
         let DiskStanding { disk, founding } = first.standing().unwrap();
         assert_eq!(founding, None);
@@ -306,7 +387,7 @@ mod tests {
     #[test]
     fn a_life_that_nobody_heard_of_is_no_life_and_one_without_its_disk_is_a_later_one() {
         let folder = tempfile::tempdir().unwrap();
-        let new = ServerFolder::open(folder.path(), &options(1, "raft")).unwrap();
+        let new = ServerFolder::open(folder.path(), &options(1, "raft"), Quorum::All).unwrap();
         assert_eq!(new.incarnation(true, true), Incarnation(1), "its log was begun");
         assert_eq!(new.incarnation(false, false), Incarnation(1), "it lost its disk");
     }
@@ -314,8 +395,8 @@ mod tests {
     #[test]
     fn the_folder_of_another_server_and_a_damaged_one_are_refused() {
         let folder = tempfile::tempdir().unwrap();
-        drop(ServerFolder::open(folder.path(), &options(1, "raft")).unwrap());
-        let refused = |options| ServerFolder::open(folder.path(), &options).err().unwrap().to_string();
+        drop(ServerFolder::open(folder.path(), &options(1, "raft"), Quorum::All).unwrap());
+        let refused = |options| ServerFolder::open(folder.path(), &options, Quorum::All).err().unwrap().to_string();
         let text = refused(options(2, "raft"));
         let expected = "it belongs to server 1 of the cluster \"main\", which runs raft; this is server 2";
         assert!(text.contains(expected), "{text}");

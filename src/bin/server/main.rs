@@ -14,6 +14,7 @@ use splitbrain::experiment::HELP_WIDTH;
 use splitbrain::node;
 use splitbrain::protocol::{PROTOCOLS, Protocol};
 use splitbrain::realtime::engine::FatalError;
+use splitbrain::realtime::folder::{ServerFolder, ServerFolderError};
 use splitbrain::realtime::founding::Quorum;
 use splitbrain::realtime::options::NodeOptions;
 use splitbrain::realtime::server::ServerOptions;
@@ -100,6 +101,11 @@ fn serve(id: u32, arguments: Arguments) -> Result<Verdict, FatalError> {
 /// Serves the node protocol on standard input and output until the input ends. Without `folder`, records are kept in
 /// the folder that the environment names. If there is none either, they are not kept.
 fn speak_node_protocol(protocol: Option<&'static Protocol>, folder: Option<&Path>) -> ExitCode {
+    // The host names the members, so nothing would stop it from changing those of a standalone server.
+    let directory = folder.map(Path::to_owned).or_else(|| std::env::var_os(node::DATA_FOLDER).map(PathBuf::from));
+    if let Some(directory) = directory.filter(|directory| ServerFolder::exists_at(directory)) {
+        return console::exit(Err(ServerFolderError::Standalone { place: directory.display().to_string() }.into()));
+    }
     let storage = match folder {
         Some(folder) => node::storage_in(folder, node::DEFAULT_CLUSTER).map(Some),
         None => node::storage_from_environment(),

@@ -20,7 +20,11 @@ impl RunningServer {
         }
         if let (Some(founders), Some(standing)) = (&mut self.founders, &other.standing) {
             match founders.hear(other.node, standing) {
-                Ok(changed) => self.note_founding(changed)?,
+                Ok(changed) => {
+                    // The other server may found the cluster with this disk even if this server stops right now.
+                    self.folder.save_members()?;
+                    self.note_founding(changed)?;
+                }
                 Err(conflict) => {
                     self.peers.refuse(id, Some(other.node), &HandshakeError(conflict.to_string()));
                     return Ok(());

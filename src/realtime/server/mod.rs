@@ -135,10 +135,11 @@ pub struct RunningServer {
 impl RunningServer {
     async fn begin(options: NodeOptions, server: ServerOptions, remarks: RemarkPrinter) -> Result<Self, FatalError> {
         let ServerOptions { folder: path, listen, quorum, protocol_options } = server;
+        // The folder comes first: a refused start must not leave a recording behind.
+        let folder = ServerFolder::open(&path, &options, quorum)?;
         let recorder =
             options.recording.as_ref().map(|path| Recorder::create(path, Rc::clone(&remarks))).transpose()?;
         let own = options.node;
-        let folder = ServerFolder::open(&path, &options)?;
         let mut peers = Peers::new(&options, None, Rc::clone(&remarks));
         let listener = dialing::listen(&listen, Rc::clone(&peers.inbox)).await;
         let (place, listener) = listener.map_err(|source| cannot_listen(own, &listen, source))?;

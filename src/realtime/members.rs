@@ -1,0 +1,121 @@
+//! Checks that a server under consensus restarts with the member set of its data directory.
+//!
+//! A majority of another set need not overlap the majority that acknowledged a write, so the write could be lost.
+//!
+//! Directories of earlier releases record only the founders. After `--found` these are a majority of the members, and
+//! the other members are unknown. Any set in which the founders are a majority is then safe: only founders vote, so two
+//! majorities of such sets always overlap.
+
+use std::fmt::{self, Display};
+
+use crate::cluster::{ClusterAddresses, numbers};
+use crate::founding::Quorum;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::node::DEFAULT_CLUSTER;
+
+/// What a data directory records about the members of its cluster, in ascending order.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RecordedMembers {
+    /// All members.
+    All(Vec<NodeName>),
+    /// The members that were connected when the cluster was bootstrapped.
+    Founders(Vec<NodeName>),
+}
+
+/// The options name another member set than the data directory.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MemberMismatch {
+    recorded: RecordedMembers,
+    cluster: ClusterAddresses,
+}
+
+impl RecordedMembers {
+    /// Checks that the server `own` may run as a member of `cluster`.
+    ///
+    /// # Errors
+    /// The cluster has another member set.
+    pub fn check(self, own: NodeName, cluster: &ClusterAddresses, quorum: Quorum) -> Result<(), MemberMismatch> {
+        let servers: Vec<_> = cluster.servers().collect();
+        let is_accepted = match &self {
+            Self::All(members) => *members == servers,
+            Self::Founders(founders) => {
+                let are_majority =
+                    founders.len() >= cluster.majority() && founders.iter().all(|founder| servers.contains(founder));
+                are_majority && (quorum == Quorum::Majority || !looks_enlarged(founders, own, &servers))
+            }
+        };
+        if is_accepted { Ok(()) } else { Err(MemberMismatch { recorded: self, cluster: cluster.clone() }) }
+    }
+}
+
+/// Returns whether `servers` is more likely a complete cluster with servers appended than a cluster that a majority
+/// bootstrapped. Two founders are taken for a majority of three, because a cluster of two tolerates no failure.
+fn looks_enlarged(founders: &[NodeName], own: NodeName, servers: &[NodeName]) -> bool {
+    (3..servers.len()).contains(&founders.len()) && servers.starts_with(founders) && founders.contains(&own)
+}
+
+impl Display for MemberMismatch {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (RecordedMembers::All(members) | RecordedMembers::Founders(members)) = &self.recorded;
+        let (recorded, given) = (numbers(members), numbers(&self.cluster.servers().collect::<Vec<_>>()));
+        write!(
+            formatter,
+            "this data directory belongs to a cluster of servers {recorded}, but the options name servers {given}. Changing \
+             the members could lose acknowledged writes. Nothing was changed; start the server with "
+        )?;
+        let is_numbered_from_one = members.iter().zip(1..).all(|(member, number)| member.number == number);
+        if is_numbered_from_one && self.cluster.name == DEFAULT_CLUSTER {
+            write!(formatter, "--servers {}, or with ", members.len())?;
+        }
+        write!(formatter, "a --cluster file that lists servers {recorded}")?;
+        match self.recorded {
+            RecordedMembers::All(_) => write!(formatter, ". For a new cluster, use an empty directory (--data)"),
+            RecordedMembers::Founders(_) => write!(
+                formatter,
+                ". If they bootstrapped a larger cluster with --found, name all of its servers and pass --found again"
+            ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns all non-empty subsets of the servers 1 to 6.
+    fn sets() -> impl Iterator<Item = Vec<NodeName>> {
+        (1..64).map(|bits: u32| (1..=6).filter(|number| bits >> (number - 1) & 1 == 1).map(NodeName::server).collect())
+    }
+
+    fn cluster(servers: &[NodeName]) -> ClusterAddresses {
+        let mut cluster = ClusterAddresses::on_this_machine(6, 8000).unwrap();
+        cluster.addresses.retain(|server, _| servers.contains(server));
+        cluster
+    }
+
+    #[test]
+    fn recorded_members_accept_only_the_same_set() {
+        for (members, servers) in sets().flat_map(|members| sets().map(move |servers| (members.clone(), servers))) {
+            for quorum in [Quorum::All, Quorum::Majority] {
+                let result = RecordedMembers::All(members.clone()).check(servers[0], &cluster(&servers), quorum);
+                assert_eq!(result.is_ok(), members == servers, "{members:?} as {servers:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn all_sets_that_founders_accept_have_overlapping_majorities() {
+        for founders in sets() {
+            for servers in sets() {
+                let cluster = cluster(&servers);
+                let accepts =
+                    |quorum| RecordedMembers::Founders(founders.clone()).check(servers[0], &cluster, quorum).is_ok();
+                let voters = founders.iter().filter(|founder| servers.contains(founder)).count();
+                let may_have_founded = voters == founders.len() && 2 * voters > servers.len();
+                assert_eq!(accepts(Quorum::Majority), may_have_founded, "{founders:?} as {servers:?}");
+                assert!(!accepts(Quorum::All) || (may_have_founded && 2 * cluster.majority() > founders.len()));
+                assert!(accepts(Quorum::All) || founders != servers);
+            }
+        }
+    }
+}
