@@ -13,7 +13,7 @@ mod delay;
 mod disks;
 mod founding;
 mod gossip;
-mod harness;
+pub mod harness;
 mod kill_rounds;
 mod leaving;
 mod links;
