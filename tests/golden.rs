@@ -47,6 +47,8 @@ fn every_script_has_its_goldens_and_every_golden_its_script() {
     let mut reports = Reporters::new(vec![Box::new(HumanReporter::new(Sink::new("memory", text.clone())))]);
     let verdict = golden::test(&suite, &Interruption::default(), &mut reports).unwrap();
     assert_eq!(verdict, Verdict::Passed, "{}", text.text());
+    // Otherwise a regression in the current rules would pass wherever an earlier revision still matches.
+    assert!(!text.text().contains(golden::EARLIER_RULES), "{}", text.text());
 }
 
 #[test]

@@ -94,6 +94,12 @@ pub fn networked_program(statements: &[Statement]) -> Option<&Statement> {
     statements.find(|statement| statement.action.chooses_network())
 }
 
+/// Returns the names of the snapshots in a script, including those that a run may not reach.
+#[must_use]
+pub fn snapshot_names(statements: &[Statement]) -> Vec<&str> {
+    statements.iter().flat_map(Statement::and_nested).filter_map(|statement| statement.action.snapshot_name()).collect()
+}
+
 /// Returns the servers that a script joins.
 #[must_use]
 pub fn joined_servers(statements: &[Statement]) -> Vec<NodeName> {

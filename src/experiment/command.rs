@@ -63,6 +63,11 @@ pub trait Command: fmt::Debug {
         &[]
     }
 
+    /// Returns the name of the snapshot that this command takes.
+    fn snapshot_name(&self) -> Option<&str> {
+        None
+    }
+
     /// Returns whether servers that start after this command run a user's own program.
     fn chooses_own_program(&self) -> bool {
         false

@@ -35,7 +35,9 @@ mod run;
 mod summary;
 mod transcript;
 
-pub use check::{check, joined_servers, listed_protocols, networked_program, own_program, parse_checked};
+pub use check::{
+    check, joined_servers, listed_protocols, networked_program, own_program, parse_checked, snapshot_names,
+};
 pub use command::{Command, ConsoleRequest, Script, ShownState, Statement};
 pub use commands::TABLE;
 pub use comparison::{Comparison, ProtocolResult, check_comparable, protocols_to_compare};
@@ -46,7 +48,8 @@ pub use reference::{
     reference_of_topic, reference_of_yaml,
 };
 pub use run::{
-    CommandProgress, OnFinding, OutputForm, RunOptions, Runner, ScriptOutcome, run_script, run_script_with_promises,
+    CommandProgress, OnFinding, OutputForm, RunOptions, Runner, ScriptOutcome, run_script, run_script_in_revision,
+    run_script_with_promises,
 };
 pub use state::{ScriptFinding, UnansweredOperations, names_a_cause};
 pub use summary::{CommandSummary, LinkFaults};

@@ -24,6 +24,7 @@ use crate::fault::UnusedFault;
 use crate::protocol::{Consistency, Protocol};
 use crate::script::{Diagnostic, Nested, Phase, WhenCondition};
 use crate::trace::{Event, Observer, ScriptEvent, Sink, Trace};
+use crate::wire::control::Revision;
 
 /// The most nodes that are started together if each joins by a command of its own.
 const JOINS_TOGETHER: usize = 16;
@@ -96,6 +97,8 @@ pub struct ScriptOutcome {
     /// The consistency that the servers promise to clients, if no command of the script has judged the answers. `None`
     /// also if the script damaged too many disks for any promise, or if the run stopped before its end.
     pub unjudged_promise: Option<Consistency>,
+    /// Whether the run could differ under another [`Revision`] of the built-in protocols.
+    pub depends_on_revision: bool,
 }
 
 /// Runs a whole script, and reports every error to the user. `observers` also get the events of the trace.
@@ -114,9 +117,29 @@ pub fn run_script_with_promises<R: Observer + 'static>(
     observers: impl IntoIterator<Item = R>,
     promises: BTreeMap<&'static str, bool>,
 ) -> ScriptOutcome {
+    run_configured(script, options, observers, |runner| runner.set_promises(promises))
+}
+
+/// Runs a whole script as [`run_script`] does, with the rules of `revision` in the built-in servers. The trace of an
+/// earlier revision cannot be replayed.
+pub fn run_script_in_revision<R: Observer + 'static>(
+    script: &Script,
+    options: RunOptions,
+    observers: impl IntoIterator<Item = R>,
+    revision: Revision,
+) -> ScriptOutcome {
+    run_configured(script, options, observers, |runner| runner.experiment.cluster.revision = revision)
+}
+
+fn run_configured<R: Observer + 'static>(
+    script: &Script,
+    options: RunOptions,
+    observers: impl IntoIterator<Item = R>,
+    configure: impl FnOnce(&mut Runner),
+) -> ScriptOutcome {
     let (err, on_finding) = (options.err.clone(), options.on_finding);
     let mut runner = Runner::new(options, &script.source_name);
-    runner.set_promises(promises);
+    configure(&mut runner);
     for observer in observers {
         runner.add_observer(observer);
     }
@@ -386,6 +409,7 @@ impl Runner {
             stopped: None,
             unanswered: None,
             unjudged_promise: None,
+            depends_on_revision: self.experiment.cluster.depends_on_revision,
         };
         match result {
             Ok(()) => {

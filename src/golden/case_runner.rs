@@ -9,6 +9,7 @@ use tempfile::TempDir;
 
 use crate::base::{ShellCommand, SystemError, Verdict};
 use crate::console::KeptRecords;
+use crate::experiment::TABLE;
 use crate::golden::case::{Case, TRANSCRIPT, can_fail, has_checks, has_network};
 use crate::golden::comparison::{self, accepted, compare, expect_own, kind_of};
 use crate::golden::discovery::ScriptSelection;
@@ -17,11 +18,12 @@ use crate::golden::folder::{LockedGolden, golden_files, interrupted};
 use crate::golden::header::GoldenKind;
 use crate::golden::message_count::explain_count;
 use crate::golden::mode::Mode;
-use crate::golden::outcome::{CaseOutcome, CaseStatus, Finding, FindingKind, GoldenFault};
+use crate::golden::outcome::{CaseOutcome, CaseStatus, EARLIER_RULES, Finding, FindingKind, GoldenFault};
 use crate::golden::run::{GoldenFiles, RunResult, RunStarter, end_in_words};
 use crate::golden::run_page::{PageDrawer, time_of_line};
 use crate::golden::variation::variations;
 use crate::golden::wall_time::WallTime;
+use crate::wire::control::Revision;
 
 /// Runs cases, and compares their output with golden files.
 #[derive(Clone, Copy, Debug)]
@@ -64,6 +66,7 @@ impl CaseRunner<'_> {
             stderr: String::new(),
             evidence: RunEvidence::default(),
             run: None,
+            notice: None,
             accept: None,
             repeat: self.with_case(ShellCommand::new("master -v"), case).to_string(),
         };
@@ -86,12 +89,12 @@ impl CaseRunner<'_> {
 
     /// Returns the record of the run that the outcome is about.
     fn run_and_compare(&self, outcome: &mut CaseOutcome) -> Result<TempDir, SystemError> {
-        let mut first = self.run_once(outcome)?;
+        let mut first = self.run_once(outcome, Revision::Latest)?;
         outcome.end = Some(first.end);
         outcome.run.clone_from(&first.outcome);
         let files = self.compared_files(outcome, &mut first)?;
         for number in 2..=self.repeat.get() {
-            let mut run = self.run_once(outcome)?;
+            let mut run = self.run_once(outcome, Revision::Latest)?;
             let again = self.compared_files(outcome, &mut run)?;
             outcome.findings = variations(&outcome.case, number, [(first.end, &files), (run.end, &again)])?;
             if !outcome.findings.is_empty() {
@@ -113,6 +116,9 @@ impl CaseRunner<'_> {
             CaseStatus::Passed => self.compare_files(outcome, &files)?,
             _ => self.add_differences(outcome, &files)?,
         }
+        if self.mode == Mode::Compare && may_be_of_earlier_release(outcome) {
+            self.try_earlier_revisions(outcome)?;
+        }
         if let [Finding { path, what: FindingKind::Differs(difference) }, ..] = &mut outcome.findings[..]
             && path.ends_with(TRANSCRIPT)
         {
@@ -120,6 +126,27 @@ impl CaseRunner<'_> {
         }
         outcome.evidence.moment = moment_of_difference(outcome, &files);
         Ok(first.record)
+    }
+
+    /// Lets the case pass with a notice if it passes under an earlier revision. Otherwise the outcome stays that of the
+    /// current revision.
+    fn try_earlier_revisions(&self, outcome: &mut CaseOutcome) -> Result<(), SystemError> {
+        for revision in Revision::EARLIER {
+            let mut run = self.run_once(outcome, revision)?;
+            let files = self.compared_files(outcome, &mut run)?;
+            if run.end.success() && findings(&outcome.case, &files)?.is_empty() {
+                // Only a run that passed can be accepted.
+                outcome.notice = Some(match &outcome.accept {
+                    Some(accept) => format!("{EARLIER_RULES}; update them: {accept}"),
+                    None => format!("{EARLIER_RULES}; adapt the script, which now fails: {}", outcome.repeat),
+                });
+                (outcome.status, outcome.end, outcome.run) = (CaseStatus::Passed, Some(run.end), run.outcome);
+                outcome.findings.clear();
+                outcome.stderr.clear();
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// Returns the files of a run in the form in which golden files contain them. In place of the transcript this may
@@ -153,8 +180,8 @@ impl CaseRunner<'_> {
         Ok(files)
     }
 
-    fn run_once(&self, outcome: &mut CaseOutcome) -> Result<RunResult, SystemError> {
-        let run = self.starter.run(&outcome.case, self.temporary)?;
+    fn run_once(&self, outcome: &mut CaseOutcome, revision: Revision) -> Result<RunResult, SystemError> {
+        let run = self.starter.run(&outcome.case, revision, self.temporary)?;
         outcome.wall += run.wall_time;
         Ok(run)
     }
@@ -172,14 +199,14 @@ impl CaseRunner<'_> {
     }
 
     fn compare_files(&self, outcome: &mut CaseOutcome, files: &GoldenFiles) -> Result<(), SystemError> {
-        if outcome.golden == GoldenKind::Expectations && !can_fail(&outcome.case.script) {
+        let findings = findings(&outcome.case, files)?;
+        if let Some(fault) = vacuous_golden(outcome, files, &findings) {
             outcome.status = CaseStatus::Failed;
             outcome.repeat = self.command(&outcome.case).to_string();
             let path = outcome.case.golden.join(TRANSCRIPT);
-            outcome.findings.push(Finding { path, what: FindingKind::Fault(GoldenFault::ChecksNothing) });
+            outcome.findings.push(Finding { path, what: FindingKind::Fault(fault) });
             return Ok(());
         }
-        let findings = findings(&outcome.case, files)?;
         let is_problem = |finding: &Finding| matches!(finding.what, FindingKind::Problem(_));
         outcome.status = match findings.as_slice() {
             [] => return Ok(()),
@@ -286,6 +313,44 @@ impl CaseRunner<'_> {
 pub const SCRIPTS: &str = "scripts";
 /// The default folder of golden files, and the name of the option that changes it.
 pub const SNAPSHOTS: &str = "snapshots";
+
+/// Returns whether an earlier revision of the protocols could explain why a case did not pass.
+fn may_be_of_earlier_release(outcome: &CaseOutcome) -> bool {
+    let Some(run) = outcome.run.as_ref().filter(|run| run.depends_on_revision) else { return false };
+    let is_malformed = |finding: &Finding| matches!(finding.what, FindingKind::Fault(_));
+    match outcome.status {
+        CaseStatus::Differs => !outcome.findings.iter().any(is_malformed),
+        // An expectation may rely on who led under the old rules. Only a transcript shows that it was accepted then. A
+        // violation that `verify` or a workload finds is named after its check, not after a command, and always fails.
+        CaseStatus::Failed | CaseStatus::Undecided => {
+            outcome.golden == GoldenKind::Transcript
+                && outcome.findings.iter().any(|finding| finding.path.ends_with(TRANSCRIPT))
+                && run.findings.iter().all(|finding| finding.check == "!" || TABLE.find(&finding.check).is_some())
+        }
+        CaseStatus::Passed
+        | CaseStatus::Accepted
+        | CaseStatus::New
+        | CaseStatus::NotDeterministic
+        | CaseStatus::NodeFault
+        | CaseStatus::Mistake
+        | CaseStatus::Environment => false,
+    }
+}
+
+/// Returns a fault if the golden file holds nothing of the run, and the script checks nothing itself.
+fn vacuous_golden(outcome: &CaseOutcome, files: &GoldenFiles, findings: &[Finding]) -> Option<GoldenFault> {
+    // A new golden file already has its header.
+    let is_empty = |printed: &str| printed.is_empty() || printed == GoldenKind::Printed.golden("");
+    let prints_nothing = files.get(TRANSCRIPT).is_some_and(|printed| text(printed).is_ok_and(is_empty));
+    let fault = match outcome.golden {
+        GoldenKind::Expectations => GoldenFault::ChecksNothing,
+        GoldenKind::Printed if prints_nothing && findings.iter().all(|one| one.what.difference().is_none()) => {
+            GoldenFault::PrintsNothing
+        }
+        GoldenKind::Printed | GoldenKind::Transcript => return None,
+    };
+    (!can_fail(&outcome.case.script)).then_some(fault)
+}
 
 fn problem(path: &Path, words: String) -> Finding {
     Finding { path: path.to_owned(), what: FindingKind::Problem(words) }

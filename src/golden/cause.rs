@@ -203,7 +203,14 @@ mod tests {
 
     fn outcome() -> ScriptOutcome {
         let (findings, stopped, unanswered) = (Vec::new(), None, None);
-        ScriptOutcome { verdict: Verdict::Failed, findings, stopped, unanswered, unjudged_promise: None }
+        ScriptOutcome {
+            verdict: Verdict::Failed,
+            findings,
+            stopped,
+            unanswered,
+            unjudged_promise: None,
+            depends_on_revision: false,
+        }
     }
 
     #[test]

@@ -100,13 +100,16 @@ impl Header<'_> {
 /// begins with the name of a server.
 pub(super) fn expect_own(name: &str, file: &[u8]) -> Result<(), GoldenFault> {
     let text = String::from_utf8_lossy(file);
-    let names_servers = |line: &str| {
+    let is_golden = name == TRANSCRIPT || text.trim().is_empty() || text.starts_with('#') || shows_servers(&text);
+    if is_golden { Ok(()) } else { Err(GoldenFault::Foreign) }
+}
+
+/// Returns whether a text has a line that begins with the name of a server, as in a snapshot.
+pub(super) fn shows_servers(text: &str) -> bool {
+    text.lines().any(|line| {
         let first = line.split([',', ':']).next().and_then(|name| name.parse::<NodeName>().ok());
         first.is_some_and(NodeName::is_server)
-    };
-    let is_golden =
-        name == TRANSCRIPT || text.trim().is_empty() || text.starts_with('#') || text.lines().any(names_servers);
-    if is_golden { Ok(()) } else { Err(GoldenFault::Foreign) }
+    })
 }
 
 /// Returns a golden file as text with LF line ends, and whether all its lines ended with CRLF.

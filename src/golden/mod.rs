@@ -13,6 +13,8 @@
 //!    atomically. Files that splitbrain has not written are neither replaced nor removed.
 //! 3. A golden file is compared byte for byte with the transcript, unless its first lines demand another comparison.
 //! 4. No run outlives the runner, interrupted or not.
+//! 5. Golden files of earlier releases pass: a case that matches only under an earlier revision of the built-in
+//!    protocols passes with a notice.
 //!
 //! Deliberately missing: a cache of scripts that passed, and watching files for changes. A run takes only some
 //! hundredths of a second.
@@ -46,11 +48,11 @@ pub use evidence::RunEvidence;
 pub use header::GoldenKind;
 pub use message_count::SentTypes;
 pub use mode::Mode;
-pub use outcome::UNANSWERED;
+pub use outcome::{EARLIER_RULES, UNANSWERED};
 pub use report::{
     HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, ReportError, Reporter, Reporters,
     WorkflowReporter,
 };
 pub use run::{ChildProcesses, end_in_words};
-pub use snapshots::{accept_snapshots, compare_snapshots, first_difference_from};
+pub use snapshots::{accept_snapshots, compare_snapshots, first_difference_from, unused_snapshots};
 pub use suite::{Suite, test};

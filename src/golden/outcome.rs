@@ -102,6 +102,9 @@ impl CaseStatus {
 /// The prefix of the line on standard error that counts the operations which were unexpectedly not answered.
 pub const UNANSWERED: &str = "unanswered: ";
 
+/// The beginning of the notice about golden files of an earlier release.
+pub const EARLIER_RULES: &str = "the golden files match only under the protocol rules of an earlier release";
+
 /// The outcome of a case.
 #[derive(Clone, Debug)]
 pub struct CaseOutcome {
@@ -123,6 +126,8 @@ pub struct CaseOutcome {
     pub evidence: RunEvidence,
     /// The verdict and the findings of the first run. `None` if the script was not executed.
     pub run: Option<ScriptOutcome>,
+    /// One line about a case that passes only under an earlier revision of the protocols.
+    pub notice: Option<String>,
     /// The command that accepts the output as golden files, if that is possible.
     pub accept: Option<String>,
     /// The command that repeats the run.
@@ -222,6 +227,12 @@ pub enum GoldenFault {
          golden"
     )]
     ChecksNothing,
+    /// The golden file holds only printed lines, but the script neither prints nor expects anything.
+    #[error(
+        "`# printed lines only` checks nothing here, because the script prints nothing and expects nothing; add an `expect` or a \
+         command that prints"
+    )]
+    PrintsNothing,
     /// The file in the place of a golden file is not one, but a file of the user's.
     #[error("this file is no golden, and is left as it is; move it to another folder")]
     Foreign,
@@ -239,7 +250,7 @@ impl GoldenFault {
             | Self::NotUtf8 { line, .. }
             | Self::Slip { line, .. }
             | Self::Holes(HoleFault { line, .. }) => *line,
-            Self::LineEnds | Self::Comment | Self::ChecksNothing | Self::Foreign => 1,
+            Self::LineEnds | Self::Comment | Self::ChecksNothing | Self::PrintsNothing | Self::Foreign => 1,
         }
     }
 
@@ -247,7 +258,12 @@ impl GoldenFault {
     #[must_use]
     pub(super) fn must_be_edited(&self) -> bool {
         match self {
-            Self::Comment | Self::Slip { .. } | Self::ChecksNothing | Self::Foreign | Self::Holes(_) => true,
+            Self::Comment
+            | Self::Slip { .. }
+            | Self::ChecksNothing
+            | Self::PrintsNothing
+            | Self::Foreign
+            | Self::Holes(_) => true,
             Self::ConflictMarkers { has_comments, .. } | Self::NotUtf8 { has_comments, .. } => *has_comments,
             Self::LineEnds => false,
         }

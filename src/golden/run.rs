@@ -29,6 +29,7 @@ use crate::golden::folder::golden_files;
 use crate::golden::message_count::TypeCounts;
 use crate::golden::mode::CI_VARIABLES;
 use crate::golden::wall_time::{WallTime, now};
+use crate::wire::control::Revision;
 
 /// The longest transcript that is kept, in bytes.
 const TRANSCRIPT_LIMIT: CaptureLimit = CaptureLimit { head: 64 * 1024 * 1024, tail: 0 };
@@ -77,7 +78,7 @@ impl RunStarter {
     ///
     /// # Errors
     /// The process cannot be started, or its output cannot be read.
-    pub(super) fn run(&self, case: &Case, temporary: &Path) -> Result<RunResult, SystemError> {
+    pub(super) fn run(&self, case: &Case, revision: Revision, temporary: &Path) -> Result<RunResult, SystemError> {
         let new_folder = || {
             let attempt = || format!("make a folder for a run in {}", temporary.display());
             tempfile::tempdir_in(temporary).map_err(SystemError::while_trying(attempt))
@@ -86,7 +87,8 @@ impl RunStarter {
         let output = output.path();
         let start = now();
         let name = format!("the run of {}", case.shown());
-        let (end, transcript, stderr) = self.processes.run_to_end(self.command(case, output, record.path()), &name)?;
+        let (end, transcript, stderr) =
+            self.processes.run_to_end(self.command(case, revision, output, record.path()), &name)?;
         let mut files = read_files(output)?;
         files.insert(TRANSCRIPT.to_owned(), transcript.whole());
         let printed = read_printed(&output.join(PRINTED))?;
@@ -94,7 +96,7 @@ impl RunStarter {
         Ok(RunResult { end, files, printed, outcome, sent, stderr, record, wall_time: start.elapsed() })
     }
 
-    fn command(&self, case: &Case, output: &Path, record: &Path) -> Command {
+    fn command(&self, case: &Case, revision: Revision, output: &Path, record: &Path) -> Command {
         let mut command = Command::new(&self.program);
         // A transcript and snapshots are compared by the runner. The run itself always accepts, into a temporary
         // folder.
@@ -106,6 +108,9 @@ impl RunStarter {
         command.arg("--parent").arg(std::process::id().to_string());
         command.args(self.options.iter().flat_map(|option| option.split(' ')));
         command.args(case.protocol.iter().flat_map(|protocol| ["--protocol", protocol.name]));
+        if revision != Revision::Latest {
+            command.args(["--revision", revision.name()]);
+        }
         command.arg("--").arg(&case.script);
         // `master run --accept` refuses to accept in CI. Accepting into a temporary folder is harmless.
         CI_VARIABLES.iter().for_each(|name| {

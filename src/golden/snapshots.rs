@@ -10,7 +10,7 @@ use crate::base::SystemError;
 use crate::golden::case::{GOLDEN_ENDING, TRANSCRIPT};
 use crate::golden::cause::first_difference;
 use crate::golden::comparison;
-use crate::golden::folder::LockedGolden;
+use crate::golden::folder::{LockedGolden, golden_files};
 use crate::golden::header::GoldenKind;
 use crate::golden::outcome::FindingKind;
 use crate::golden::run::ChildProcesses;
@@ -30,6 +30,24 @@ pub fn compare_snapshots(snapshots: &TakenSnapshots, folder: &Path) -> Result<Ve
         }
     }
     Ok(mismatches)
+}
+
+/// Returns the golden files of snapshots in `folder` that the run did not take, each with the name of its snapshot.
+///
+/// # Errors
+/// If the folder exists and cannot be read.
+pub fn unused_snapshots(snapshots: &TakenSnapshots, folder: &Path) -> Result<Vec<(String, PathBuf)>, SystemError> {
+    let mut files = golden_files(folder)?;
+    files.remove(TRANSCRIPT);
+    for snapshot in &*snapshots.in_order() {
+        files.remove(&file_name(&snapshot.name));
+    }
+    // The folder may also hold scripts and other text files.
+    let is_snapshot = |path: &PathBuf| {
+        read(path).ok().flatten().is_some_and(|bytes| comparison::shows_servers(&String::from_utf8_lossy(&bytes)))
+    };
+    let named = |path: PathBuf| (path.file_stem().unwrap_or_default().to_string_lossy().into_owned(), path);
+    Ok(files.iter().map(|file| folder.join(file)).filter(is_snapshot).map(named).collect())
 }
 
 /// Writes the snapshots that differ to golden files in `folder`, which is created if it is absent. Lines with holes

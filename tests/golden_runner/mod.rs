@@ -2,7 +2,7 @@
 
 mod accepting;
 mod ending;
-mod folder;
+pub mod folder;
 mod kinds;
 mod outcomes;
 mod pages;

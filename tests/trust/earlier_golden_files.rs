@@ -1,1 +1,150 @@
-//! Golden files that earlier releases wrote still pass.
+//! Golden files that earlier releases wrote still pass, and a comparison with golden files compares something.
+//!
+//! `tests/released/golden` holds scripts with the golden files that the release in their path wrote. Never accept them
+//! again: none of them matches under the current rules.
+
+use std::fs;
+use std::path::Path;
+
+use crate::binary::Run;
+use crate::files::files_below;
+use crate::golden_runner::folder::Folder;
+
+const NOTICE: &str = "the golden files match only under the protocol rules of an earlier release";
+const LEADER: &str = "scripts/e520f5e6/leader.txt";
+const EXPECTATION: &str = "scripts/e520f5e6/expectation.txt";
+const SNAPSHOT: &str = "scripts/e520f5e6/snapshot.txt";
+const SNAPSHOT_DIRECTORY: &str = "snapshots/e520f5e6/snapshot";
+
+fn released() -> Folder {
+    let (folder, source) = (Folder::with(&[]), Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/golden"));
+    for path in files_below(&source) {
+        folder.write(path.to_str().unwrap(), fs::read(source.join(&path)).unwrap());
+    }
+    folder
+}
+
+/// Runs `master` with a script on standard input. Returns the exit code and standard error.
+fn master(folder: &Folder, arguments: &[&str], script: &str) -> (i32, String) {
+    let output = Run::start_in(folder.path(), arguments, script).end();
+    (output.status.code().unwrap(), String::from_utf8(output.stderr).unwrap())
+}
+
+#[test]
+fn they_pass_with_one_notice_each() {
+    insta::assert_snapshot!(released().test(&[]).golden());
+}
+
+#[test]
+fn every_report_has_the_notice() {
+    let folder = released();
+    let reports = ["--format", "github", "--junit", "junit.xml", "--html", "report", "--summary", "summary.md"];
+    let said = folder.test(&[&[LEADER], &reports[..]].concat());
+    assert!(said.out.contains(&format!("{LEADER}::{NOTICE}")) && said.out.contains("::notice "), "{said:?}");
+    for file in ["junit.xml", "report/index.html", "summary.md"] {
+        assert_eq!(folder.read(file).matches(NOTICE).count(), 1, "{file}");
+    }
+    let json = folder.test(&[LEADER, "--format", "json"]).out;
+    let case: serde_json::Value = serde_json::from_str(json.lines().next().unwrap()).unwrap();
+    assert!(case["status"] == "passed" && case["notice"].as_str().unwrap().starts_with(NOTICE), "{case}");
+}
+
+#[test]
+fn accept_writes_what_a_new_golden_file_would_hold() {
+    let folder = released();
+    assert_eq!(folder.test(&[LEADER, "--accept"]).code, 0);
+    let new = Folder::accepted(&[("e520f5e6/leader.txt", &folder.read(LEADER))]);
+    let transcript = "snapshots/e520f5e6/leader/transcript.txt";
+    assert_eq!(folder.read(transcript), new.read(transcript));
+    let said = folder.test(&[LEADER]);
+    assert!(said.code == 0 && !said.out.contains("notice"), "{said:?}");
+    assert_eq!(folder.test(&[EXPECTATION, "--accept"]).code, 1);
+}
+
+#[test]
+fn a_regression_fails_with_the_difference_under_the_current_rules() {
+    let folder = released();
+    folder.write(LEADER, folder.read(LEADER).replace("put c1 a 1", "put c1 a 2"));
+    let said = folder.test(&[LEADER]);
+    assert!(said.code == 1 && !said.out.contains("notice"), "{said:?}");
+    assert!(said.out.contains("+0.000000 put c1 a 2") && said.out.contains("-         = s3 leads\n"), "{}", said.out);
+}
+
+#[test]
+fn a_failed_expectation_passes_only_with_the_transcript_of_an_earlier_release() {
+    let folder = released();
+    let transcript = "snapshots/e520f5e6/expectation/transcript.txt";
+    folder.write(transcript, "# expectations only\n");
+    assert_eq!(folder.test(&[EXPECTATION]).code, 1);
+    fs::remove_file(folder.path().join(transcript)).unwrap();
+    assert_eq!(folder.test(&[EXPECTATION]).code, 1);
+}
+
+#[test]
+fn a_program_of_a_user_runs_once() {
+    let server = format!("echo >> starts; exec {} --protocol raft", env!("CARGO_BIN_EXE_server"));
+    let script = "run \"sh server.sh\" agreement consensus\ncluster servers=1\nsnapshot end\n";
+    let folder = Folder::with(&[("a.txt", script)]);
+    folder.write("server.sh", server.replace("starts", &folder.path().join("starts").display().to_string()));
+    folder.write("snapshots/a/transcript.txt", "other\n");
+    folder.write("snapshots/a/end.txt", "s1: dead\n");
+    assert!(folder.test(&[]).out.contains("1 differs"));
+    assert_eq!(master(&folder, &["--snapshots", "snapshots/a"], script).0, 1);
+    assert_eq!(folder.read("starts"), "\n\n");
+}
+
+#[test]
+fn the_snapshots_option_passes_with_a_notice_until_accept() {
+    let folder = released();
+    let script = folder.read(SNAPSHOT);
+    let without_warning = |(code, error): (i32, String)| (code, error.split_once('\n').unwrap().1.to_owned());
+    let run = |more: &[&str], script: &str| {
+        without_warning(master(&folder, &[&["--snapshots", SNAPSHOT_DIRECTORY], more].concat(), script))
+    };
+    for (more, name) in [(&[][..], "standard input"), (&["--in-process"], "standard input"), (&[SNAPSHOT], SNAPSHOT)] {
+        let input = if name == SNAPSHOT { "" } else { &script };
+        assert_eq!(run(more, input), (0, format!("notice: {name}: {NOTICE}; --accept updates them\n")));
+    }
+    let (code, error) = run(&[], &script.replace("put c1 a 1", "put c1 a 2"));
+    assert!(code == 1 && error.contains("the snapshot `end` differs") && !error.contains("notice"), "{error}");
+    assert_eq!(run(&["--accept"], &script), (0, format!("accepted: {SNAPSHOT_DIRECTORY}/end.txt\n")));
+    assert_eq!(run(&[], &script), (0, String::new()));
+}
+
+#[test]
+fn the_snapshots_option_says_what_it_did_not_compare() {
+    let folder = Folder::with(&[]);
+    folder.write("golden/script.txt", "# No snapshot.\ncluster servers=1\n");
+    let run = |more: &[&str], script: &str| {
+        let (code, error) = master(&folder, &[&["--in-process", "--snapshots", "golden"], more].concat(), script);
+        let lines = error.lines().filter(|line| !line.starts_with("repeat: ") && !line.contains("master show"));
+        format!(
+            "{more:?} {script:?}: exit code {code}\n{}",
+            lines.map(|line| format!("  {line}\n")).collect::<String>()
+        )
+    };
+    let results = [
+        run(&[], "cluster servers=1\n"),
+        run(&["--accept"], "cluster servers=1\n"),
+        run(&["--accept"], "cluster servers=1\nsnapshot a\nsnapshot b\n"),
+        run(&[], ""),
+        run(&[], "cluster servers=1\nsnapshot a\n"),
+        run(&[], "cluster servers=1\nsnapshot a\nwhen s1 dies: snapshot b\n"),
+        run(&["--fail-fast"], "cluster servers=1\nexpect not alive s1\nsnapshot a\n"),
+    ];
+    insta::assert_snapshot!(results.concat());
+}
+
+#[test]
+fn printed_lines_check_nothing_if_the_script_prints_and_expects_nothing() {
+    let folder = Folder::with(&[("a.txt", "cluster servers=1\n")]);
+    let checks_nothing = |arguments: &[&str]| {
+        let said = folder.test(arguments);
+        said.code == 1 && said.out.contains("`# printed lines only` checks nothing here")
+    };
+    assert!(checks_nothing(&["--accept", "--golden", "printed"]) && !folder.has("snapshots/a"));
+    folder.write("snapshots/a/transcript.txt", "# printed lines only\n");
+    assert!(checks_nothing(&[]));
+    folder.write("scripts/a.txt", "cluster servers=1\nexpect alive s1\n");
+    assert_eq!(folder.test(&[]).code, 0);
+}

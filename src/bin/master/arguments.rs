@@ -16,6 +16,7 @@ use splitbrain::gateway::GATEWAYS;
 use splitbrain::golden::{GoldenKind, SCRIPTS, SNAPSHOTS};
 use splitbrain::protocol::Protocol;
 use splitbrain::script::Notation;
+use splitbrain::wire::control::Revision;
 use splitbrain::workload::{ConsistencyModel, MODELS, Topology, WORKLOADS};
 
 /// Runs a distributed program as real processes on a network, a clock and a disk that a short script controls. The same
@@ -155,6 +156,9 @@ pub struct RunArguments {
     /// Writes the record that a failed run leaves into this folder, however the run ends: for `master test`.
     #[arg(long, value_name = "DIR", hide = true, conflicts_with = "out")]
     pub record: Option<PathBuf>,
+    /// Runs the built-in servers with the rules of an earlier release: for `master test`.
+    #[arg(long, value_name = "NAME", hide = true, requires = "record", value_parser = earlier_revisions())]
+    pub revision: Option<Revision>,
     /// What is printed of messages.
     #[arg(skip)]
     pub packets: ShownPackets,
@@ -853,6 +857,12 @@ impl WallLimits {
     pub fn limit(&self, interruption: &Interruption) -> Result<Option<WallLimit>, SystemError> {
         self.run.map(|seconds| WallLimit::start(seconds, interruption)).transpose()
     }
+}
+
+/// Parses the name of an earlier revision of the protocols.
+fn earlier_revisions() -> impl TypedValueParser<Value = Revision> {
+    let names = PossibleValuesParser::new(Revision::EARLIER.map(Revision::name));
+    names.map(|name| Revision::EARLIER.into_iter().find(|one| one.name() == name).expect("one of these names"))
 }
 
 /// Parses the name of a notation of scripts.

@@ -25,8 +25,10 @@ mod repeat;
 mod replay;
 mod search_progress;
 mod show;
+mod snapshots;
 mod test;
 
+use std::cell::Cell;
 use std::fs::File;
 use std::io::{self, BufWriter, IsTerminal as _};
 use std::path::Path;
@@ -42,10 +44,10 @@ use splitbrain::console::colour::{exit_with, has_colours, standard_error, transc
 use splitbrain::console::{RecordDestination, RecordError, RunRecord, prompt, redirect_output_to_terminal};
 use splitbrain::container::follow_parent;
 use splitbrain::experiment::{
-    OnFinding, OutputForm, PlainOutput, RunOptions, ScriptOutcome, SnapshotOutput, check, own_program, parse_checked,
-    run_script,
+    OnFinding, OutputForm, PlainOutput, RunOptions, Script, ScriptOutcome, SnapshotOutput, check, own_program,
+    parse_checked, run_script_in_revision,
 };
-use splitbrain::golden::{self, Mode, SentTypes, UNANSWERED};
+use splitbrain::golden::{Mode, SentTypes, UNANSWERED};
 use splitbrain::node::signals;
 use splitbrain::protocol::{Consistency, Protocol};
 use splitbrain::script::Source;
@@ -55,10 +57,9 @@ use splitbrain::trace::{
 
 use answers::broken_promise;
 use arguments::{MaelstromCommand, MasterArguments, MasterCommand, RunArguments, ShownPackets};
-use common::{
-    Extent, Failure, is_standard_input, listen, mode, name_of, read_source, remove_at_exit, spawner, tell, warn_of,
-};
+use common::{Extent, Failure, is_standard_input, listen, mode, read_source, remove_at_exit, spawner, tell, warn_of};
 use repeat::{can_be_read_again, record_line, repeat_line};
+use snapshots::FinishedRun;
 
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
@@ -152,7 +153,7 @@ fn run(arguments: &RunArguments) -> Result<Verdict, Failure> {
         if let Some((option, _)) = for_scripts.iter().find(|(_, is_given)| *is_given) {
             return Err(Failure::Mistake(format!("error: {option} is for scripts, and this is a prompt")));
         }
-        return recorded(arguments, mode, RunSource::Prompt, |recording| {
+        return recorded(arguments, mode, (RunSource::Prompt, None), |recording| {
             prompt(options(arguments, recording), recording.readers()?, recording.record.script())
         });
     }
@@ -193,7 +194,7 @@ fn run_parsed(
         }
         other => other,
     };
-    recorded(arguments, mode, kind, |recording| {
+    recorded(arguments, mode, (kind, Some(&script)), |recording| {
         warn_of(&script);
         recording.record.script().bytes(bytes)?;
         recording.record.script().flush()?;
@@ -204,7 +205,8 @@ fn run_parsed(
         }
         let (mut readers, sent) = (recording.readers()?, SentTypes::default());
         readers.extend(arguments.sent.is_some().then(|| Box::new(sent.clone()) as Box<dyn Observer>));
-        let outcome = run_script(&script, options, readers);
+        let outcome = run_script_in_revision(&script, options, readers, arguments.revision.unwrap_or_default());
+        recording.depends_on_revision.set(outcome.depends_on_revision);
         if let Some(path) = &arguments.sent {
             create(path)?.bytes(sent.to_json().as_bytes())?;
         }
@@ -289,8 +291,8 @@ struct Recording {
     /// The file for the output of commands, which `master test` compares.
     printed: Option<Sink>,
     snapshots: TakenSnapshots,
-    /// Whether snapshots are compared with their goldens, or accepted as new goldens.
-    mode: Mode,
+    /// Set after the run: whether it could differ under an earlier revision of the protocols.
+    depends_on_revision: Cell<bool>,
     interruption: Interruption,
     out: Sink,
 }
@@ -321,7 +323,7 @@ impl Recording {
 fn recorded(
     arguments: &RunArguments,
     mode: Mode,
-    source: RunSource,
+    (source, script): (RunSource, Option<&Script>),
     run: impl FnOnce(&Recording) -> Result<Verdict, SystemError>,
 ) -> Result<Verdict, Failure> {
     if let Some(parent) = arguments.parent {
@@ -344,11 +346,25 @@ fn recorded(
     let pcap = arguments.pcap.as_deref().map(create_capture).transpose()?;
     let connections = arguments.connections.then(ConnectionCounts::default);
     let (packets, snapshots) = (arguments.packets, TakenSnapshots::default());
-    let recording = Recording { record, hash, packets, pcap, connections, printed, snapshots, mode, interruption, out };
+    let recording = Recording {
+        record,
+        hash,
+        packets,
+        pcap,
+        connections,
+        printed,
+        snapshots,
+        depends_on_revision: Cell::new(false),
+        interruption,
+        out,
+    };
     let verdict = run(&recording).unwrap_or_else(explain);
+    let Recording { snapshots, depends_on_revision, interruption, .. } = &recording;
+    let depends_on_revision = depends_on_revision.get();
+    let finished = FinishedRun { arguments, script, verdict, snapshots, depends_on_revision, interruption };
+    let verdict = verdict.max(finished.conclude_snapshots(mode).unwrap_or_else(explain));
     // This ends all processes of the run.
     drop((removal, orphans));
-    let verdict = verdict.max(conclude_snapshots(arguments, &recording, verdict).unwrap_or_else(explain));
     recording.connections.iter().for_each(tell);
     if let Some(hash) = &recording.hash {
         tell(format_args!("trace hash: {}", hash.text()));
@@ -375,32 +391,6 @@ fn recorded(
 fn create(path: &Path) -> Result<Sink, SystemError> {
     let file = File::create(path).map_err(SystemError::while_trying(|| format!("write {}", path.display())))?;
     Ok(Sink::new("a file", BufWriter::new(file)))
-}
-
-/// Compares the snapshots of a run with their goldens, or accepts them if the run has passed.
-fn conclude_snapshots(
-    arguments: &RunArguments,
-    recording: &Recording,
-    verdict: Verdict,
-) -> Result<Verdict, SystemError> {
-    let Some(folder) = &arguments.snapshots else { return Ok(Verdict::Passed) };
-    let mut has_failed = false;
-    match recording.mode {
-        Mode::Accept(_) if verdict != Verdict::Passed => tell("accepted: nothing, for the run did not pass"),
-        Mode::Accept(_) => {
-            for path in golden::accept_snapshots(&recording.snapshots, folder)? {
-                tell(format_args!("accepted: {}", path.display()));
-            }
-        }
-        Mode::Compare => {
-            let script = name_of(arguments.script.as_deref());
-            for difference in golden::compare_snapshots(&recording.snapshots, folder)? {
-                tell(format_args!("failed: {script}:{}: {difference}", difference.line));
-                has_failed = true;
-            }
-        }
-    }
-    Ok(if has_failed { Verdict::Failed } else { Verdict::Passed })
 }
 
 /// Returns the place for the record of a run.

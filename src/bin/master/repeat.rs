@@ -50,6 +50,7 @@ fn run_line(arguments: &RunArguments, with_out: impl FnOnce(ShellCommand) -> She
         outcome: _,
         sent: _,
         record: _,
+        revision: _,
         packets: _,
         format,
         limits,

@@ -129,10 +129,17 @@ impl SimulatedCluster {
         if name.is_server() && matches!(program, ServerProgram::Command(..)) {
             self.conduct.watch(name);
         }
+        // Revisions differ only under consensus, and a user's program must not see them.
+        let has_revisions = name.is_server()
+            && matches!(program, ServerProgram::Protocol(protocol) if protocol.consistency == Consistency::Consensus);
+        self.depends_on_revision |= has_revisions;
         let program = program.as_run_by(name.kind);
         self.record(Event::Node(name, NodeEvent::Started { incarnation, program }))?;
         self.numbers.control += 1;
-        let init = self.init(name, incarnation, config);
+        let mut init = self.init(name, incarnation, config);
+        if has_revisions {
+            init.protocol_options.revision = self.revision;
+        }
         let result = self.step(name, StepInput::Init(&init));
         if let Some(log) = self.host(name).and_then(|host| Some(host.process()?.log().to_owned())) {
             self.conduct.note_log(name, log);

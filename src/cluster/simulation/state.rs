@@ -19,6 +19,7 @@ use crate::network::Switch;
 use crate::node::StepOutput;
 use crate::protocol::replicated::ReportedStatus;
 use crate::trace::{Connections, Event, Leader, MessageCounts, Observer, Trace};
+use crate::wire::control::Revision;
 use crate::wire::{Digest, ServerRole};
 
 /// How late events may be by the wall clock, so that operations that begin one after the other reach their clients
@@ -40,6 +41,10 @@ pub struct ClusterSettings {
 /// A cluster: its nodes, their network, and the event queue that drives them.
 pub struct SimulatedCluster {
     pub(super) seed: u64,
+    /// The rules that built-in servers follow.
+    pub revision: Revision,
+    /// Whether a server was started whose behaviour depends on `revision`.
+    pub depends_on_revision: bool,
     pub(super) spawner: Box<dyn Spawner>,
     pub(super) trace: Trace,
     pub(super) interruption: Interruption,
@@ -121,6 +126,8 @@ impl SimulatedCluster {
         let wall_clock = spawner.run_begins_by_wall_clock().then(|| WallClockRun::from(Time(0)));
         Self {
             seed,
+            revision: Revision::default(),
+            depends_on_revision: false,
             spawner,
             trace,
             interruption,

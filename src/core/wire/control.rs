@@ -43,15 +43,19 @@ pub struct ProtocolOptions {
     /// Whether servers of Raft hold a pre-vote.
     #[serde(skip_serializing_if = "is_default")]
     pub prevote: PreVoteMode,
-    /// The rules that servers follow. Only a replay sets this.
+    /// The rules that servers follow. Only replays and comparisons with golden files set this.
     #[serde(skip_serializing_if = "is_default")]
     pub revision: Revision,
 }
 
-/// The rules of the protocols that come with splitbrain. A replay expects the recorded outputs, so the rules of earlier
-/// releases stay in the code.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// The rules of the protocols that come with splitbrain. Replays and golden files expect the recorded outputs, so the
+/// rules of earlier releases stay in the code. Later revisions compare greater.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Revision {
+    /// The rules of the first release. In addition to those of `First`, every repeated `prepare` of Multi-Paxos is a
+    /// sign of life, and the election timeout of Raft does not adapt to slow votes.
+    #[serde(rename = "0")]
+    Initial,
     /// The rules of traces that name no revision. Servers repeat pieces that wait on a slow link, and under Multi-Paxos
     /// they depose a leader after a round without answers.
     #[serde(rename = "1")]
@@ -60,6 +64,21 @@ pub enum Revision {
     #[default]
     #[serde(rename = "2")]
     Latest,
+}
+
+impl Revision {
+    /// The revisions of earlier releases, newest first.
+    pub const EARLIER: [Self; 2] = [Self::First, Self::Initial];
+
+    /// Returns the name of the revision in traces.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Initial => "0",
+            Self::First => "1",
+            Self::Latest => "2",
+        }
+    }
 }
 
 /// Returns whether the value is the default, which nodes assume for an absent field.

@@ -60,6 +60,10 @@ impl Command for Snapshot {
         }
     }
 
+    fn snapshot_name(&self) -> Option<&str> {
+        Some(&self.name)
+    }
+
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let mut servers = match &self.servers {
             Some(named) => resolve_targets(experiment, statement, named, |_, _| true)?,

@@ -131,7 +131,8 @@ impl Reporter for HtmlReporter {
             return self.add_failure(outcome);
         }
         let unanswered = outcome.unanswered().map(|unanswered| format!(" ({UNANSWERED}{unanswered})"));
-        let name = escaped(&format!("{}{}", outcome.case.name, unanswered.unwrap_or_default()));
+        let notice = outcome.notice.as_ref().map(|notice| format!(" ({notice})")).unwrap_or_default();
+        let name = escaped(&format!("{}{}{notice}", outcome.case.name, unanswered.unwrap_or_default()));
         self.passed.push(item("good", &format!("✓ {}", outcome.status.words()), &name));
         Ok(())
     }

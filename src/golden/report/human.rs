@@ -129,6 +129,9 @@ impl Reporter for HumanReporter {
         if let Some(unanswered) = outcome.unanswered().filter(|_| is_hidden) {
             self.out.line(format_args!("{:STATUS_WIDTH$} {UNANSWERED}{unanswered}", ""))?;
         }
+        if let Some(notice) = &outcome.notice {
+            self.out.line(format_args!("{:STATUS_WIDTH$} notice: {notice}", ""))?;
+        }
         for Finding { path, what } in findings.iter().filter(|finding| finding.what.is_change()) {
             self.out.line(format_args!("{:STATUS_WIDTH$} {} {}", "", what.sentence(), path.display()))?;
         }

@@ -46,6 +46,8 @@ enum Object<'a> {
         stderr: &'a str,
         logs: &'a str,
         unanswered: u64,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        notice: Option<&'a str>,
         accept: Option<&'a str>,
         repeat: &'a str,
         show: Option<&'a str>,
@@ -95,7 +97,7 @@ impl FileObject {
 
 impl Reporter for JsonReporter {
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
-        let CaseOutcome { case, status, end, wall, golden, findings, stderr, evidence, run: _, accept, repeat } =
+        let CaseOutcome { case, status, end, wall, golden, findings, stderr, evidence, run: _, notice, accept, repeat } =
             outcome;
         self.object(&Object::Script {
             script: case.script.display().to_string(),
@@ -109,6 +111,7 @@ impl Reporter for JsonReporter {
             stderr,
             logs: &evidence.logs,
             unanswered: outcome.unanswered().map_or(0, |unanswered| unanswered.count),
+            notice: notice.as_deref(),
             accept: accept.as_deref(),
             repeat,
             show: evidence.show.as_deref(),

@@ -57,6 +57,9 @@ impl Reporter for JunitReporter {
         if let Some(unanswered) = outcome.unanswered() {
             test.add_property(("unanswered", unanswered.count.to_string().as_str()));
         }
+        if let Some(notice) = &outcome.notice {
+            test.add_property(("notice", notice.as_str()));
+        }
         let said = format!("{stderr}{}", evidence.logs);
         if !status.is_passed() && !said.is_empty() {
             test.set_system_err(said);

@@ -33,6 +33,8 @@ pub struct MarkdownReporter {
     bytes: usize,
     /// How many failures are not among the sections.
     left_out: usize,
+    /// The notices about cases that passed, each with the name of its case.
+    notices: Vec<String>,
 }
 
 impl MarkdownReporter {
@@ -42,7 +44,7 @@ impl MarkdownReporter {
     /// The file can be neither opened nor made.
     pub fn new(path: PathBuf, shard: Option<Shard>) -> Result<Self, SystemError> {
         let file = open_to_append(&path).map_err(SystemError::while_trying(|| format!("write {}", path.display())))?;
-        Ok(Self { path, file, shard, sections: Vec::new(), bytes: 0, left_out: 0 })
+        Ok(Self { path, file, shard, sections: Vec::new(), bytes: 0, left_out: 0, notices: Vec::new() })
     }
 
     /// Returns the verdict and the totals, and as many sections as fit into `room` bytes.
@@ -59,6 +61,9 @@ impl MarkdownReporter {
         for (heading, lines) in stray_files(summary) {
             add(&format!("\n### {heading}\n{}", fenced("text", &lines)));
         }
+        if !self.notices.is_empty() {
+            add(&format!("\n### notices\n{}", fenced("text", &self.notices)));
+        }
         if left_out > 0 {
             let failures = counted(left_out as u64, "failure");
             text.push_str(&format!("\nLeft out for lack of room: {failures}. See the output of `master test`.\n"));
@@ -69,6 +74,7 @@ impl MarkdownReporter {
 
 impl Reporter for MarkdownReporter {
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
+        self.notices.extend(outcome.notice.iter().map(|notice| format!("{}: {notice}", outcome.case.name)));
         if outcome.status.is_passed() {
             return Ok(());
         }

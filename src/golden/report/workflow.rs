@@ -66,6 +66,10 @@ impl WorkflowReporter {
 
 impl Reporter for WorkflowReporter {
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
+        if let Some(notice) = &outcome.notice {
+            let file = property(&self.checkout.path_within(&outcome.case.script).display().to_string());
+            self.out.line(format_args!("::notice file={file}::{}", data(notice)))?;
+        }
         if outcome.status.is_passed() {
             return Ok(());
         }

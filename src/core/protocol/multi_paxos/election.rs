@@ -113,7 +113,14 @@ impl Election {
     pub fn note_leader(&mut self, ballot: Ballot) {
         let is_new = self.leader < Some(ballot);
         self.leader = self.leader.max(Some(ballot));
-        if is_new && ballot.server != self.own.ballot.server {
+        if is_new {
+            self.note_candidate(ballot);
+        }
+    }
+
+    /// Counts the server that has prepared `ballot` as a candidate in this round.
+    pub fn note_candidate(&mut self, ballot: Ballot) {
+        if ballot.server != self.own.ballot.server {
             self.note_answer(ballot.server, self.round, Candidate { ballot, is_candidate: true });
         }
     }

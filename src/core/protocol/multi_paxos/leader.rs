@@ -113,7 +113,7 @@ impl PaxosLeader {
         let (blocks, more) = log.piece(skip, self.flushed);
         let bytes = bytes_of(&blocks);
         progress.send(blocks.len(), bytes);
-        *is_decide_due = bytes > TRACKED_PIECE_BYTES && skip < log.decided() && self.revision != Revision::First;
+        *is_decide_due = bytes > TRACKED_PIECE_BYTES && skip < log.decided() && self.revision > Revision::First;
         let accept = Accept { ballot: self.ballot, skip, blocks, base, more: more && base.is_some() };
         outputs.send_early(to, Payload::peer(PaxosMessage::Accept(Rc::new(accept))));
     }
@@ -151,7 +151,7 @@ impl PaxosLeader {
         let Some(follower) = self.followers.get_mut(&from).filter(|_| accepted.ballot == self.ballot) else { return };
         follower.progress.acknowledged = follower.accepted().max(accepted.length);
         (follower.base, follower.is_decide_due) = (None, false);
-        if self.revision != Revision::First {
+        if self.revision > Revision::First {
             // The follower has more than it seems to have been sent if the leader began anew while a piece was in transit.
             follower.progress.sent = follower.progress.sent.max(accepted.length);
         }

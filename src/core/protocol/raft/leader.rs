@@ -132,7 +132,7 @@ impl RaftLeader {
         let (entries, _) = log.piece(skip, self.flushed);
         let bytes = bytes_of(&entries);
         follower.progress.send(entries.len(), bytes);
-        follower.is_commit_due = bytes > TRACKED_PIECE_BYTES && skip < log.commit() && self.revision != Revision::First;
+        follower.is_commit_due = bytes > TRACKED_PIECE_BYTES && skip < log.commit() && self.revision > Revision::First;
         // The follower commits only entries up to the last one that the append brings.
         follower.commit_sent = follower.commit_sent.max(self.committed_by_followers.min(follower.progress.sent));
         outputs.send_early(to, self.append(skip, entries, log));

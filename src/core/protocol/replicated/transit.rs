@@ -140,7 +140,7 @@ impl TransitTable {
     /// Removes the messages that repeat a piece in transit, and notes the pieces in the others. Each output may be shown
     /// only once.
     pub fn drop_repeats<M: Message>(&mut self, outputs: &mut Outputs, piece_in: fn(&M) -> Option<LogPiece>) {
-        if self.revision == Revision::First {
+        if self.revision <= Revision::First {
             return;
         }
         outputs.retain_messages(|to, payload| {

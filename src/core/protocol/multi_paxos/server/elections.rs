@@ -75,7 +75,7 @@ impl PaxosServer {
         let is_in_touch = |heard: &PaxosHeartbeatOk| heard.is_candidate || heard.decided > self.decided();
         let follows =
             |heard: &PaxosHeartbeatOk| heard.leader == Some(leader) && heard.ballot < leader && is_in_touch(heard);
-        self.revision != Revision::First
+        self.revision > Revision::First
             && self.has_heard_nobody
             && !self.heard.contains_key(&leader.server)
             && self.heard.values().all(follows)
@@ -129,7 +129,7 @@ impl PaxosServer {
         }
         let ballot = self.election.raise();
         self.election.note_leader(ballot);
-        if self.revision != Revision::First {
+        if self.revision > Revision::First {
             self.election.note_nomination();
         }
         outputs.persist(PaxosRecord::Raised { number: ballot.number }.encode());
@@ -157,6 +157,9 @@ impl PaxosServer {
             self.role = PaxosRole::Follower;
         }
         self.election.note_leader(ballot);
+        if self.revision == Revision::Initial {
+            self.election.note_candidate(ballot);
+        }
         let promise = Promise { ballot, extent: self.acceptor.extent() };
         outputs.send_message(from, PaxosMessage::Promise(promise));
         self.forward_again(outputs);
@@ -327,7 +330,7 @@ impl PaxosServer {
         }
         // A server that sends no more of its log may be gone. The promises of another majority suffice.
         let from = adoption.from;
-        if let Some(adoption) = preparation.adoption.take().filter(|_| self.revision != Revision::First) {
+        if let Some(adoption) = preparation.adoption.take().filter(|_| self.revision > Revision::First) {
             preparation.suspended.insert(from, Adoption { come_before: None, ..adoption });
         }
         self.give_up_adoption(from, outputs)

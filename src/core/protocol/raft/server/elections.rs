@@ -14,7 +14,7 @@ use crate::protocol::raft::record::RaftRecord;
 use crate::protocol::raft::role::RaftRole;
 use crate::protocol::raft::server::{ELECTION, HEARTBEAT, RaftServer, is_within};
 use crate::protocol::replicated::ReplicatedRecord as _;
-use crate::wire::control::PreVoteMode;
+use crate::wire::control::{PreVoteMode, Revision};
 
 /// How many times as long as usual an election timeout may become while votes are slow. After a pause they are very
 /// slow once, and the cluster must not stay without a leader for long.
@@ -52,6 +52,7 @@ impl RaftServer {
         // An answer of a later election ends the measurement without a result.
         if let Some((measured, begun)) = self.measured_election.take_if(|(measured, _)| *measured <= term)
             && measured == term
+            && self.revision > Revision::Initial
         {
             self.vote_delay = Span(now.0.saturating_sub(begun.0));
         }

@@ -1,0 +1,140 @@
+//! `master run --snapshots DIR`: compares the snapshots of a run with golden files, or writes them.
+
+use std::io;
+use std::path::Path;
+
+use splitbrain::base::{SystemError, Verdict};
+use splitbrain::cluster::{Interruption, TimeMode};
+use splitbrain::experiment::{
+    OnFinding, OutputForm, RunOptions, Script, SnapshotOutput, own_program, run_script_in_revision, snapshot_names,
+};
+use splitbrain::golden::{self, EARLIER_RULES, Mode};
+use splitbrain::protocol::Protocol;
+use splitbrain::trace::{Sink, TakenSnapshots};
+use splitbrain::wire::control::Revision;
+
+use crate::arguments::RunArguments;
+use crate::common::{name_of, spawner, tell};
+
+/// A run that has ended.
+pub struct FinishedRun<'a> {
+    pub arguments: &'a RunArguments,
+    /// `None` at the prompt.
+    pub script: Option<&'a Script>,
+    pub verdict: Verdict,
+    pub snapshots: &'a TakenSnapshots,
+    /// Whether an earlier revision of the protocols could have given other snapshots.
+    pub depends_on_revision: bool,
+    pub interruption: &'a Interruption,
+}
+
+impl FinishedRun<'_> {
+    /// Compares the snapshots with their golden files, or accepts them if the run has passed.
+    pub fn conclude_snapshots(&self, mode: Mode) -> Result<Verdict, SystemError> {
+        let Some(directory) = &self.arguments.snapshots else { return Ok(Verdict::Passed) };
+        match mode {
+            Mode::Accept(_) => self.accept(directory).map(|()| Verdict::Passed),
+            Mode::Compare => self.compare(directory),
+        }
+    }
+
+    fn accept(&self, directory: &Path) -> Result<(), SystemError> {
+        if self.verdict != Verdict::Passed {
+            tell("accepted: nothing, for the run did not pass");
+        } else if self.snapshots.in_order().is_empty() {
+            tell("accepted: nothing, because the run took no snapshot");
+        } else {
+            for path in golden::accept_snapshots(self.snapshots, directory)? {
+                tell(format_args!("accepted: {}", path.display()));
+            }
+        }
+        Ok(())
+    }
+
+    fn compare(&self, directory: &Path) -> Result<Verdict, SystemError> {
+        let name = name_of(self.arguments.script.as_deref());
+        let mismatches = golden::compare_snapshots(self.snapshots, directory)?;
+        let mut failures: Vec<_> = mismatches.iter().map(|one| format!("{name}:{}: {one}", one.line)).collect();
+        // A run that did not pass may have stopped before its snapshots, and has a better explanation.
+        if self.verdict == Verdict::Passed {
+            let (skipped, foreign) = self.unused_files(self.snapshots, directory)?;
+            failures.extend(skipped.iter().map(|path| {
+                format!("{name}: {path} was not compared: the script has this snapshot, but the run did not take it")
+            }));
+            if !failures.is_empty() && self.matches_earlier_revision(directory)? {
+                tell(format_args!("notice: {name}: {EARLIER_RULES}; --accept updates them"));
+                failures.clear();
+            } else if failures.is_empty() && self.snapshots.in_order().is_empty() {
+                failures.push(format!(
+                    "{name}: nothing was compared with {}, because the run took no snapshot; add `snapshot NAME` to the \
+                     script, or omit --snapshots",
+                    directory.display()
+                ));
+            }
+            // Several scripts may share a directory, so this is no failure.
+            if let Some((first, others)) = foreign.split_first() {
+                let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+                tell(format_args!(
+                    "warning: {name}: not compared, because the script has no such snapshot: {first}{more}"
+                ));
+            }
+        }
+        failures.iter().for_each(|failure| tell(format_args!("failed: {failure}")));
+        Ok(if failures.is_empty() { Verdict::Passed } else { Verdict::Failed })
+    }
+
+    /// Returns the golden files of snapshots that were not taken: those that the script names, and the others.
+    fn unused_files(
+        &self,
+        taken: &TakenSnapshots,
+        directory: &Path,
+    ) -> Result<(Vec<String>, Vec<String>), SystemError> {
+        let named = self.script.map(|script| snapshot_names(&script.statements)).unwrap_or_default();
+        let (mut skipped, mut foreign) = (Vec::new(), Vec::new());
+        for (name, path) in golden::unused_snapshots(taken, directory)? {
+            if named.contains(&name.as_str()) { &mut skipped } else { &mut foreign }.push(path.display().to_string());
+        }
+        Ok((skipped, foreign))
+    }
+
+    /// Returns whether the script passes under an earlier revision, with exactly the snapshots of the golden files.
+    fn matches_earlier_revision(&self, directory: &Path) -> Result<bool, SystemError> {
+        // In real time a second run could match by chance.
+        let is_repeatable = self.depends_on_revision && self.arguments.time != TimeMode::Wall;
+        let Some(script) = self.script.filter(|_| is_repeatable) else { return Ok(false) };
+        for revision in Revision::EARLIER {
+            if let Some(taken) = self.run_again(script, revision)?
+                && !taken.in_order().is_empty()
+                && golden::compare_snapshots(&taken, directory)?.is_empty()
+                && self.unused_files(&taken, directory)?.0.is_empty()
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Runs the script without output. Returns its snapshots if it passes.
+    fn run_again(&self, script: &Script, revision: Revision) -> Result<Option<TakenSnapshots>, SystemError> {
+        let Self { arguments, interruption, .. } = *self;
+        let attempt = || "create a temporary directory for nodes".to_owned();
+        let in_process = own_program(&script.statements).is_none();
+        let nodes = (!in_process).then(tempfile::tempdir).transpose().map_err(SystemError::while_trying(attempt))?;
+        let path = nodes.as_ref().map(|nodes| nodes.path().join("nodes")).unwrap_or_default();
+        let options = RunOptions {
+            seed: arguments.seed,
+            protocol: arguments.protocol.as_deref().and_then(Protocol::named),
+            form: OutputForm::Plain,
+            snapshots: SnapshotOutput::Separate,
+            on_finding: OnFinding::SkipRest,
+            spawner: spawner(in_process, path, &arguments.limits, (arguments.time, interruption)),
+            interruption: interruption.clone(),
+            out: Sink::new("nowhere", io::sink()),
+            err: Sink::new("nowhere", io::sink()),
+        };
+        let _limit = arguments.limits.limit(interruption)?;
+        let taken = TakenSnapshots::default();
+        let outcome = run_script_in_revision(script, options, [taken.clone()], revision);
+        Ok((outcome.verdict == Verdict::Passed).then_some(taken))
+    }
+}
