@@ -267,7 +267,7 @@ fn a_member_of_etcd_that_was_cut_off_has_everything_afterwards() {
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
 }
 
-#[needs(etcd, namespaces)]
+#[needs(etcd, namespaces, ptrace)]
 #[test]
 fn the_answers_of_etcd_are_linearizable_in_a_partition() {
     let output = Run::start(&[], blocks("text")[3].as_str()).end();
@@ -275,7 +275,7 @@ fn the_answers_of_etcd_are_linearizable_in_a_partition() {
 }
 
 /// The commands `read` and `write` of the script find old values at a server that was cut off.
-#[needs(python3, namespaces)]
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn the_answers_of_a_store_that_copies_once_are_not() {
     let output = Run::start_in(folder().path(), &[], blocks("text")[4].as_str()).end();
@@ -595,7 +595,7 @@ fn in_virtual_time_a_run_goes_on_without_private_folders() {
 }
 
 /// Servers that work under a user of their own still find the others by their names.
-#[needs(setpriv, root, namespaces, ptrace)]
+#[needs(setpriv, getent, root, namespaces, ptrace)]
 #[test]
 fn a_program_may_change_its_user_in_virtual_time() {
     let change = "setpriv --reuid 65534 --regid 65534 --clear-groups";
@@ -604,7 +604,7 @@ fn a_program_may_change_its_user_in_virtual_time() {
 }
 
 /// A program may start processes in a session of their own. These must end too.
-#[needs(setsid, namespaces, tun, ptrace)]
+#[needs(setsid, pgrep, namespaces, tun, ptrace)]
 #[test]
 fn nothing_outlives_a_master_that_is_killed() {
     let mark = format!("86400.{}", std::process::id());

@@ -9,6 +9,8 @@ use std::process::Output;
 use std::thread;
 use std::time::Duration;
 
+use test_needs::needs;
+
 use crate::binary::{Run, golden, kill};
 
 /// A script in which the node under test is s0. The put is its second step.
@@ -352,6 +354,7 @@ fn never_answers_init() {
     insta::assert_snapshot!(Case { node: "mute", options: &["--step-limit", "3"], ..Case::default() }.fails());
 }
 
+#[needs(ptrace)]
 #[test]
 fn answers_init_without_lockstep() {
     insta::assert_snapshot!(fails("plain"));

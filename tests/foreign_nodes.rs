@@ -557,6 +557,7 @@ fn a_server_whose_clock_was_changed_does_the_same_again() {
 }
 
 /// A program that is started inherits which signals are blocked or ignored, so the master has to reset them.
+#[needs(ptrace)]
 #[test]
 fn a_node_gets_every_signal_that_it_may_want_to_catch() {
     let tells = r#"sed -n "s/Sig\(Blk\|Ign\):\t/\1 /p" /proc/self/status >&2; exit 1"#;
@@ -623,6 +624,7 @@ fn a_run_under_nohup_goes_on_when_its_terminal_is_closed() {
 }
 
 /// Otherwise the behaviour of a program could depend on how many processors a machine has.
+#[needs(ptrace)]
 #[test]
 fn a_program_in_lockstep_finds_one_processor() {
     let run = run(&(run_line(&["sh", "-c", "nproc >&2; exit 1"]) + "joinServer 0\n"));
@@ -640,6 +642,7 @@ fn a_program_with_windows_line_ends_is_told_from_one_that_is_missing() {
 }
 
 /// The system allows two million bytes, and all of them reach the program.
+#[needs(ptrace)]
 #[test]
 fn a_program_may_have_long_arguments() {
     let words = ["sh", "-c", "echo $# arguments >&2; exit 1"].into_iter().map(str::to_owned);
@@ -648,6 +651,7 @@ fn a_program_may_have_long_arguments() {
     run.assert(3, "\n  | 9 arguments\n");
 }
 
+#[needs(ptrace)]
 #[test]
 fn a_program_is_told_which_server_it_is() {
     let tells = r#"printf "%s\n" "$@" >&2; exit 1"#;
@@ -731,6 +735,7 @@ fn what_breaks_the_protocol_is_refused_with_the_line() {
 }
 
 /// Nodes that die, never answer, or never stop printing. Each is a line of shell.
+#[needs(ptrace)]
 #[test]
 fn how_a_node_fails_is_said() {
     let leave = format!("{SERVER}; exit 4");

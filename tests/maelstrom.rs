@@ -115,7 +115,7 @@ fn programs_begin_wait_and_read_in_many_ways() {
 }
 
 /// A launcher such as `npx`, and a worker thread.
-#[needs(node)]
+#[needs(node, ptrace)]
 #[test]
 fn programs_of_javascript_that_start_others() {
     for way in ["child", "command", "worker", "abort"] {

@@ -12,7 +12,7 @@ fn in_both_times(script: &str) -> String {
     by_steps
 }
 
-#[needs(python3, namespaces)]
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn a_name_server_knows_all_nodes() {
     let script = r#"run "sleep 600" network=ip
@@ -39,7 +39,7 @@ exec s1 \"python3 tests/sockets/names.py A:example.org AAAA:example.org A:exampl
 }
 
 /// The server has accepted the connection, answered and closed it before the client knows that it is open.
-#[needs(python3, namespaces)]
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn an_answer_arrives_from_a_server_that_closes_at_once() {
     let script = r#"run "python3 -c 'import socket; server = socket.create_server((\"\", 80)); [server.accept()[0].sendall(b\"early\") for _ in range(9)]'" port=80
@@ -67,7 +67,7 @@ fn nodes_reach_each_other_over_both_versions_of_ip() {
 }
 
 /// IPv4 comes first, because more servers listen there.
-#[needs(python3, namespaces)]
+#[needs(python3, namespaces, ptrace)]
 #[test]
 fn names_stand_for_both_addresses_if_the_script_says_so() {
     let look = r#"exec c1 "python3 -c 'import socket; print([found[4][0] for found in socket.getaddrinfo(\"s1\", 80, type=1)])'""#;
@@ -78,7 +78,7 @@ fn names_stand_for_both_addresses_if_the_script_says_so() {
 }
 
 /// Servers of two programs find each other by names of the user's choice.
-#[needs(getent, namespaces)]
+#[needs(getent, namespaces, ptrace)]
 #[test]
 fn servers_have_names_of_the_users_choice() {
     let script = "run \"sleep 60\" network=ip names=\"db main.db\"\njoinServer 1\njoinServer 2\n\

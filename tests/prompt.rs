@@ -5,6 +5,8 @@ use std::io::{self, Read as _};
 use std::process::{Command, Stdio};
 use std::thread;
 
+use test_needs::needs;
+
 use crate::pseudo_terminal::PseudoTerminal;
 use crate::pseudo_terminal::seen::Seen;
 
@@ -449,6 +451,7 @@ fn the_record_holds_what_was_typed_as_a_script() {
     }
 }
 
+#[needs(ptrace)]
 #[test]
 fn a_run_that_stops_at_the_prompt_leaves_its_record() {
     let (_, err, code) = type_at_the_prompt(&[], "run \"sh -c 'exit 7'\"\njoinServer 0\n");

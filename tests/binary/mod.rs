@@ -7,6 +7,8 @@ use std::sync::mpsc::channel;
 use std::thread;
 use std::time::Duration;
 
+use nix::sys::signal::{self, Signal};
+use nix::unistd::Pid;
 use tempfile::TempDir;
 
 /// The longest that any run under test may take: one that takes longer hangs.
@@ -114,8 +116,8 @@ const RECORD: &str = "show: master show ";
 
 /// Sends a signal to one process.
 pub fn kill(process: i32, signal: &str) {
-    let status = Command::new("kill").args(["-s", signal, &process.to_string()]).status().expect("kill(1)");
-    assert!(status.success(), "there is no process {process}");
+    let signal: Signal = format!("SIG{signal}").parse().expect("the name of a signal");
+    signal::kill(Pid::from_raw(process), signal).unwrap_or_else(|error| panic!("no process {process}: {error}"));
 }
 
 /// Exit code, standard output and standard error as one text, in which the path of a temporary folder does not stand.

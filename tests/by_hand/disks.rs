@@ -3,6 +3,8 @@
 use std::fs;
 use std::process::Command;
 
+use test_needs::needs;
+
 use super::harness::{Cluster, Load, Plan, check, ended, under_both, violations};
 
 const ONLY_LEARNS: &str = "only learns what the others decide";
@@ -90,6 +92,7 @@ fn a_learner_leaves_no_majority_where_another_server_is_down() {
 }
 
 /// As in a small virtual machine, with the data in a folder of its host.
+#[needs(cc)]
 #[test]
 fn a_server_needs_little_room_and_says_where_a_folder_cannot_be_synced() {
     let mut cluster = Cluster::planned(Plan { servers: 1, ..Plan::of("raft") });

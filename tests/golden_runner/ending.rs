@@ -74,7 +74,7 @@ fn an_interrupted_runner_leaves_no_process_and_no_file() {
         let runner = waiting.folder.command(&["--accept", "-j", "1"]).spawn().unwrap();
         waiting.until_started();
         assert!(!waiting.processes().is_empty());
-        assert!(Command::new("kill").args(["-s", signal, &runner.id().to_string()]).status().unwrap().success());
+        crate::binary::kill(runner.id().cast_signed(), signal);
         let said = waiting.folder.said(&runner.wait_with_output().unwrap());
         assert_eq!(said.code, 130, "{said:?}");
         assert!(said.out.contains("2 scripts: 1 accepted, interrupted, 1 not told of"), "{}", said.out);

@@ -114,6 +114,7 @@ const BAD: [(&str, &str, &str); 4] = [
     ("failed.txt", "cluster servers=2\nwhen s1 sends write to s2: cut s1 s2\n", "failed"),
 ];
 
+#[needs(ptrace)]
 #[test]
 fn a_run_that_did_not_pass_is_never_accepted() {
     // What fails is a stabilize over a loss that lets nothing through.
@@ -178,6 +179,7 @@ fn a_run_that_hangs_ends_at_its_limit() {
     }
 }
 
+#[needs(ptrace)]
 #[test]
 fn runs_that_differ_from_each_other_are_not_deterministic() {
     let folder = Folder::accepted(&[("a.txt", SMALL)]);
@@ -258,6 +260,7 @@ fn nobody_is_told_to_accept_what_would_lose_holes() {
 }
 
 /// The node of the second script looks at what the first has left in the runner's folder.
+#[needs(ptrace)]
 #[test]
 fn a_script_that_has_passed_leaves_no_file_to_later_ones() {
     let folder =

@@ -6,6 +6,8 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
+use test_needs::needs;
+
 use super::{Place, Record, assert_golden};
 use crate::binary::{Run, golden, kill, master_in, record_of};
 
@@ -158,6 +160,7 @@ fn other_record() -> Record {
 }
 
 /// `end` looks whether something else is left.
+#[needs(ptrace)]
 #[test]
 fn without_a_name_only_the_record_of_a_run_that_failed_stays() {
     let failing = "cluster servers=3 protocol=multi-paxos\nkill s1,s2\nstabilize\n";
@@ -198,6 +201,7 @@ fn the_environment_says_whether_records_are_kept() {
 }
 
 /// The path is the last line on standard error, and what it names is whole.
+#[needs(ptrace)]
 #[test]
 fn a_failing_node_leaves_the_record_of_its_run() {
     let (temporary, script) = (tempfile::tempdir().expect("a folder"), Place::new());

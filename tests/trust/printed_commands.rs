@@ -148,6 +148,18 @@ fn commands_of_master_test_work_for_every_directory() {
 
 #[needs(bash)]
 #[test]
+fn a_script_with_the_name_of_any_subcommand_stays_a_script() {
+    let help = Shell::new().run("master help", b"");
+    let listed = help.split("Commands:\n").nth(1).unwrap().lines().take_while(|line| !line.is_empty());
+    let names: Vec<_> = listed.filter_map(|line| line[2..].split(' ').next()).filter(|name| !name.is_empty()).collect();
+    assert!(names.contains(&"test"), "{help}");
+    for name in names {
+        assert_eq!(ShellCommand::new("master").script(name).to_string(), format!("master ./{name}"));
+    }
+}
+
+#[needs(bash)]
+#[test]
 fn the_hint_for_a_directory_runs_its_scripts() {
     for directory in ["cases", "scripts", "scripts/raft", "my cases"] {
         let shell = Shell::new();

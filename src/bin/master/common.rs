@@ -136,6 +136,7 @@ fn test_command(directory: &Path) -> ShellCommand {
     let test = ShellCommand::new("master test");
     match (directory.canonicalize(), Path::new(SCRIPTS).canonicalize()) {
         (Ok(resolved), Ok(scripts)) if resolved.starts_with(&scripts) => test.path(directory),
+        (Ok(resolved), Ok(scripts)) if scripts.starts_with(&resolved) => test,
         _ => test.option("--scripts", directory),
     }
 }

@@ -11,6 +11,10 @@ use std::path::Path;
 
 use crate::base::is_printable;
 
+/// The subcommands of `master`. A test compares them with its help.
+const SUBCOMMANDS: &str =
+    "run fmt test grade compare replay show explore check history maelstrom help completions node";
+
 /// A command line for a POSIX shell.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
@@ -60,8 +64,8 @@ impl ShellCommand {
     /// Appends the path of a script in a position where `master` also accepts a subcommand.
     pub fn script(self, path: impl AsRef<Path>) -> Self {
         let path = path.as_ref();
-        let may_be_subcommand = path.as_os_str().as_bytes().iter().all(u8::is_ascii_lowercase);
-        self.path(Path::new(if may_be_subcommand { "." } else { "" }).join(path))
+        let is_subcommand = SUBCOMMANDS.split(' ').any(|name| path == Path::new(name));
+        self.path(Path::new(if is_subcommand { "." } else { "" }).join(path))
     }
 
     /// Redirects standard input from a file.
