@@ -482,7 +482,7 @@ fn an_interrupted_search_keeps_what_it_has_found() {
 }
 
 /// A schedule that was not executed proves nothing about the program.
-#[needs(python3)]
+#[needs(python3, ptrace)]
 #[test]
 fn a_program_that_cannot_be_run_is_no_right_program() {
     let explore = |program: &str| {

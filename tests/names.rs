@@ -12,7 +12,7 @@ fn in_both_times(script: &str) -> String {
     by_steps
 }
 
-#[needs(python3, namespaces, ptrace)]
+#[needs(python3, getent, namespaces, tun, ptrace)]
 #[test]
 fn a_name_server_knows_all_nodes() {
     let script = r#"run "sleep 600" network=ip

@@ -1,7 +1,6 @@
 //! How the runner ends before its time, and what it leaves: nothing.
 
 use std::fs;
-use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 

@@ -1,7 +1,6 @@
 //! `--html` and `--summary`: the page and the Markdown for a whole run of tests.
 
 use std::os::unix::fs::symlink;
-use std::process::Command;
 
 use super::ending::WaitingScript;
 use super::folder::{Folder, SMALL, Said};
