@@ -32,6 +32,37 @@ pub enum Activity {
     Computes,
 }
 
+/// The transport protocol of a socket on which a program listens.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Transport {
+    /// TCP.
+    Tcp,
+    /// UDP.
+    Udp,
+}
+
+impl Transport {
+    /// Returns the advice for a program that listens with this protocol, and has not answered `init`.
+    fn advice(self) -> &'static str {
+        match self {
+            Self::Tcp => {
+                "the program listens on a TCP port: a server with sockets needs `network=ip` or `port=PORT` in `run` \
+                 (for `explore`: --gateway or --script)"
+            }
+            Self::Udp => {
+                "the program listens on a UDP port: a server with sockets needs `network=ip` in `run` (for `explore`: --script)"
+            }
+        }
+    }
+}
+
+/// Returns the message of an error with advice at the end of its first line, which is all that a grade shows.
+fn with_advice(error: &ProtocolError, advice: &str) -> String {
+    let message = error.to_string();
+    let (first, rest) = message.split_at(message.find('\n').unwrap_or(message.len()));
+    format!("{first}; {advice}{rest}")
+}
+
 /// A violation of the node protocol, or the death of a node.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProtocolError {
@@ -88,6 +119,17 @@ pub enum ProtocolError {
         last: Option<Quoted>,
         /// What the node did shortly before the limit.
         activity: Activity,
+    },
+    /// The program listens on a socket, and no answer to `init` is to be expected any more.
+    #[error("it does not answer `init`")]
+    InitUnanswered,
+    /// The node failed before it answered `init`, while its program listened on a socket.
+    #[error("{}", with_advice(error, transport.advice()))]
+    WithListener {
+        /// How the node failed.
+        error: Box<ProtocolError>,
+        /// The protocol of the socket.
+        transport: Transport,
     },
     /// The supervisor has ended the program.
     #[error("{}\n  {}", Quoted::whole(&.0.reason), Quoted::whole(&.0.advice))]

@@ -10,7 +10,7 @@ use rustix::net::{
 };
 
 /// The largest number of file descriptors in one message.
-pub const MOST_DESCRIPTORS: usize = 2;
+pub const MOST_DESCRIPTORS: usize = 4;
 
 /// Sends `text`, which must not be empty, and with it at most `MOST_DESCRIPTORS` file descriptors.
 ///

@@ -31,6 +31,7 @@ use signal_hook::consts::{SIGCHLD, SIGCONT, SIGKILL, SIGTERM};
 use signal_hook::iterator::Signals;
 use signal_hook::low_level;
 
+use crate::container::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
 use crate::container::namespaces::{NetworkPlace, start_in_namespaces};
 use crate::container::process_tree::{
     adopt_orphans, end_children, exit_status, follow, follow_parent, fork_single_thread, reap_all_but,
@@ -45,6 +46,15 @@ pub const PAUSE: Signal = Signal::SIGTSTP;
 /// The signal that makes a guard restrict its program to the processors of the master's thread. It would kill a guard
 /// without handlers, so the master sends it only after the program has answered.
 pub const JOIN_PROCESSOR: Signal = Signal::SIGUSR2;
+
+/// What a guard starts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Guarded {
+    /// A program under test, which keeps only [`SERVER_CAPABILITIES`].
+    Program,
+    /// A supervisor or a sandbox. It needs more capabilities, and drops them for the program that it starts.
+    Helper,
+}
 
 /// The reason for which [`watch`] returned.
 enum WatchEnd {
@@ -61,8 +71,8 @@ enum WatchEnd {
 ///
 /// # Errors
 /// The kernel refuses, or the master is already gone. In both cases nothing was started.
-pub fn guard(master: i32, master_thread: i32, words: &[String]) -> io::Result<ExitCode> {
-    guard_over(master, master_thread, || start(words))
+pub fn guard(master: i32, master_thread: i32, guarded: Guarded, words: &[String]) -> io::Result<ExitCode> {
+    guard_over(master, master_thread, || start(guarded, words))
 }
 
 /// Runs a program in a network namespace of its own, and guards it as [`guard`] does.
@@ -97,12 +107,16 @@ fn guard_over(master: i32, master_thread: i32, start: impl FnOnce() -> io::Resul
 
 /// Starts the program in a process group of its own, with the guard's standard input and output. The guard closes both
 /// for itself: otherwise the master would not see the end of the pipes when the program closes them.
-fn start(words: &[String]) -> io::Result<Pid> {
+fn start(guarded: Guarded, words: &[String]) -> io::Result<Pid> {
     let null = File::options().read(true).write(true).open("/dev/null")?;
     let guard = i32::try_from(std::process::id()).expect("a process id");
     let process = match fork_single_thread()? {
         Fork::Child => {
             let ready = follow_parent(guard).and_then(|()| Ok(setpgid(Pid::from_raw(0), Pid::from_raw(0))?));
+            let ready = ready.and_then(|()| match guarded {
+                Guarded::Program => keep_capabilities(SERVER_CAPABILITIES),
+                Guarded::Helper => Ok(()),
+            });
             eprintln!("{}", ready.err().unwrap_or_else(|| exec(words)));
             exit(1)
         }

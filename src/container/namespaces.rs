@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitCode, Stdio};
 use std::{env, fs};
 
+use nix::errno::Errno;
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{SigSet, Signal};
@@ -27,18 +28,20 @@ use rustix::net::{AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType, 
 use rustix::process::{Pid, PidfdFlags, getegid, geteuid, pidfd_open};
 use rustix::system::sethostname;
 use rustix::thread::{
-    CapabilitySet, ThreadNameSpaceType, capabilities, clear_ambient_capability_set,
-    configure_capability_in_ambient_set, move_into_thread_name_spaces, remove_capability_from_bounding_set,
-    set_capabilities,
+    CapabilitySet, ThreadNameSpaceType, capabilities, configure_capability_in_ambient_set,
+    move_into_thread_name_spaces, set_capabilities,
 };
 use tun_rs::{DeviceBuilder, SyncDevice};
 
 use crate::container::addresses::ipv6_of;
+use crate::container::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
 use crate::container::command::own_command;
 use crate::container::descriptors::{receive_descriptors, send_descriptors};
 use crate::container::guard::not_started;
+use crate::container::host_errors::{is_refusal, refusal, while_trying};
 use crate::container::private_folders::{SharedFolders, mount_private_folders};
 use crate::container::relay::{RelayHandle, RelayRoute};
+use crate::container::socket_filter::restrict_socket_families;
 
 /// The name of the network device in each node's network namespace.
 const DEVICE: &str = "eth0";
@@ -51,9 +54,8 @@ const MTU: u16 = 1_500;
 /// The namespaces of a node that do not need a network of its own: for mounts, the host name, and System V memory.
 const WITHOUT_NETWORK: CloneFlags =
     CloneFlags::CLONE_NEWNS.union(CloneFlags::CLONE_NEWUTS).union(CloneFlags::CLONE_NEWIPC);
-/// The capabilities with which a program could leave its namespaces or change them.
-const TAKEN_RIGHTS: [CapabilitySet; 3] =
-    [CapabilitySet::NET_ADMIN, CapabilitySet::SYS_ADMIN, CapabilitySet::SYS_PTRACE];
+/// The first byte of a guard's error if more privileges would fix it. No text begins with this byte.
+pub const REFUSED: u8 = 0;
 
 /// The namespaces in which a program runs: its name, address and folders.
 #[derive(Clone, Debug)]
@@ -74,7 +76,7 @@ pub struct NetworkPlace {
 /// Starts a program in namespaces of its own. Without `words`, only the first process of the namespaces runs there.
 ///
 /// Standard output is a socket to the master. The master first sends one byte, and with it the private `/tmp` from the
-/// node's last start, if there was one. This process answers with the network device, the private `/tmp`, and the
+/// node's last start, if there was one. This process answers with the network device, the private directories, and the
 /// number of the first process in the namespaces.
 ///
 /// # Errors
@@ -84,14 +86,15 @@ pub(super) fn start_in_namespaces(place: &NetworkPlace, words: &[String]) -> io:
     // The relay starts before the namespaces are made, so it stays in the network of this machine.
     let relay = if place.outside.is_empty() { None } else { Some(RelayHandle::start(&place.outside)?) };
     let (_, mut kept) = receive_descriptors(&master, &mut [0])?;
-    let started = make_namespaces(place, kept.pop()).and_then(|(device, tmp)| {
+    let started = make_namespaces(place, kept.pop()).and_then(|(device, directories)| {
         relay.iter().try_for_each(RelayHandle::open).map_err(while_trying("open ways to the outside"))?;
         let (first, to_first) = start_first_process(words)?;
-        Ok((device, tmp, first, to_first))
+        Ok((device, directories, first, to_first))
     });
     match started {
-        Ok((device, tmp, first, to_first)) => {
-            send_descriptors(&master, &[device.as_fd(), tmp.as_fd()], first.id().to_string().as_bytes())?;
+        Ok((device, directories, first, to_first)) => {
+            let files: Vec<_> = [device.as_fd()].into_iter().chain(directories.iter().map(AsFd::as_fd)).collect();
+            send_descriptors(&master, &files, first.id().to_string().as_bytes())?;
             // The first process tells the master how the program has ended, and not before the master has the device.
             send_descriptors(&to_first, &[master.as_fd()], b"-")?;
             // The relay ends when its handle is dropped. Without a drop it ends with this process, whose sockets the
@@ -100,32 +103,28 @@ pub(super) fn start_in_namespaces(place: &NetworkPlace, words: &[String]) -> io:
             Ok(first)
         }
         Err(error) => {
-            master.write_all(error.to_string().as_bytes())?;
+            let mark: &[u8] = if is_refusal(&error) { &[REFUSED] } else { &[] };
+            master.write_all(&[mark, error.to_string().as_bytes()].concat())?;
             Err(error)
         }
     }
 }
 
-/// Returns a function that adds to an error what the kernel refused to do.
-pub(super) fn while_trying(what: &'static str) -> impl Fn(io::Error) -> io::Error {
-    move |error| io::Error::new(error.kind(), format!("the kernel refused to {what}: {error}"))
-}
-
 /// Moves this process into new namespaces, and sets up their folders, host name and network. Returns the network device
-/// and the private `/tmp`.
-fn make_namespaces(place: &NetworkPlace, kept: Option<OwnedFd>) -> io::Result<(SyncDevice, OwnedFd)> {
+/// and the private directories.
+fn make_namespaces(place: &NetworkPlace, kept: Option<OwnedFd>) -> io::Result<(SyncDevice, [OwnedFd; 3])> {
     enter_new_namespaces(WITHOUT_NETWORK | CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWPID)?;
+    // This setting belongs to the new network namespace. It lets every user listen on port 80, which root can do anyway.
+    let low_ports = fs::write("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0");
     if !geteuid().is_root() {
-        let set = |file: &str, text: String| fs::write(file, text).map_err(while_trying("make a network namespace"));
-        // This setting belongs to the new network namespace. It lets a program without root's rights listen on port 80.
-        set("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0".to_owned())?;
+        low_ports.map_err(while_trying("make a network namespace"))?;
         // Without this setting `ping` needs a capability, which it has only on some distributions.
         let group = getegid().as_raw();
         let _ = fs::write("/proc/sys/net/ipv4/ping_group_range", format!("{group} {group}"));
     }
     mount_bind(&place.hosts, "/etc/hosts")
         .map_err(|error| while_trying("mount a file over /etc/hosts")(error.into()))?;
-    let tmp = mount_private_folders(kept, &SharedFolders { in_place: place.shared.clone(), nodes: None })
+    let directories = mount_private_folders(kept, &SharedFolders { in_place: place.shared.clone(), nodes: None })
         .map_err(while_trying("mount folders of its own"))?;
     for name in ["resolv.conf", "nsswitch.conf", "gai.conf"] {
         cover(&Path::new("/etc").join(name), &place.hosts.with_file_name(name))
@@ -143,7 +142,7 @@ fn make_namespaces(place: &NetworkPlace, kept: Option<OwnedFd>) -> io::Result<(S
         .map_err(while_trying("make a network device (/dev/net/tun)"))?;
     // An error is ignored: a machine without IPv6 has programs that do without it.
     let _ = device.add_address_v6(ipv6_of(place.address), PREFIX_LENGTH_V6);
-    Ok((device, tmp))
+    Ok((device, directories))
 }
 
 /// Lets programs find `file` at `path`, if this machine has a file there. That may be a link into `/run`, where a node has no
@@ -169,7 +168,13 @@ pub(super) fn enter_new_namespaces(mut kinds: CloneFlags) -> io::Result<()> {
     if !is_root {
         kinds |= CloneFlags::CLONE_NEWUSER;
     }
-    unshare(kinds).map_err(|error| while_trying("make namespaces")(error.into()))?;
+    unshare(kinds).map_err(|error| match error {
+        // Here this error is not about a disk.
+        Errno::ENOSPC => {
+            refusal("the kernel refused to make namespaces: a limit in /proc/sys/user is reached".to_owned())
+        }
+        error => while_trying("make namespaces")(error.into()),
+    })?;
     if !is_root {
         keep_ids(user, group)?;
     }
@@ -191,7 +196,7 @@ pub(super) fn keep_ids(user: u32, group: u32) -> io::Result<()> {
 /// Its network is that of this machine: in virtual time a supervisor answers the calls about sockets.
 ///
 /// Standard input is a socket to the master. The master has sent one byte, and with it the private `/tmp` from the node's
-/// last start, if there was one, and a pipe. It gets the private `/tmp` for the next start, and the pipe becomes standard
+/// last start, if there was one, and a pipe. It gets the private directories, and the pipe becomes standard
 /// input.
 ///
 /// Returns `false` if the kernel refuses something. The master then gets the reason in place of the answer. This process
@@ -205,10 +210,14 @@ pub fn enter_private_folders(name: &str, shared: &SharedFolders) -> io::Result<b
     dup2_stdin(files.pop().ok_or_else(|| io::Error::other("the master has sent no pipe"))?)?;
     let entered = enter_new_namespaces(WITHOUT_NETWORK).and_then(|()| {
         sethostname(name.as_bytes()).map_err(|error| while_trying("name the host")(error.into()))?;
+        if !geteuid().is_root() {
+            // The new user namespace has filled the bounding set, which an ordinary user cannot change after `exec`.
+            limit_bounding_set(SERVER_CAPABILITIES)?;
+        }
         mount_private_folders(files.pop(), shared).map_err(while_trying("mount folders of its own"))
     });
     match &entered {
-        Ok(tmp) => send_descriptors(&master, &[tmp.as_fd()], b"-")?,
+        Ok(directories) => send_descriptors(&master, &directories.each_ref().map(AsFd::as_fd), b"-")?,
         Err(error) => master.write_all(error.to_string().as_bytes())?,
     }
     Ok(entered.is_ok())
@@ -253,7 +262,7 @@ fn start_first_process(words: &[String]) -> io::Result<(Child, UnixStream)> {
     // The process could not mount it. It says why, and ends.
     let mut why = String::new();
     ours.read_to_string(&mut why)?;
-    Err(io::Error::other(why))
+    Err(refusal(why))
 }
 
 /// What the first process of a node sends when `/proc` is mounted.
@@ -281,10 +290,11 @@ fn spawn_first_process(words: &[String]) -> io::Result<(Child, UnixStream)> {
 }
 
 /// Lets the next program keep its capabilities in the user namespace: an ordinary user would lose them at `exec`.
-/// [`run_first_process`] needs them to mount `/proc`.
+/// [`run_first_process`] needs them to mount `/proc` and to limit the bounding set.
 fn keep_rights_of_namespaces() -> io::Result<()> {
     let own = capabilities(None)?;
     set_capabilities(None, rustix::thread::CapabilitySets { inheritable: own.permitted, ..own })?;
+    configure_capability_in_ambient_set(CapabilitySet::SETPCAP, true)?;
     Ok(configure_capability_in_ambient_set(CapabilitySet::SYS_ADMIN, true)?)
 }
 
@@ -306,7 +316,7 @@ pub fn run_first_process(words: &[String]) -> io::Result<ExitCode> {
         return Err(error);
     }
     guard.write_all(&MOUNTED)?;
-    give_up_rights()?;
+    confine_to_node()?;
     let Some((program, arguments)) = words.split_first() else {
         return reap_orphans();
     };
@@ -353,28 +363,10 @@ fn has_children() -> bool {
     waitid(Id::All, WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT).is_ok()
 }
 
-/// Gives up the capabilities in `TAKEN_RIGHTS`, for this process and for all programs that it starts.
-///
-/// # Errors
-/// The kernel refuses.
-pub fn give_up_rights() -> io::Result<()> {
-    let mut rights = capabilities(None)?;
-    if !geteuid().is_root() {
-        // An ordinary user has capabilities in these namespaces only. Ambient and inheritable ones would pass to the
-        // program.
-        clear_ambient_capability_set()?;
-        rights.inheritable = CapabilitySet::empty();
-    }
-    for taken in TAKEN_RIGHTS {
-        if geteuid().is_root() {
-            // Root would get the capability back at the next `exec`.
-            remove_capability_from_bounding_set(taken)?;
-        }
-        rights.effective -= taken;
-        rights.permitted -= taken;
-        rights.inheritable -= taken;
-    }
-    Ok(set_capabilities(None, rights)?)
+/// Confines this process, and all programs that it starts, to the node. Raw sockets are harmless in its network namespace.
+fn confine_to_node() -> io::Result<()> {
+    keep_capabilities(SERVER_CAPABILITIES | CapabilitySet::NET_RAW)?;
+    restrict_socket_families().map_err(while_trying("filter system calls"))
 }
 
 /// Runs a command in the namespaces of the node whose first process is `first`, and in the folder `folder`. Returns the
@@ -396,7 +388,7 @@ pub fn run_in_namespaces(first: i32, folder: &Path, words: &[String]) -> io::Res
     }
     move_into_thread_name_spaces(first.as_fd(), kinds)?;
     env::set_current_dir(folder)?;
-    give_up_rights()?;
+    confine_to_node()?;
     let (program, arguments) = words.split_first().ok_or_else(|| io::Error::other("no program to run"))?;
     // A process does not enter a process namespace itself; only its children do. So the command is a child, and this
     // process waits for it.

@@ -9,7 +9,7 @@
 //! changes that file, as it does everywhere else on this machine.
 
 use std::ffi::{CStr, OsStr};
-use std::fs::{DirBuilder, DirEntry, Permissions};
+use std::fs::{DirBuilder, DirEntry, File, Permissions};
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::fs::{DirBuilderExt as _, FileTypeExt as _, MetadataExt as _, PermissionsExt as _, chown, symlink};
 use std::path::{Path, PathBuf};
@@ -25,6 +25,9 @@ const MACHINE: &str = "/run/splitbrain";
 /// their data into logs and messages.
 pub const FOLDER_OF_NODES: &str = "/run/splitbrain/nodes";
 
+/// The directories of which each node has its own.
+pub const PRIVATE_DIRECTORIES: [&str; 3] = ["/tmp", "/dev/shm", "/run"];
+
 /// The folders of this machine that a node with private folders has.
 #[derive(Clone, Debug)]
 pub struct SharedFolders {
@@ -34,9 +37,9 @@ pub struct SharedFolders {
     pub nodes: Option<PathBuf>,
 }
 
-/// Mounts private folders in this mount namespace. `kept` is the `/tmp` of the node's last start. Returns that folder for
-/// the next one.
-pub(super) fn mount_private_folders(kept: Option<OwnedFd>, shared: &SharedFolders) -> io::Result<OwnedFd> {
+/// Mounts private folders in this mount namespace. `kept` is the `/tmp` of the node's last start. Returns the
+/// [`PRIVATE_DIRECTORIES`], of which the first can be mounted again at the next start.
+pub(super) fn mount_private_folders(kept: Option<OwnedFd>, shared: &SharedFolders) -> io::Result<[OwnedFd; 3]> {
     let here = env::current_dir();
     let nodes = shared.nodes.as_ref().map(|nodes| copy_mount(nodes, OpenTreeFlags::AT_RECURSIVE)).transpose()?;
     let shared = &shared.in_place;
@@ -50,6 +53,7 @@ pub(super) fn mount_private_folders(kept: Option<OwnedFd>, shared: &SharedFolder
     }
     let kept = copy_mount(&temporary.path, OpenTreeFlags::empty())?;
     mount_in_memory(&memory.path, c"mode=1777")?;
+    let directories = [kept, File::open(&memory.path)?.into(), File::open("/run")?.into()];
     // A link that the program has removed since its first start stays removed.
     temporary.uncover(shared, |entry| is_first_start && !is_state_of_programs(entry))?;
     // In `/dev/shm` files are shared memory, and stay private. Folders are data that a user keeps in memory for speed.
@@ -61,7 +65,7 @@ pub(super) fn mount_private_folders(kept: Option<OwnedFd>, shared: &SharedFolder
     // The working directory still refers to the folder below the new mounts. Enter it again by its path, so that
     // relative paths lead to what is mounted now. A folder that cannot be entered was no working directory before.
     let _ = here.and_then(env::set_current_dir);
-    Ok(kept)
+    Ok(directories)
 }
 
 /// Whether programs that run on one machine find each other by this entry of `/tmp`.

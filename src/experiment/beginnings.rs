@@ -27,13 +27,22 @@ pub fn await_beginnings(experiment: &mut Experiment, limit: Option<Span>) -> Res
     let deadline = experiment.cluster.now() + limit;
     let mut hidden = BTreeMap::new();
     let mut awaited = None;
+    let mut next_poll = experiment.cluster.now() + limits::LISTENER_POLL;
     loop {
-        let until = report_hidden_servers(experiment, &mut hidden)?.map_or(deadline, |next| next.min(deadline));
+        let mut until = report_hidden_servers(experiment, &mut hidden)?.map_or(deadline, |next| next.min(deadline));
         let Some(&node) = experiment.cluster.unready_nodes().first() else { return Ok(()) };
         if awaited.as_ref().is_none_or(|(known, _)| *known != node) {
             let what = if experiment.cluster.readiness(node).is_some() { "be ready" } else { "answer `init`" };
             let waits = experiment.cluster.interruption().waits();
             awaited = Some((node, waits.begin(|| format!("{node} to {what}; the limit is {limit}"))));
+        }
+        // In virtual time the limit is reached at once.
+        if experiment.cluster.goes_by_wall_clock() {
+            if next_poll <= experiment.cluster.now() {
+                experiment.cluster.poll_listeners()?;
+                next_poll = experiment.cluster.now() + limits::LISTENER_POLL;
+            }
+            until = until.min(next_poll);
         }
         if advance(experiment, until)? {
             continue;
@@ -43,6 +52,7 @@ pub fn await_beginnings(experiment: &mut Experiment, limit: Option<Span>) -> Res
             continue;
         }
         if experiment.cluster.readiness(node).is_none() {
+            experiment.cluster.refuse_listeners()?;
             let silent: Vec<_> = experiment.cluster.unready_nodes().iter().map(ToString::to_string).collect();
             let silent = silent.join(" ");
             return experiment.report_finding(&format!("no answer to `init` within {limit} from {silent}"));

@@ -134,7 +134,7 @@ impl Confinement for Boxes {
 
 /// Returns the words that run the words after them in a box.
 pub(super) fn sandbox_command(sandbox: &Sandbox) -> io::Result<Vec<OsString>> {
-    // The parent is 0 for none: the box ends with the guard or the job that has started it.
+    // The parent is 0 for none: the guard that starts the sandbox also ends it.
     let words = ["/proc/self/exe", "node", "--parent", "0", "sandbox", &serde_json::to_string(sandbox)?, "--"];
     Ok(words.map(OsString::from).to_vec())
 }

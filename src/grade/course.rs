@@ -14,12 +14,12 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use crate::base::{SystemError, shell_word};
 use crate::cluster::Interruption;
-use crate::container::{SYSTEM_FOLDERS, node_command};
+use crate::container::{SYSTEM_FOLDERS, full_file_system, node_command};
 use crate::golden::{ChildProcesses, end_in_words};
 use crate::grade::assignment::{GradeError, GradedScript, mistake};
 use crate::grade::boxes::BoxRules;
 use crate::grade::files::{FileList, only_folder_in};
-use crate::grade::job::{Job, Task, grade_of_listing};
+use crate::grade::job::{Job, JobError, Task, grade_of_listing};
 use crate::grade::marks::{Gradebook, RunGrade, ScriptMarks, SubmissionMarks};
 use crate::grade::reports::{course_files, submission_files};
 use crate::grade::results::{BUILD_LOG, EarlierResults, ResultFolder, SAVED};
@@ -307,24 +307,24 @@ struct JobStarter {
 impl JobStarter {
     /// Does a job on a submission, and waits for its grade.
     fn run(&self, submission: &Path, task: Task, worker: usize) -> RunGrade {
-        let graded = || -> Result<RunGrade, SystemError> {
-            let scratch = self.new_folder()?;
-            let parent = i32::try_from(std::process::id()).expect("a process id");
-            let (rules, submission, file) =
-                (self.rules.clone(), submission.to_owned(), scratch.path().join("job.json"));
-            // Two courses that are graded at one time begin with different processors.
-            let worker = worker + std::process::id() as usize;
-            let job = Job { parent, worker, rules, submission, scratch: scratch.path().to_owned(), task };
-            let written = serde_json::to_vec(&job).map_err(Into::into).and_then(|text| fs::write(&file, text));
-            written.map_err(SystemError::while_trying(|| "write into the temporary folder".to_owned()))?;
-            // The job follows its parent by itself, so that it can end its boxes first.
-            let mut command = node_command("/proc/self/exe", 0);
-            command.arg("grade").arg(file).current_dir(scratch.path());
-            let (end, output) = self.processes.output_of(command, "a job")?;
-            Ok(serde_json::from_str(&output)
-                .unwrap_or_else(|_| RunGrade::NotGraded { reason: format!("the run {}", end_in_words(end)) }))
-        };
-        graded().unwrap_or_else(|error| RunGrade::NotGraded { reason: error.to_string() })
+        self.try_run(submission, task, worker).unwrap_or_else(|error| RunGrade::NotGraded { reason: error.reason })
+    }
+
+    fn try_run(&self, submission: &Path, task: Task, worker: usize) -> Result<RunGrade, JobError> {
+        let scratch = self.new_folder()?;
+        let parent = i32::try_from(std::process::id()).expect("a process id");
+        let (rules, submission, file) = (self.rules.clone(), submission.to_owned(), scratch.path().join("job.json"));
+        // Two courses that are graded at one time begin with different processors.
+        let worker = worker + std::process::id() as usize;
+        let job = Job { parent, worker, rules, submission, scratch: scratch.path().to_owned(), task };
+        let written = serde_json::to_vec(&job).map_err(Into::into).and_then(|text| fs::write(&file, text));
+        written.map_err(SystemError::while_trying(|| "write into the temporary folder".to_owned()))?;
+        // The job follows its parent by itself, so that it can end its boxes first.
+        let mut command = node_command("/proc/self/exe", 0);
+        command.arg("grade").arg(file).current_dir(scratch.path());
+        let (end, output) = self.processes.output_of(command, "a job")?;
+        serde_json::from_str(&output)
+            .unwrap_or_else(|_| Ok(RunGrade::NotGraded { reason: format!("the run {}", end_in_words(end)) }))
     }
 
     fn new_folder(&self) -> Result<TempDir, SystemError> {
@@ -337,15 +337,11 @@ impl JobStarter {
         let succeeds = |command: String| {
             let (empty, results) = (self.new_folder()?, self.new_folder()?);
             let task = Task::Build { command, built: results.path().join("built"), log: results.path().join("log") };
-            match self.run(empty.path(), task, 0) {
-                RunGrade::NotGraded { reason } if self.rules.is_on => Err(SystemError {
-                    attempt: "make a box for submissions".to_owned(),
-                    source: std::io::Error::other(format!(
-                        "{}\n  {WITHOUT_BOXES}",
-                        reason.trim_start_matches("could not make a box: ")
-                    )),
-                }),
-                grade => Ok(grade == RunGrade::Passed),
+            match self.try_run(empty.path(), task, 0) {
+                Ok(RunGrade::Passed) => Ok(true),
+                Ok(RunGrade::Failed { .. }) => Ok(false),
+                Ok(RunGrade::NotGraded { reason }) => Err(explain(JobError { reason, is_refusal: false })),
+                Err(error) => Err(explain(error)),
             }
         };
         succeeds("true".to_owned())?;
@@ -361,6 +357,20 @@ impl JobStarter {
         }
         Ok(())
     }
+}
+
+/// Returns the error for a test of the sandbox that the host has kept from running.
+fn explain(JobError { reason, is_refusal }: JobError) -> SystemError {
+    let temporary = env::temp_dir();
+    if let Some(source) = full_file_system(&temporary).filter(|_| !is_refusal) {
+        return SystemError {
+            attempt: format!("write into {}, the temporary directory (TMPDIR)", temporary.display()),
+            source,
+        };
+    }
+    let advice = if is_refusal { format!("\n  {WITHOUT_BOXES}") } else { String::new() };
+    let attempt = if is_refusal { "make a box for submissions" } else { "run a test command" };
+    SystemError { attempt: attempt.to_owned(), source: std::io::Error::other(reason + &advice) }
 }
 
 const WITHOUT_BOXES: &str = "A box needs namespaces for users, mounts, processes and the network, which a container gets with \

@@ -1,13 +1,14 @@
 //! One job of `master grade`, in a process of its own: a test of the box, a build, or a run.
 //!
-//! The process reads scripts and golden files, and is outside of all boxes. It prints a [`RunGrade`] as JSON.
+//! The process reads scripts and golden files, and is outside of all boxes. It prints a [`RunGrade`] or a [`JobError`] as JSON.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufReader, BufWriter, Read as _};
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitStatus, Stdio};
+use std::process::{ExitStatus, Stdio};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -16,7 +17,10 @@ use serde::{Deserialize, Serialize};
 use crate::base::traceback::exception_in_file;
 use crate::base::{NodeName, SystemError, Verdict, beginning};
 use crate::cluster::{Interruption, Orphans, Processes, TimeMode, fix_environment, keep_to_processor};
-use crate::container::{ExceededLimit, ResourceLimits, Sandbox, SandboxReport, enter_own_mounts, follow_parent};
+use crate::container::{
+    ExceededLimit, ResourceLimits, Sandbox, SandboxReport, enter_own_mounts, follow_parent, full_file_system,
+    is_refusal, node_command, refusal,
+};
 use crate::diagram::{Diagram, View, page, read_diagram, visible};
 use crate::experiment::{OnFinding, OutputForm, PlainOutput, RunOptions, ScriptOutcome, SnapshotOutput, run_script};
 use crate::golden::{end_in_words, first_difference_from};
@@ -73,14 +77,30 @@ pub(super) enum Task {
     Run { script: GradedScript, seed: u64, results: PathBuf, evidence: PathBuf },
 }
 
+/// A failure of the host that has kept a job from grading.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct JobError {
+    pub reason: String,
+    /// Whether the kernel has refused the sandbox, which more privileges would fix.
+    pub is_refusal: bool,
+}
+
+impl From<SystemError> for JobError {
+    fn from(error: SystemError) -> Self {
+        let is_refusal = is_refusal(&error.source);
+        // A refusal says what was attempted.
+        Self { reason: if is_refusal { error.source.to_string() } else { error.to_string() }, is_refusal }
+    }
+}
+
 /// Does the job in a file, and returns its result as JSON; `None` if a signal has interrupted it. This process must have
 /// a single thread.
 #[must_use]
 pub fn do_job(file: &Path) -> Option<String> {
     let job = fs::read(file).and_then(|text| Ok(serde_json::from_slice::<Job>(&text)?));
     let grade = match job.map_err(SystemError::while_trying(|| "read a job".to_owned())).and_then(|job| job.grade()) {
-        Ok(grade) => grade?,
-        Err(error) => RunGrade::NotGraded { reason: error.to_string() },
+        Ok(grade) => Ok(grade?),
+        Err(error) => Err(JobError::from(error)),
     };
     Some(serde_json::json!(grade).to_string())
 }
@@ -134,7 +154,7 @@ fn failed(reason: &str) -> RunGrade {
 /// Returns the grade for what a box reports. `subject` is who has gone over a limit.
 fn grade_of_report(report: SandboxReport, subject: &str, limits: &ResourceLimits) -> RunGrade {
     match report {
-        SandboxReport::Refused(reason) => RunGrade::NotGraded { reason },
+        SandboxReport::Refused(reason) | SandboxReport::Failed(reason) => RunGrade::NotGraded { reason },
         SandboxReport::Exceeded(limit) => failed(&format!("{subject} {}, which is its limit", limits.in_words(limit))),
     }
 }
@@ -142,12 +162,19 @@ fn grade_of_report(report: SandboxReport, subject: &str, limits: &ResourceLimits
 fn build(boxes: &Boxes, command: &str, (built, saved_log): (&Path, &Path)) -> io::Result<RunGrade> {
     let (sandbox, folder) = (Sandbox { may_link: true, ..boxes.sandbox("build")? }, boxes.folder.join("build"));
     let log = File::options().create(true).append(true).open(folder.join("log"))?;
-    let words = sandbox_command(&sandbox)?;
-    let mut shell = Command::new(&words[0]);
+    // The guard ends all processes of the build even if this job is killed. In a group of its own, it is not killed too.
+    let job = std::process::id();
+    let mut shell = node_command("/proc/self/exe", job);
     fix_environment(&mut shell);
-    shell.args(&words[1..]).args(["sh", "-c", command]).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
+    shell.args(["guard", "--thread", &job.to_string(), "--helper", "--"]).process_group(0);
+    shell.args(sandbox_command(&sandbox)?).args(["sh", "-c", command]);
+    shell.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
     let (end, log) = (shell.status()?, beginning_of(&folder.join("log")));
+    if let Some(full) = (!end.success()).then(|| full_file_system(&boxes.folder)).flatten() {
+        return Err(full);
+    }
     let grade = match boxes.first_violation() {
+        Some(SandboxReport::Refused(reason)) => return Err(refusal(reason)),
         Some(report) => grade_of_report(report, "the build", &BUILD_LIMITS),
         None if !end.success() => {
             failed(&failed_build(end, &log.replace(&format!("{}/", folder.join(COPY).display()), "")))

@@ -46,6 +46,7 @@ def take_over(folder):
 
     class State:
         now = 0  # the node's clock, in microseconds
+        date_shift = 0  # how far the program has set the date, in nanoseconds
         step = 0
         timer = None  # for when the master is to wake this node
         output = bytearray()  # of this step, as far as the master does not have it
@@ -168,7 +169,7 @@ def take_over(folder):
         for strand in strands:
             if strand.deadline is not None:
                 strand.deadline = strand.span
-        state.now = state.step = state.ahead = state.slept = 0
+        state.now = state.date_shift = state.step = state.ahead = state.slept = 0
         state.empty_polls = state.idle_waits = state.looks = state.asked_at = state.asked = 0
         state.timer = None
         seed, Bytes.drawn = offer["seed"], 0
@@ -416,7 +417,8 @@ def take_over(folder):
         return read
 
     time.sleep = sleep
-    time.time, time.time_ns = clock(epoch), nanoseconds(epoch)
+    date, date_ns = clock(epoch), nanoseconds(epoch)
+    time.time, time.time_ns = lambda: date() + state.date_shift / 1e9, lambda: date_ns() + state.date_shift
     for kind in ("monotonic", "perf_counter", "process_time", "thread_time"):
         setattr(time, kind, clock())
         setattr(time, kind + "_ns", nanoseconds())
@@ -431,6 +433,15 @@ def take_over(folder):
         wall = getattr(time, "CLOCK_REALTIME", 0)
         time.clock_gettime = lambda which: time.time() if which == wall else time.monotonic()
         time.clock_gettime_ns = lambda which: time.time_ns() if which == wall else time.monotonic_ns()
+
+        def set_date(which, value):
+            """Sets the date of this node. As on Linux, it lies between the monotonic clock and the year 2232."""
+            if which != wall or not (1_000_000_000 + state.now) * 1_000 <= value < 8_277_292_036 * 1_000_000_000:
+                raise OSError(22, os.strerror(22))
+            state.date_shift = (-(-value // 1_000) - epoch * 1_000_000 - state.now) * 1_000
+
+        time.clock_settime_ns = set_date
+        time.clock_settime = lambda which, seconds: set_date(which, round(seconds * 1_000_000) * 1_000)
 
     import datetime
 

@@ -11,7 +11,7 @@ use crate::supervisor::futexes::{futex, set_robust_list};
 use crate::supervisor::registers::Registers;
 use crate::supervisor::state::Supervisor;
 use crate::supervisor::thread::{Cause, Decision};
-use crate::supervisor::{clock, libraries, network, numbers, process_list, signals, timers, waiting};
+use crate::supervisor::{clock, date, libraries, network, numbers, process_list, signals, timers, waiting};
 
 /// Returns what becomes of the call that the thread with this id makes.
 type Answering = fn(&mut Supervisor, i32, &Registers) -> Decision;
@@ -58,6 +58,10 @@ pub(super) const CALLS: &[Call] = &[
     call(libc::SYS_clock_gettime, clock::clock_gettime),
     call(libc::SYS_gettimeofday, clock::gettimeofday),
     call(libc::SYS_time, clock::time),
+    call(libc::SYS_clock_settime, date::clock_settime),
+    call(libc::SYS_settimeofday, date::settimeofday),
+    call(libc::SYS_adjtimex, date::adjtimex),
+    call(libc::SYS_clock_adjtime, date::clock_adjtime),
     call(libc::SYS_times, clock::times),
     call(libc::SYS_getrusage, clock::getrusage),
     call(libc::SYS_sysinfo, clock::sysinfo),

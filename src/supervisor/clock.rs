@@ -7,11 +7,9 @@ use crate::supervisor::registers::Registers;
 use crate::supervisor::state::Supervisor;
 use crate::supervisor::thread::Decision::{self, Answer, Wait};
 use crate::supervisor::thread::{AtEnd, Cause, Task};
-use crate::supervisor::time::{EPOCH, Nanoseconds, SECOND, UPTIME};
+use crate::supervisor::time::{EPOCH, Nanoseconds, SECOND, UPTIME, shows_date};
 use crate::supervisor::vdso::ShownTime;
 
-/// The clocks that show the date. All others count from the start of a machine.
-const DATES: [u64; 4] = [0, 5, 8, 11];
 /// How often a program may ask for the time, before that counts as waiting for a later one.
 const LOOKS_AT_CLOCK: u64 = 1_000;
 
@@ -19,24 +17,25 @@ const LOOKS_AT_CLOCK: u64 = 1_000;
 const LOOKS_OF_A_NODE: u64 = 40;
 const NODES: u64 = 25;
 
-/// Returns the offset of a clock, in seconds.
-fn offset_of(clock: u64) -> u64 {
-    if DATES.contains(&clock) { EPOCH } else { UPTIME }
-}
-
 impl Supervisor {
+    /// Returns what a clock showed at the beginning of the run.
+    fn offset_of(&self, clock: u64) -> Nanoseconds {
+        if shows_date(clock) { self.date_at_start } else { UPTIME * SECOND }
+    }
+
     /// Lets the process of a thread read the present time without a call.
     pub(super) fn show_time(&mut self, thread: i32) {
         let (now, other_waits) = (self.now, self.other_waits);
+        let is_date_set = self.date_at_start != EPOCH * SECOND;
         let first = self.node % NODES * LOOKS_OF_A_NODE;
         let process = self.processes.get_mut(&self.threads[&thread].process).expect("it runs");
         if process.shown.now != now {
-            process.shown = ShownTime { now, looks: 0, allowed: LOOKS_AT_CLOCK, first, other_waits };
+            process.shown = ShownTime { now, looks: 0, allowed: LOOKS_AT_CLOCK, first, other_waits, is_date_set };
             process.shown.store(&process.memory, process.scratch + SHOWN_TIME);
         }
     }
 
-    /// Answers a thread that asks for the time by a call. Returns the nanoseconds that it sees, and whether it goes on.
+    /// Answers a thread that asks for the time by a call. Returns the nanoseconds to add to the time, and whether it goes on.
     ///
     /// Successive reads differ by a nanosecond, and nodes begin at different ones, because programs make ids of the time. A
     /// program that reads the clock again and again waits for a time: then time passes.
@@ -46,7 +45,7 @@ impl Supervisor {
         let (shown, address) = (&mut process.shown, process.scratch + SHOWN_TIME);
         shown.read_looks(&process.memory, address);
         shown.looks += 1;
-        let nanoseconds = self.now % SECOND + (shown.first + shown.looks).min(999);
+        let nanoseconds = (shown.first + shown.looks).min(999);
         let is_used_up = shown.looks > shown.allowed;
         let has_waited = shown.other_waits != other_waits;
         if is_used_up && has_waited {
@@ -76,18 +75,13 @@ impl Supervisor {
     pub(super) fn deadline_in(&self, thread: i32, address: u64, clock: Option<u64>) -> Nanoseconds {
         let memory = self.memory_of(thread);
         let (seconds, rest) = (memory.number(address), memory.number(address + 8));
-        let (from, seconds) = match clock {
-            None => (self.now, seconds),
-            Some(clock) => (0, seconds.saturating_sub(offset_of(clock))),
+        let time = u128::from(seconds) * u128::from(SECOND) + u128::from(rest);
+        let at = match clock {
+            None => time + u128::from(self.now),
+            Some(clock) => time.saturating_sub(self.offset_of(clock).into()),
         };
-        let at = from.saturating_add(seconds.saturating_mul(SECOND)).saturating_add(rest);
+        let at = Nanoseconds::try_from(at).unwrap_or(Nanoseconds::MAX);
         at.div_ceil(1_000).saturating_mul(1_000)
-    }
-
-    /// Returns the clock to which an absolute time belongs, where the call does not name it.
-    pub(super) fn clock_of(&self, thread: i32, address: u64) -> u64 {
-        let is_date = self.memory_of(thread).number(address) >= EPOCH;
-        if is_date { libc::CLOCK_REALTIME as u64 } else { libc::CLOCK_MONOTONIC as u64 }
     }
 
     pub(super) fn after_milliseconds(&self, milliseconds: u64) -> Option<Nanoseconds> {
@@ -101,24 +95,24 @@ pub(super) fn clock_gettime(supervisor: &mut Supervisor, id: i32, call: &Registe
     let [clock, into, ..] = call.arguments();
     // Processor time is virtual time as well.
     let is_of_processor = [2, 3].contains(&clock) || clock as i32 <= -1;
-    let seconds = supervisor.now / SECOND + if is_of_processor { 0 } else { offset_of(clock) };
-    let (rest, decision) = supervisor.look_at_clock(id);
-    supervisor.memory_of(id).write_numbers(into, &[seconds, rest]);
+    let time = supervisor.now.saturating_add(if is_of_processor { 0 } else { supervisor.offset_of(clock) });
+    let (nanoseconds, decision) = supervisor.look_at_clock(id);
+    supervisor.memory_of(id).write_numbers(into, &[time / SECOND, time % SECOND + nanoseconds]);
     decision
 }
 
 pub(super) fn gettimeofday(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
     let [into, ..] = call.arguments();
-    let (seconds, rest) = (supervisor.now / SECOND, supervisor.now % SECOND);
+    let (seconds, rest) = (supervisor.date() / SECOND, supervisor.date() % SECOND);
     if into != 0 {
-        supervisor.memory_of(id).write_numbers(into, &[seconds + EPOCH, rest / 1_000]);
+        supervisor.memory_of(id).write_numbers(into, &[seconds, rest / 1_000]);
     }
     supervisor.look_at_clock(id).1
 }
 
 pub(super) fn time(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
     let [into, ..] = call.arguments();
-    let seconds = supervisor.now / SECOND + EPOCH;
+    let seconds = supervisor.date() / SECOND;
     if into != 0 {
         supervisor.memory_of(id).write_numbers(into, &[seconds]);
     }

@@ -2,6 +2,7 @@
 
 use nix::libc;
 
+use crate::supervisor::date::ends_at_date;
 use crate::supervisor::registers::Registers;
 use crate::supervisor::state::Supervisor;
 use crate::supervisor::thread::Decision::{self, Answer, GiveUp, Wait};
@@ -61,7 +62,8 @@ pub(super) fn futex(supervisor: &mut Supervisor, id: i32, registers: &Registers)
             Answer(woken + if holds { supervisor.wake(&other, u32::MAX, time as u32) } else { 0 })
         }
         operation @ (libc::FUTEX_LOCK_PI | libc::FUTEX_LOCK_PI2 | libc::FUTEX_TRYLOCK_PI) => {
-            let deadline = (time != 0).then(|| supervisor.deadline_in(id, time, Some(supervisor.clock_of(id, time))));
+            let clock = if ends_at_date(registers) { REAL_TIME } else { MONOTONIC };
+            let deadline = (time != 0).then(|| supervisor.deadline_in(id, time, Some(clock)));
             match supervisor.lock(id, address) {
                 LOCKED if operation != libc::FUTEX_TRYLOCK_PI => Wait(Cause::Futex { futex, mask: u32::MAX }, deadline),
                 result => Answer(result),

@@ -13,8 +13,8 @@
 //! - `scheduler.rs` decides which thread runs next, and when time moves.
 //! - `stops.rs` handles what stops a running thread: a call, a signal, a new thread, its end.
 //! - `vdso.rs` shows the program the time without a stop, and `libraries.rs` replaces a random device.
-//! - `calls.rs` is the table of calls. The answers stand in `clock.rs`, `timers.rs`, `waiting.rs`, `futexes.rs`,
-//!   `signals.rs` and `numbers.rs`; `writing.rs` lets a thread write more than a file has room for.
+//! - `calls.rs` is the table of calls. The answers stand in `clock.rs`, `date.rs`, `timers.rs`, `waiting.rs`,
+//!   `futexes.rs`, `signals.rs` and `numbers.rs`; `writing.rs` lets a thread write more than a file has room for.
 //! - `state.rs`, `process.rs` and `thread.rs` define the state of the program; `tasks.rs` handles new threads and processes and
 //!   their ends, and `streams.rs` standard input and output.
 //! - `program.rs` starts the program. `memory.rs` and `registers.rs` reach into it, and `tracing.rs` has what stops it.
@@ -28,6 +28,7 @@
 
 mod calls;
 mod clock;
+mod date;
 mod endless;
 mod futexes;
 mod libraries;

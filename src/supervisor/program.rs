@@ -19,13 +19,16 @@ use seccompiler::{
 };
 
 use crate::base::{Dice, Draw};
-use crate::container::{TURN_SECONDS, give_up_rights, node_command, not_started};
+use crate::container::{
+    SERVER_CAPABILITIES, TURN_SECONDS, keep_capabilities, node_command, not_started, restrict_socket_families,
+};
 use crate::supervisor::calls::{CALLS, CALLS_WITH_NETWORK, Stops};
 use crate::supervisor::process::{Process, is_go};
 use crate::supervisor::program_end::EndRequest;
 use crate::supervisor::state::Supervisor;
 use crate::supervisor::streams::Streams;
 use crate::supervisor::thread::Thread;
+use crate::supervisor::time::{EPOCH, SECOND};
 use crate::supervisor::watch::Watch;
 
 /// How many bytes a program may write before it has taken its first line. One that writes more writes without end.
@@ -63,6 +66,8 @@ impl Supervisor {
             stopped_early: Vec::new(),
             ready: VecDeque::new(),
             now: 0,
+            date_at_start: EPOCH * SECOND,
+            timer_file_clocks: BTreeMap::new(),
             timers: Vec::new(),
             timer_signals: Vec::new(),
             end: None,
@@ -152,10 +157,9 @@ fn prepare(is_go: bool, has_network: bool) -> io::Result<()> {
     ptrace::traceme()?;
     // The supervisor takes over while this process is stopped.
     raise(Signal::SIGSTOP)?;
+    keep_capabilities(SERVER_CAPABILITIES)?;
     if has_network {
-        // By the wall clock such a program has no right to change its folders and its network either. Here the network
-        // would be that of this machine.
-        give_up_rights()?;
+        restrict_socket_families()?;
     }
     let filter = filter(is_go, has_network).map_err(io::Error::other)?;
     // The counter of the processor would tell the true time: reading it is a signal, and `stops.rs` answers it.

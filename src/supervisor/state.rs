@@ -47,6 +47,18 @@ pub(super) struct Timer {
     pub deadline: Nanoseconds,
     /// How long after that it expires again; 0 for never.
     pub interval: Nanoseconds,
+    pub clock: TimerClock,
+}
+
+/// What happens to a timer when the program sets the date.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum TimerClock {
+    /// Nothing: the timer is relative, or its clock is monotonic.
+    Elapsed,
+    /// It still expires at the date that it was given.
+    Date,
+    /// It has asked to be cancelled, with `TFD_TIMER_CANCEL_ON_SET`.
+    DateUntilSet,
 }
 
 /// What a timer that `timer_create` has made sends.
@@ -57,6 +69,8 @@ pub(super) struct TimerSignal {
     pub value: u64,
     /// The thread that is to get the signal; `None` for any one of the process.
     pub thread: Option<i32>,
+    /// The id of the timer's clock.
+    pub clock: u64,
 }
 
 /// What a timer does when it expires.
@@ -104,6 +118,10 @@ pub(super) struct Supervisor {
     /// The program's clock, and the timers that the program has set.
     pub now: Nanoseconds,
     pub timers: Vec<Timer>,
+    /// The date at which `now` was 0, in nanoseconds since 1970. The program changes it by setting the clock.
+    pub date_at_start: Nanoseconds,
+    /// The clock id of each timerfd, by the kernel's id of the eventfd that stands for it.
+    pub timer_file_clocks: BTreeMap<u64, u64>,
     /// The signals of the timers that `timer_create` has made, of which the first has the number 1.
     pub timer_signals: Vec<TimerSignal>,
     pub end: Option<End>,

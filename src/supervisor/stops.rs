@@ -191,6 +191,10 @@ impl Supervisor {
             }
             Task::EnterRest(written) => return self.enter_rest(id, call, written),
             Task::WriteRest(before) => return self.end_rest(id, call, before, registers).map(Some),
+            Task::NoteTimerFile => {
+                self.on_timer_file(id, &call, registers.result());
+                own
+            }
             Task::NoteSocket => {
                 self.on_socket(id, &call, registers.result());
                 own

@@ -92,6 +92,8 @@ pub(super) enum Task {
     EnterRest(u64),
     /// To add what this call has written to the bytes that were written before.
     WriteRest(u64),
+    /// To record the clock of the timerfd that the syscall has created.
+    NoteTimerFile,
     /// To take note of the socket that the call has made, or of the connection that it has accepted.
     NoteSocket,
     NoteConnection,

@@ -9,11 +9,11 @@ use nix::unistd::Pid;
 
 use crate::supervisor::process::about_file;
 use crate::supervisor::registers::Registers;
-use crate::supervisor::state::{Supervisor, Target, Timer, TimerSignal};
+use crate::supervisor::state::{Supervisor, Target, Timer, TimerClock, TimerSignal};
 use crate::supervisor::streams::is_readable;
 use crate::supervisor::thread::Decision::{self, Answer, GiveUp, MakeAs};
 use crate::supervisor::thread::{AtEnd, Task};
-use crate::supervisor::time::{Nanoseconds, SECOND};
+use crate::supervisor::time::{Nanoseconds, SECOND, shows_date};
 use crate::supervisor::tracing::{Signal, set_information};
 
 impl Supervisor {
@@ -100,12 +100,23 @@ impl Supervisor {
         (0..self.timers.len()).min_by_key(|position| self.timers[*position].deadline)
     }
 
+    /// Records the clock of the timerfd that `timerfd_create` has returned as `result`.
+    pub(super) fn on_timer_file(&mut self, id: i32, call: &Registers, result: i64) {
+        let number = u64::try_from(result).ok().and_then(|file| event_file(id, file));
+        self.timer_file_clocks.extend(number.map(|number| (number, call.arguments()[0])));
+    }
+
     /// Sets a timer, or ends it if `after` is 0. Returns for how long the old one would have gone on, and its interval.
-    fn set_timer(&mut self, target: Target, after: Nanoseconds, interval: Nanoseconds) -> [Nanoseconds; 2] {
+    fn set_timer(
+        &mut self,
+        target: Target,
+        [after, interval]: [Nanoseconds; 2],
+        clock: TimerClock,
+    ) -> [Nanoseconds; 2] {
         let left = self.time_left(|other| target.is_same(other));
         self.timers.retain(|timer| !target.is_same(&timer.target));
         if after != 0 {
-            self.timers.push(Timer { target, deadline: self.now.saturating_add(after), interval });
+            self.timers.push(Timer { target, deadline: self.now.saturating_add(after), interval, clock });
         }
         left
     }
@@ -120,7 +131,8 @@ impl Supervisor {
 pub(super) fn alarm(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
     let process = supervisor.threads[&id].process;
     let after = call.arguments()[0] & 0xffff_ffff;
-    let [left, _] = supervisor.set_timer(Target::Signal(process, 0, Signal::SIGALRM), after * SECOND, 0);
+    let [left, _] =
+        supervisor.set_timer(Target::Signal(process, 0, Signal::SIGALRM), [after * SECOND, 0], TimerClock::Elapsed);
     Answer(left.div_ceil(SECOND).cast_signed())
 }
 
@@ -133,7 +145,7 @@ pub(super) fn setitimer(supervisor: &mut Supervisor, id: i32, call: &Registers) 
     let microseconds =
         |at: u64| memory.number(at).saturating_mul(SECOND).saturating_add(memory.number(at + 8).saturating_mul(1_000));
     let (interval, after) = if new == 0 { (0, 0) } else { (microseconds(new), microseconds(new + 16)) };
-    let left = supervisor.set_timer(Target::Signal(process, 0, signal), after, interval);
+    let left = supervisor.set_timer(Target::Signal(process, 0, signal), [after, interval], TimerClock::Elapsed);
     if old != 0 {
         let [left, interval] = left.map(|time| [time / SECOND, time % SECOND / 1_000]);
         supervisor.memory_of(id).write_numbers(old, &[interval[0], interval[1], left[0], left[1]]);
@@ -161,7 +173,7 @@ fn signal_of(which: u64) -> Option<Signal> {
 pub(super) fn timer_create(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
     const NO_NOTICE: u32 = 1;
     const TO_THREAD: u32 = 4;
-    let [_, event, into, ..] = call.arguments();
+    let [clock, event, into, ..] = call.arguments();
     let memory = supervisor.memory_of(id);
     let number = i32::try_from(supervisor.timer_signals.len() + 1).expect("there are few timers");
     let (signal, value, notice) = match event {
@@ -170,7 +182,7 @@ pub(super) fn timer_create(supervisor: &mut Supervisor, id: i32, call: &Register
     };
     let signal = if notice == NO_NOTICE { Signal::NONE } else { signal };
     let thread = if notice == TO_THREAD { supervisor.real_pid(memory.word(event + 16).cast_signed()) } else { None };
-    supervisor.timer_signals.push(TimerSignal { signal, value, thread });
+    supervisor.timer_signals.push(TimerSignal { signal, value, thread, clock });
     supervisor.memory_of(id).write(into, &number.to_le_bytes());
     Answer(0)
 }
@@ -185,10 +197,12 @@ fn target_of(supervisor: &Supervisor, id: i32, call: &Registers) -> Option<Targe
 const NO_SUCH_TIMER: Decision = Answer(-(libc::EINVAL as i64));
 
 pub(super) fn timer_settime(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
-    let [_, flags, new, old, ..] = call.arguments();
+    let [timer, flags, new, old, ..] = call.arguments();
     let Some(target) = target_of(supervisor, id, call) else { return NO_SUCH_TIMER };
-    let [after, interval] = read_times(supervisor, id, new, flags & libc::TIMER_ABSTIME as u64 != 0);
-    let left = supervisor.set_timer(target, after, interval);
+    let clock = supervisor.made_timer(timer as i32).map(|made| made.clock);
+    let clock = clock.filter(|_| flags & libc::TIMER_ABSTIME as u64 != 0);
+    let follows = if clock.is_some_and(shows_date) { TimerClock::Date } else { TimerClock::Elapsed };
+    let left = supervisor.set_timer(target, read_times(supervisor, id, new, clock), follows);
     write_times(supervisor, id, old, left);
     Answer(0)
 }
@@ -202,14 +216,14 @@ pub(super) fn timer_gettime(supervisor: &mut Supervisor, id: i32, call: &Registe
 
 pub(super) fn timer_delete(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
     let Some(target) = target_of(supervisor, id, call) else { return NO_SUCH_TIMER };
-    supervisor.set_timer(target, 0, 0);
+    supervisor.set_timer(target, [0, 0], TimerClock::Elapsed);
     Answer(0)
 }
 
 /// `timerfd_create` makes an event file, which has the same flags, and is read in the same way.
 pub(super) fn timerfd_create(_: &mut Supervisor, _: i32, call: &Registers) -> Decision {
     let changed = call.instead(libc::SYS_eventfd2, [0, call.arguments()[1], 0, 0, 0, 0]);
-    MakeAs(changed, AtEnd { call: *call, task: Task::RestoreArguments })
+    MakeAs(changed, AtEnd { call: *call, task: Task::NoteTimerFile })
 }
 
 pub(super) fn timerfd_settime(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
@@ -219,12 +233,19 @@ pub(super) fn timerfd_settime(supervisor: &mut Supervisor, id: i32, call: &Regis
         return GiveUp("timerfd where the kernel refuses pidfd_getfd");
     };
     let mut copy = File::from(copy);
-    let [after, interval] = read_times(supervisor, id, new, flags & libc::TFD_TIMER_ABSTIME as u64 != 0);
+    let clock = supervisor.timer_file_clocks.get(&number).copied();
+    let clock = clock.filter(|_| flags & libc::TFD_TIMER_ABSTIME as u64 != 0);
+    let follows = match clock.is_some_and(shows_date) {
+        true if flags & libc::TFD_TIMER_CANCEL_ON_SET as u64 != 0 => TimerClock::DateUntilSet,
+        true => TimerClock::Date,
+        false => TimerClock::Elapsed,
+    };
+    let times = read_times(supervisor, id, new, clock);
     if is_readable(&copy) {
         // What has expired before does not count any more.
         let _ = copy.read(&mut [0; 8]);
     }
-    let left = supervisor.set_timer(Target::File(number, copy), after, interval);
+    let left = supervisor.set_timer(Target::File(number, copy), times, follows);
     write_times(supervisor, id, old, left);
     Answer(0)
 }
@@ -238,14 +259,13 @@ pub(super) fn timerfd_gettime(supervisor: &mut Supervisor, id: i32, call: &Regis
 }
 
 /// Reads after which time a timer expires, and its interval, from an `itimerspec`. 0 ends the timer, and a time that has
-/// passed comes at once.
-fn read_times(supervisor: &Supervisor, id: i32, from: u64, is_absolute: bool) -> [Nanoseconds; 2] {
+/// passed comes at once. `clock` is the clock of an absolute time.
+fn read_times(supervisor: &Supervisor, id: i32, from: u64, clock: Option<u64>) -> [Nanoseconds; 2] {
     let memory = supervisor.memory_of(id);
     let interval = memory.number(from).saturating_mul(SECOND).saturating_add(memory.number(from + 8));
     if memory.number(from + 16) == 0 && memory.number(from + 24) == 0 {
         return [0, interval];
     }
-    let clock = is_absolute.then(|| supervisor.clock_of(id, from + 16));
     [supervisor.deadline_in(id, from + 16, clock).saturating_sub(supervisor.now).max(1), interval]
 }
 

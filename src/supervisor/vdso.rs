@@ -119,12 +119,15 @@ pub(super) struct ShownTime {
     pub first: u64,
     /// How often threads had waited for something else than a time when `allowed` was decided.
     pub other_waits: u64,
+    /// Whether the program has set the date. The vDSO knows only the initial one, so it then makes a syscall for each read.
+    pub is_date_set: bool,
 }
 
 impl ShownTime {
     pub fn store(&self, memory: &Memory, address: u64) {
         let (seconds, rest) = (self.now / SECOND, self.now % SECOND);
-        let numbers = [seconds + UPTIME, rest, self.looks, self.allowed, self.first, seconds + EPOCH, rest / 1_000];
+        let allowed = if self.is_date_set { 0 } else { self.allowed };
+        let numbers = [seconds + UPTIME, rest, self.looks, allowed, self.first, seconds + EPOCH, rest / 1_000];
         memory.write_numbers(address, &numbers);
     }
 

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::str::FromStr;
 
-use splitbrain::container::{self, NetworkPlace, SharedFolders};
+use splitbrain::container::{self, Guarded, NetworkPlace, SharedFolders};
 use splitbrain::explore::planted::PlantedBug;
 #[cfg(target_arch = "x86_64")]
 use splitbrain::gateway::{Access, ClientCommands, Gateway};
@@ -51,6 +51,7 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
         // first.
         "guard" => {
             let thread = read(&words.value_of("--thread")?)?;
+            let guarded = if words.flag("--helper") { Guarded::Helper } else { Guarded::Program };
             if let Some(name) = words.optional("--name")? {
                 let shared =
                     SharedFolders { nodes: Some(words.value_of("--nodes")?.into()), in_place: words.shared()? };
@@ -59,7 +60,7 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
                     return Ok(ExitCode::FAILURE);
                 }
             }
-            return container::guard(parent, thread, &words.command()?);
+            return container::guard(parent, thread, guarded, &words.command()?);
         }
         "guard-with-network" => {
             let (name, address) = (read(&words.value_of("--name")?)?, read(&words.value_of("--address")?)?);

@@ -1,7 +1,7 @@
 //! Finds out whether a program that does not answer is computing or waiting. The advice to the user differs.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use nix::unistd::Pid;
 
@@ -14,18 +14,21 @@ const LEAST_PROCESSOR_MS: u64 = 50;
 
 /// Returns whether a thread of a process below `guard` computes now.
 pub(super) fn computes_below(guard: Pid) -> bool {
-    let mut processes = vec![guard.to_string()];
-    for place in 0..MOST_PROCESSES {
-        let Some(process) = processes.get(place) else { break };
+    threads_below(guard).iter().any(|thread| computes(thread))
+}
+
+/// Returns the directories in `/proc` of the threads of all processes below `parent`.
+pub(super) fn threads_below(parent: Pid) -> Vec<PathBuf> {
+    let (mut processes, mut threads) = (vec![parent.to_string()], Vec::new());
+    for index in 0..MOST_PROCESSES {
+        let Some(process) = processes.get(index) else { break };
         for thread in fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten() {
-            if place > 0 && computes(&thread.path()) {
-                return true;
-            }
             let children = fs::read_to_string(thread.path().join("children")).unwrap_or_default();
             processes.extend(children.split_ascii_whitespace().map(str::to_owned));
+            threads.extend((index > 0).then(|| thread.path()));
         }
     }
-    false
+    threads
 }
 
 fn computes(thread: &Path) -> bool {

@@ -25,7 +25,9 @@ use crate::cluster::hosts::timekeeping::{ProgramTimekeeping, Timekeeping};
 use crate::cluster::hosts::wall_clock_host::WallClockHost;
 use crate::cluster::hosts::watchdog::Watchdog;
 use crate::cluster::hosts::{Beginning, ServerProgram};
-use crate::container::{FOLDER_OF_NODES, SMALL_ALLOCATOR, node_command, receive_descriptors, send_descriptors};
+use crate::container::{
+    FOLDER_OF_NODES, Guarded, SMALL_ALLOCATOR, node_command, receive_descriptors, send_descriptors,
+};
 use crate::node::DATA_FOLDER;
 
 /// The longest text in which a guard says why it could not enter its folders.
@@ -116,7 +118,7 @@ impl Launcher {
     }
 
     /// Starts a program with a network of its own under a supervisor, or without `words` a place for commands. `place`
-    /// are the options that tell the supervisor where the node is. Returns the node's private `/tmp` for its next start.
+    /// are the options that tell the supervisor where the node is. Returns the node's private directories.
     /// Without `folders`, or if the kernel refuses them, the node has the folders of this machine.
     ///
     /// # Errors
@@ -127,48 +129,48 @@ impl Launcher {
         variables: &[(String, String)],
         words: &[String],
         folders: Option<PrivateFolders<'_>>,
-    ) -> Result<(NodePipes, Option<OwnedFd>), SystemError> {
+    ) -> Result<(NodePipes, Option<[OwnedFd; 3]>), SystemError> {
         let mut guarded = self.confining_command()?;
         guarded.extend(self.supervisor());
         guarded.extend(place.iter().map(OsString::from));
         guarded.push("--".into());
         guarded.extend(words.iter().map(OsString::from));
         if let Some(folders) = folders {
-            let mut command = self.guard_command()?;
+            let mut command = self.guard_command(Guarded::Helper)?;
             command.arg("--name").arg(self.name.to_string()).arg("--nodes").arg(&folders.nodes);
             for folder in &folders.shared {
                 command.arg("--shared").arg(folder);
             }
             command.arg("--").args(guarded.iter().map(|word| folders.renamed(word)));
             command.envs(variables.iter().map(|(name, value)| (name, folders.renamed(value.as_ref()))));
-            if let Some((pipes, private_tmp)) = self.spawn_with_folders(command, folders.kept_tmp)? {
-                return Ok((pipes, Some(private_tmp)));
+            if let Some((pipes, directories)) = self.spawn_with_folders(command, folders.kept_tmp)? {
+                return Ok((pipes, Some(directories)));
             }
         }
-        let mut command = self.guard_command()?;
+        let mut command = self.guard_command(Guarded::Helper)?;
         command.arg("--").args(guarded).envs(variables.iter().cloned());
         Ok((self.spawn(command, NodeProcess::Guard)?, None))
     }
 
-    /// Starts a guard that [enters private folders](crate::container::enter_private_folders), and returns it with its `/tmp`.
+    /// Starts a guard that [enters private folders](crate::container::enter_private_folders), and returns it with them.
     /// Returns `None` if the kernel refuses them.
     fn spawn_with_folders(
         &self,
         command: Command,
         kept_tmp: Option<&OwnedFd>,
-    ) -> Result<Option<(NodePipes, OwnedFd)>, SystemError> {
+    ) -> Result<Option<(NodePipes, [OwnedFd; 3])>, SystemError> {
         let (child, socket) = spawn_with_socket(command, kept_tmp).map_err(self.not_started())?;
         // This comes before the wait, so that an interruption or an early return ends the guard.
         let pipes = self.take_over(child, NodeProcess::Guard)?;
         let mut reason = [0; MOST_REASON_BYTES];
-        let (length, mut files) = receive_descriptors(&socket, &mut reason).map_err(self.not_started())?;
+        let (length, files) = receive_descriptors(&socket, &mut reason).map_err(self.not_started())?;
         if length == 0 {
             return Err(self.not_started()(io::Error::other("it has ended")));
         }
         if files.is_empty() {
             warn_of_common_folders(&String::from_utf8_lossy(&reason[..length]));
         }
-        Ok(files.pop().map(|private_tmp| (pipes, private_tmp)))
+        Ok(files.try_into().ok().map(|directories| (pipes, directories)))
     }
 
     fn confining_command(&self) -> Result<Vec<OsString>, SystemError> {
@@ -230,15 +232,16 @@ impl Launcher {
     }
 
     /// Returns the command of a guard, without its program. The program inherits the guard's environment.
-    fn guard_command(&self) -> Result<Command, SystemError> {
+    fn guard_command(&self, guarded: Guarded) -> Result<Command, SystemError> {
         let mut command = self.command("guard")?;
-        command.arg("--thread").arg(gettid().to_string());
+        command.arg("--thread").arg(gettid().to_string()).args((guarded == Guarded::Helper).then_some("--helper"));
         Ok(command)
     }
 
     /// Returns the command of a guard that runs a program of the user's.
     fn program_command(&self, program: &[String], timekeeping: Timekeeping) -> Result<Command, SystemError> {
-        let mut command = self.guard_command()?;
+        let has_helper = self.confinement.is_some() || timekeeping == Timekeeping::Supervised;
+        let mut command = self.guard_command(if has_helper { Guarded::Helper } else { Guarded::Program })?;
         command.envs(self.data.iter().map(|data| (DATA_FOLDER, data)));
         if timekeeping == Timekeeping::Shim {
             command.envs(self.shims.environment()?);

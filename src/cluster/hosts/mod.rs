@@ -17,8 +17,9 @@
 //! - `idle.rs` keeps processes for the next run. `processors.rs` chooses the processors on which they work.
 //! - `watchdog.rs` ends a step that takes too long, `wall_limit.rs` a run that does, and `interruption` one that
 //!   gets a signal. `cancellation.rs` ends one command of the prompt, and `waits.rs` tells the user what takes long.
-//!   `activity.rs` finds out whether a silent program computes.
-//!   `removal.rs` removes the temporary folder even if the master is killed.
+//!   `activity.rs` finds out whether a silent program computes, and `listener.rs` whether it listens on a socket.
+//!   `removal.rs` removes the temporary folder even if the master is killed. `moved_files.rs` saves files that a node
+//!   has moved into its private directories.
 //!
 //! Deliberately missing: the event queue and the links between nodes. A host knows no other node.
 
@@ -32,7 +33,11 @@ mod idle;
 mod interruption;
 #[cfg(feature = "programs")]
 mod launcher;
+#[cfg(feature = "programs")]
+mod listener;
 mod memory;
+#[cfg(feature = "programs")]
+mod moved_files;
 mod networked;
 #[cfg(feature = "programs")]
 mod node_line;
@@ -98,7 +103,7 @@ use nix::poll::PollFd;
 use crate::base::{Incarnation, NodeKind, NodeName, SystemError, Time};
 use crate::cluster::disk::NodeFiles;
 use crate::cluster::hosts::placeholders::fill_in;
-use crate::cluster::protocol_error::ProtocolError;
+use crate::cluster::protocol_error::{ProtocolError, Transport};
 use crate::gateway::Access;
 use crate::node::{NodeOutput, StepInput, StepOutput, refusal_of_message};
 use crate::protocol::{Consistency, PROTOCOLS, Protocol};
@@ -218,6 +223,9 @@ pub trait HostedProcess {
     /// Returns the error of this machine if its disk is too full for the node's files. No node can work then.
     fn full_disk(&self) -> Option<SystemError>;
 
+    /// Returns the socket on which a program listens that has not answered `init`.
+    fn listener(&self) -> Option<Transport>;
+
     /// Stops a program of the user's until [`resume`](Self::resume).
     fn pause(&self);
 
@@ -260,6 +268,16 @@ pub trait WallClockProgram: Host {
     /// Returns the program if it has a network of its own.
     fn as_networked(&mut self) -> Option<&mut dyn NetworkDevice> {
         None
+    }
+
+    /// Polls a program that has not answered `init` for a listening socket, every [`LISTENER_POLL`].
+    ///
+    /// [`LISTENER_POLL`]: crate::base::limits::LISTENER_POLL
+    ///
+    /// # Errors
+    /// The program listens instead of reading `init`.
+    fn poll_listener(&mut self) -> Result<(), ProtocolError> {
+        Ok(())
     }
 }
 

@@ -21,22 +21,25 @@ use nix::unistd::Pid;
 
 use crate::base::{NodeName, SystemError, limits};
 use crate::cluster::hosts::HostedProcess;
-use crate::cluster::hosts::activity::computes_below;
+use crate::cluster::hosts::activity::{computes_below, threads_below};
 use crate::cluster::hosts::interruption::Interruption;
+use crate::cluster::hosts::listener::{ListenerMonitor, listener_below};
 use crate::cluster::hosts::networked::how_it_died;
 use crate::cluster::hosts::node_process::NodeProcess;
 use crate::cluster::hosts::processors::allowed_processors;
+use crate::cluster::hosts::timekeeping::Timekeeping;
 use crate::cluster::hosts::watchdog::Watchdog;
-use crate::cluster::protocol_error::{Activity, LineProblem, ProtocolError, QUOTABLE_BYTES, Quoted};
+use crate::cluster::protocol_error::{Activity, LineProblem, ProtocolError, QUOTABLE_BYTES, Quoted, Transport};
 use crate::container;
 use crate::node;
 
 /// The most bytes of a log that are read for its last lines.
 const STDERR_TAIL_BYTES: u64 = 64 * 1024;
-/// The bytes that are written to find out whether the disk is full.
-const PROBE_BYTES: usize = 4096;
 /// How long a pipe may be silent until the master checks whether the process is still alive, in milliseconds.
-const SILENCE_MS: u16 = 500;
+const SILENCE_MS: u16 = (limits::LISTENER_POLL.0 / 1_000) as u16;
+/// How often a program that has printed a banner is polled for a listening socket, and the time between the polls.
+const BANNER_POLLS: usize = 20;
+const BANNER_POLL: Duration = Duration::from_millis(50);
 /// How long a process may take to end after it has closed its pipe, in wall time.
 const EXIT_WAIT: Duration = Duration::from_secs(1);
 /// How long a killed node may take to end with everything that it has started, in wall time.
@@ -73,6 +76,8 @@ pub struct NodePipes {
     is_ended: bool,
     /// What the program did when it was last silent for long, in this exchange.
     activity: Activity,
+    /// Present from `init` until a program under test has answered it.
+    listener: Option<ListenerMonitor>,
 }
 
 impl NodePipes {
@@ -106,6 +111,7 @@ impl NodePipes {
             interruption,
             is_ended: false,
             activity: Activity::Waits,
+            listener: None,
         };
         // This comes after `pipes` exists, because an early return then drops them, which ends the process.
         changed.map_err(SystemError::while_trying(|| "make a pipe that does not block".to_owned()))?;
@@ -149,6 +155,11 @@ impl NodePipes {
     }
 
     fn step_timeout(&self) -> ProtocolError {
+        let listens = self.listener.as_ref().is_some_and(|monitor| monitor.seen.is_some());
+        if listens && self.activity == Activity::Waits && self.may_ignore_init() {
+            // The question whether it flushes would mislead.
+            return ProtocolError::InitUnanswered;
+        }
         ProtocolError::StepTimeout {
             line: Quoted::of_length(&self.given, self.given_length),
             seconds: self.watchdog.limit().as_secs(),
@@ -199,6 +210,7 @@ impl NodePipes {
                     self.activity = activity;
                 }
             }
+            self.poll_listener()?;
         }
         Ok(())
     }
@@ -260,6 +272,47 @@ impl NodePipes {
         self.line.extend_from_slice(&available[..length]);
         self.output.consume(length);
         length
+    }
+}
+
+/// Programs that listen on a socket instead of answering `init`.
+impl NodePipes {
+    /// Notes that the node is given `init`.
+    pub fn begin_init(&mut self, timekeeping: Timekeeping) {
+        self.listener = (!self.process.is_ours()).then(|| ListenerMonitor::new(timekeeping));
+    }
+
+    /// Notes that the node has answered `init`. Its sockets are no error then.
+    pub fn end_init(&mut self) {
+        self.listener = None;
+    }
+
+    /// See [`WallClockProgram::poll_listener`](super::WallClockProgram::poll_listener).
+    pub fn poll_listener(&mut self) -> Result<(), ProtocolError> {
+        let is_init_unread = self.may_ignore_init();
+        let (Some(monitor), NodeProcess::Guard(guard)) = (&mut self.listener, self.process) else { return Ok(()) };
+        monitor.poll(guard, is_init_unread).map_or(Ok(()), |_| Err(ProtocolError::InitUnanswered))
+    }
+
+    /// Looks for the listener of a program that has printed an invalid line. Servers print a banner before they listen.
+    pub fn await_listener(&mut self) {
+        for _ in 0..BANNER_POLLS {
+            let may_follow = self.has_unread_input() && matches!(self.child.try_wait(), Ok(None));
+            let (Some(monitor), NodeProcess::Guard(guard)) = (&mut self.listener, self.process) else { return };
+            monitor.seen = monitor.seen.or_else(|| listener_below(guard));
+            if monitor.seen.is_some() || !may_follow {
+                return;
+            }
+            std::thread::sleep(BANNER_POLL);
+        }
+    }
+
+    fn may_ignore_init(&self) -> bool {
+        self.listener.as_ref().is_some_and(|monitor| monitor.has_shim || self.has_unread_input())
+    }
+
+    fn has_unread_input(&self) -> bool {
+        self.input.as_ref().is_some_and(|input| rustix::io::ioctl_fionread(input).is_ok_and(|bytes| bytes > 0))
     }
 }
 
@@ -501,14 +554,17 @@ impl HostedProcess for NodePipes {
         self.last_stderr_lines(0)
     }
 
-    /// This writes a file, because quotas and reserved blocks count as well.
     fn full_disk(&self) -> Option<SystemError> {
         let folder = self.stderr.parent()?;
-        let written = tempfile::tempfile_in(folder).and_then(|mut file| file.write_all(&[0; PROBE_BYTES]));
-        let is_full =
-            |error: &io::Error| matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
         let attempt = || format!("write the files of a node in {}", folder.display());
-        written.err().filter(is_full).map(SystemError::while_trying(attempt))
+        container::full_file_system(folder).map(SystemError::while_trying(attempt))
+    }
+
+    fn listener(&self) -> Option<Transport> {
+        // A server also dies because another node has taken its port, and that node may not have got `init` yet.
+        let (Some(monitor), NodeProcess::Guard(guard)) = (&self.listener, self.process) else { return None };
+        let has_ended = threads_below(guard).is_empty();
+        monitor.seen.or_else(|| listener_below(if has_ended { Pid::this() } else { guard }))
     }
 
     fn pause(&self) {

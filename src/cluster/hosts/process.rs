@@ -19,6 +19,7 @@ use crate::cluster::disk::NodeFiles;
 use crate::cluster::hosts::idle::IdleNodes;
 use crate::cluster::hosts::interruption::Interruption;
 use crate::cluster::hosts::launcher::{Confinement, Launcher, PrivateFolders, fix_environment};
+use crate::cluster::hosts::moved_files::PrivateDirectories;
 use crate::cluster::hosts::networked::{
     HostsFile, NetworkedHost, NetworkedProgram, Ports, ReadinessProbe, ReadinessSigns, StartedNode, SteppedHost,
 };
@@ -53,8 +54,8 @@ pub struct Processes {
     prepared: BTreeMap<NodeName, (Timekeeping, NodePipes)>,
     /// The nodes with a network of their own that [`Spawner::prepare`] has started, until they are spawned.
     prepared_with_network: BTreeMap<NodeName, StartedNode>,
-    /// The private `/tmp` of each node with a network. A restarted node gets it again.
-    private_tmps: BTreeMap<NodeName, OwnedFd>,
+    /// The private directories of each node with a network.
+    private_directories: BTreeMap<NodeName, PrivateDirectories>,
     /// Whether nodes find the folder of all nodes as [`FOLDER_OF_NODES`].
     renames_nodes: bool,
     /// Whether the kernel has refused to give a node in virtual time private folders.
@@ -99,7 +100,7 @@ impl Processes {
             timekeeping: ProgramTimekeeping::default(),
             prepared: BTreeMap::new(),
             prepared_with_network: BTreeMap::new(),
-            private_tmps: BTreeMap::new(),
+            private_directories: BTreeMap::new(),
             renames_nodes: false,
             refuses_folders: false,
             hosts: HostsFile::new(absolute.join("hosts")),
@@ -341,8 +342,8 @@ impl Processes {
             }
         };
         let log_start = started.log_start;
-        let (child, network, private_tmp) = started.await_network(name)?;
-        self.private_tmps.insert(name, private_tmp);
+        let (child, network, directories) = started.await_network(name)?;
+        self.keep_directories(name, directories);
         let log = self.folder_of(name).join("log");
         let (watchdog, interruption) = (self.watchdog()?, self.interruption.clone());
         let pipes = NodePipes::new(child, (name, NodeProcess::Guard), log, watchdog, interruption)?;
@@ -436,16 +437,24 @@ impl Processes {
         }
         let log_start = fs::metadata(&launcher.log).map_or(0, |log| log.len());
         let folder = program.folder.as_ref().filter(|_| name.is_server()).map(fill_in);
-        let (shared, kept_tmp) = (self.shared_folders(folder.as_deref()), self.private_tmps.get(&name));
+        let (shared, kept_tmp) =
+            (self.shared_folders(folder.as_deref()), self.private_directories.get(&name).map(PrivateDirectories::tmp));
         let folders =
             (!self.refuses_folders).then(|| PrivateFolders { shared, nodes: self.absolute_nodes(), kept_tmp });
-        let (pipes, private_tmp) = launcher.start_with_network(&place, &variables, &words, folders)?;
-        self.refuses_folders = private_tmp.is_none();
-        self.renames_nodes |= private_tmp.is_some();
-        self.private_tmps.extend(private_tmp.map(|folder| (name, folder)));
+        let (pipes, directories) = launcher.start_with_network(&place, &variables, &words, folders)?;
+        self.refuses_folders = directories.is_none();
+        self.renames_nodes |= directories.is_some();
+        directories.into_iter().for_each(|directories| self.keep_directories(name, directories));
         let readiness = ReadinessProbe::new(signs, Ports::In(commands.join("ports")), &launcher.log, log_start);
         let host = ProcessHost::new(name, pipes, Timekeeping::Lockstep, lines, None);
         Ok(Box::new(SteppedHost::new(host, readiness, commands)))
+    }
+
+    fn keep_directories(&mut self, name: NodeName, directories: [OwnedFd; 3]) {
+        match self.private_directories.get_mut(&name) {
+            Some(earlier) => earlier.replace(directories),
+            None => drop(self.private_directories.insert(name, PrivateDirectories::new(name, directories))),
+        }
     }
 
     fn absolute_nodes(&self) -> PathBuf {
@@ -499,7 +508,7 @@ impl Processes {
             command.args(program.words.iter().map(fill_in));
             command.envs(program.environment.iter().map(|(variable, value)| (variable, fill_in(value))));
         }
-        StartedNode::start(name, &mut command, log, self.private_tmps.get(&name))
+        StartedNode::start(name, &mut command, log, self.private_directories.get(&name).map(PrivateDirectories::tmp))
     }
 }
 

@@ -211,6 +211,9 @@ impl Host for ProcessHost {
     fn step(&mut self, header: StepHeader, input: StepInput<'_>, output: &mut StepOutput) -> Result<(), ProtocolError> {
         output.clear();
         input.write(&mut output.line, self.name, header);
+        if let StepInput::Init(_) = input {
+            self.pipes.begin_init(self.timekeeping);
+        }
         match input {
             _ if !self.ahead.are_over() => {
                 let rest = self.ahead.begin(&output.line);
@@ -234,6 +237,11 @@ impl Host for ProcessHost {
             }
             StepInput::Input(_) | StepInput::DiskSpace(_) => self.read_step(header.step, output),
         };
+        match &result {
+            Ok(()) if self.is_ready() => self.pipes.end_init(),
+            Err(ProtocolError::Line { problem: LineProblem::Malformed(_), .. }) => self.pipes.await_listener(),
+            Ok(()) | Err(_) => {}
+        }
         if self.wants_log {
             self.pipes.read_log(&mut output.log);
         }

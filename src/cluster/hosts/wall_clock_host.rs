@@ -10,6 +10,7 @@ use crate::base::NodeName;
 use crate::cluster::hosts::node_line::{NodeLine, Speaker, parse};
 use crate::cluster::hosts::pipes::NodePipes;
 use crate::cluster::hosts::process_host::init_of_maelstrom;
+use crate::cluster::hosts::timekeeping::Timekeeping;
 use crate::cluster::hosts::{Host, HostedProcess, ProgramOutput, WallClockProgram};
 use crate::cluster::protocol_error::{LineProblem, ProtocolError, Quoted};
 use crate::machine::AnyInput;
@@ -65,12 +66,20 @@ impl WallClockProgram for WallClockHost {
     fn read_output(&mut self) -> Result<Option<ProgramOutput>, ProtocolError> {
         self.send_unsent()?;
         let Some(line) = self.pipes.try_receive()? else { return Ok(None) };
-        match parse(&self.text, line, Speaker::Anybody)? {
+        let parsed = match parse(&self.text, line, Speaker::Anybody) {
+            Ok(parsed) => parsed,
+            Err(error) => {
+                self.pipes.await_listener();
+                return Err(error);
+            }
+        };
+        match parsed {
             NodeLine::Effect(effect @ (NodeOutput::Send { .. } | NodeOutput::SendEarly { .. })) => {
                 Ok(Some(ProgramOutput::Message(effect)))
             }
             NodeLine::InitOk(answer) if self.unanswered_init == Some(answer.in_reply_to) => {
                 self.unanswered_init = None;
+                self.pipes.end_init();
                 self.agreement = answer.agreement;
                 let early = std::mem::take(&mut self.early);
                 self.give(&early)?;
@@ -83,6 +92,10 @@ impl WallClockProgram for WallClockHost {
             | NodeLine::Escape
             | NodeLine::GiveUp(_) => Err(LineProblem::NoLockstep.of(Quoted::new(line))),
         }
+    }
+
+    fn poll_listener(&mut self) -> Result<(), ProtocolError> {
+        self.pipes.poll_listener()
     }
 
     fn poll_fds(&self) -> Vec<PollFd<'_>> {
@@ -98,6 +111,7 @@ impl Host for WallClockHost {
         match input {
             StepInput::Init(init) => {
                 self.unanswered_init = Some(init.msg_id);
+                self.pipes.begin_init(Timekeeping::WallClock);
                 let body = init_of_maelstrom(init);
                 write_line(&mut line, FIRST_CLIENT, self.name, |out| out.extend_from_slice(body.as_bytes()));
                 self.give(&line)

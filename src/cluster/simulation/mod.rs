@@ -36,6 +36,7 @@ mod inspection;
 mod leadership;
 mod lifecycle;
 mod links;
+mod listeners;
 mod messages;
 mod node;
 mod node_state;

@@ -335,6 +335,7 @@ impl SimulatedCluster {
         if let Some(full) = host.and_then(|host| host.process()?.full_disk()) {
             return full.into();
         }
+        let error = self.with_listener(name, error);
         NodeFailure { node: name, error, stderr: host.map(|host| host.last_stderr_lines()).unwrap_or_default() }.into()
     }
 }

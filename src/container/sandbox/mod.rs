@@ -26,20 +26,21 @@ use std::process::{Command, ExitCode, ExitStatus, exit};
 use fork::Fork;
 use nix::libc;
 use nix::sched::{CloneFlags, unshare};
-use nix::sys::prctl::{set_dumpable, set_no_new_privs, set_pdeathsig};
+use nix::sys::prctl::{set_dumpable, set_pdeathsig};
 use nix::sys::signal::{SigSet, Signal};
 use nix::unistd::{Pid, dup2_stdin, dup2_stdout};
 use rustix::mount::{MountFlags, mount};
 use rustix::process::{Gid, Resource, Rlimit, Uid, WaitOptions, geteuid, setrlimit};
-use rustix::thread::{
-    CapabilitySet, CapabilitySets, set_capabilities, set_thread_gid, set_thread_groups, set_thread_uid,
-};
+use rustix::thread::{CapabilitySet, set_thread_gid, set_thread_groups, set_thread_uid};
 use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
 use serde::{Deserialize, Serialize};
 
+use crate::container::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
 use crate::container::guard::{end_like, not_started};
-use crate::container::namespaces::{enter_new_namespaces, keep_ids, start_loopback, while_trying};
+use crate::container::host_errors::{is_refusal, while_trying};
+use crate::container::namespaces::{enter_new_namespaces, keep_ids, start_loopback};
 use crate::container::process_tree::{adopt_orphans, end_children, exit_status, fork_single_thread};
+use crate::container::socket_filter::restrict_socket_families;
 
 pub use root::{SYSTEM_FOLDERS, SandboxFolders};
 pub use watch::{ExceededLimit, ResourceLimits, is_disk_full};
@@ -70,6 +71,8 @@ pub struct Sandbox {
 pub enum SandboxReport {
     /// The machine has refused the box, for this reason.
     Refused(String),
+    /// The sandbox could not be set up for another reason, such as a full disk.
+    Failed(String),
     /// The program has gone over a limit.
     Exceeded(ExceededLimit),
 }
@@ -80,6 +83,10 @@ impl SandboxReport {
     pub fn read(file: &Path) -> Vec<Self> {
         let text = fs::read_to_string(file).unwrap_or_default();
         text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
+    }
+
+    fn of_error(error: &io::Error) -> Self {
+        if is_refusal(error) { Self::Refused(error.to_string()) } else { Self::Failed(error.to_string()) }
     }
 
     fn write(&self, mut file: &File) {
@@ -95,7 +102,7 @@ impl SandboxReport {
 /// The kernel refuses something. The report has the reason too.
 pub fn run_in_sandbox(sandbox: &Sandbox, words: &[String]) -> io::Result<ExitCode> {
     let report = File::options().create(true).append(true).open(&sandbox.report)?;
-    let refuse = |error: &io::Error| SandboxReport::Refused(error.to_string()).write(&report);
+    let refuse = |error: &io::Error| SandboxReport::of_error(error).write(&report);
     start_first_process(sandbox, words, &report).inspect_err(refuse).map(end_like)
 }
 
@@ -114,7 +121,7 @@ fn start_first_process(sandbox: &Sandbox, words: &[String], report: &File) -> io
         Fork::Child => {
             match be_first_process(sandbox, words, (report, &null)) {
                 Ok(status) => _ = (&sender).write_all(&status.into_raw().to_ne_bytes()),
-                Err(error) => SandboxReport::Refused(error.to_string()).write(report),
+                Err(error) => SandboxReport::of_error(&error).write(report),
             }
             exit(0)
         }
@@ -148,7 +155,9 @@ fn be_first_process(sandbox: &Sandbox, words: &[String], (report, null): (&File,
     };
     set_dumpable(false)?;
     close_stdin_and_stdout(null)?;
-    let status = sandbox.limits.watch(program, &sandbox.working_folder)?.unwrap_or_else(|limit| {
+    // Without a sandbox the directory is on a file system of the host, which others may have filled.
+    let own_disk = sandbox.folders.as_ref().map(|_| sandbox.working_folder.as_path());
+    let status = sandbox.limits.watch(program, own_disk)?.unwrap_or_else(|limit| {
         SandboxReport::Exceeded(limit).write(report);
         ExitStatus::from_raw(libc::SIGKILL)
     });
@@ -159,7 +168,7 @@ fn be_first_process(sandbox: &Sandbox, words: &[String], (report, null): (&File,
 }
 
 fn become_program(sandbox: &Sandbox, words: &[String], report: &File) -> io::Result<Infallible> {
-    confine(sandbox).inspect_err(|error| SandboxReport::Refused(error.to_string()).write(report))?;
+    confine(sandbox).inspect_err(|error| SandboxReport::of_error(error).write(report))?;
     let (name, arguments) = words.split_first().ok_or_else(|| io::Error::other("no program to run"))?;
     let variables = sandbox.variables.iter().map(|(variable, value)| (variable, value));
     Err(not_started(name, &Command::new(name).args(arguments).envs(variables).exec()))
@@ -175,8 +184,11 @@ fn confine(sandbox: &Sandbox) -> io::Result<()> {
     set(Resource::Core, 0)?;
     if sandbox.folders.is_none() {
         // Without a box the folder is on a disk of the machine.
-        return Ok(set(Resource::Fsize, sandbox.limits.disk_bytes)?);
+        set(Resource::Fsize, sandbox.limits.disk_bytes)?;
+        return keep_capabilities(SERVER_CAPABILITIES);
     }
+    // The user nobody cannot do this any more if the kernel refuses it a user namespace.
+    limit_bounding_set(CapabilitySet::empty())?;
     // The kernel counts processes for each user namespace. Without one, all boxes of root would share their count.
     let is_counted_alone = !geteuid().is_root() || {
         become_nobody().map_err(while_trying("run a program as the user nobody"))?;
@@ -192,9 +204,8 @@ fn confine(sandbox: &Sandbox) -> io::Result<()> {
         let most = rustix::process::getrlimit(Resource::Nproc).maximum.unwrap_or(u64::MAX);
         set(Resource::Nproc, most.min(2 * sandbox.limits.processes))?;
     }
-    let none = CapabilitySet::empty();
-    set_capabilities(None, CapabilitySets { effective: none, permitted: none, inheritable: none })?;
-    set_no_new_privs()?;
+    keep_capabilities(CapabilitySet::empty())?;
+    restrict_socket_families().map_err(while_trying("filter system calls"))?;
     let filter = filter(sandbox).map_err(io::Error::other)?;
     seccompiler::apply_filter(&filter).map_err(io::Error::other).map_err(while_trying("filter system calls"))
 }
@@ -210,7 +221,7 @@ fn become_nobody() -> io::Result<()> {
 /// Returns the filter that refuses calls as an older kernel would: those by which a program could keep memory that no
 /// process of it has mapped, or reach the keys of the teacher's session.
 fn filter(sandbox: &Sandbox) -> Result<BpfProgram, seccompiler::BackendError> {
-    let mut refused = vec![libc::SYS_memfd_create, libc::SYS_shmget, libc::SYS_msgget, libc::SYS_io_uring_setup];
+    let mut refused = vec![libc::SYS_memfd_create, libc::SYS_shmget, libc::SYS_msgget];
     refused.extend([libc::SYS_keyctl, libc::SYS_add_key, libc::SYS_request_key]);
     // In a user namespace of its own a program could mount a file system in memory without a limit.
     refused.extend([libc::SYS_mount, libc::SYS_fsopen]);
@@ -219,10 +230,8 @@ fn filter(sandbox: &Sandbox) -> Result<BpfProgram, seccompiler::BackendError> {
         #[cfg(target_arch = "x86_64")]
         refused.extend([libc::SYS_symlink, libc::SYS_mknod]);
     }
-    // Kernels for x86-64 may take each call under a second number, for the ABI x32.
-    const X32: i64 = 0x4000_0000;
-    let rules: BTreeMap<_, _> =
-        refused.into_iter().flat_map(|call| [call, call | X32]).map(|call| (call, Vec::new())).collect();
+    // The filter of socket families refuses `io_uring` and the x32 numbers of all syscalls.
+    let rules: BTreeMap<_, _> = refused.into_iter().map(|call| (call, Vec::new())).collect();
     let (refusal, architecture) = (SeccompAction::Errno(libc::ENOSYS as u32), std::env::consts::ARCH.try_into()?);
     SeccompFilter::new(rules, SeccompAction::Allow, refusal, architecture)?.try_into()
 }

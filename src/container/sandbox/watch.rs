@@ -70,14 +70,15 @@ impl ResourceLimits {
         }
     }
 
-    /// Waits until the child `program` ends or goes over a limit. Reaps all other children meanwhile.
-    pub(super) fn watch(&self, program: Pid, folder: &Path) -> io::Result<Result<ExitStatus, ExceededLimit>> {
+    /// Waits until the child `program` ends or goes over a limit. Reaps all other children meanwhile. `disk` is a
+    /// directory on the file system that only the program fills.
+    pub(super) fn watch(&self, program: Pid, disk: Option<&Path>) -> io::Result<Result<ExitStatus, ExceededLimit>> {
         let id = rustix::process::Pid::from_raw(program.as_raw()).expect("a child has an id");
         let end = pidfd_open(id, PidfdFlags::empty())?;
         for looks in 1.. {
             // An error is ignored: a signal only makes this look early.
             let _ = poll(&mut [PollFd::new(end.as_fd(), PollFlags::POLLIN)], LOOK_MS);
-            if let Some(limit) = self.exceeded(folder, looks * u64::from(LOOK_MS) / 1_000) {
+            if let Some(limit) = self.exceeded(disk, looks * u64::from(LOOK_MS) / 1_000) {
                 return Ok(Err(limit));
             }
             while let Some((child, status)) = wait(WaitOptions::NOHANG)? {
@@ -89,7 +90,7 @@ impl ResourceLimits {
         unreachable!("the looks have no end")
     }
 
-    fn exceeded(&self, folder: &Path, seconds: u64) -> Option<ExceededLimit> {
+    fn exceeded(&self, disk: Option<&Path>, seconds: u64) -> Option<ExceededLimit> {
         let (own, processes) = own_and_descendants();
         let sum = |part: fn(&Usage) -> u64| processes.iter().map(part).sum::<u64>();
         let log = fstat(io::stderr()).map_or(0, |log| u64::try_from(log.st_size).unwrap_or(0));
@@ -101,7 +102,7 @@ impl ResourceLimits {
         let limits = [
             (ExceededLimit::Processes, sum(|process| process.threads) > self.processes),
             (ExceededLimit::Output, log > self.output_bytes),
-            (ExceededLimit::Disk, is_disk_full(folder)),
+            (ExceededLimit::Disk, disk.is_some_and(is_disk_full)),
             (ExceededLimit::Memory, has_much_memory),
             (ExceededLimit::ProcessorTime, ticks > self.processor_seconds * TICKS_IN_A_SECOND),
             (ExceededLimit::WallTime, self.wall_seconds.is_some_and(|most| seconds > most)),

@@ -192,7 +192,8 @@ impl super::Network {
 }
 
 pub(in crate::supervisor) fn socket(_: &mut Supervisor, _: i32, call: &Registers) -> Decision {
-    let [family, kind, ..] = call.arguments();
+    // The kernel ignores the upper half of these arguments.
+    let [family, kind, ..] = call.arguments().map(|argument| argument & 0xffff_ffff);
     let is_stream = kind & KIND == libc::SOCK_STREAM as u64;
     match family {
         IPV4 | IPV6 if is_stream || kind & KIND == libc::SOCK_DGRAM as u64 => {

@@ -14,7 +14,7 @@ use rustix::thread::{CapabilitySet, capabilities};
 use tun_rs::{VIRTIO_NET_HDR_LEN, VirtioNetHdr, gso_split};
 
 use crate::base::{NodeName, SystemError};
-use crate::container::{receive_descriptors, send_descriptors};
+use crate::container::{REFUSED, receive_descriptors, send_descriptors};
 use crate::machine::Packet;
 
 /// A node that was started, and whose guard may still be making the network.
@@ -50,29 +50,34 @@ impl StartedNode {
         Ok(Self { child, log_start, socket })
     }
 
-    /// Waits until the guard has sent the network device, and the node's private `/tmp` for its
-    /// next start. From then on the socket serves as the child's output, because it ends with the node.
-    pub fn await_network(self, name: NodeName) -> Result<(Child, NodeNetwork, OwnedFd), SystemError> {
+    /// Waits until the guard has sent the network device, and the node's private directories.
+    /// From then on the socket serves as the child's output, because it ends with the node.
+    pub fn await_network(self, name: NodeName) -> Result<(Child, NodeNetwork, [OwnedFd; 3]), SystemError> {
         let Self { mut child, socket, .. } = self;
-        let received = receive_device(&socket).and_then(|(network, private_tmp)| {
+        let received = receive_device(&socket).and_then(|(network, directories)| {
             fcntl(&network.device, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
-            Ok((network, private_tmp))
+            Ok((network, directories))
         });
-        let (network, private_tmp) =
+        let (network, directories) =
             received.map_err(SystemError::while_trying(|| format!("give {name} a network of its own")))?;
         child.stdout = Some(ChildStdout::from(OwnedFd::from(socket)));
-        Ok((child, network, private_tmp))
+        Ok((child, network, directories))
     }
 }
 
-fn receive_device(socket: &UnixStream) -> io::Result<(NodeNetwork, OwnedFd)> {
+fn receive_device(socket: &UnixStream) -> io::Result<(NodeNetwork, [OwnedFd; 3])> {
     let mut text = [0; 1024];
     let (length, files) = receive_descriptors(socket, &mut text)?;
     let text = String::from_utf8_lossy(&text[..length]).into_owned();
-    match (<[OwnedFd; 2]>::try_from(files), text.parse()) {
-        (Ok([device, private_tmp]), Ok(first)) => Ok((NodeNetwork { device: File::from(device), first }, private_tmp)),
+    match (<[OwnedFd; 4]>::try_from(files), text.parse()) {
+        (Ok([device, directories @ ..]), Ok(first)) => {
+            Ok((NodeNetwork { device: File::from(device), first }, directories))
+        }
         _ if text.is_empty() => Err(io::Error::other("its guard has ended")),
-        _ => Err(io::Error::other(format!("{text}; {}", advice(&Rights::of_this_process())))),
+        _ => Err(io::Error::other(match text.strip_prefix(char::from(REFUSED)) {
+            Some(refusal) => format!("{refusal}; {}", advice(&Rights::of_this_process())),
+            None => text,
+        })),
     }
 }
 

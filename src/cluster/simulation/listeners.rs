@@ -1,0 +1,44 @@
+//! Finds servers that listen on a socket instead of answering `init`.
+
+use crate::base::NodeName;
+use crate::cluster::protocol_error::{ProtocolError, Transport};
+use crate::cluster::run_error::RunError;
+use crate::cluster::simulation::node::SimulatedNode;
+use crate::cluster::simulation::state::SimulatedCluster;
+
+impl SimulatedCluster {
+    /// Returns the socket on which a node listens that has not answered `init`.
+    fn listener(&self, name: NodeName) -> Option<Transport> {
+        self.host(name)?.process()?.listener()
+    }
+
+    /// Adds to the error of a node that it listens on a socket, if it does and has not answered `init`.
+    pub(super) fn with_listener(&self, name: NodeName, error: ProtocolError) -> ProtocolError {
+        match self.listener(name) {
+            Some(transport) => ProtocolError::WithListener { error: Box::new(error), transport },
+            None => error,
+        }
+    }
+
+    /// Checks that no node listens on a socket, when the time to answer `init` is over.
+    ///
+    /// # Errors
+    /// A node that has not answered does.
+    pub fn refuse_listeners(&self) -> Result<(), RunError> {
+        let listening = self.unready_nodes().into_iter().find(|name| self.listener(*name).is_some());
+        listening.map_or(Ok(()), |name| Err(self.node_failure(name, ProtocolError::InitUnanswered)))
+    }
+
+    /// Polls the programs in real time that have not answered `init` for listening sockets.
+    ///
+    /// # Errors
+    /// A program listens instead of reading `init`.
+    pub fn poll_listeners(&mut self) -> Result<(), RunError> {
+        for name in self.unready_nodes() {
+            let program = self.nodes.get_mut(name).and_then(SimulatedNode::as_wall_clock_program);
+            let polled = program.map_or(Ok(()), |program| program.poll_listener());
+            polled.map_err(|error| self.node_failure(name, error))?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,57 @@
+//! Tells two failures of the host apart: a kernel that refuses isolation, and a resource that is used up. Only the first
+//! can be fixed by more privileges.
+
+use std::io::{self, ErrorKind, Write as _};
+use std::path::Path;
+
+use nix::libc;
+
+/// The number of bytes that are written to find out whether a file system is full.
+const PROBE_BYTES: usize = 4096;
+
+/// The message of an error that more privileges or another kernel would fix.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct Refusal(String);
+
+/// Returns an error for which [`is_refusal`] holds.
+#[must_use]
+pub fn refusal(message: String) -> io::Error {
+    io::Error::other(Refusal(message))
+}
+
+/// Returns whether the kernel has refused a namespace, mount, device or filter, and has not merely run out of resources.
+#[must_use]
+pub fn is_refusal(error: &io::Error) -> bool {
+    error.get_ref().is_some_and(|inner| inner.is::<Refusal>())
+}
+
+/// Returns a function that adds to an error which step of isolation has failed.
+pub(super) fn while_trying(what: &'static str) -> impl Fn(io::Error) -> io::Error {
+    const EXHAUSTED: [i32; 6] = [libc::ENOSPC, libc::EDQUOT, libc::ENOMEM, libc::EMFILE, libc::ENFILE, libc::EAGAIN];
+    move |error| match error.raw_os_error() {
+        Some(errno) if EXHAUSTED.contains(&errno) => io::Error::new(error.kind(), format!("could not {what}: {error}")),
+        _ => refusal(format!("the kernel refused to {what}: {error}")),
+    }
+}
+
+/// Returns the error of a write into `directory` if its file system is full. This writes a file, because quotas and
+/// reserved blocks count as well.
+#[must_use]
+pub fn full_file_system(directory: &Path) -> Option<io::Error> {
+    let written = tempfile::tempfile_in(directory).and_then(|mut file| file.write_all(&[0; PROBE_BYTES]));
+    written.err().filter(|error| matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_exhausted_resource_is_no_refusal() {
+        let is_refused = |errno| is_refusal(&while_trying("mount")(io::Error::from_raw_os_error(errno)));
+        assert_eq!([libc::EPERM, libc::EACCES, libc::ENOSYS, libc::ENOENT].map(is_refused), [true; 4]);
+        assert_eq!([libc::ENOSPC, libc::EDQUOT, libc::ENOMEM, libc::EMFILE].map(is_refused), [false; 4]);
+        assert!(!is_refusal(&io::Error::from_raw_os_error(libc::EACCES)), "not a step of isolation");
+    }
+}

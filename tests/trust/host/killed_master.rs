@@ -1,0 +1,52 @@
+//! `kill -9` of a command leaves no process of a build or a run.
+
+use std::process::Stdio;
+use std::time::Duration;
+use std::{fs, thread};
+
+use test_needs::needs;
+
+use super::{GRADE, MASTER, Workspace};
+
+/// Returns the processes whose command line is `sleep SECONDS`.
+fn sleepers(seconds: &str) -> usize {
+    let processes = fs::read_dir("/proc").unwrap().flatten();
+    let lines = processes.filter_map(|process| fs::read(process.path().join("cmdline")).ok());
+    lines.filter(|line| *line == format!("sleep\0{seconds}\0").as_bytes()).count()
+}
+
+fn eventually(holds: impl Fn() -> bool) -> bool {
+    (0..2_000).any(|_| {
+        thread::sleep(Duration::from_millis(20));
+        holds()
+    })
+}
+
+#[needs(namespaces, setsid)]
+#[test]
+fn no_process_outlives_a_killed_command() {
+    let build = ["--build", "sh stall.sh"];
+    let commands = [
+        [&GRADE[..], &build].concat(),
+        [&GRADE[..], &build, &["--box", "off"]].concat(),
+        GRADE.to_vec(),
+        [&GRADE[..], &["--box", "off"]].concat(),
+        vec!["test", "--accept", "--scripts", "hw", "--snapshots", "out"],
+        vec!["explore", "--jobs", "1", "--time", "wall", "--servers", "1", "--run", "sh stall.sh"],
+    ];
+    for (index, arguments) in commands.iter().enumerate() {
+        // The duration marks the processes of this case, and ends them if the test fails.
+        let seconds = format!("100.{}{index}", std::process::id());
+        let stall = format!("(setsid sleep {seconds} &); sleep {seconds}");
+        let script = "run \"sh stall.sh\"\ncluster servers=1\nworkload echo rate=5 time=1s";
+        let workspace = Workspace::with(&[("stall.sh", &stall), ("ada/stall.sh", &stall), ("hw/a.txt", script)]);
+        let mut command = workspace.command(MASTER);
+        let mut master =
+            command.args(arguments).env_remove("CI").stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+        let has_started = eventually(|| sleepers(&seconds) >= 2);
+        master.kill().unwrap();
+        master.wait().unwrap();
+        assert!(has_started, "{arguments:?} has not started the program");
+        assert!(eventually(|| sleepers(&seconds) == 0), "{arguments:?} has left processes");
+    }
+}
