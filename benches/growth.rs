@@ -43,6 +43,11 @@ const SCRIPTS: &[Script] = &[
     ("puts, with as many `drop next` that wait", |count| {
         started("gossip") + &"drop next stabilize s1 -> s2\n".repeat(count) + &put_lines(count, "")
     }),
+    ("puts, with as many `duplicate next` and `delay next` that wait", |count| {
+        started("gossip")
+            + &"duplicate next s1 -> s2 50%\ndelay next s1 -> s2 5ms\n".repeat(count)
+            + &put_lines(count, "")
+    }),
     ("puts, and ten restarts", |count| {
         puts("raft", count, "") + &"kill s2\nrestart s2\nexpect chains equal within 9s\n".repeat(10)
     }),

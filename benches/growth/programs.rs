@@ -14,6 +14,11 @@ const LONG_RUN: &str = "cluster servers=5 clients=1 protocol=raft\nput c1 x 1\nw
 /// The limit on the records of all failed runs together: room for two of them.
 const KEPT_MEGABYTES: u64 = 5;
 
+/// The bound for checking a million single operations.
+const OPERATIONS_SECONDS: u64 = 10;
+/// The bound for checking a million transactions.
+const TRANSACTIONS_SECONDS: u64 = 20;
+
 /// The end of a program.
 struct Ended {
     code: Option<i32>,
@@ -73,7 +78,9 @@ impl Rows<'_> {
                 let ended = self.master(4_000, &format!("check history --model {} --wall-limit 60", shape.model));
                 // An explanation names what is wrong, and not all that is right.
                 let is_right = ended.code == Some(code) && ended.said.len() < 20_000;
-                self.row(&format!("check a million in 4 GB, {}, {store:?}", shape.name), &ended, 10, is_right);
+                let has_transactions = ["list-append", "rw-register"].contains(&shape.model);
+                let seconds = if has_transactions { TRANSACTIONS_SECONDS } else { OPERATIONS_SECONDS };
+                self.row(&format!("check a million in 4 GB, {}, {store:?}", shape.name), &ended, seconds, is_right);
             }
         }
         let ended = self.master(4_000, "check history --wall-limit 1");

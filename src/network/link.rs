@@ -2,10 +2,12 @@
 //!
 //! `message.rs` applies the faults to messages.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use crate::base::{Draw, NodeName, Time};
 use crate::fault::{CutLayer, FaultRule, LinkFault};
+use crate::network::faults::{ActiveFault, FaultSet};
 use crate::network::registry::{FaultId, FaultRegistry};
 
 /// The two ends of one direction of a link: sender and recipient.
@@ -33,9 +35,8 @@ pub fn have_link(one: NodeName, other: NodeName) -> bool {
 /// 3. The registry counts each fault that is in force here.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Link {
-    /// The faults in force. Within a kind, the fault of the whole link comes first, then the others from the oldest to
-    /// the newest. Kinds without faults are absent.
-    faults: BTreeMap<FaultKind, Vec<ActiveFault>>,
+    /// The faults in force. Kinds without faults are absent.
+    faults: BTreeMap<FaultKind, FaultSet>,
     /// Whether a fault for a limited number of messages has applied to the last of them, and is to be lifted.
     pub has_used_up: bool,
     /// The number of cuts so far; see [`Link::epoch`].
@@ -44,29 +45,6 @@ pub(super) struct Link {
     pub busy_until: Time,
     /// The latest arrival of a message, before which later ones do not arrive.
     pub last_arrival: Time,
-}
-
-/// A fault in force on a link.
-#[derive(Clone, Debug)]
-pub(super) struct ActiveFault {
-    pub id: FaultId,
-    pub rule: FaultRule,
-    /// The link, for the registry.
-    ends: LinkEnds,
-    /// The part of the key that all draws of this fault on this link share.
-    draw_key: Draw,
-    /// The number of draws so far, for each message type.
-    drawn: BTreeMap<String, u64>,
-}
-
-impl ActiveFault {
-    /// Returns the draw for the next message of this type. Types are counted apart, so that a message of one type
-    /// changes no draw of another.
-    pub fn next_draw(&mut self, message_type: &str) -> Draw {
-        let drawn = self.drawn.entry(message_type.to_owned()).or_default();
-        *drawn += 1;
-        self.draw_key.named(message_type).numbered(*drawn)
-    }
 }
 
 /// The kinds of faults, in their order of precedence. If several faults of one kind apply to a message, the newest
@@ -112,8 +90,10 @@ impl Link {
         let (kind, filter) = (FaultKind::of(rule.fault), &rule.filter);
         // A chance of 0 for the next few messages is a fault of its own instead, which exempts them.
         if rule.fault.is_nothing() && filter.next.is_none() {
-            let named = filter.kind.as_deref();
-            return self.lift(registry, |other| FaultKind::of(other.fault) == kind && other.filter.is_meant_by(named));
+            return self.lift_of_kind(kind, registry, |faults| match filter.kind.as_deref() {
+                None => faults.remove(|_| true),
+                named => faults.remove_of_type(named, |_| true),
+            });
         }
         let is_for_whole_link = rule.is_for_whole_link();
         if rule.is_hold() && is_for_whole_link && self.is_held() {
@@ -123,28 +103,48 @@ impl Link {
         // A fault without an end replaces an earlier one for the same messages. One for the next few messages is only
         // added, so that the earlier fault applies again after them.
         if filter.next.is_none() {
-            self.lift(registry, |other| {
-                (FaultKind::of(other.fault), other.is_for_whole_link(), &other.filter)
-                    == (kind, is_for_whole_link, filter)
-            });
+            let is_replaced =
+                |other: &FaultRule| (other.is_for_whole_link(), &other.filter) == (is_for_whole_link, filter);
+            self.lift_of_kind(kind, registry, |faults| faults.remove_of_type(filter.kind.as_deref(), is_replaced));
         }
         registry.note_change(id, (rule.fault, ends), 1);
-        let new = ActiveFault { id, rule: rule.clone(), ends, draw_key, drawn: BTreeMap::new() };
-        let faults = self.faults.entry(kind).or_default();
-        faults.insert(if is_for_whole_link { 0 } else { faults.len() }, new);
+        self.faults.entry(kind).or_default().insert((id, ends), rule.clone(), draw_key);
         true
     }
 
-    /// Lifts the faults that `which` selects. Returns whether there were any.
+    /// Lifts the faults that `which` selects by their kind, action or message type. Returns whether there were any.
     pub fn lift(&mut self, registry: &mut FaultRegistry, which: impl Fn(&FaultRule) -> bool) -> bool {
-        let mut lifted = Vec::new();
-        for faults in self.faults.values_mut() {
-            lifted.extend(faults.extract_if(.., |fault| which(&fault.rule)));
+        let lifted = self.faults.values_mut().flat_map(|faults| faults.remove(&which)).collect();
+        self.note_lifted(lifted, registry)
+    }
+
+    /// Lifts the faults that have applied to their last message, which had this type.
+    pub fn lift_used_up(&mut self, message_type: &str, registry: &mut FaultRegistry) {
+        if std::mem::take(&mut self.has_used_up) {
+            let lifted = self.faults.values_mut().flat_map(|faults| faults.remove_used_up(message_type)).collect();
+            self.note_lifted(lifted, registry);
         }
+    }
+
+    fn lift_of_kind(
+        &mut self,
+        kind: FaultKind,
+        registry: &mut FaultRegistry,
+        remove: impl FnOnce(&mut FaultSet) -> Vec<ActiveFault>,
+    ) -> bool {
+        let lifted = self.faults.get_mut(&kind).map(remove).unwrap_or_default();
+        self.note_lifted(lifted, registry)
+    }
+
+    /// Records that these faults were removed. Returns whether there are any.
+    fn note_lifted(&mut self, mut lifted: Vec<ActiveFault>, registry: &mut FaultRegistry) -> bool {
         self.faults.retain(|_, faults| !faults.is_empty());
         // If several faults of one script line had no effect, the warnings come in the order of this list: that of the
         // kinds, but the rate last.
-        lifted.sort_by_key(|fault| FaultKind::of(fault.rule.fault) == FaultKind::Rate);
+        lifted.sort_by_key(|fault| {
+            let kind = FaultKind::of(fault.rule.fault);
+            (kind == FaultKind::Rate, kind, fault.precedence)
+        });
         for fault in &lifted {
             registry.note_change(fault.id, (fault.rule.fault, fault.ends), -1);
             registry.remove_link(fault.id);
@@ -175,7 +175,7 @@ impl Link {
 
     /// Counts the messages as an effect of every cut in force, since each cut alone would have stopped them.
     pub fn count_cut_effect(&self, messages: u64, registry: &mut FaultRegistry) {
-        for fault in CUTS.iter().flat_map(|kind| self.of_kind(*kind)) {
+        for fault in CUTS.iter().filter_map(|kind| self.of_kind(*kind)).flat_map(FaultSet::iter) {
             registry.count_effect(fault.id, messages);
         }
     }
@@ -190,11 +190,11 @@ impl Link {
     }
 
     pub fn is_cut(&self) -> bool {
-        CUTS.iter().any(|kind| !self.of_kind(*kind).is_empty())
+        CUTS.iter().any(|kind| self.of_kind(*kind).is_some())
     }
 
     pub fn is_cut_by(&self, layer: CutLayer) -> bool {
-        !self.of_kind(FaultKind::Cut(layer)).is_empty()
+        self.of_kind(FaultKind::Cut(layer)).is_some()
     }
 
     /// Returns whether a hold applies to the whole link.
@@ -202,33 +202,30 @@ impl Link {
         self.whole_hold().is_some()
     }
 
-    /// Returns the faults of one kind: the fault of the whole link first, then the others from the oldest to the
-    /// newest.
-    pub fn of_kind(&self, kind: FaultKind) -> &[ActiveFault] {
-        self.faults.get(&kind).map_or(&[], Vec::as_slice)
+    /// Returns the faults of one kind, if there are any.
+    pub fn of_kind(&self, kind: FaultKind) -> Option<&FaultSet> {
+        self.faults.get(&kind)
     }
 
-    /// Returns the faults of one kind for changes, in the order of [`Link::of_kind`].
-    pub fn of_kind_mut(&mut self, kind: FaultKind) -> &mut [ActiveFault] {
-        self.faults.get_mut(&kind).map_or(&mut [], Vec::as_mut_slice)
+    pub fn of_kind_mut(&mut self, kind: FaultKind) -> Option<&mut FaultSet> {
+        self.faults.get_mut(&kind)
     }
 
-    /// Returns the hold of the whole link. Only the first filter can be that, since [`Link::set`] inserts such a fault
-    /// there.
+    /// Returns the hold of the whole link.
     fn whole_hold(&self) -> Option<&ActiveFault> {
-        self.of_kind(FaultKind::Filter).first().filter(|fault| fault.rule.is_hold() && fault.rule.is_for_whole_link())
+        self.of_kind(FaultKind::Filter)?.for_whole_link().filter(|fault| fault.rule.is_hold())
     }
 
     /// Returns the rate in force, in bits per second, and its command.
     pub fn rate(&self) -> Option<(u64, FaultId)> {
-        self.of_kind(FaultKind::Rate).iter().find_map(|fault| match fault.rule.fault {
-            LinkFault::Rate(bits_per_second) => Some((bits_per_second, fault.id)),
-            _ => None,
-        })
+        let fault = self.of_kind(FaultKind::Rate)?.iter().min_by_key(|fault| fault.precedence)?;
+        if let LinkFault::Rate(bits_per_second) = fault.rule.fault { Some((bits_per_second, fault.id)) } else { None }
     }
 
     /// Returns all faults in their order of precedence; within a kind from the newest to the oldest.
     pub fn status(&self) -> Vec<FaultRule> {
-        self.faults.values().flat_map(|faults| faults.iter().rev()).map(|fault| fault.rule.clone()).collect()
+        let mut faults: Vec<_> = self.faults.values().flat_map(FaultSet::iter).collect();
+        faults.sort_by_key(|fault| (FaultKind::of(fault.rule.fault), Reverse(fault.precedence)));
+        faults.into_iter().map(|fault| fault.rule.clone()).collect()
     }
 }

@@ -7,10 +7,11 @@
 //! meanwhile shows in the link's epoch.
 
 use crate::base::{Draw, NodeName, Span, Time, limits};
-use crate::fault::{CERTAIN, DeliveryOrder, FilterAction, LinkFault, time_to_send};
+use crate::fault::{CERTAIN, DeliveryOrder, FaultRule, FilterAction, LinkFault, time_to_send};
 use crate::machine::Payload;
-use crate::network::link::{ActiveFault, FaultKind, Link, LinkEnds};
-use crate::network::registry::FaultRegistry;
+use crate::network::faults::{ActiveFault, Precedence};
+use crate::network::link::{FaultKind, Link, LinkEnds};
+use crate::network::registry::{FaultId, FaultRegistry};
 use crate::network::switch::Switch;
 use crate::trace::{LossReason, MessageEvent};
 
@@ -139,7 +140,7 @@ impl Link {
             Ok(admission) => self.transmit(message, admission, registry),
             Err(stopped) => stopped,
         };
-        self.lift_used_up(registry);
+        self.lift_used_up(message.payload.kind(), registry);
         result
     }
 
@@ -161,12 +162,12 @@ impl Link {
             FilterAction::Deliver => false,
         };
         let decides = |action| stops(action) || action == FilterAction::Deliver;
-        let Some((index, action)) = self.filters(kind).find(|&(_, action)| decides(action)) else {
+        let Some((filter, action)) = self.newest_filter(kind, |action, _| decides(action)) else {
             return Ok(Admission { hold_bypass: HoldBypass::None, let_through: false });
         };
         // Only matters if `deliver` decides: whether an older filter would have stopped the message.
-        let let_through = self.filters(kind).any(|(_, action)| stops(action));
-        self.count_decision((FaultKind::Filter, index), true, registry);
+        let let_through = self.newest_filter(kind, |action, _| stops(action)).is_some();
+        self.count_decision(filter, true, registry);
         match action {
             FilterAction::Drop => Err(SendResult::Lost(LossReason::Drop)),
             FilterAction::Hold => Err(SendResult::Held),
@@ -194,12 +195,12 @@ impl Link {
         match loss {
             // `deliver` saves the message from being lost by chance. The trace mentions that only if the draw would
             // have lost it.
-            Some(loss) if hold_bypass != HoldBypass::None => let_through |= self.is_chosen(loss),
+            Some(loss) if hold_bypass != HoldBypass::None => let_through |= loss.is_chosen(),
             Some(loss) if self.choose(loss, registry) => return SendResult::Lost(LossReason::Loss),
             Some(_) | None => {}
         }
         let is_doubled = duplicate.is_some_and(|duplicate| self.choose(duplicate, registry));
-        let drawn = delay.map(|delay| self.delay(delay));
+        let drawn = delay.map(DrawnFault::delay);
         // If messages take no time on this link, there is none in flight to overtake.
         let takes_time =
             self.rate().is_some() || drawn.is_none_or(|(span, _)| span != Span(0)) || self.last_arrival > message.now;
@@ -210,19 +211,19 @@ impl Link {
             self.arrival(message, drawn, registry)
         };
         let copy = duplicate.filter(|_| is_doubled).map(|duplicate| {
-            if let LinkFault::Duplicate { lag: lag @ Span(1..), .. } = self.fault_of(duplicate) {
+            if let LinkFault::Duplicate { lag: lag @ Span(1..), .. } = duplicate.deciding.fault {
                 let at = arrival.at + lag;
                 return Arrival { at, event: Some(MessageEvent::Delayed { by: at - message.now }) };
             }
             // The duplicate has a draw of its own, derived from that of the message: so it changes no draw of later
             // messages.
-            let of_copy = |delay: DecidingFault| self.delay(DecidingFault { draw: delay.draw.named("copy"), ..delay });
+            let of_copy = |delay: DrawnFault<'_>| DrawnFault { draw: delay.draw.named("copy"), ..delay }.delay();
             let drawn = delay.map(of_copy);
             self.arrival(message, drawn, registry)
         });
         // The delay has no effect on a message that overtakes others, but still has one on its duplicate.
         if let Some(delay) = delay.filter(|_| !overtakes || is_doubled) {
-            self.count_decision((FaultKind::Delay, delay.index), true, registry);
+            self.count_decision(delay.deciding, true, registry);
         }
         // The trace mentions `deliver` already, so a hold at the end of the link must not add a second event.
         if let_through {
@@ -268,14 +269,15 @@ impl Link {
     /// Decides about a message that has reached the end of the link. Only filters without an end apply here, since
     /// [`MessageFilter::next`](crate::fault::MessageFilter::next) counts messages when they are sent.
     pub fn arrive(&mut self, kind: &str, hold_bypass: HoldBypass, registry: &mut FaultRegistry) -> ArrivalResult {
-        let Some((index, action)) = self.lasting_filters(kind).next() else { return ArrivalResult::Passes };
+        let Some((filter, action)) = self.newest_filter(kind, applies_at_arrival) else { return ArrivalResult::Passes };
         match hold_bypass {
             HoldBypass::Unreported if action == FilterAction::Hold => ArrivalResult::LetThrough,
             HoldBypass::Unreported | HoldBypass::Reported => ArrivalResult::Passes,
             HoldBypass::None => {
                 // A newer `deliver` may decide instead of a hold; the trace mentions it only if there is a hold.
-                let is_held = self.lasting_filters(kind).any(|(_, action)| action == FilterAction::Hold);
-                self.count_decision((FaultKind::Filter, index), true, registry);
+                let holds = |action, rule: &FaultRule| action == FilterAction::Hold && applies_at_arrival(action, rule);
+                let is_held = self.newest_filter(kind, holds).is_some();
+                self.count_decision(filter, true, registry);
                 match action {
                     FilterAction::Hold => ArrivalResult::Waits,
                     FilterAction::Drop | FilterAction::Deliver if is_held => ArrivalResult::LetThrough,
@@ -287,90 +289,86 @@ impl Link {
 
     /// Returns whether [`Link::arrive`] would hold a message if no fault changes until then.
     pub fn would_hold(&self, kind: &str, hold_bypass: HoldBypass) -> bool {
-        let action = self.lasting_filters(kind).next().map(|(_, action)| action);
+        let action = self.newest_filter(kind, applies_at_arrival).map(|(_, action)| action);
         hold_bypass == HoldBypass::None && action == Some(FilterAction::Hold)
     }
 }
 
-/// The fault that decides about a message: its kind, its index in [`Link::of_kind`], and its draw for the message.
+/// Returns whether a filter applies at the end of the link. `drop` only applies to messages when they are sent.
+fn applies_at_arrival(action: FilterAction, rule: &FaultRule) -> bool {
+    action != FilterAction::Drop && rule.filter.next.is_none()
+}
+
+/// The fault that decides about a message of this type.
 #[derive(Clone, Copy)]
-struct DecidingFault {
-    kind: FaultKind,
-    index: usize,
+struct DecidingFault<'m> {
+    id: FaultId,
+    fault: LinkFault,
+    precedence: Precedence,
+    message_type: &'m str,
+}
+
+impl<'m> DecidingFault<'m> {
+    fn of(fault: &ActiveFault, message_type: &'m str) -> Self {
+        Self { id: fault.id, fault: fault.rule.fault, precedence: fault.precedence, message_type }
+    }
+}
+
+/// The fault that decides about a message, with its draw for that message.
+#[derive(Clone, Copy)]
+struct DrawnFault<'m> {
+    deciding: DecidingFault<'m>,
     draw: Draw,
+}
+
+impl DrawnFault<'_> {
+    fn is_chosen(self) -> bool {
+        self.draw.below(CERTAIN) < self.deciding.fault.chance()
+    }
+
+    fn delay(self) -> (Span, DeliveryOrder) {
+        match self.deciding.fault {
+            LinkFault::Delay(delay) => (delay.draw(self.draw), delay.order),
+            other => unreachable!("{other:?} is no delay"),
+        }
+    }
 }
 
 /// Finding the fault that decides.
 impl Link {
-    /// Returns the action of each filter that applies to messages of this type, with its index, from the newest to the
-    /// oldest.
-    fn filters(&self, message_type: &str) -> impl Iterator<Item = (usize, FilterAction)> {
-        let rules = self.of_kind(FaultKind::Filter).iter().map(|fault| &fault.rule);
-        rules.enumerate().rev().filter_map(move |(index, rule)| match rule.fault {
-            LinkFault::Filter(action) if rule.filter.includes(message_type) => Some((index, action)),
-            _ => None,
-        })
+    /// Returns the newest filter for messages of this type among those that `which` selects, with its action.
+    fn newest_filter<'m>(
+        &self,
+        message_type: &'m str,
+        which: impl Fn(FilterAction, &FaultRule) -> bool,
+    ) -> Option<(DecidingFault<'m>, FilterAction)> {
+        let action = |rule: &FaultRule| if let LinkFault::Filter(action) = rule.fault { Some(action) } else { None };
+        let is_selected = |rule: &FaultRule| action(rule).is_some_and(|action| which(action, rule));
+        let filter = self.of_kind(FaultKind::Filter)?.deciding(message_type, is_selected)?;
+        Some((DecidingFault::of(filter, message_type), action(&filter.rule)?))
     }
 
-    /// Returns the filters without an end that hold or deliver messages of this type. `drop` only applies to messages
-    /// when they are sent.
-    fn lasting_filters(&self, message_type: &str) -> impl Iterator<Item = (usize, FilterAction)> {
-        let filters = self.of_kind(FaultKind::Filter);
-        let is_lasting = |index: usize| filters[index].rule.filter.next.is_none();
-        self.filters(message_type).filter(move |&(index, action)| action != FilterAction::Drop && is_lasting(index))
-    }
-
-    /// Draws for a message, and returns the fault of this kind that decides. Every fault of this kind that applies to
-    /// the message draws, whichever decides: so a fault that takes a message from another changes no later draw of the
-    /// other.
-    fn draw(&mut self, kind: FaultKind, message_type: &str) -> Option<DecidingFault> {
-        let faults = self.of_kind_mut(kind).iter_mut().enumerate();
-        let faults = faults.filter(|(_, fault)| fault.rule.filter.includes(message_type));
-        faults.map(|(index, fault)| DecidingFault { kind, index, draw: fault.next_draw(message_type) }).last()
-    }
-
-    fn fault_of(&self, DecidingFault { kind, index, .. }: DecidingFault) -> LinkFault {
-        self.of_kind(kind)[index].rule.fault
-    }
-
-    fn is_chosen(&self, deciding: DecidingFault) -> bool {
-        deciding.draw.below(CERTAIN) < self.fault_of(deciding).chance()
+    /// Draws for a message, and returns the fault of this kind that decides.
+    fn draw<'m>(&mut self, kind: FaultKind, message_type: &'m str) -> Option<DrawnFault<'m>> {
+        let (fault, draw) = self.of_kind_mut(kind)?.draw(message_type)?;
+        Some(DrawnFault { deciding: DecidingFault::of(fault, message_type), draw })
     }
 
     /// Returns whether the fault chooses the message, and counts that as a decision of the fault.
-    fn choose(&mut self, deciding: DecidingFault, registry: &mut FaultRegistry) -> bool {
-        let is_chosen = self.is_chosen(deciding);
+    fn choose(&mut self, drawn: DrawnFault<'_>, registry: &mut FaultRegistry) -> bool {
+        let is_chosen = drawn.is_chosen();
         // A chance of 0 exempts messages from an older fault: each message that it does not choose is an effect.
-        let has_effect = is_chosen || self.fault_of(deciding).is_nothing();
-        self.count_decision((deciding.kind, deciding.index), has_effect, registry);
+        let has_effect = is_chosen || drawn.deciding.fault.is_nothing();
+        self.count_decision(drawn.deciding, has_effect, registry);
         is_chosen
-    }
-
-    fn delay(&self, deciding: DecidingFault) -> (Span, DeliveryOrder) {
-        match self.fault_of(deciding) {
-            LinkFault::Delay(delay) => (delay.draw(deciding.draw), delay.order),
-            other => unreachable!("{other:?} is no delay"),
-        }
     }
 
     /// Counts a decision of a fault about a message, for the warning about faults without effect and for the end of a
     /// fault for the next few messages.
-    fn count_decision(&mut self, (kind, index): (FaultKind, usize), has_effect: bool, registry: &mut FaultRegistry) {
-        let ActiveFault { id, rule, .. } = &mut self.of_kind_mut(kind)[index];
-        registry.count_message(*id, has_effect);
-        if let Some(next) = &mut rule.filter.next {
-            *next -= 1;
-            // The fault stays until `lift_used_up`: lifting it here would change the indices of others while they
-            // decide.
-            let is_used_up = *next == 0;
-            self.has_used_up |= is_used_up;
-        }
-    }
-
-    /// Lifts the faults for a limited number of messages that have applied to the last of them.
-    fn lift_used_up(&mut self, registry: &mut FaultRegistry) {
-        if std::mem::take(&mut self.has_used_up) {
-            self.lift(registry, |rule| rule.filter.next == Some(0));
-        }
+    fn count_decision(&mut self, deciding: DecidingFault<'_>, has_effect: bool, registry: &mut FaultRegistry) {
+        registry.count_message(deciding.id, has_effect);
+        let faults = self.of_kind_mut(FaultKind::of(deciding.fault)).expect("the fault is in force");
+        // The fault stays in force until all others have decided about the message.
+        self.has_used_up |= faults.count_down(deciding.message_type, deciding.precedence);
     }
 }

@@ -10,6 +10,7 @@
 //! Deliberately missing: the queues of messages in flight and held, and which nodes are alive. They belong to the
 //! [cluster](crate::cluster).
 
+mod faults;
 mod link;
 mod message;
 mod partition;

@@ -247,7 +247,7 @@ impl Switch {
     #[must_use]
     pub fn picks_messages(&self, ends: LinkEnds) -> bool {
         let kinds = [FaultKind::Filter, FaultKind::Loss, FaultKind::Duplicate, FaultKind::Reorder, FaultKind::Rate];
-        self.links.get(ends).is_some_and(|link| kinds.iter().any(|kind| !link.of_kind(*kind).is_empty()))
+        self.links.get(ends).is_some_and(|link| kinds.iter().any(|kind| link.of_kind(*kind).is_some()))
     }
 
     /// Returns whether this direction is cut.
