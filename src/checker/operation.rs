@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value as Json;
 
 use crate::base::{Time, counted};
-use crate::history::{Call, CallOutcome, HistoryError, Request, as_edn, read_value};
+use crate::history::{Call, CallOutcome, HistoryError, Request, as_edn, as_text, elements_of, read_value, set_as_list};
 use crate::store::{Operation, Value};
 
 /// An operation of a client, as the checkers need it.
@@ -75,10 +75,7 @@ impl CheckedOperation {
             Request::Operation(operation) => {
                 (Some(operation.key().canonical().to_string()), action_of_operation(call, operation))
             }
-            Request::Message(body) => {
-                let key = body.get("key").map(|key| key.as_str().map_or_else(|| as_edn(key), str::to_owned));
-                (key, action_of_message(call, model)?)
-            }
+            Request::Message(body) => (body.get("key").map(as_edn), action_of_message(call, model)?),
         };
         let command = matches!(call.request, Request::Operation(_)).then(|| Command {
             text: call.command(),
@@ -140,10 +137,10 @@ const HELD: &str = "held";
 /// Returns the text of a value in the history of another tool.
 fn text_of(value: &Json, model: ModelName) -> String {
     match value {
-        // Appends join texts, so these have no quotes. Elsewhere `1` and `"1"` are different values.
-        Json::String(text) if model == ModelName::Text => text.clone(),
         // What is appended to no value is the whole text.
         Json::Null if model == ModelName::Text => String::new(),
+        // Appends join texts, so these have no quotes. Elsewhere `1` and `"1"` are different values.
+        other if model == ModelName::Text => as_text(other).into_owned(),
         other => as_edn(other),
     }
 }
@@ -158,10 +155,10 @@ fn action_of_message(call: &Call, model: ModelName) -> Result<Option<HistoryActi
         "read" | "get" => match call.answer().map(|answer| &answer["value"]) {
             None => return Ok(None),
             Some(Json::Null) => HistoryAction::Read(None),
-            Some(Json::Array(found)) if model == ModelName::Set => {
-                HistoryAction::ReadAll(found.iter().map(text).collect())
-            }
-            Some(found) => HistoryAction::Read(Some(text(found))),
+            Some(found) => match elements_of(found).filter(|_| model == ModelName::Set) {
+                Some(elements) => HistoryAction::ReadAll(elements.iter().map(text).collect()),
+                None => HistoryAction::Read(Some(text(found))),
+            },
         },
         "write" | "put" => HistoryAction::Write(value()),
         "append" => HistoryAction::Append(value()),
@@ -193,6 +190,7 @@ pub(super) fn actions_to(initial: &str, model: ModelName, is_own: bool) -> Resul
         return Ok(vec![HistoryAction::Write(initial.to_owned())]);
     }
     let state = read_value(initial)?;
+    let state = if model == ModelName::Set { set_as_list(state) } else { state };
     Ok(match (model, &state) {
         (ModelName::Register | ModelName::Text, _) => vec![HistoryAction::Write(text_of(&state, model))],
         (ModelName::Counter, Json::Number(_)) if state.is_i64() => vec![HistoryAction::Add(as_edn(&state))],
@@ -292,7 +290,7 @@ impl ModelName {
         let has = |kind: &str| calls.iter().any(|call| call.kind() == kind);
         // Numbers may be the elements of a set.
         let shows_elements = |call: &Call| match call.answer() {
-            Some(answer) if call.kind() != "add" => answer["value"].is_array(),
+            Some(answer) if call.kind() != "add" => elements_of(&answer["value"]).is_some(),
             _ => call.kind() == "add" && !call.body()["value"].is_i64(),
         };
         match (has("append"), has("add")) {

@@ -14,7 +14,8 @@ use serde_json::Value as Json;
 
 use crate::base::{NodeKind, NodeName, SystemError};
 use crate::history::call::{Answer, Call, CallOutcome, Moment, Request, error_code};
-use crate::history::saved::{HISTORY_VERSION, NANOSECONDS_IN_A_MICROSECOND};
+use crate::history::error::HISTORY_VERSION;
+use crate::history::pairing::NANOSECONDS_IN_A_MICROSECOND;
 use crate::store::Operation;
 use crate::trace::{
     Event, EventHeader, JsonLine, MessageEnd, MessageName, NodeEvent, NodeProgram, Observer, OperationEvent, Requests,

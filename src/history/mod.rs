@@ -5,19 +5,28 @@
 //!
 //! `call.rs` defines a call, and decides what its end proves. `log.rs` builds the log from the events of a run: in
 //! memory for a check during the run, or as `history.jsonl`, which `saved.rs` reads. `export.rs` writes it for other
-//! checkers, and `jepsen.rs` reads the histories of other test tools (`edn.rs` parses their notation).
+//! checkers, and `jepsen.rs` reads the histories of other test tools
+//! (`jepsen_log.rs` finds events in logs, `edn.rs` parses their notation, and `value.rs` decides which values are
+//! equal). `pairing.rs` joins the events of any format to calls.
 //!
 //! Deliberately missing: whether the answers are right. Checkers and workloads judge that.
 
 mod call;
 mod edn;
+mod error;
 mod export;
 mod jepsen;
+mod jepsen_event;
+mod jepsen_log;
 mod log;
+mod pairing;
 mod saved;
+mod token;
+mod value;
 
 pub use call::{Answer, Call, CallOutcome, Moment, Request, error_code, kind_of_body};
-pub use edn::{as_edn, read_value};
+pub use error::{HISTORY_VERSION, HistoryError};
 pub use export::{for_elle, for_knossos, transactions_for_elle};
 pub use log::{CallLog, History};
-pub use saved::{HISTORY_VERSION, HistoryError, SavedHistory, on_keys, read_history};
+pub use saved::{SavedHistory, on_keys, read_history};
+pub use value::{as_edn, as_text, elements_of, read_value, set_as_list, with_plain_literals};

@@ -3,67 +3,21 @@
 //! Lines of the type `late` are skipped. They answer operations that had timed out, whose outcome stays unknown.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde_json::json;
 use serde_json::value::RawValue;
-use serde_json::{Value as Json, json};
 
-use crate::base::{NodeName, Time, counted};
+use crate::base::{NodeName, Time};
 use crate::history::call::{Answer, Call, CallOutcome, Moment, Request};
+use crate::history::error::{HISTORY_VERSION, HistoryError};
 use crate::history::jepsen::read_jepsen;
+use crate::history::pairing::{EventOrder, NANOSECONDS_IN_A_MICROSECOND, Pairing, Phase};
+use crate::history::value::exact_json;
 use crate::store::{Operation, Value};
 use crate::trace::WorkloadTag;
 use crate::wire::{ErrorCode, Stamp};
-
-/// The version of the format. It increases when a field or a type is removed or changes its meaning, and not when one
-/// is added.
-pub const HISTORY_VERSION: u32 = 1;
-
-pub(super) const NANOSECONDS_IN_A_MICROSECOND: u64 = 1_000;
-
-/// Why a history cannot be read.
-#[derive(Debug, thiserror::Error)]
-pub enum HistoryError {
-    /// The first line is not the header of a history of this version.
-    #[error("its first line is not that of a splitbrain history of version {HISTORY_VERSION}")]
-    Header,
-    /// Lines are missing, because the history is that of a temporary record, which leaves out the middle of a long run.
-    #[error(
-        "it is not whole, and a checker needs all of it: {} left out at its line {line}; `master --out DIR SCRIPT` records all \
-         of a run",
-        are(*.lines)
-    )]
-    Omitted {
-        /// The number of the line that stands in place of the missing ones, from 1.
-        line: u64,
-        /// How many lines are missing.
-        lines: u64,
-    },
-    /// A line does not belong to any history, or not to the lines before it.
-    #[error("its line {line} is no part of a history: {reason}")]
-    Line {
-        /// The number of the line, from 1.
-        line: u64,
-        /// What is wrong.
-        reason: String,
-    },
-    /// The state that each key has at first, as the user gave it, does not fit the history.
-    #[error("--initial: {0}")]
-    Initial(String),
-    /// The text has no operation.
-    #[error(
-        "there is no operation in it; a history is a history.jsonl, Jepsen's EDN (`{{:process 0, :type :invoke, :f :read, :value nil}}`) \
-         or its log (`jepsen.util - 0 :invoke :read nil`)"
-    )]
-    Empty,
-}
-
-/// Returns a count of lines as a subject with its verb: `1 line is`, `7 lines are`.
-fn are(lines: u64) -> String {
-    format!("{} {}", counted(lines, "line"), if lines == 1 { "is" } else { "are" })
-}
 
 #[derive(Deserialize)]
 struct Header {
@@ -73,6 +27,7 @@ struct Header {
 
 #[derive(Deserialize)]
 struct Line<'a> {
+    index: Option<u64>,
     #[serde(default)]
     event: u64,
     time: u64,
@@ -102,70 +57,6 @@ struct Omission {
     lines: u64,
 }
 
-/// The `type` of a line: its call begins, or ended in this way.
-#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(super) enum Phase {
-    Invoke,
-    /// The call took effect.
-    Ok,
-    /// The call took no effect, and never will.
-    Fail,
-    /// The outcome of the call is unknown.
-    Info,
-    /// The answer to an operation that had timed out: its outcome stays unknown. Only histories of splitbrain have it.
-    Late,
-}
-
-impl Phase {
-    /// Returns the phase with this name in a history of Jepsen.
-    pub fn of(name: &str) -> Option<Self> {
-        match name {
-            "invoke" => Some(Self::Invoke),
-            "ok" => Some(Self::Ok),
-            "fail" => Some(Self::Fail),
-            "info" => Some(Self::Info),
-            _ => None,
-        }
-    }
-}
-
-/// Joins the invocations and ends in a history to calls.
-#[derive(Default)]
-pub(super) struct Pairing {
-    /// The calls, in the order of their invocations.
-    pub calls: Vec<Call>,
-    /// The indices of the calls in progress, by their processes.
-    open: BTreeMap<i64, usize>,
-}
-
-impl Pairing {
-    /// Adds the next event of a history. `call` is the call as far as the event describes it, and begins at the time of
-    /// the event.
-    pub fn add(&mut self, phase: Phase, call: Call) -> Result<(), HistoryError> {
-        let (line, process) = (call.begun.number, call.process);
-        let wrong = |what: &str| Err(HistoryError::Line { line, reason: format!("process {process} {what}") });
-        match phase {
-            Phase::Late => {}
-            Phase::Invoke => {
-                if self.open.insert(process, self.calls.len()).is_some() {
-                    return wrong("begins an operation before its last one has ended");
-                }
-                self.calls.push(call);
-            }
-            Phase::Ok | Phase::Fail | Phase::Info => {
-                let Some(place) = self.open.remove(&process) else {
-                    return wrong("ends an operation that it has not begun");
-                };
-                let begun = &mut self.calls[place];
-                (begun.ended, begun.outcome) = (Some(call.begun), call.outcome);
-                begun.server = call.server.or(begun.server);
-            }
-        }
-        Ok(())
-    }
-}
-
 /// A history that was read from a text.
 pub struct SavedHistory {
     /// The calls, in the order of their invocations.
@@ -180,11 +71,19 @@ impl SavedHistory {
     /// # Errors
     /// The text is no history, or has no call.
     pub fn read(text: &str) -> Result<Self, HistoryError> {
+        Self::read_with_warnings(text).map(|(history, _)| history)
+    }
+
+    /// Reads a history like [`SavedHistory::read`]. Also returns warnings about lines that are ambiguous or out of order.
+    ///
+    /// # Errors
+    /// The text is no history, or has no call.
+    pub fn read_with_warnings(text: &str) -> Result<(Self, Vec<String>), HistoryError> {
         let text = text.trim_start_matches('\u{feff}');
         // A line of JSON begins with a quoted name, and one of EDN with a keyword.
-        let is_own = text.trim_start().starts_with("{\"");
-        let calls = if is_own { read_history(text.trim_start())? } else { read_jepsen(text)? };
-        if calls.is_empty() { Err(HistoryError::Empty) } else { Ok(Self { calls, is_own }) }
+        let is_own = text.trim_start().strip_prefix('{').is_some_and(|rest| rest.trim_start().starts_with('"'));
+        let Pairing { calls, warnings, .. } = if is_own { read_own(text)? } else { read_jepsen(text)? };
+        if calls.is_empty() { Err(HistoryError::Empty) } else { Ok((Self { calls, is_own }, warnings.into_texts())) }
     }
 }
 
@@ -193,20 +92,30 @@ impl SavedHistory {
 /// # Errors
 /// The text is no history, is one of another version, or is incomplete.
 pub fn read_history(text: &str) -> Result<Vec<Call>, HistoryError> {
-    let mut lines = (1..).zip(text.lines());
-    let header = lines.next().and_then(|(_, header)| serde_json::from_str(header).ok());
-    let is_known = |header: &Header| header.format == "splitbrain history" && header.version == HISTORY_VERSION;
-    header.filter(is_known).ok_or(HistoryError::Header)?;
+    read_own(text).map(|pairing| pairing.calls)
+}
+
+fn read_own(text: &str) -> Result<Pairing, HistoryError> {
+    let lines = text.lines().map(|line| line.trim_start_matches('\u{feff}'));
+    let mut lines = (1..).zip(lines).filter(|(_, line)| !line.trim().is_empty());
+    let is_header = |line: &str| {
+        let is_known = |header: Header| header.format == "splitbrain history" && header.version == HISTORY_VERSION;
+        serde_json::from_str(line).is_ok_and(is_known)
+    };
+    lines.next().filter(|(_, line)| is_header(line)).ok_or(HistoryError::Header)?;
     let mut pairing = Pairing::default();
     for (line, text) in lines {
-        let read = serde_json::from_str(text).and_then(|parsed: Line<'_>| Ok((parsed.r#type, parsed.call(line)?)));
-        let (phase, call) = read.map_err(|reason| match serde_json::from_str(text) {
+        let explain = |reason: serde_json::Error| match serde_json::from_str(text) {
             Ok(Omission { kind, lines }) if kind == "omitted" => HistoryError::Omitted { line, lines },
+            _ if is_header(text) => HistoryError::second_run(line),
             Ok(_) | Err(_) => HistoryError::Line { line, reason: reason.to_string() },
-        })?;
-        pairing.add(phase, call)?;
+        };
+        let parsed: Line<'_> = serde_json::from_str(text).map_err(explain)?;
+        pairing.check_order(EventOrder { line, index: parsed.index, time: Some(parsed.time) })?;
+        let (phase, function) = (parsed.r#type, parsed.f.clone());
+        pairing.add((line, phase), Some(&function), parsed.call(line).map_err(explain)?)?;
     }
-    Ok(pairing.calls)
+    Ok(pairing)
 }
 
 /// Returns the calls that are operations on keys, also those that a workload made by messages.
@@ -227,7 +136,7 @@ impl Line<'_> {
         let mut found = None;
         let mut request = match key {
             None => {
-                let mut body: Json = value(self.value)?;
+                let mut body = exact_json(self.value)?;
                 // A field can be set only in an object.
                 if !body.is_object() {
                     body = json!({});

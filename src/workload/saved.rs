@@ -6,7 +6,10 @@ use std::collections::BTreeMap;
 use serde_json::{Value as Json, json};
 
 use crate::base::{NodeName, Span, Time, Verdict, counted};
-use crate::history::{Call, CallOutcome, HistoryError, Moment, Request, SavedHistory, kind_of_body, read_value};
+use crate::history::{
+    Call, CallOutcome, HistoryError, Moment, Request, SavedHistory, kind_of_body, read_value, set_as_list,
+    with_plain_literals,
+};
 use crate::trace::Problem;
 use crate::trace::WorkloadTag;
 use crate::workload::{
@@ -84,7 +87,7 @@ impl SavedWorkload {
     /// # Errors
     /// The workload has no such state.
     pub fn begin_with(&mut self, state: &str) -> Result<(), String> {
-        let state = read_value(state)?;
+        let state = set_as_list(read_value(state)?);
         let elements = state.as_array().filter(|list| list.iter().all(Json::is_u64));
         let additions: Vec<Json> = match (self.kind.name, elements) {
             ("txn-rw-register", _) => Vec::new(),
@@ -135,7 +138,7 @@ impl SavedWorkload {
             return (Verdict::Undecided, format!("{exercised}, and none was answered"));
         }
         if let Some(why) = why_undecidable(operations) {
-            return (Verdict::Undecided, format!("{exercised}, {why}"));
+            return (Verdict::Undecided, with_plain_literals(&format!("{exercised}, {why}")));
         }
         let mut workload = (kind.make)(&options);
         // Only final reads show whether something is missing.
@@ -158,7 +161,7 @@ impl SavedWorkload {
             (true, false) => (Verdict::Undecided, report.unknown),
             (false, _) => (Verdict::Failed, report.problem_texts()),
         };
-        (verdict, std::iter::once(exercised).chain(lines).collect::<Vec<_>>().join("\n"))
+        (verdict, with_plain_literals(&std::iter::once(exercised).chain(lines).collect::<Vec<_>>().join("\n")))
     }
 }
 
@@ -324,7 +327,7 @@ impl FieldNames {
         };
         let value = body.as_object_mut().and_then(|fields| fields.remove("value"));
         if let Some(name) = name {
-            body[name] = value.unwrap_or_default();
+            body[name] = set_as_list(value.unwrap_or_default());
         }
         // A history of Jepsen may call a broadcast `add`.
         if self.is_broadcast && kind_of_body(body).contains("add") {

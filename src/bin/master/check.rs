@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
+use splitbrain::base::input_text::decode;
 use splitbrain::base::{ShellCommand, SystemError, Verdict};
 use splitbrain::checker::{Budget, Guarantee, HistoryVerdict, ModelName, Question, judge, verdict_word};
 use splitbrain::cluster::Interruption;
@@ -57,7 +58,8 @@ pub fn check(arguments: &CheckArguments) -> Result<Verdict, Failure> {
         // The time limit is for one history. The next one gets a limit of its own.
         drop((checking, limit));
         let Some(judged) = judged else { return Ok(Verdict::Interrupted) };
-        match judged {
+        judged.warnings.iter().for_each(|warning| tell(format_args!("warning: {name}: {warning}")));
+        match judged.parts {
             Ok(parts) => {
                 for (verdict, text) in parts {
                     print_for_reader(prose(&format!("{name}: {}: {text}\n", verdict_word(verdict))))?;
@@ -83,14 +85,15 @@ fn judge_for_parent(arguments: &CheckArguments) -> Result<Verdict, Failure> {
         let limit = arguments.limits.limit(&interruption)?;
         // To free a large history takes a second, so it stays until its verdict is out.
         let mut parts = read(&path).and_then(|text| options.parse(text));
-        let judged: Judged = match &mut parts {
+        let warnings = parts.as_ref().map(|parts| parts.warnings.clone()).unwrap_or_default();
+        let judged = match &mut parts {
             Ok(parts) => {
                 options.judge(&path, parts).map(|all| all.into_iter().map(|one| (one.verdict, one.text)).collect())
             }
             Err(reason) => Err(reason.clone()),
         };
         drop(limit);
-        print(serde_json::to_string(&judged).expect("verdicts and texts are JSON") + "\n")?;
+        print(serde_json::to_string(&Judged { warnings, parts: judged }).expect("verdicts and texts are JSON") + "\n")?;
     }
     Ok(Verdict::Passed)
 }
@@ -100,6 +103,7 @@ struct HistoryParts {
     workloads: Vec<SavedWorkload>,
     calls: Vec<Call>,
     is_own: bool,
+    warnings: Vec<String>,
 }
 
 /// Returns the path of the history in a folder, or the path itself if there is none.
@@ -118,15 +122,19 @@ fn read(path: &Path) -> Result<String, String> {
         false => File::open(path).and_then(|mut file| file.read_to_end(&mut bytes)),
     };
     match result {
-        Ok(_) => {
-            Ok(String::from_utf8(bytes).unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned()))
-        }
+        Ok(_) => Ok(decode(bytes).unwrap_or_else(|bytes| with_latin_1(&bytes))),
         // The parent reports this as it does any other allocation that fails.
         Err(error) if error.kind() == io::ErrorKind::OutOfMemory => {
             std::alloc::handle_alloc_error(std::alloc::Layout::new::<u8>())
         }
         Err(error) => Err(format!("it cannot be read: {error}")),
     }
+}
+
+/// Decodes UTF-8, and invalid bytes as Latin-1. Replacement characters would make different values equal.
+fn with_latin_1(bytes: &[u8]) -> String {
+    let chunks = bytes.utf8_chunks();
+    chunks.flat_map(|chunk| chunk.valid().chars().chain(chunk.invalid().iter().copied().map(char::from))).collect()
 }
 
 /// Returns the value that belongs to a name on the command line.
@@ -151,7 +159,7 @@ impl<'a> CheckOptions<'a> {
 
     /// Reads a history, and divides it.
     fn parse(&self, text: String) -> Result<HistoryParts, String> {
-        let mut history = SavedHistory::read(&text).map_err(|error| error.to_string())?;
+        let (mut history, warnings) = SavedHistory::read_with_warnings(&text).map_err(|error| error.to_string())?;
         drop(text);
         // A record of splitbrain may contain both kinds, and requests of `lin-kv` are judged again together with the
         // operations of other clients on their keys. A history of another tool has only one kind.
@@ -160,7 +168,7 @@ impl<'a> CheckOptions<'a> {
             Some(_) => Vec::new(),
             None => workloads_of(&mut history, self.workload).map_err(|error| error.to_string())?,
         };
-        Ok(HistoryParts { workloads, calls: own_calls.unwrap_or(history.calls), is_own: history.is_own })
+        Ok(HistoryParts { workloads, calls: own_calls.unwrap_or(history.calls), is_own: history.is_own, warnings })
     }
 
     /// Judges the requests of workloads, and the single operations of other clients.

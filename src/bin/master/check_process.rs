@@ -9,6 +9,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGKILL, SIGTERM};
 use splitbrain::base::{SystemError, Verdict};
 use splitbrain::cluster::Interruption;
@@ -16,8 +17,14 @@ use splitbrain::cluster::Interruption;
 use crate::arguments::CheckArguments;
 use crate::common::OWN_PROGRAM;
 
-/// The verdicts on the parts of a history with their texts, or why it is no history.
-pub type Judged = Result<Vec<(Verdict, String)>, String>;
+/// The result of checking one history.
+#[derive(Serialize, Deserialize)]
+pub struct Judged {
+    /// Warnings about lines that are ambiguous or out of order.
+    pub warnings: Vec<String>,
+    /// The verdicts on the parts of the history with their texts, or why it is no history.
+    pub parts: Result<Vec<(Verdict, String)>, String>,
+}
 
 const BETWEEN_LOOKS: Duration = Duration::from_millis(50);
 /// How often the process is waited for after the limit: it may have found a violation, and only lack the details.
@@ -76,7 +83,7 @@ impl<'a> CheckProcess<'a> {
             }
             _ => return Err(io::Error::other(format!("it ended with {}\n{}", end.status, said.trim_end()))),
         };
-        Ok(Some(Ok(vec![(Verdict::Undecided, reason)])))
+        Ok(Some(Judged { warnings: Vec::new(), parts: Ok(vec![(Verdict::Undecided, reason)]) }))
     }
 
     /// Starts a process for the histories that were not asked for yet.

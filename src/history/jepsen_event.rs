@@ -1,0 +1,258 @@
+//! Converts an event of Jepsen to the invocation or the completion of a call.
+//!
+//! The call has a message in the form of Maelstrom's: `{:f :write, :value 1}` sends `{"type":"write","value":1}`. In a
+//! history of several keys the message has a `key`. A `cas` has `from` and `to`, and a transaction has `txn`.
+
+use std::mem::{discriminant, replace};
+
+use serde_json::{Map, Value as Json};
+
+use crate::base::{NodeName, Time};
+use crate::history::call::{Answer, Call, CallOutcome, Moment};
+use crate::history::edn::{Edn, EdnError};
+use crate::history::error::HistoryError;
+use crate::history::pairing::{
+    EventOrder, HistoryDoubt, HistoryWarnings, NANOSECONDS_IN_A_MICROSECOND, Pairing, Phase,
+};
+use crate::history::value::{as_edn, converted, quoted};
+use crate::wire::ErrorCode;
+
+/// The fields on which a verdict depends.
+const CHECKED_FIELDS: [&str; 7] = ["process", "type", "f", "value", "key", "error", "final?"];
+
+/// An operation of a process begins or ends.
+pub(super) struct JepsenEvent<'t> {
+    pub order: EventOrder,
+    /// The position by which checkers compare events.
+    pub number: u64,
+    process: i64,
+    pub phase: Phase,
+    /// The name of the operation; empty if the event has none.
+    pub function: &'t str,
+    pub key: Option<Edn<'t>>,
+    value: Edn<'t>,
+    /// Why the operation failed. Only a `cas` needs its reason: see [`Call::is_mismatch`].
+    error: ErrorCode,
+    /// Whether the operation is a final read: it shows what there is after the system had time to recover.
+    pub is_final: bool,
+}
+
+impl<'t> JepsenEvent<'t> {
+    /// Reads the event in a line. Returns `None` for one of the nemesis, and the reason if the fields are no event.
+    pub fn of(
+        line: u64,
+        mut fields: Vec<(Edn<'t>, Edn<'t>)>,
+        warnings: &mut HistoryWarnings,
+    ) -> Result<Option<Self>, String> {
+        check_duplicates(line, &fields, warnings)?;
+        let mut take = |name: &str| {
+            let (_, value) = fields.iter_mut().find(|(key, _)| matches!(key, Edn::Keyword(key) if *key == name))?;
+            Some(replace(value, Edn::Nil))
+        };
+        let number = |element: Option<Edn<'_>>| match element? {
+            Edn::Text(token) | Edn::Token(token) => Edn::Token(token).as_json().ok(),
+            _ => None,
+        };
+        let process = match take("process") {
+            Some(Edn::Keyword(_)) => return Ok(None),
+            None => 0,
+            process => number(process).and_then(|process| process.as_i64()).ok_or("`:process` is not an integer")?,
+        };
+        let phase = match take("type") {
+            Some(Edn::Keyword(name)) => Phase::of(name).ok_or_else(|| {
+                format!("`:type` is :invoke, :ok, :fail or :info, and not {}", quoted(&format!(":{name}")))
+            })?,
+            _ => return Err("it has no `:type`".to_owned()),
+        };
+        let value = take("value").unwrap_or(Edn::Nil);
+        let function = match take("f") {
+            Some(Edn::Keyword(name)) => name,
+            _ if phase != Phase::Invoke && matches!(value, Edn::Nil) => "",
+            // Elle needs no name for transactions, which are the only operations that it knows.
+            _ if is_transaction(&value) => "txn",
+            _ => return Err("it has no `:f`".to_owned()),
+        };
+        let [index, time] = ["index", "time"].map(|name| number(take(name))?.as_u64());
+        Ok(Some(Self {
+            order: EventOrder { line, index, time },
+            number: line,
+            process,
+            phase,
+            function,
+            key: take("key"),
+            value,
+            error: error_code(&take("error").filter(|_| phase == Phase::Fail).unwrap_or(Edn::Nil)),
+            is_final: matches!(take("final?"), Some(Edn::Token("true"))),
+        }))
+    }
+
+    pub fn is_read(&self) -> bool {
+        ["read", "get"].contains(&self.function)
+    }
+
+    /// Returns whether the value of an invocation may be a key with its value.
+    pub fn has_pair(&self) -> bool {
+        // The value of a `cas` without a key is a pair as well: `[from to]`. With a key it is `[key [from to]]`.
+        pair(&self.value).is_some_and(|[_, value]| self.function != "cas" || pair(value).is_some())
+    }
+
+    /// Returns whether the value of an invocation can only be a key with its value, such as `[key nil]` in a read.
+    pub fn shows_key(&self) -> bool {
+        pair(&self.value).is_some_and(|[key, value]| match self.function {
+            "read" | "get" => matches!(value, Edn::Nil),
+            "cas" => pair(key).is_none() && !matches!(key, Edn::Nil),
+            function => ["acquire", "release"].contains(&function),
+        })
+    }
+
+    /// Separates the key from the value, if that is a pair.
+    pub fn split_pair(&mut self) {
+        if let Edn::List(pair) = &mut self.value
+            && pair.len() == 2
+        {
+            let value = pair.swap_remove(1);
+            (self.key, self.value) = (pair.pop(), value);
+        }
+    }
+
+    /// Adds the event to the calls of its history. `located` gives an invalid value its position.
+    pub fn add_to(
+        self,
+        pairing: &mut Pairing,
+        located: impl Fn(EdnError<'t>) -> HistoryError,
+    ) -> Result<(), HistoryError> {
+        let (request, outcome) = match self.phase {
+            Phase::Invoke => (self.body(self.function.to_owned()).map_err(located)?, CallOutcome::Unknown),
+            Phase::Ok => {
+                let answer = self.body([self.function, "_ok"].concat()).map_err(located)?;
+                self.compare_with_invocation(&answer, pairing)?;
+                (Json::Null, CallOutcome::Answered(Answer::Message(answer)))
+            }
+            Phase::Fail => (Json::Null, CallOutcome::Refused(self.error)),
+            Phase::Info | Phase::Late => (Json::Null, CallOutcome::Unknown),
+        };
+        let client = NodeName::client(u32::try_from(self.process).unwrap_or(u32::MAX));
+        let at = Time(self.order.time.unwrap_or(0) / NANOSECONDS_IN_A_MICROSECOND);
+        // The history does not say which server was asked: each process is taken to have a server of its own.
+        let call =
+            Call::of_message((client, NodeName::node(client.number)), request, Moment { number: self.number, at });
+        let call = Call { process: self.process, is_last: self.is_final, outcome, ..call };
+        pairing.add((self.order.line, self.phase), Some(self.function).filter(|name| !name.is_empty()), call)
+    }
+
+    /// Checks that a successful operation has the key and the written value of its invocation.
+    fn compare_with_invocation(&self, answer: &Json, pairing: &mut Pairing) -> Result<(), HistoryError> {
+        let invocation = pairing.invocation(self.process).filter(|(call, _)| call.kind() == self.function);
+        let Some((request, invoked)) = invocation.map(|(call, line)| (call.body(), line)) else { return Ok(()) };
+        let fields: &[_] = if self.is_read() { &["key"] } else { &["key", "value", "from", "to"] };
+        // A completion may leave out what its invocation says.
+        let changed = |name: &&'static str| {
+            let (asked, done) = (request.get(*name)?, answer.get(*name)?);
+            (asked != done && !done.is_null()).then_some((*name, asked, done))
+        };
+        let Some((name, asked, done)) = fields.iter().find_map(changed) else { return Ok(()) };
+        // Some clients complete a write with the response of the database, or an addition with the new total.
+        let is_status = matches!(self.value, Edn::Keyword("ok"));
+        let is_same_type = (asked.is_null() || discriminant(asked) == discriminant(done)) && !is_status;
+        let is_response = name == "value" && !(["write", "put"].contains(&self.function) && is_same_type);
+        let (line, name) = (self.order.line, if name == "key" { "key" } else { "value" });
+        let reason = format!(
+            "process {} completes its `:{}` with the {name} {}, but invoked it with {} in line {invoked}",
+            self.process,
+            self.function,
+            quoted(&as_edn(done)),
+            quoted(&as_edn(asked))
+        );
+        if !is_response {
+            return Err(HistoryError::Line { line, reason });
+        }
+        pairing.warnings.add(HistoryDoubt::ChangedValue, line, || format!("{reason}; the invocation counts"));
+        Ok(())
+    }
+
+    /// Returns the body of the message with this type that the event stands for.
+    fn body(&self, kind: String) -> Result<Json, EdnError<'t>> {
+        // `json!` would copy each value once more.
+        let mut body = Map::new();
+        let mut set = |name: &str, value: Json| drop(body.insert(name.to_owned(), value));
+        set("type", kind.into());
+        match (self.function, pair(&self.value)) {
+            ("cas", Some([from, to])) => {
+                set("from", from.as_json()?);
+                set("to", to.as_json()?);
+            }
+            ("txn", _) => set("txn", transaction(&self.value)?),
+            _ => set("value", self.value.as_json()?),
+        }
+        if let Some(key) = &self.key {
+            set("key", key.as_json()?);
+        }
+        Ok(body.into())
+    }
+}
+
+fn pair<'e, 't>(value: &'e Edn<'t>) -> Option<&'e [Edn<'t>; 2]> {
+    if let Edn::List(items) = value { items.as_slice().try_into().ok() } else { None }
+}
+
+/// Reports keys that an event has twice. That is an error if a verdict depends on which value counts.
+fn check_duplicates(line: u64, fields: &[(Edn<'_>, Edn<'_>)], warnings: &mut HistoryWarnings) -> Result<(), String> {
+    let named =
+        fields.iter().filter_map(|(key, value)| if let Edn::Keyword(name) = key { Some((*name, value)) } else { None });
+    let mut named: Vec<_> = named.collect();
+    named.sort_unstable_by_key(|(name, _)| (name.len(), *name));
+    for twice in named.windows(2).filter(|pair| pair[0].0 == pair[1].0) {
+        let text = format!("it has the key {} twice", quoted(&format!(":{}", twice[0].0)));
+        let is_same = twice[0].1.as_json().ok().is_some_and(|one| Some(one) == twice[1].1.as_json().ok());
+        if CHECKED_FIELDS.contains(&twice[0].0) && !is_same {
+            return Err(format!("{text}, with different values"));
+        }
+        warnings.add(HistoryDoubt::DuplicateKey, line, || text);
+    }
+    Ok(())
+}
+
+fn error_code(error: &Edn<'_>) -> ErrorCode {
+    let known = [
+        ("precondition-failed", ErrorCode::PRECONDITION_FAILED),
+        ("key-does-not-exist", ErrorCode::KEY_DOES_NOT_EXIST),
+    ];
+    let code = known.into_iter().find(|(name, _)| mentions(error, name)).map(|(_, code)| code);
+    code.unwrap_or(ErrorCode::TEMPORARILY_UNAVAILABLE)
+}
+
+fn mentions(element: &Edn<'_>, word: &str) -> bool {
+    let any = |items: &[Edn<'_>]| items.iter().any(|item| mentions(item, word));
+    match element {
+        Edn::Nil => false,
+        Edn::Keyword(text) | Edn::Text(text) | Edn::Token(text) => text.contains(word),
+        Edn::List(items) => any(items),
+        Edn::Set(_, items) => any(items),
+        Edn::Map(_, entries) => entries.iter().any(|(key, value)| mentions(key, word) || mentions(value, word)),
+        Edn::Tagged(_, element) => mentions(element, word),
+    }
+}
+
+/// Returns whether a value is a list of steps, such as `[[:r x nil] [:append y 1]]`, or `nil` because they are unknown.
+fn is_transaction(value: &Edn<'_>) -> bool {
+    let is_step = |step: &Edn<'_>| matches!(step, Edn::List(parts) if matches!(parts.first(), Some(Edn::Keyword(_))));
+    matches!(value, Edn::Nil) || matches!(value, Edn::List(steps) if steps.iter().all(is_step))
+}
+
+/// Returns the steps of a transaction with the names `r`, `w` and `append`. Some histories write `:read` and `:write`.
+fn transaction<'t>(value: &Edn<'t>) -> Result<Json, EdnError<'t>> {
+    let Edn::List(steps) = value else { return value.as_json() };
+    let part = |index, part: &Edn<'t>| match (index, part) {
+        (0, Edn::Keyword(name) | Edn::Text(name) | Edn::Token(name)) => Ok(Json::from(match *name {
+            "read" => "r",
+            "write" => "w",
+            other => other,
+        })),
+        _ => part.as_json(),
+    };
+    let step = |_, step: &Edn<'t>| match step {
+        Edn::List(parts) => converted(parts, part).map(Json::from),
+        other => other.as_json(),
+    };
+    converted(steps, step).map(Json::from)
+}

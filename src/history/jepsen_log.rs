@@ -1,0 +1,117 @@
+//! Finds the events in Jepsen's `jepsen.log`, its console output and its `history.txt`.
+//!
+//! An event is a process, a type, a function, a value in EDN and perhaps an error in free text, separated by tabs or
+//! spaces. In `history.txt` it is the whole line. In a log it follows the name of its logger:
+//!
+//! ```text
+//! INFO  jepsen.util - 0 :invoke :read nil
+//! INFO [2024-05-01 10:00:00,001] jepsen worker 0 - jepsen.util 0 :ok :read 7
+//! 2024-05-01 10:00:00,002{GMT} INFO [jepsen worker 0] jepsen.print: 0 :info :write 3 timed out
+//! ```
+
+use std::borrow::Cow;
+
+use crate::history::edn::{Edn, EdnError, Reader};
+use crate::history::pairing::Phase;
+use crate::history::value::quoted;
+
+/// The loggers of events. Jepsen uses the second since version 0.3.12.
+const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];
+
+/// A line of a log that matters for its history.
+pub(super) enum LogLine<'t> {
+    /// An event of a client after the name of a logger.
+    Logged(&'t str),
+    /// An event of a client alone in its line.
+    Bare(&'t str),
+    /// A line with the columns of an event, but with an unknown logger or process.
+    Unassigned,
+    /// The beginning of a run.
+    Start,
+    /// The pause before the final reads.
+    Recovery,
+    /// The end of a run. The analysis that follows may quote events.
+    End,
+}
+
+impl<'t> LogLine<'t> {
+    pub fn of(line: &'t str) -> Option<Self> {
+        let has_type = || line.contains('\t') && ["\t:invoke\t", "\t:ok\t"].iter().any(|phase| line.contains(phase));
+        Self::known(line).or_else(|| (has_type() && !line.contains(":nemesis")).then_some(Self::Unassigned))
+    }
+
+    fn known(line: &'t str) -> Option<Self> {
+        // `contains` is much faster than `split_once`, and a history may have millions of lines without a logger.
+        if !line.contains("jepsen.") {
+            return is_event(line).then_some(Self::Bare(line));
+        }
+        let message = |logger: &str| Some(line.split_once(logger)?.1.trim_start_matches([' ', '\t', '-', ':']));
+        let says = |logger, words| message(logger).is_some_and(|message| message.starts_with(words));
+        if let Some(event) = LOGGERS.into_iter().filter_map(message).find(|message| columns(message).is_some()) {
+            Some(Self::Logged(event))
+        } else if is_event(line) {
+            Some(Self::Bare(line))
+        } else if says("jepsen.core", "Running test") || says("jepsen.util", "Relative time begins now") {
+            Some(Self::Start)
+        } else if says("jepsen.core", "Run complete") || says("jepsen.core", "Analyzing") {
+            Some(Self::End)
+        } else {
+            says("jepsen.generator.interpreter", "Waiting for recovery").then_some(Self::Recovery)
+        }
+    }
+}
+
+/// Returns whether a text has an event of a client as a line of a log.
+pub(super) fn is_log(text: &str) -> bool {
+    text.lines().any(|line| matches!(LogLine::of(line), Some(LogLine::Logged(_) | LogLine::Bare(_))))
+}
+
+/// Splits off the process of a client and the type without its colon. Events of the nemesis have no number.
+fn columns(text: &str) -> Option<(&str, &str, &str)> {
+    let text = text.trim_start_matches(|letter: char| letter.is_whitespace() || letter == '\u{feff}');
+    let (process, rest) = text.split_at(text.find(|letter: char| !letter.is_ascii_digit()).filter(|at| *at > 0)?);
+    let rest = rest.strip_prefix(char::is_whitespace)?.trim_start().strip_prefix(':')?;
+    let (phase, rest) = rest.split_at(rest.find(char::is_whitespace).unwrap_or(rest.len()));
+    Some((process, phase, rest))
+}
+
+/// Returns whether a line without a logger is an event. With tabs it is one even if its type is misspelled.
+fn is_event(line: &str) -> bool {
+    columns(line).is_some_and(|(_, phase, rest)| Phase::of(phase).is_some() || rest.starts_with('\t'))
+}
+
+/// Parses an event to the fields that it has in `history.edn`.
+pub(super) fn fields(event: &str) -> Result<Vec<(Edn<'_>, Edn<'_>)>, EdnError<'_>> {
+    let (process, phase, rest) = columns(event).expect("it is an event");
+    let mut reader = Reader::new(rest);
+    let Some(function @ Edn::Keyword(name)) = reader.element()? else {
+        return Err(EdnError::new(rest, "expected a function such as `:read` after the type"));
+    };
+    let column = reader.rest;
+    let value = match phase {
+        // The value of an operation that did not succeed is not needed, and may be free text.
+        "fail" | "info" => reader.element().ok().flatten(),
+        _ => reader.element()?,
+    };
+    if value.is_none() && phase == "ok" && ["read", "get", "txn"].contains(&name) {
+        return Err(EdnError::new(column, "the value that was read is missing"));
+    }
+    let surplus = reader.rest.split('\t').next().unwrap_or_default();
+    let is_split = column.starts_with('\t') && !surplus.trim().is_empty() || surplus.starts_with([',', ']', ')', '}']);
+    if is_split && ["invoke", "ok"].contains(&phase) {
+        return Err(EdnError::new(surplus, format!("expected one value, but {} follows it", quoted(surplus.trim()))));
+    }
+    let values = [Edn::Token(process), Edn::Keyword(phase), function, value.unwrap_or(Edn::Nil), Edn::Text(column)];
+    Ok(["process", "type", "f", "value", "error"].map(Edn::Keyword).into_iter().zip(values).collect())
+}
+
+/// Removes the escape sequences that color the output on a terminal.
+pub(super) fn without_colors(text: &str) -> Cow<'_, str> {
+    const INTRODUCER: &str = "\u{1b}[";
+    let Some((first, rest)) = text.split_once(INTRODUCER) else { return text.into() };
+    let parts = rest.split(INTRODUCER).map(|part| {
+        let end = part.trim_start_matches(|letter| matches!(letter, '0'..='?'));
+        end.strip_prefix(|letter: char| letter.is_ascii_alphabetic()).unwrap_or(end)
+    });
+    std::iter::once(first).chain(parts).collect::<String>().into()
+}

@@ -1,0 +1,160 @@
+//! Joins the invocations and completions of a history to calls, and finds events that contradict each other.
+//!
+//! A contradiction is an error if no verdict can be trusted, and a warning if the order of the lines still gives one.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+
+use crate::history::call::{Call, Request};
+use crate::history::error::HistoryError;
+use crate::history::value::quoted;
+
+pub(super) const NANOSECONDS_IN_A_MICROSECOND: u64 = 1_000;
+
+/// The `type` of an event: its call begins, or ended in this way.
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Phase {
+    Invoke,
+    /// The call took effect.
+    Ok,
+    /// The call took no effect, and never will.
+    Fail,
+    /// The outcome of the call is unknown.
+    Info,
+    /// The answer to an operation that had timed out: its outcome stays unknown. Only histories of splitbrain have it.
+    Late,
+}
+
+impl Phase {
+    /// Returns the phase with this name in a history of Jepsen.
+    pub fn of(name: &str) -> Option<Self> {
+        match name {
+            "invoke" => Some(Self::Invoke),
+            "ok" => Some(Self::Ok),
+            "fail" => Some(Self::Fail),
+            "info" => Some(Self::Info),
+            _ => None,
+        }
+    }
+}
+
+/// Where an event is in its file, and where it says that it is in the run.
+#[derive(Clone, Copy)]
+pub(super) struct EventOrder {
+    pub line: u64,
+    pub index: Option<u64>,
+    /// The time in nanoseconds.
+    pub time: Option<u64>,
+}
+
+/// What makes a history doubtful.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum HistoryDoubt {
+    Index,
+    Time,
+    DuplicateKey,
+    ChangedValue,
+    Keys,
+    Truncated,
+    Unassigned,
+}
+
+/// The first warning of each kind with its line, and the number of further ones.
+#[derive(Default)]
+pub(super) struct HistoryWarnings(BTreeMap<HistoryDoubt, (u64, String, u64)>);
+
+impl HistoryWarnings {
+    pub fn add(&mut self, doubt: HistoryDoubt, line: u64, text: impl FnOnce() -> String) {
+        self.0.entry(doubt).and_modify(|(_, _, more)| *more += 1).or_insert_with(|| (line, text(), 0));
+    }
+
+    /// Returns the warnings in the order of their lines.
+    pub fn into_texts(self) -> Vec<String> {
+        let mut warnings: Vec<_> = self.0.into_values().collect();
+        warnings.sort();
+        let text = |(line, text, more)| match more {
+            0 => format!("line {line}: {text}"),
+            _ => format!("line {line}: {text} (and {more} more like it)"),
+        };
+        warnings.into_iter().map(text).collect()
+    }
+}
+
+/// The calls of a history so far.
+#[derive(Default)]
+pub(super) struct Pairing {
+    /// The calls, in the order of their invocations.
+    pub calls: Vec<Call>,
+    pub warnings: HistoryWarnings,
+    /// The index in `calls` and the line of each call in progress, by its process.
+    open: BTreeMap<i64, (usize, u64)>,
+    last: Option<EventOrder>,
+}
+
+impl Pairing {
+    /// Checks that the index and the time of an event are not before those of the previous one.
+    pub fn check_order(&mut self, order: EventOrder) -> Result<(), HistoryError> {
+        let Some(last) = self.last.replace(order) else { return Ok(()) };
+        let is_earlier = order.time.zip(last.time).is_some_and(|(time, before)| time < before);
+        let by_lines = "events are checked in the order of the file";
+        match order.index.zip(last.index) {
+            Some((0, 1..)) if self.open.is_empty() || is_earlier => return Err(HistoryError::second_run(order.line)),
+            Some((index, before)) if index <= before => self.warnings.add(HistoryDoubt::Index, order.line, || {
+                format!("index {index} follows index {before} in line {}; {by_lines}", last.line)
+            }),
+            Some(_) | None => {}
+        }
+        if is_earlier {
+            let text = || format!("its time is before that of line {}; {by_lines}", last.line);
+            self.warnings.add(HistoryDoubt::Time, order.line, text);
+        }
+        Ok(())
+    }
+
+    /// Returns the call that a process has in progress, and the line of its invocation.
+    pub fn invocation(&self, process: i64) -> Option<(&Call, u64)> {
+        self.open.get(&process).map(|&(index, line)| (&self.calls[index], line))
+    }
+
+    /// Adds the event in a line. `call` is the call as far as the event describes it, and begins at the time of the
+    /// event. `function` is the name of its operation, if the event has one.
+    pub fn add(&mut self, (line, phase): (u64, Phase), function: Option<&str>, call: Call) -> Result<(), HistoryError> {
+        let process = call.process;
+        let wrong = |what: String| Err(HistoryError::Line { line, reason: format!("process {process} {what}") });
+        match phase {
+            Phase::Late => {}
+            Phase::Invoke => {
+                if let Some((_, earlier)) = self.open.insert(process, (self.calls.len(), line)) {
+                    return wrong(format!("invokes an operation before the one in line {earlier} has completed"));
+                }
+                self.calls.push(call);
+            }
+            Phase::Ok | Phase::Fail | Phase::Info => {
+                let Some((index, invoked)) = self.open.remove(&process) else {
+                    return wrong("completes an operation that it has not invoked".to_owned());
+                };
+                let begun = &mut self.calls[index];
+                if let Some([asked, done]) = difference(begun, &call, function) {
+                    return wrong(format!("completes {done}, but invoked {asked} in line {invoked}"));
+                }
+                (begun.ended, begun.outcome) = (Some(call.begun), call.outcome);
+                begun.server = call.server.or(begun.server);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the operations of an invocation and its completion, if they differ.
+fn difference(invocation: &Call, completion: &Call, function: Option<&str>) -> Option<[String; 2]> {
+    let [asked, done] = match (&invocation.request, &completion.request) {
+        (Request::Operation(asked), Request::Operation(done)) if asked == done => return None,
+        (Request::Operation(asked), Request::Operation(done)) => [asked.to_string(), done.to_string()],
+        (Request::Operation(asked), Request::Message(_)) => [asked.to_string(), function?.to_owned()],
+        (Request::Message(_), _) if invocation.kind() == function? => return None,
+        (Request::Message(_), _) => [invocation.kind().to_owned(), function?.to_owned()],
+    };
+    Some([quoted(&asked), quoted(&done)])
+}

@@ -1,0 +1,217 @@
+//! Interprets the tokens of EDN and of Clojure's printer: numbers, symbols, characters, strings and timestamps.
+//!
+//! Each function gives all spellings of one value the same result. An error is the reason why a token is invalid.
+
+use serde_json::Number;
+
+/// The value of a token.
+pub(super) enum Scalar {
+    Boolean(bool),
+    /// An integer of 64 bits, or a finite floating-point number.
+    Number(Number),
+    /// Any other value, in its canonical spelling.
+    Literal(String),
+}
+
+/// Interprets a number, a boolean, a symbol or a character.
+pub(super) fn scalar(token: &str) -> Result<Scalar, &'static str> {
+    let unsigned = token.strip_prefix(['+', '-']).unwrap_or(token);
+    if unsigned.starts_with(|first: char| first.is_ascii_digit()) {
+        return number(if token.starts_with('-') { "-" } else { "" }, unsigned);
+    }
+    match token {
+        "true" | "false" => Ok(Scalar::Boolean(token == "true")),
+        "##Inf" | "##-Inf" | "##NaN" => Ok(Scalar::Literal(token.to_owned())),
+        "..." => Err("marks a collection that was cut off; print the history without `*print-length*`"),
+        _ if token.starts_with('\\') => match character(token).ok_or("is not a character")? {
+            letter if letter.is_control() || letter.is_whitespace() => {
+                Ok(Scalar::Literal(format!("\\u{:04x}", u32::from(letter))))
+            }
+            letter => Ok(Scalar::Literal(format!("\\{letter}"))),
+        },
+        _ if is_symbol(token) => Ok(Scalar::Literal(token.to_owned())),
+        _ => Err("is not a value in EDN; a string needs straight double quotes"),
+    }
+}
+
+pub(super) fn is_symbol(token: &str) -> bool {
+    let name = token.trim_start_matches(['+', '-', '.']);
+    let is_allowed = |letter: char| letter.is_alphanumeric() || ".*+!-_?$%&=<>/:#'".contains(letter);
+    !token.is_empty()
+        && !token.starts_with(['#', ':', '\''])
+        && !name.starts_with(char::is_numeric)
+        && token.chars().all(is_allowed)
+}
+
+const NOT_A_NUMBER: &str = "is not a number in EDN";
+
+fn number(sign: &str, unsigned: &str) -> Result<Scalar, &'static str> {
+    let digits = unsigned.strip_suffix('N').unwrap_or(unsigned);
+    if is_digits(digits) {
+        return match digits.as_bytes() {
+            [b'0', _, ..] => Err("has a leading zero, so it may be octal or decimal"),
+            _ => Ok(integer(sign, digits)),
+        };
+    }
+    if let Some(digits) = digits.strip_prefix("0x").or_else(|| digits.strip_prefix("0X")) {
+        return Ok(integer(sign, &magnitude(digits, 16)?.to_string()));
+    }
+    if let Some((radix, digits)) = unsigned.split_once(['r', 'R']) {
+        let radix = radix.parse().ok().filter(|radix| (2..=36).contains(radix)).ok_or(NOT_A_NUMBER)?;
+        return Ok(integer(sign, &magnitude(digits, radix)?.to_string()));
+    }
+    if let Some((numerator, denominator)) = unsigned.split_once('/') {
+        return ratio(sign, magnitude(numerator, 10)?, magnitude(denominator, 10)?);
+    }
+    if let Some(unsigned) = unsigned.strip_suffix('M') {
+        return decimal(sign, unsigned).map(Scalar::Literal).ok_or(NOT_A_NUMBER);
+    }
+    let size: f64 = unsigned.parse().map_err(|_| NOT_A_NUMBER)?;
+    // -0.0 equals 0.0.
+    let float = if sign.is_empty() || size == 0.0 { size } else { -size };
+    Ok(Number::from_f64(float).map_or_else(|| Scalar::Literal(format!("##{sign}Inf")), Scalar::Number))
+}
+
+fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+fn magnitude(digits: &str, radix: u32) -> Result<u128, &'static str> {
+    if digits.is_empty() || !digits.chars().all(|digit| digit.is_digit(radix)) {
+        return Err(NOT_A_NUMBER);
+    }
+    u128::from_str_radix(digits, radix).map_err(|_| "has more than 128 bits, which only decimal integers may have")
+}
+
+fn integer(sign: &str, digits: &str) -> Scalar {
+    match digits.parse::<u64>() {
+        Ok(size) if sign.is_empty() => Scalar::Number(size.into()),
+        _ => {
+            let text = [sign, digits].concat();
+            text.parse::<i64>().map_or(Scalar::Literal(text), |number| Scalar::Number(number.into()))
+        }
+    }
+}
+
+fn ratio(sign: &str, numerator: u128, denominator: u128) -> Result<Scalar, &'static str> {
+    if denominator == 0 {
+        return Err("divides by zero");
+    }
+    // Euclid's algorithm.
+    let (mut divisor, mut rest) = (denominator, numerator);
+    while rest != 0 {
+        (divisor, rest) = (rest, divisor % rest);
+    }
+    Ok(match (numerator / divisor, denominator / divisor) {
+        (whole, 1) => integer(sign, &whole.to_string()),
+        (numerator, denominator) => Scalar::Literal(format!("{sign}{numerator}/{denominator}")),
+    })
+}
+
+/// Returns the canonical spelling of a `BigDecimal`. As in Clojure, `1.5M` equals `1.50M`.
+fn decimal(sign: &str, unsigned: &str) -> Option<String> {
+    /// The most zeros that are written out instead of an exponent.
+    const MAX_ZEROS: usize = 20;
+    let (mantissa, exponent) = unsigned.split_once(['e', 'E']).unwrap_or((unsigned, "0"));
+    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    let all = Some([whole, fraction].concat()).filter(|digits| is_digits(digits))?;
+    let digits = all.trim_end_matches('0');
+    let exponent = i64::from(exponent.parse::<i32>().ok()?) + (all.len() - digits.len()) as i64 - fraction.len() as i64;
+    let (digits, places) = (digits.trim_start_matches('0'), exponent.unsigned_abs() as usize);
+    Some(match exponent {
+        _ if digits.is_empty() => "0M".to_owned(),
+        _ if places > MAX_ZEROS => format!("{sign}{digits}e{exponent}M"),
+        0.. => format!("{sign}{digits}{}M", "0".repeat(places)),
+        ..0 => {
+            let padded = format!("{digits:0>width$}", width = places + 1);
+            let (whole, fraction) = padded.split_at(padded.len() - places);
+            format!("{sign}{whole}.{fraction}M")
+        }
+    })
+}
+
+/// Interprets a character such as `\a`, `\newline` or `\u00e9`.
+pub(super) fn character(token: &str) -> Option<char> {
+    let name = token.strip_prefix('\\')?;
+    let code = |digits, radix| char::from_u32(magnitude(digits, radix).ok()?.try_into().ok()?);
+    match name {
+        "newline" => Some('\n'),
+        "return" => Some('\r'),
+        "space" => Some(' '),
+        "tab" => Some('\t'),
+        "backspace" => Some('\u{8}'),
+        "formfeed" => Some('\u{c}'),
+        _ if name.chars().count() == 1 => name.chars().next(),
+        _ if name.len() == 5 => code(name.strip_prefix('u')?, 16),
+        _ => code(name.strip_prefix('o')?, 8),
+    }
+}
+
+/// Resolves the escapes of a string. `None` if one is invalid.
+pub(super) fn unescaped(mut rest: &str) -> Option<String> {
+    if !rest.contains('\\') {
+        return Some(rest.to_owned());
+    }
+    // As in Java, two escapes may be the surrogates of one character.
+    let mut units = Vec::new();
+    while let Some((plain, escape)) = rest.split_once('\\') {
+        units.extend(plain.encode_utf16());
+        let (unit, length) = match escape.bytes().next()? {
+            b'n' => (0xa, 1),
+            b'r' => (0xd, 1),
+            b't' => (0x9, 1),
+            b'b' => (0x8, 1),
+            b'f' => (0xc, 1),
+            byte @ (b'"' | b'\\' | b'/' | b'\'') => (byte.into(), 1),
+            b'u' => (magnitude(escape.get(1..5)?, 16).ok()?, 5),
+            _ => {
+                let length = escape.bytes().take(3).take_while(u8::is_ascii_digit).count();
+                (magnitude(&escape[..length], 8).ok().filter(|unit| *unit <= 0xff)?, length)
+            }
+        };
+        units.push(u16::try_from(unit).ok()?);
+        rest = &escape[length..];
+    }
+    units.extend(rest.encode_utf16());
+    String::from_utf16(&units).ok()
+}
+
+/// Returns a timestamp of RFC 3339 in UTC, without trailing zeros. As in Clojure, it may end after any field.
+pub(super) fn instant(text: &str) -> Option<String> {
+    const FIRST: &str = "0000-01-01T00:00:00";
+    let (local, offset) = match text.rfind(['+', '-']).filter(|at| text.get(at + 3..at + 4) == Some(":")) {
+        Some(at) => {
+            let minutes =
+                text[at + 1..at + 3].parse::<i32>().ok()? * 60 + i32::from(text[at + 4..].parse::<u8>().ok()?);
+            (&text[..at], if text[at..].starts_with('-') { -minutes } else { minutes })
+        }
+        None => (text.strip_suffix('Z').unwrap_or(text), 0),
+    };
+    let (local, fraction) = local.split_once('.').unwrap_or((local, "0"));
+    let local = [local, FIRST.get(local.len()..)?].concat();
+    let fits = |(found, wanted): (u8, u8)| found == wanted || found.is_ascii_digit() && wanted.is_ascii_digit();
+    if !local.bytes().zip(FIRST.bytes()).all(fits) || !is_digits(fraction) || offset.abs() >= 24 * 60 {
+        return None;
+    }
+    let field = |at: usize, length: usize| local[at..at + length].parse::<i32>().ok();
+    let (mut year, mut month, mut day) = (field(0, 4)?, field(5, 2)?, field(8, 2)?);
+    let minutes = field(11, 2)? * 60 + field(14, 2)? - offset;
+    day += minutes.div_euclid(24 * 60);
+    if day == 0 {
+        (year, month) = if month == 1 { (year - 1, 12) } else { (year, month - 1) };
+        day = days_in(year, month);
+    } else if day > days_in(year, month) {
+        (year, month, day) = if month == 12 { (year + 1, 1, 1) } else { (year, month + 1, 1) };
+    }
+    let (hour, minute, second) = (minutes.rem_euclid(24 * 60) / 60, minutes.rem_euclid(60), &local[17..]);
+    let fraction = fraction.trim_end_matches('0');
+    Some(format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second}.{fraction:0<3}Z"))
+}
+
+fn days_in(year: i32, month: i32) -> i32 {
+    match month {
+        2 => 28 + i32::from(year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)),
+        4 | 6 | 9 | 11 => 30,
+        _ => 31,
+    }
+}

@@ -1,0 +1,220 @@
+//! Converts the values in histories to the JSON that checkers compare, and prints them as EDN.
+//!
+//! Two values have the same JSON if and only if they are equal in Clojure, except that `##NaN` equals itself. What JSON
+//! lacks is encoded:
+//!
+//! - A set is `{"set": […]}`, with its elements sorted.
+//! - A keyword, symbol, character, map, tagged element, ratio, decimal or integer beyond 64 bits is a *literal*: a
+//!   string of [`LITERAL_MARK`] and its canonical EDN. An object would take ten times the memory.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use serde_json::Value as Json;
+use serde_json::value::RawValue;
+
+use crate::history::edn::{Edn, EdnError, Reader};
+use crate::history::token::{self, Scalar};
+
+/// The first character of a literal: a noncharacter, which Unicode reserves for internal use.
+const LITERAL_MARK: char = '\u{ffff}';
+const SET: &str = "set";
+/// The most characters of a value that a message quotes.
+const MAX_QUOTED: usize = 60;
+
+impl<'t> Edn<'t> {
+    /// Converts an element to JSON.
+    pub fn as_json(&self) -> Result<Json, EdnError<'t>> {
+        Ok(match *self {
+            Self::Nil => Json::Null,
+            Self::Keyword(name) if name.is_empty() || name.starts_with(':') => {
+                return Err(EdnError::new(name, "a keyword is one colon and a name"));
+            }
+            Self::Keyword(name) => literal(&[":", name].concat()),
+            Self::Text(text) => string(token::unescaped(text).ok_or_else(|| invalid(text, "has an invalid escape"))?),
+            Self::Token(text) => token::scalar(text).map_err(|reason| invalid(text, reason))?.into(),
+            Self::List(ref items) => converted(items, |_, item| item.as_json())?.into(),
+            Self::Set(at, ref items) => set(at, items)?,
+            Self::Map(at, ref entries) => map(at, entries, None)?,
+            Self::Tagged(tag, ref element) => tagged(tag, element)?,
+        })
+    }
+}
+
+impl From<Scalar> for Json {
+    fn from(scalar: Scalar) -> Self {
+        match scalar {
+            Scalar::Boolean(value) => value.into(),
+            Scalar::Number(number) => number.into(),
+            Scalar::Literal(text) => literal(&text),
+        }
+    }
+}
+
+/// Converts each item, given with its index. `collect` would not know the length, and reserve too much memory.
+pub(super) fn converted<'t>(
+    items: &[Edn<'t>],
+    convert: impl Fn(usize, &Edn<'t>) -> Result<Json, EdnError<'t>>,
+) -> Result<Vec<Json>, EdnError<'t>> {
+    let mut values = Vec::with_capacity(items.len());
+    for (index, item) in items.iter().enumerate() {
+        values.push(convert(index, item)?);
+    }
+    Ok(values)
+}
+
+fn invalid<'t>(token: &'t str, reason: &str) -> EdnError<'t> {
+    EdnError::new(token, format!("{} {reason}", quoted(token)))
+}
+
+/// Returns the beginning of a text in backquotes, for a message.
+pub(super) fn quoted(text: &str) -> String {
+    let end = text.char_indices().nth(MAX_QUOTED).map_or(text.len(), |(at, _)| at);
+    format!("`{}{}`", text[..end].replace(char::is_control, " "), if end < text.len() { "…" } else { "" })
+}
+
+fn literal(edn: &str) -> Json {
+    format!("{LITERAL_MARK}{edn}").into()
+}
+
+fn string(text: String) -> Json {
+    if text.starts_with(LITERAL_MARK) { literal(&Json::from(text).to_string()) } else { text.into() }
+}
+
+fn set<'t>(at: &'t str, items: &[Edn<'t>]) -> Result<Json, EdnError<'t>> {
+    let mut elements = converted(items, |_, item| item.as_json())?;
+    elements.sort_by_cached_key(|element| element.as_i64().ok_or_else(|| as_edn(element)));
+    if let Some(pair) = elements.windows(2).find(|pair| pair[0] == pair[1]) {
+        return Err(EdnError::new(at, format!("this set has the element {} twice", quoted(&as_edn(&pair[0])))));
+    }
+    Ok(Json::from_iter([(SET, elements)]))
+}
+
+/// Converts a map. `namespace` is the `ns` of `#:ns{…}`.
+fn map<'t>(at: &'t str, entries: &[(Edn<'t>, Edn<'t>)], namespace: Option<&str>) -> Result<Json, EdnError<'t>> {
+    let mut sorted = BTreeMap::new();
+    for (key, value) in entries {
+        let qualified = |namespace: &str, name: &str| match name.split_once('/') {
+            None => format!("{namespace}/{name}"),
+            Some(("_", bare)) => bare.to_owned(),
+            Some(_) => name.to_owned(),
+        };
+        let key = match (key, namespace, key.as_json()?) {
+            (Edn::Keyword(name), Some(namespace), _) => format!(":{}", qualified(namespace, name)),
+            (Edn::Token(name), Some(namespace), Json::String(_)) if token::is_symbol(name) => {
+                qualified(namespace, name)
+            }
+            (_, _, key) => as_edn(&key),
+        };
+        if sorted.contains_key(&key) {
+            return Err(EdnError::new(at, format!("this map has the key {} twice", quoted(&key))));
+        }
+        sorted.insert(key, as_edn(&value.as_json()?));
+    }
+    let entries: Vec<_> = sorted.iter().map(|(key, value)| format!("{key} {value}")).collect();
+    Ok(literal(&format!("{{{}}}", entries.join(", "))))
+}
+
+fn tagged<'t>(tag: &'t str, element: &Edn<'t>) -> Result<Json, EdnError<'t>> {
+    Ok(literal(&match (tag, element) {
+        ("", Edn::Text(pattern)) => format!("#\"{pattern}\""),
+        ("uuid", Edn::Text(digits)) => format!("#uuid \"{}\"", digits.to_ascii_lowercase()),
+        ("inst", Edn::Text(time)) => {
+            format!("#inst \"{}\"", token::instant(time).ok_or_else(|| invalid(time, "is not a timestamp"))?)
+        }
+        (_, Edn::Map(at, entries)) if tag.strip_prefix(':').is_some_and(token::is_symbol) => {
+            return map(at, entries, Some(&tag[1..]));
+        }
+        _ if tag.starts_with(char::is_alphabetic) && token::is_symbol(tag) => {
+            format!("#{tag} {}", as_edn(&element.as_json()?))
+        }
+        _ => return Err(EdnError::new(tag, format!("{} is not a tag", quoted(&format!("#{tag}"))))),
+    }))
+}
+
+/// Returns the one value that an EDN text has, as JSON.
+///
+/// # Errors
+/// The text has none, or several, or is not EDN.
+pub fn read_value(text: &str) -> Result<Json, String> {
+    let mut reader = Reader::new(text);
+    let value = reader.element().map_err(|error| error.reason)?;
+    reader.skip_ignored().map_err(|error| error.reason)?;
+    let value = value.filter(|_| reader.rest.is_empty());
+    value.ok_or_else(|| format!("one value is needed, and not `{text}`"))?.as_json().map_err(|error| error.reason)
+}
+
+/// Parses JSON. Integers beyond 64 bits become literals, where `serde_json` would round them.
+pub(super) fn exact_json(raw: &RawValue) -> serde_json::Result<Json> {
+    /// The fewest digits of an integer that does not fit.
+    const DIGITS: usize = 19;
+    let text = raw.get();
+    // This also limits the depth of the recursion below.
+    let rounded = serde_json::from_str(text)?;
+    if text.as_bytes().split(|byte| !byte.is_ascii_digit()).all(|digits| digits.len() < DIGITS) {
+        return Ok(rounded);
+    }
+    match rounded {
+        Json::Array(_) => serde_json::from_str::<Vec<&RawValue>>(text)?.into_iter().map(exact_json).collect(),
+        Json::Object(_) => {
+            let fields: BTreeMap<String, &RawValue> = serde_json::from_str(text)?;
+            fields.into_iter().map(|(name, value)| Ok((name, exact_json(value)?))).collect()
+        }
+        Json::Number(_) => Ok(token::scalar(text).map_or(rounded, Json::from)),
+        Json::Null | Json::Bool(_) | Json::String(_) => Ok(rounded),
+    }
+}
+
+/// Returns a value as EDN. Different values have different texts.
+#[must_use]
+pub fn as_edn(value: &Json) -> String {
+    let joined = |items: &[Json]| items.iter().map(as_edn).collect::<Vec<_>>().join(" ");
+    match (value, elements_of(value)) {
+        (Json::Null, _) => "nil".to_owned(),
+        (Json::Array(items), _) => format!("[{}]", joined(items)),
+        (_, Some(elements)) => format!("#{{{}}}", joined(elements)),
+        (_, None) => literal_of(value).map_or_else(|| value.to_string(), str::to_owned),
+    }
+}
+
+fn literal_of(value: &Json) -> Option<&str> {
+    value.as_str()?.strip_prefix(LITERAL_MARK)
+}
+
+/// Returns the elements of a list or a set.
+#[must_use]
+pub fn elements_of(value: &Json) -> Option<&Vec<Json>> {
+    value.as_array().or_else(|| value.get(SET)?.as_array())
+}
+
+/// Converts a set to the list of its elements, and leaves other values as they are.
+#[must_use]
+pub fn set_as_list(mut value: Json) -> Json {
+    value.get_mut(SET).map(Json::take).unwrap_or(value)
+}
+
+/// Returns the characters of a string or a character, and any other value as EDN.
+#[must_use]
+pub fn as_text(value: &Json) -> Cow<'_, str> {
+    match (literal_of(value), value) {
+        (Some(edn), _) => token::character(edn).map_or(edn.into(), |letter| letter.to_string().into()),
+        (None, Json::String(text)) => text.into(),
+        (None, other) => as_edn(other).into(),
+    }
+}
+
+/// Replaces the encoded literals in a message that quotes JSON with their EDN.
+#[must_use]
+pub fn with_plain_literals(mut message: &str) -> String {
+    let (mut plain, opening) = (String::new(), format!("\"{LITERAL_MARK}"));
+    while let Some(at) = message.find(&opening) {
+        let mut strings = serde_json::Deserializer::from_str(&message[at..]).into_iter();
+        let Some(Ok(value)) = strings.next() else { break };
+        plain.extend([&message[..at], &as_edn(&value)]);
+        message = &message[at + strings.byte_offset()..];
+    }
+    plain + message
+}
+
+#[cfg(test)]
+mod tests;
