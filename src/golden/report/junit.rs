@@ -81,7 +81,8 @@ impl Reporter for JunitReporter {
         report.set_time(summary.wall).add_test_suite(self.suite.clone());
         let attempt = || format!("write {} as XML", self.path.display());
         let text = report.to_string().map_err(std::io::Error::other).map_err(SystemError::while_trying(attempt))?;
-        write_whole(&self.path, &text)
+        // `quick_junit` removes control characters, but not the two noncharacters that XML forbids as well.
+        write_whole(&self.path, &text.replace('\u{fffe}', "\\u{fffe}").replace('\u{ffff}', "\\u{ffff}"))
     }
 }
 
