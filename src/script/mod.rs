@@ -54,7 +54,7 @@ pub use parser::{ConsoleParser, LineParser, parse};
 pub use reference::{NodeReference, Numbering, Role, SourceSpan, Target};
 pub use remarks::Remarks;
 pub use source::Source;
-pub use table::{Entry, Script, Statement, Table};
+pub use table::{Entry, ParsedCommand, Script, Statement, Table};
 pub use usage::hint_in_yaml;
 
 /// Writes a script in lines or in YAML. Parsing the result gives the same commands and the same comments.

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::script::words::begins_comment;
+use crate::script::words::{BLANKS, begins_comment};
 
 /// The top-level keys of a script in YAML, in the order in which their commands are executed.
 pub(super) const SECTIONS: [&str; 3] = ["cluster", "network", "steps"];
@@ -25,18 +25,20 @@ impl Notation {
     /// All notations.
     pub const ALL: [Self; 2] = [Self::Lines, Self::Yaml];
 
-    /// Detects the notation from the first line that is neither blank nor a comment. A YAML script begins with `---`,
-    /// `{` or a top-level key.
+    /// Detects the notation from the first line that is neither blank nor a comment. A YAML script begins with a
+    /// marker, a directive, a collection or a key. No script in lines does, except with a console such as `c1:`.
     #[must_use]
     pub fn of(text: &str) -> Self {
+        let text = text.trim_start_matches('\u{feff}');
         let significant = |line: &&str| !line.is_empty() && !begins_comment(line);
-        let first = text.lines().map(|line| line.trim_matches([' ', '\t'])).find(significant).unwrap_or_default();
-        let is_marker = first == "---" || first.starts_with("--- ");
-        if is_marker || first.starts_with('{') || SECTIONS.iter().any(|key| is_key(first, key)) {
-            Self::Yaml
-        } else {
-            Self::Lines
-        }
+        let first = text.lines().map(|line| line.trim_matches(BLANKS)).find(significant).unwrap_or_default();
+        let is_marker = ["---", "...", "-", "?"].contains(&first.split(BLANKS).next().unwrap_or_default());
+        let has_indicator = ["{", "[", "&", "!!", "%YAML", "%TAG"].iter().any(|start| first.starts_with(start));
+        // A key that a line of a script could begin with, too, needs a section after it.
+        let has_section = || text.lines().filter_map(key_of).any(|key| SECTIONS.contains(&key));
+        let is_plain = |key: &str| !key.contains(BLANKS) && !is_console(key);
+        let has_key = key_of(first).is_some_and(|key| is_plain(key) || has_section());
+        if is_marker || has_indicator || has_key { Self::Yaml } else { Self::Lines }
     }
 
     /// Detects the notation of a file. Files whose names end in `.yaml`, `.yml` or `.json` are YAML; for all others the
@@ -61,12 +63,16 @@ impl fmt::Display for Notation {
     }
 }
 
-/// Returns whether a line begins with this YAML key, with or without quotes.
-fn is_key(line: &str, key: &str) -> bool {
-    let behind = ["", "\"", "'"].iter().find_map(|quote| {
-        line.strip_prefix(quote)?.strip_prefix(key)?.strip_prefix(quote)?.trim_start_matches(' ').strip_prefix(':')
-    });
-    behind.is_some_and(|behind| behind.is_empty() || behind.starts_with([' ', '\t']))
+/// Returns the YAML key with which a line begins, without quotes.
+fn key_of(line: &str) -> Option<&str> {
+    let ends_key = |(at, _): &(usize, _)| line[at + 1..].chars().next().is_none_or(|next| BLANKS.contains(&next));
+    let (end, _) = line.match_indices(':').find(ends_key)?;
+    Some(line[..end].trim_matches(BLANKS).trim_matches(['"', '\''])).filter(|key| !key.is_empty())
+}
+
+/// Returns whether a word may be meant as the console of a node: `c1`, `2`, `Server1`.
+fn is_console(word: &str) -> bool {
+    word.ends_with(|last: char| last.is_ascii_digit())
 }
 
 #[cfg(test)]
@@ -79,6 +85,12 @@ mod tests {
             ["---", "# a claim\n\n--- # here", "{\"steps\": []}", "steps:", "'cluster' : {servers: 3}", "network:\t[]"]
         {
             assert_eq!(Notation::of(yaml), Notation::Yaml, "{yaml}");
+        }
+        for start in ["protocol: raft", "\u{feff}steps:", "%YAML 1.2", "- heal", "[heal]", "&a {}", "c1: x\nsteps:"] {
+            assert_eq!(Notation::of(start), Notation::Yaml, "{start}");
+        }
+        for start in ["c1: put a 1", "2: get a", "! put 2 a 1", "when s1 dies: heal", "seed 1 # steps: 3"] {
+            assert_eq!(Notation::of(start), Notation::Lines, "{start}");
         }
         for lines in
             ["", "# steps:", "cluster servers=3", "steps", "s1: printStore", "----", "steps:x", "// {\nput 2 a 1"]

@@ -8,10 +8,13 @@
 
 mod console;
 mod order;
+mod parsed_lines;
 
 pub use console::ConsoleParser;
 
+use std::collections::TryReserveError;
 use std::ops::Range;
+use std::rc::Rc;
 
 use crate::base::input_text::{first_disguised, typed};
 use crate::base::{NodeKind, NodeName, limits};
@@ -26,11 +29,12 @@ use crate::script::nearest::nearest;
 use crate::script::notation::Notation;
 use crate::script::parser::console::{meant_console, no_command, take_console, written_apart};
 use crate::script::parser::order::{OuterCommand, ScriptOrder};
+use crate::script::parser::parsed_lines::ParsedLines;
 use crate::script::reference::{Numbering, SourceSpan};
 use crate::script::remarks::{LineRemarks, Remarks};
 use crate::script::source::{LinesBeforeTyping, Source};
 use crate::script::source_line::{LineOrigin, SourceLine};
-use crate::script::table::{FoundCommand, Script, Statement, Table};
+use crate::script::table::{FoundCommand, ParsedCommand, Script, Statement, Table};
 use crate::script::words::{BLANKS, TypedCommand, begins_comment, command_name, command_separator};
 use crate::script::yaml;
 
@@ -80,8 +84,7 @@ fn parse_as_it_stands<A>(table: &'static Table<A>, source: &Source) -> Result<Sc
     };
     let warnings = parser.take_warnings();
     parser.finish(source)?;
-    let commands: Vec<_> = statements.iter().map(|statement| statement.place.line).collect();
-    let remarks = Remarks::new(remarks, &commands);
+    let remarks = Remarks::new(remarks, statements.iter().map(|statement| statement.place.line));
     Ok(Script { source_name: source.name.clone(), statements, remarks, warnings })
 }
 
@@ -97,6 +100,8 @@ pub struct LineParser<A: 'static> {
     diagnostics: Diagnostics,
     /// The byte in the last line at which the comment after its command begins.
     comment: Option<usize>,
+    /// Whether the last line defined a name, which may change the meaning of later lines.
+    has_defined: bool,
 }
 
 impl<A> LineParser<A> {
@@ -109,6 +114,7 @@ impl<A> LineParser<A> {
             order: ScriptOrder::default(),
             diagnostics: Diagnostics::default(),
             comment: None,
+            has_defined: false,
         }
     }
 
@@ -157,22 +163,50 @@ impl<A> LineParser<A> {
 
     /// Parses a script in lines. Also returns its comments and blank lines, by line.
     fn read_lines(&mut self, source: &Source) -> (Vec<Statement<A>>, LineRemarks) {
-        let (mut statements, mut remarks) = (Vec::new(), LineRemarks::new());
+        let mut parsed = ParsedLines::default();
+        match self.read_lines_into(source, &mut parsed) {
+            Ok(()) => {
+                self.order.note_end(&mut self.diagnostics);
+                (parsed.statements, parsed.remarks)
+            }
+            Err(_) => {
+                // The error needs memory too.
+                drop(parsed);
+                self.diagnostics.add(|| {
+                    let place = SourceSpan { line: 1, start: 0, end: 0 };
+                    Diagnostic::new("the script does not fit into the available memory", place)
+                        .help("raise the memory limit, or split the script")
+                });
+                Default::default()
+            }
+        }
+    }
+
+    fn read_lines_into<'s>(
+        &mut self,
+        source: &'s Source,
+        parsed: &mut ParsedLines<'s, A>,
+    ) -> Result<(), TryReserveError> {
+        let remarks = source.lines().filter(|line| remark(line.text).is_some()).count();
+        parsed.reserve(source.lines().count() - remarks, remarks)?;
         for line in source.lines() {
+            parsed.check_memory(line.text)?;
             let remark = if let Some(remark) = remark(line.text) {
-                Some(remark)
+                Some(remark.map(Box::from))
             } else if self.ended() {
                 // Lines after the end of the script are kept as comments, so that the formatter can write them again.
-                Some(Some(without_control_characters(line.text)))
+                Some(Some(without_control_characters(line.text).into()))
             } else {
                 self.comment = None;
-                statements.extend(self.read_line(line));
-                self.comment.take().map(|at| Some(without_mark(&line.text[at..]).to_owned()))
+                self.read_line(line).into_iter().for_each(|statement| parsed.add_statement(line.text, statement));
+                if std::mem::take(&mut self.has_defined) {
+                    parsed.forget_lines();
+                }
+                self.comment.take().map(|at| Some(without_mark(&line.text[at..]).into()))
             };
-            remarks.extend(remark.map(|remark| (line.number, remark)));
+            remark.map_or(Ok(()), |remark| parsed.add_remark(line.number, remark))?;
         }
-        self.order.note_end(&mut self.diagnostics);
-        (statements, remarks)
+        Ok(())
     }
 
     /// Parses a script in YAML. Also returns its comments and blank lines, by line.
@@ -321,7 +355,9 @@ impl<A> LineParser<A> {
         // Also a mistake in the nested command makes the whole statement invalid.
         let action = action.filter(|_| self.diagnostics.count() == before)?;
         let typed_name = found.typed_name;
-        Some(Statement { command, action, typed_name, console, arguments, roles, message_types, nested, place })
+        let (arguments, roles, message_types) = (arguments.into(), roles.into(), message_types.into());
+        let parsed = ParsedCommand { command, action, typed_name, console, arguments, roles, message_types };
+        Some(Statement { parsed: Rc::new(parsed), nested, place })
     }
 
     /// Parses the command that is nested in `command`, from the byte `at` on.
@@ -369,6 +405,7 @@ impl<A> LineParser<A> {
     /// Records the names that a line defines, even if the line has mistakes. If it is then unknown how many nodes the
     /// line joins, the greatest possible number is assumed.
     fn note_names(&mut self, command: &CommandInfo, (new, place): (&NewNames, SourceSpan), is_sound: bool) {
+        self.has_defined |= !new.joined.is_empty() || !new.others.is_empty() || command.phase == Phase::ClusterSetup;
         for (node, is_misnamed) in &new.joined {
             self.known.nodes.join(node.name, *is_misnamed, place);
         }
@@ -472,14 +509,14 @@ impl<A> LineParser<A> {
 
 /// Returns the comment of a line without a command, without its mark, or `Some(None)` for a blank line. `None` if the
 /// line may have a command.
-fn remark(line: &str) -> Option<Option<String>> {
+fn remark(line: &str) -> Option<Option<&str>> {
     match line.trim_matches(BLANKS) {
         "" => Some(None),
         text if begins_comment(text)
             && !text.contains(is_control_except_tab)
             && text.len() <= limits::SCRIPT_LINE_BYTES =>
         {
-            Some(Some(without_mark(text).to_owned()))
+            Some(Some(without_mark(text)))
         }
         _ => None,
     }

@@ -1,48 +1,45 @@
 //! Keeps the comments and blank lines of a script, so that the formatter can write them again.
 
-use std::collections::BTreeMap;
+/// A comment without its mark, or `None` for a blank line.
+pub(super) type Remark = Option<Box<str>>;
 
-/// The comments and blank lines of a script, each assigned to a command.
+/// The comments and blank lines with the numbers of their lines, in order.
+pub(super) type LineRemarks = Vec<(usize, Remark)>;
+
+/// The comments and blank lines of a script in order, each with its slot: `2 * index` before the command with this
+/// index, and `2 * index + 1` after it on the same line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Remarks {
-    /// The lines before the command with this index: comments without their mark, and `None` for blank lines.
-    before: BTreeMap<usize, Vec<Option<String>>>,
-    /// The comment after the command with this index, on the same line, without its mark.
-    behind: BTreeMap<usize, String>,
-}
-
-/// The comments and blank lines by the number of their line: comments without their mark, and `None` for blank lines.
-pub(super) type LineRemarks = BTreeMap<usize, Option<String>>;
+pub struct Remarks(Vec<(usize, Remark)>);
 
 impl Remarks {
     /// Assigns each comment on the line of a command to the last command of that line, and all other comments and blank
     /// lines to the next command. `commands` are the lines of the commands.
-    pub(super) fn new(remarks: LineRemarks, commands: &[usize]) -> Self {
-        let (mut before, mut behind) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::new());
-        let mut next = 0;
-        for (line, remark) in remarks {
+    pub(super) fn new(mut remarks: LineRemarks, commands: impl Iterator<Item = usize>) -> Self {
+        let (mut commands, mut next, mut last) = (commands.peekable(), 0, None);
+        for (place, remark) in &mut remarks {
             // `next` becomes the index of the first command after this line.
-            next += commands[next..].iter().take_while(|command| **command <= line).count();
-            match remark {
-                Some(comment) if next > 0 && commands[next - 1] == line => {
-                    behind.insert(next - 1, comment);
-                }
-                remark => before.entry(next).or_default().push(remark),
+            while let Some(line) = commands.next_if(|command| command <= place) {
+                (next, last) = (next + 1, Some(line));
             }
+            *place = 2 * next - usize::from(remark.is_some() && last == Some(*place));
         }
-        Self { before, behind }
+        Self(remarks)
     }
 
     /// Returns the comments and blank lines before the command with this index, as lines of a script.
     pub(super) fn before(&self, index: usize) -> impl Iterator<Item = String> {
-        let lines = self.before.get(&index).into_iter().flatten();
-        lines.map(|line| line.as_deref().map(marked).unwrap_or_default())
+        self.in_slot(2 * index).map(|line| line.map(marked).unwrap_or_default())
     }
 
     /// Returns the comment after the command with this index, with a blank and a mark before it. The text is empty if
     /// there is none.
     pub(super) fn behind(&self, index: usize) -> String {
-        self.behind.get(&index).map(|comment| format!(" {}", marked(comment))).unwrap_or_default()
+        self.in_slot(2 * index + 1).flatten().map(|comment| format!(" {}", marked(comment))).collect()
+    }
+
+    fn in_slot(&self, slot: usize) -> impl Iterator<Item = Option<&str>> {
+        let from = &self.0[self.0.partition_point(|(other, _)| *other < slot)..];
+        from.iter().take_while(move |(other, _)| *other == slot).map(|(_, remark)| remark.as_deref())
     }
 }
 

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::{Deref, DerefMut};
+use std::rc::Rc;
 
 use crate::base::input_text::typed;
 use crate::script::arguments::{ArgumentReader, Arguments};
@@ -148,8 +150,19 @@ impl<A> Script<A> {
 }
 
 /// A line of a script without mistakes: a command with its arguments.
-#[derive(Clone)]
+///
+/// A script may have ten million statements, so equal lines share their [`ParsedCommand`].
 pub struct Statement<A> {
+    pub(super) parsed: Rc<ParsedCommand<A>>,
+    /// The nested command, if there is one.
+    pub nested: Option<Box<Self>>,
+    /// The place of the command's name.
+    pub place: SourceSpan,
+}
+
+/// The part of a statement that does not depend on its place.
+#[derive(Clone)]
+pub struct ParsedCommand<A> {
     /// The description of the command.
     pub command: &'static CommandInfo,
     /// The command itself, with its arguments.
@@ -160,15 +173,31 @@ pub struct Statement<A> {
     /// other nodes.
     pub console: Option<NodeReference>,
     /// The canonical text for each parameter except a nested command. `None` if the argument was absent.
-    pub arguments: Vec<Option<String>>,
+    pub arguments: Box<[Option<String>]>,
     /// The roles that the arguments name, without those of a nested command.
-    pub roles: Vec<Role>,
+    pub roles: Box<[Role]>,
     /// The types of messages that the arguments name.
-    pub message_types: Vec<String>,
-    /// The nested command, if there is one.
-    pub nested: Option<Box<Self>>,
-    /// The place of the command's name.
-    pub place: SourceSpan,
+    pub message_types: Box<[String]>,
+}
+
+impl<A> Clone for Statement<A> {
+    fn clone(&self) -> Self {
+        Self { parsed: Rc::clone(&self.parsed), nested: self.nested.clone(), place: self.place }
+    }
+}
+
+impl<A> Deref for Statement<A> {
+    type Target = ParsedCommand<A>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.parsed
+    }
+}
+
+impl<A: Clone> DerefMut for Statement<A> {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        Rc::make_mut(&mut self.parsed)
+    }
 }
 
 impl<A> Statement<A> {

@@ -99,7 +99,7 @@ fn read_to_end(mut input: impl Read) -> io::Result<Vec<u8>> {
 }
 
 /// Reads lines up to the one that ends a script in lines. In YAML such a line has no meaning.
-fn read_to_exit(mut input: impl BufRead, notation: Option<Notation>) -> io::Result<Vec<u8>> {
+fn read_to_exit(mut input: impl BufRead, mut notation: Option<Notation>) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     loop {
         let begin = bytes.len();
@@ -107,8 +107,7 @@ fn read_to_exit(mut input: impl BufRead, notation: Option<Notation>) -> io::Resu
             return Ok(bytes);
         }
         let ends = str::from_utf8(&bytes[begin..]).is_ok_and(|line| TABLE.ends_script(line.trim_end()));
-        let notation = || notation.unwrap_or_else(|| Notation::of(&String::from_utf8_lossy(&bytes)));
-        if ends && notation() == Notation::Lines {
+        if ends && *notation.get_or_insert_with(|| Notation::of(&String::from_utf8_lossy(&bytes))) == Notation::Lines {
             return Ok(bytes);
         }
     }

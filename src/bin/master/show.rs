@@ -1,7 +1,7 @@
 //! `master show`: draws a run on the terminal, as a page or as a picture.
 
 use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader, BufWriter, IsTerminal as _};
+use std::io::{self, BufRead, BufReader, BufWriter, IsTerminal as _, Read as _};
 use std::path::{Path, PathBuf};
 
 use anstyle::{AnsiColor, Style};
@@ -208,8 +208,10 @@ fn saved_trace(path: &Path) -> Option<PathBuf> {
     if path.is_dir() {
         return Some(path.join(TRACE)).filter(|trace| trace.exists());
     }
+    // The file may be one huge line, and a header names its format at the beginning.
+    const HEADER_BYTES: u64 = 4_096;
     let mut first_line = String::new();
-    let _ = BufReader::new(File::open(path).ok()?).read_line(&mut first_line);
+    let _ = BufReader::new(File::open(path).ok()?.take(HEADER_BYTES)).read_line(&mut first_line);
     first_line.contains("\"splitbrain trace\"").then(|| path.to_owned())
 }
 

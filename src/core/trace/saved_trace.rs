@@ -6,7 +6,7 @@
 //!
 //! A recording is the trace of one node by hand (`recording.rs`), and is read here as well.
 
-use std::io::{self, BufRead};
+use std::io::{self, BufRead, Read as _};
 
 use serde::Deserialize;
 use serde::de::Error as _;
@@ -23,6 +23,11 @@ use crate::wire::disk::FileName;
 /// The version of the trace of a run. It grows when a field or a kind of event is removed or changes its meaning, but
 /// not when one is added. Recordings have version 2, so the next one is 3.
 pub const TRACE_VERSION: u32 = 1;
+
+/// The longest line of a trace that is read, in bytes.
+const MAX_LINE_BYTES: usize = 1 << 30;
+/// The bytes of a line for which memory is reserved at a time.
+const CHUNK_BYTES: usize = 1 << 16;
 
 /// An observer that writes every event as one line of JSON.
 pub struct TraceLines {
@@ -96,6 +101,14 @@ pub enum TraceError {
         line: usize,
         /// The error of the parser.
         reason: serde_json::Error,
+    },
+    /// A line does not fit into memory, or exceeds the limit.
+    #[error("its line {line} is too long to read: it has more than {} MB", bytes / 1_000_000)]
+    LongLine {
+        /// The number of the line, from 1.
+        line: usize,
+        /// The bytes of the line that were read.
+        bytes: usize,
     },
     /// A line of a recording cannot be used.
     #[error("line {line}: {why}")]
@@ -318,7 +331,7 @@ impl<R: BufRead> SavedTrace<R> {
         // The line is read as bytes, because an incomplete one may end within a character.
         let mut bytes = std::mem::take(&mut self.text).into_bytes();
         bytes.clear();
-        self.input.read_until(b'\n', &mut bytes)?;
+        self.read_bytes(&mut bytes)?;
         if self.recorded.is_some() && !bytes.ends_with(b"\n") {
             // The node was killed while it wrote this line.
             return Ok(0);
@@ -328,6 +341,22 @@ impl<R: BufRead> SavedTrace<R> {
         }
         self.text = String::from_utf8(bytes).map_err(|error| self.error(serde_json::Error::custom(error)))?;
         Ok(self.text.len())
+    }
+
+    /// Reads up to a line break. `read_until` alone would abort the process when the memory runs out.
+    fn read_bytes(&mut self, bytes: &mut Vec<u8>) -> Result<(), TraceError> {
+        loop {
+            if bytes.len() >= MAX_LINE_BYTES || bytes.try_reserve(CHUNK_BYTES).is_err() {
+                return Err(TraceError::LongLine { line: self.line, bytes: std::mem::take(bytes).len() });
+            }
+            let read = self.input.by_ref().take(CHUNK_BYTES as u64).read_until(b'\n', bytes)?;
+            if read < CHUNK_BYTES || bytes.ends_with(b"\n") {
+                return Ok(());
+            }
+            if self.line == 1 && !bytes.trim_ascii_start().starts_with(b"{") {
+                return Err(TraceError::Header);
+            }
+        }
     }
 
     fn read_event(&self) -> serde_json::Result<SavedEvent<'_>> {

@@ -251,7 +251,7 @@ fn last_of(text: &str) -> Statement<Rc<dyn Any>> {
 
 /// Returns the parts of a statement that must survive writing and parsing.
 fn meaning(statement: &Statement<Rc<dyn Any>>) -> (&'static str, &'static str, Vec<Option<String>>) {
-    (statement.command.name, statement.typed_name, statement.arguments.clone())
+    (statement.command.name, statement.typed_name, statement.arguments.to_vec())
 }
 
 /// Returns whether the place is within its line of the source.

@@ -46,7 +46,10 @@ pub(super) fn read<A>(table: &Table<A>, text: &str, diagnostics: &mut Diagnostic
     // Blanks at the end of the text are removed first, since they are no blank line.
     let lines = (1..).zip(text.trim_end_matches([' ', '\t']).lines());
     let blank = lines.filter(|(_, line)| line.trim().is_empty()).map(|(number, _)| (number, None));
-    (steps, blank.chain(comments.into_iter().map(|(number, comment)| (number, Some(comment)))).collect())
+    let mut remarks: LineRemarks =
+        blank.chain(comments.into_iter().map(|(number, text)| (number, Some(text.into())))).collect();
+    remarks.sort_by_key(|(number, _)| *number);
+    (steps, remarks)
 }
 
 /// Returns the mistake of a document that is longer than the limit.
