@@ -644,9 +644,9 @@ pub struct MaelstromArguments {
     /// How many clients there are: a number, or one such as 2n, which is twice as many as nodes.
     #[arg(long, value_name = "N", default_value = "1n", value_parser = concurrency)]
     pub concurrency: Concurrency,
-    /// The faults, which may be `partition`.
-    #[arg(long, value_name = "FAULTS", value_delimiter = ',', value_parser = ["partition"])]
-    pub nemesis: Vec<String>,
+    /// The faults, separated by commas: partition, kill, pause.
+    #[arg(long, value_name = "FAULTS", value_delimiter = ',', value_parser = nemesis_fault)]
+    pub nemesis: Vec<NemesisFault>,
     /// How many seconds lie between a fault and its end, on average.
     #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = milliseconds)]
     pub nemesis_interval: u64,
@@ -736,6 +736,31 @@ pub enum LatencyDistribution {
     Constant,
     Uniform,
     Exponential,
+}
+
+/// A fault of `--nemesis`.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum NemesisFault {
+    Partition,
+    Kill,
+    Pause,
+}
+
+impl NemesisFault {
+    /// Returns the name of the fault, which is also its command in a script.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Partition => "partition",
+            Self::Kill => "kill",
+            Self::Pause => "pause",
+        }
+    }
+}
+
+/// Parses a fault. Maelstrom allows spaces around the commas.
+fn nemesis_fault(text: &str) -> Result<NemesisFault, &'static str> {
+    let faults = [NemesisFault::Partition, NemesisFault::Kill, NemesisFault::Pause];
+    faults.into_iter().find(|fault| fault.name() == text.trim()).ok_or("expected partition, kill or pause")
 }
 
 /// The number of clients.

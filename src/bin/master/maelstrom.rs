@@ -5,13 +5,14 @@ use std::fs;
 use std::ops::Range;
 use std::path::Path;
 
-use splitbrain::base::{Dice, Draw, NodeName, SystemError, Verdict, limits};
+use splitbrain::base::{NodeName, SystemError, Verdict, limits};
 use splitbrain::console::colour::standard_error;
 use splitbrain::script::Source;
 use splitbrain::trace::Sink;
 
-use crate::arguments::{LatencyDistribution, MaelstromArguments};
+use crate::arguments::{LatencyDistribution, MaelstromArguments, NemesisFault};
 use crate::common::{Failure, print, run_statement, tell};
+use crate::nemesis::nemesis;
 use crate::run_written;
 
 /// Runs tests until one does not pass, and prints the script of the last one, and then the verdict.
@@ -77,7 +78,8 @@ fn node_numbers(arguments: &MaelstromArguments) -> Result<Range<u32>, Failure> {
         arguments.nodes.iter().chain(&arguments.node).map(String::as_str).chain(listed.lines()).collect();
     let names: Vec<_> = names.into_iter().map(str::trim).filter(|name| !name.is_empty()).collect();
     let Some(first) = names.first() else { return Ok(0..arguments.node_count) };
-    let first = first.strip_prefix('n').and_then(|number| number.parse().ok()).unwrap_or(0);
+    let first = first.strip_prefix('n').and_then(|number| number.parse().ok());
+    let first = first.filter(|first| *first < u32::MAX - limits::CLUSTER_SERVERS).unwrap_or(0);
     let is_usual = |(number, name): (u32, &&str)| *name == format!("n{number}");
     let count = u32::try_from(names.len()).unwrap_or(u32::MAX);
     if count > limits::CLUSTER_SERVERS {
@@ -136,16 +138,14 @@ fn script_of(arguments: &MaelstromArguments, seed: u64) -> Result<String, Failur
         let _ = write!(script, " {name}={value}");
     }
     script.push('\n');
-    if !arguments.nemesis.is_empty() {
-        let before = script.len();
-        if servers.len() > 1 {
-            write_partitions(&mut script, (arguments, seed), &servers);
-        }
-        if script.len() == before {
-            tell(
-                "warning: with this seed no partition begins in time; with more nodes, and a lower --nemesis-interval, one does",
-            );
-        }
+    let (faults, missing) = nemesis(arguments, seed, &servers);
+    script.push_str(&faults);
+    for fault in missing {
+        let nodes = if fault == NemesisFault::Partition { "more nodes, and " } else { "" };
+        let name = fault.name();
+        tell(format_args!(
+            "warning: with this seed no {name} begins in time; with {nodes}a lower --nemesis-interval, one does"
+        ));
     }
     match arguments.availability.as_deref() {
         None => {}
@@ -155,46 +155,4 @@ fn script_of(arguments: &MaelstromArguments, seed: u64) -> Result<String, Failur
         }
     }
     Ok(script)
-}
-
-/// Writes partitions that begin and end at random times. Like those of Maelstrom, each is of a random kind.
-fn write_partitions(script: &mut String, (arguments, seed): (&MaelstromArguments, u64), servers: &[NodeName]) {
-    let mut dice = Dice::new(Draw::of(seed).named("nemesis"));
-    let limit = arguments.time_limit * 1000;
-    let (mut now, mut is_partitioned) = (0, false);
-    loop {
-        let wait = 1 + dice.below(2 * arguments.nemesis_interval);
-        if now + wait >= limit {
-            break;
-        }
-        now += wait;
-        let _ = writeln!(script, "wait {wait}ms");
-        let line = if is_partitioned { "heal".to_owned() } else { partition(&mut dice, servers) };
-        is_partitioned = !is_partitioned;
-        let _ = writeln!(script, "{line}");
-    }
-    // The last partition ends when the time for requests is over, so that the final reads reach all nodes.
-    if is_partitioned {
-        let _ = writeln!(script, "wait {}ms\nheal", limit - now);
-    }
-}
-
-/// Draws a partition: one server alone, two halves, or overlapping majorities.
-fn partition(dice: &mut Dice, servers: &[NodeName]) -> String {
-    let mut order = servers.to_vec();
-    // A Fisher-Yates shuffle: every order is equally likely.
-    for index in (1..order.len()).rev() {
-        order.swap(index, dice.index(index + 1));
-    }
-    let smaller = match dice.below(3) {
-        0 => 1,
-        1 => order.len() / 2,
-        _ if order.len() > 2 => return "partition majorities-ring".to_owned(),
-        _ => 1,
-    };
-    let (some, others) = order.split_at_mut(smaller.max(1));
-    some.sort_unstable();
-    others.sort_unstable();
-    let names = |group: &[NodeName]| group.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
-    format!("partition {} | {}", names(some), names(others))
 }

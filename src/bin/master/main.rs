@@ -19,6 +19,7 @@ mod history;
 mod maelstrom;
 mod memory;
 mod merge;
+mod nemesis;
 mod node;
 mod picture_watch;
 mod repeat;
@@ -70,6 +71,7 @@ fn main() -> ExitCode {
     if words.next().is_some_and(|command| command == "node") {
         return node::be_a_node(words);
     }
+    memory::exit_when_allocation_fails();
     let arguments = MasterArguments::try_parse().unwrap_or_else(|error| refuse_arguments(&error));
     let result = match arguments.command {
         None => run(&arguments.run),

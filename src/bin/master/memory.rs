@@ -1,14 +1,26 @@
-//! Ends a run with a sentence shortly before its memory runs out. An allocation that fails would end the process at once.
+//! Ends a run with an error shortly before its memory runs out, and sets the exit code if an allocation fails anyway.
 //!
-//! Deliberately missing: a single allocation that is larger than the reserve, and other processes in the same cgroup.
+//! Deliberately missing: other processes in the same cgroup.
 
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::{fs, io};
 
-use splitbrain::base::SystemError;
+use signal_hook::consts::SIGABRT;
+use splitbrain::base::{SystemError, Verdict};
 use splitbrain::trace::{Event, EventHeader, Observer};
 
 /// How many events come between two looks at the memory. Short runs are never looked at.
 const EVENTS_BETWEEN_LOOKS: u64 = 4_096;
+
+/// Makes a failed allocation end the process with the exit code for a failure of the machine.
+///
+/// Rust prints `memory allocation of N bytes failed` and aborts. Without unsafe code, the signal is the only hook.
+pub fn exit_when_allocation_fails() {
+    let code = Verdict::Environment.exit_code().into();
+    // If no handler can be installed, the process still works, and aborts.
+    let _ = signal_hook::flag::register_conditional_shutdown(SIGABRT, code, Arc::new(AtomicBool::new(true)));
+}
 
 /// Observes a run, and fails if the master could not grow by another quarter.
 #[derive(Default)]
