@@ -42,7 +42,7 @@ fn answer(operation: &Operation, received: Received<'_>) -> Option<GatewayAnswer
     let Ok(body) = serde_json::from_str::<Json>(body) else {
         return Some(Err(Failure::unknown(format!("an answer that is no JSON: {text}"))));
     };
-    if head.split(' ').nth(1) != Some("200") {
+    if head.split(' ').nth(1) != Some("200") || !body.is_object() || body.get("error").is_some() {
         return Some(Err(failure(&body)));
     }
     let found = |range: &Json| {
@@ -53,7 +53,12 @@ fn answer(operation: &Operation, received: Received<'_>) -> Option<GatewayAnswer
     Some(match operation {
         Operation::Get { .. } => Ok(found(&body)),
         Operation::Cas { .. } if body["succeeded"] != true => {
-            let code = match found(&body["responses"][0]["response_range"]) {
+            // etcd omits `succeeded` if it is false, so only the result of the other branch proves a mismatch.
+            let range = &body["responses"][0]["response_range"];
+            if !range.is_object() {
+                return Some(Err(Failure::unknown(format!("a response without the result of a transaction: {body}"))));
+            }
+            let code = match found(range) {
                 Some(_) => ErrorCode::PRECONDITION_FAILED,
                 None => ErrorCode::KEY_DOES_NOT_EXIST,
             };
@@ -84,5 +89,22 @@ mod tests {
         let bytes = b"HTTP/1.0 503 Unavailable\r\n\r\n{\"error\":\"etcdserver: request timed out\"}";
         let timeout = Failure::unknown("etcdserver: request timed out");
         assert_eq!(answer(&get, Received { bytes, is_all: true }), Some(Err(timeout)));
+    }
+
+    #[test]
+    fn only_a_rejection_or_a_mismatch_proves_that_a_transaction_had_no_effect() {
+        let cas = Operation::Cas { key: Value::Integer(1), from: Value::Integer(1), to: Value::Integer(2) };
+        for (status, body, code) in [
+            (200, r#"{"responses":[{"response_range":{}}]}"#, ErrorCode::KEY_DOES_NOT_EXIST),
+            (200, r#"{"responses":[{"response_range":{"kvs":[{"value":"Mw=="}]}}]}"#, ErrorCode::PRECONDITION_FAILED),
+            (429, r#"{"message":"etcdserver: too many requests"}"#, ErrorCode::TEMPORARILY_UNAVAILABLE),
+            (503, r#"{"error":"etcdserver: leader changed"}"#, ErrorCode::CRASH),
+            (200, r#"{"error":"stream closed"}"#, ErrorCode::CRASH),
+            (200, "{}", ErrorCode::CRASH),
+        ] {
+            let bytes = format!("HTTP/1.0 {status} X\r\n\r\n{body}").into_bytes();
+            let failure = answer(&cas, Received { bytes: &bytes, is_all: true }).unwrap().unwrap_err();
+            assert_eq!(failure.code, code, "{body}");
+        }
     }
 }

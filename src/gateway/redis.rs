@@ -1,6 +1,7 @@
 //! redis, and servers that speak its protocol.
 //!
-//! Source: the specification of RESP, "Redis serialization protocol specification".
+//! Source: the specification of RESP, "Redis serialization protocol specification", and for error codes the page
+//! "Redis server errors" of its documentation.
 
 use crate::gateway::{Failure, Gateway, GatewayAnswer, Received, text_of, value_of};
 use crate::store::Operation;
@@ -17,6 +18,31 @@ const COMPARE_AND_SET: &str = "local found = redis.call('get', KEYS[1]) \
     if not found then redis.call('persist', KEYS[1]) return -1 end \
     if found ~= ARGV[1] then redis.call('persist', KEYS[1]) return 0 end \
     redis.call('set', KEYS[1], ARGV[2]) return 1";
+
+/// The codes of errors with which a server rejects a command before it runs. The last two are those of RedisRaft.
+///
+/// They also prove that one of the scripts above had no effect: redis does not roll a failed script back, but the only
+/// command of these scripts that changes anything is their last.
+const REJECTIONS: [&str; 18] = [
+    "ASK",
+    "BUSY",
+    "CLUSTERDOWN",
+    "CROSSSLOT",
+    "DENIED",
+    "LOADING",
+    "MASTERDOWN",
+    "MISCONF",
+    "MOVED",
+    "NOAUTH",
+    "NOPERM",
+    "NOREPLICAS",
+    "OOM",
+    "READONLY",
+    "TRYAGAIN",
+    "WRONGTYPE",
+    "NOCLUSTER",
+    "NOLEADER",
+];
 
 fn request(operation: &Operation) -> Vec<u8> {
     let key = text_of(operation.key());
@@ -39,18 +65,28 @@ fn answer(operation: &Operation, received: Received<'_>) -> Option<GatewayAnswer
     let (kind, line) = line.split_first()?;
     let line = String::from_utf8_lossy(line);
     Some(match (kind, operation) {
-        // An error of redis means that the command, or the whole script, has changed nothing.
-        (b'-', _) => Err(Failure::refused(line)),
-        (b'$', _) if line == "-1" => Ok(None),
-        (b'$', _) => Ok(Some(value_of(rest.get(..line.parse().ok()?)?))),
-        (b':', Operation::Cas { .. }) => match &*line {
-            "1" => Ok(None),
-            "0" => Err(Failure { code: ErrorCode::PRECONDITION_FAILED, text: "the key has another value".to_owned() }),
-            _ => Err(Failure { code: ErrorCode::KEY_DOES_NOT_EXIST, text: "the key has no value".to_owned() }),
-        },
-        (b'+', _) => Ok(None),
+        (b'-', _) => Err(failure(&line)),
+        (b'$', Operation::Get { .. }) if line == "-1" => Ok(None),
+        (b'$', Operation::Get { .. }) => Ok(Some(value_of(rest.get(..line.parse().ok()?)?))),
+        (b'+', Operation::Put { .. }) if line == "OK" => Ok(None),
+        (b':', Operation::Cas { .. }) if line == "1" => Ok(None),
+        (b':', Operation::Cas { .. }) if line == "0" => {
+            Err(Failure { code: ErrorCode::PRECONDITION_FAILED, text: "the key has another value".to_owned() })
+        }
+        (b':', Operation::Cas { .. }) if line == "-1" => {
+            Err(Failure { code: ErrorCode::KEY_DOES_NOT_EXIST, text: "the key has no value".to_owned() })
+        }
         _ => Err(Failure::unknown(format!("an answer that nobody expects: {}", String::from_utf8_lossy(whole)))),
     })
+}
+
+/// Returns what an error proves. After any error but a rejection, such as `TIMEOUT` of RedisRaft or the generic `ERR`,
+/// the command may have taken effect.
+fn failure(error: &str) -> Failure {
+    // Before version 7, redis wraps the error of a command in a script: `ERR Error running script (…): … -READONLY …`.
+    let wrapped = error.strip_prefix("ERR Error running script").and_then(|rest| rest.split_once(": -"));
+    let code = wrapped.map_or(error, |(_, inner)| inner).split(' ').next().unwrap_or_default();
+    if REJECTIONS.contains(&code) { Failure::refused(error) } else { Failure::unknown(error) }
 }
 
 #[cfg(test)]
@@ -76,6 +112,33 @@ mod tests {
         }
         assert_eq!(answer_to(&get, b"$2\r\n17\r\n"), Some(Ok(Some(Value::Integer(17)))));
         assert_eq!(answer_to(&get, b"$-1\r\n"), Some(Ok(None)));
-        assert_eq!(answer_to(&get, b"-READONLY x\r\n"), Some(Err(Failure::refused("READONLY x"))));
+    }
+
+    #[test]
+    fn only_a_rejection_proves_that_a_write_had_no_effect() {
+        let (key, value) = (Value::Integer(1), Value::Integer(2));
+        let cas = Operation::Cas { key: key.clone(), from: value.clone(), to: value.clone() };
+        for write in [cas, Operation::Put { key, value }] {
+            for (reply, is_definite) in [
+                ("-READONLY not here", true),
+                ("-MOVED 3999 s2:6379", true),
+                ("-NOREPLICAS too few", true),
+                ("-LOADING", true),
+                ("-ERR Error running script (call to f_1): @user_script:1: @user_script: 1: -READONLY not here", true),
+                ("-ERR Error running script (call to f_1): @user_script:1: killed", false),
+                ("-TIMEOUT not committed yet", false),
+                ("-UNBLOCKED the role has changed", false),
+                ("-ERR lost the leader, which is READONLY", false),
+                ("-BUSYKEY", false),
+                ("-NEWCODE", false),
+                ("-", false),
+                ("+QUEUED", false),
+                ("$-1", false),
+                (":7", false),
+            ] {
+                let failure = answer_to(&write, format!("{reply}\r\n").as_bytes()).unwrap().unwrap_err();
+                assert_eq!(failure.code.is_definite(), is_definite, "{write}: {reply}");
+            }
+        }
     }
 }
