@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io::BufRead;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use crate::base::{NodeName, SystemError, Time, Verdict};
+use crate::base::{NodeName, SystemError, Time, Verdict, counted};
 use crate::cluster::disk::NodeFiles;
 use crate::cluster::hosts::{Beginning, Host, Interruption, LineCapture, NodeStart, ServerProgram, Spawner, take_step};
 use crate::cluster::protocol_error::{ProtocolError, Quoted};
@@ -90,6 +90,29 @@ pub enum ReplayStop {
     /// A node ran a program with a network of its own, of which the record does not say how it was started.
     #[error("{0} ran a program that talks TCP or UDP: such a record can be shown (`master show`), and not replayed")]
     Networked(NodeName),
+    /// A program ran in real time, where its output also depends on the clock of the host.
+    #[error(
+        "{node} ran in real time, so its output depends on timing that the record does not have; such a node can be \
+         shown (`master show`), but not replayed{}",
+        others_in_words(*.other_steps)
+    )]
+    RealTime {
+        /// The first such node.
+        node: NodeName,
+        /// How many steps of other nodes were replayed, all with the same output.
+        other_steps: u64,
+    },
+    /// A program that started in the run does not start here, or not in virtual time.
+    #[error(
+        "the program of {node} does not start as it did in the run: {error}\n  a replay needs the same working \
+         directory, files and permissions as the run"
+    )]
+    NotStarted {
+        /// The node.
+        node: NodeName,
+        /// How the start failed.
+        error: Box<ProtocolError>,
+    },
     /// A node put out other lines than in the run.
     #[error("{0}")]
     Difference(Box<ReplayDifference>),
@@ -106,6 +129,13 @@ pub enum ReplayStop {
     /// The replay was interrupted, or took too long.
     #[error("{0}")]
     Early(RunError),
+}
+
+fn others_in_words(steps: u64) -> String {
+    match steps {
+        0 => String::new(),
+        _ => format!("\n  other nodes were replayed, with the same output in {}", counted(steps, "step")),
+    }
 }
 
 /// A node that received the same lines as in the run and put out others.
@@ -180,6 +210,7 @@ fn replay_run(
             let program = program_of(protocol, run, spawner).ok_or_else(|| unsound("there is no such protocol"))?;
             // The node starts at its first step: a program with a network of its own takes none, and must not run here.
             node.program = Some(program);
+            node.steps = 0;
             continue;
         }
         let node = nodes.get_mut(&name).ok_or_else(|| unsound("the node was never started"))?;
@@ -189,6 +220,11 @@ fn replay_run(
             | SavedNodeEvent::Flushed(_)
             | SavedNodeEvent::Output(_)
             | SavedNodeEvent::InputRefused(_) => unreachable!("only recordings have these"),
+            // A step in lockstep ends with `done`. Only a program in real time has steps without output.
+            SavedNodeEvent::Step { outputs, .. } if node.program.is_some() && outputs.is_empty() => {
+                node.is_in_real_time = true;
+            }
+            _ if node.is_in_real_time => {}
             SavedNodeEvent::Step { line, outputs } => {
                 if let Some(program) = node.program.take() {
                     if outputs.first().is_some_and(|answer| answer.contains(r#""network":"ip""#)) {
@@ -208,8 +244,10 @@ fn replay_run(
             SavedNodeEvent::Disk { fault } => node.disk_fault(&fault)?,
         }
     }
-    let has_network = |node: &ReplayedNode| matches!(node.program, Some(ServerProgram::Command(..)));
-    if let (Ending::End, Some((name, _))) = (trace.ending(), nodes.iter().find(|(_, node)| has_network(node))) {
+    if let Some((&node, _)) = nodes.iter().find(|(_, node)| node.is_in_real_time) {
+        return Err(ReplayStop::RealTime { node, other_steps: replayed.steps });
+    }
+    if let (Ending::End, Some((name, _))) = (trace.ending(), nodes.iter().find(|(_, node)| node.takes_no_steps())) {
         return Err(ReplayStop::Networked(*name));
     }
     replayed.nodes = nodes.len();
@@ -249,6 +287,12 @@ struct ReplayedNode {
     /// The rules that the node followed in the run. They are not on its lines.
     revision: Revision,
     host: Option<Box<dyn Host>>,
+    /// The number of steps since its last start.
+    steps: u64,
+    /// Whether it has taken a step since its first start.
+    has_run: bool,
+    /// Whether it ran in real time. All its later events are skipped.
+    is_in_real_time: bool,
     /// The renames of its last step, each with its position among the outputs. They are done when it is known that the
     /// node did not crash before them.
     renames: Vec<(usize, FileName, FileName)>,
@@ -262,7 +306,11 @@ impl ReplayStop {
         match self {
             Self::Difference(_) => Verdict::Failed,
             Self::RecordingDifference { .. } => Verdict::NodeFault,
-            Self::Unreadable(_) | Self::Unsound { .. } | Self::Networked(_) => Verdict::Mistake,
+            Self::Unreadable(_)
+            | Self::Unsound { .. }
+            | Self::Networked(_)
+            | Self::RealTime { .. }
+            | Self::NotStarted { .. } => Verdict::Mistake,
             Self::System(_) => Verdict::Environment,
             Self::Early(reason) => reason.verdict(),
         }
@@ -276,9 +324,17 @@ impl ReplayedNode {
             program: None,
             revision: Revision::default(),
             host: None,
+            steps: 0,
+            has_run: false,
+            is_in_real_time: false,
             renames: Vec::new(),
             output: StepOutput::default(),
         }
+    }
+
+    /// Returns whether the node's program was started and has never taken a step, as one with sockets in real time.
+    fn takes_no_steps(&self) -> bool {
+        !self.has_run && matches!(self.program, Some(ServerProgram::Command(..)))
     }
 
     fn step(&mut self, name: NodeName, event: u64, line: &str, outputs: &[&str]) -> Result<(), ReplayStop> {
@@ -286,6 +342,12 @@ impl ReplayedNode {
         self.rename(usize::MAX)?;
         let unsound = |reason: String| ReplayStop::Unsound { event, reason };
         let host = self.host.as_mut().ok_or_else(|| unsound("a dead node takes no step".to_owned()))?;
+        self.steps += 1;
+        // After a gap the node would lack an input, and be blamed for the difference.
+        let number = with_input(line, |header, _| header.step).map_err(unsound)?;
+        if number != self.steps {
+            return Err(unsound(format!("it is step {number} of {name}, whose next step is {}", self.steps)));
+        }
         let take = |header, input: StepInput<'_>| match input {
             StepInput::Init(init) => {
                 let mut init = init.clone();
@@ -300,7 +362,13 @@ impl ReplayedNode {
             let (line, then, now) = (Quoted::new(line.as_bytes()), Quoted::new(then), Quoted::new(now));
             ReplayStop::Difference(Box::new(ReplayDifference { node: name, event, line, then, now }))
         };
-        result.map_err(|error| differs(b"", error.to_string().as_bytes()))?;
+        let is_first = !std::mem::replace(&mut self.has_run, true);
+        result.map_err(|error| match error {
+            ProtocolError::Died { .. } | ProtocolError::NoVirtualTime if is_first => {
+                ReplayStop::NotStarted { node: name, error: Box::new(error) }
+            }
+            _ => differs(b"", error.to_string().as_bytes()),
+        })?;
         let mut found = self.output.lines.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
         let mut expected = outputs.iter().map(|line| line.as_bytes());
         loop {
@@ -327,7 +395,7 @@ impl ReplayedNode {
     }
 
     fn die(&mut self, after: Option<usize>, files: &[(FileName, u64)]) -> Result<(), SystemError> {
-        if matches!(self.program, Some(ServerProgram::Command(..))) {
+        if self.takes_no_steps() {
             // The program never ran here.
             return Ok(());
         }
@@ -353,7 +421,7 @@ impl ReplayedNode {
                 let offset = offset.parse().ok().filter(|offset| *offset < length);
                 offset.map_or(Ok(()), |offset| self.files.flip(log.as_str(), offset))
             }
-            None if fault == "wipe" => self.files.remove_others(|_| false),
+            None if fault == "wipe" => self.files.wipe().map(drop),
             Some(_) | None => Ok(()),
         }
     }

@@ -35,6 +35,13 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, Failure> {
         return Ok(Verdict::Interrupted);
     }
     match result {
+        Ok(Replayed::Run(TraceReplay { steps: 0, ending: Ending::Stopped(reason), .. })) => {
+            print_undecided(&name, &format!("the run stopped before its first step: {reason}"))
+        }
+        Ok(Replayed::Run(TraceReplay { steps: 0, .. })) => print_undecided(&name, "the trace has no step"),
+        Ok(Replayed::Recording(RecordingReplay { inputs: 0, .. })) => {
+            print_undecided(&name, "the recording has no input")
+        }
         Ok(Replayed::Recording(recording)) => print_recording(&name, recording),
         Ok(Replayed::Run(TraceReplay { steps, nodes, ending })) => {
             let (steps, nodes) = (counted(steps, "step"), counted(nodes as u64, "node"));
@@ -60,6 +67,11 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, Failure> {
             Ok(stop.verdict())
         }
     }
+}
+
+fn print_undecided(name: &impl Display, reason: &str) -> Result<Verdict, Failure> {
+    print(prose(&format!("{name}: undecided: nothing was replayed; {reason}\n")))?;
+    Ok(Verdict::Undecided)
 }
 
 fn print_recording(name: &impl Display, recording: RecordingReplay) -> Result<Verdict, Failure> {

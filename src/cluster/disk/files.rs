@@ -161,6 +161,20 @@ impl NodeFiles {
         }
     }
 
+    /// Deletes all files, and returns whether there were any. Symbolic links are deleted, never followed.
+    ///
+    /// # Errors
+    /// If something cannot be deleted.
+    pub fn wipe(&self) -> Result<bool, SystemError> {
+        if let Self::Folder(folder) = self
+            && folder.is_symlink()
+        {
+            return fs::remove_file(folder).map(|()| true).map_err(failed("remove", folder));
+        }
+        let had_files = !self.names()?.is_empty();
+        self.remove_others(|_| false).map(|()| had_files)
+    }
+
     /// Removes everything except the files for whose names `keep` returns `true`.
     ///
     /// # Errors
@@ -195,6 +209,10 @@ fn open_in_place(path: &Path) -> io::Result<File> {
 
 /// Returns the content of a folder, which may be absent.
 fn entries(folder: &Path) -> Result<Vec<DirEntry>, SystemError> {
+    // A node can replace its directory with a link. The files behind that link are not ours to delete.
+    if folder.is_symlink() {
+        return Ok(Vec::new());
+    }
     let entries = if_there(fs::read_dir(folder)).and_then(|entries| entries.into_iter().flatten().collect());
     entries.map_err(failed("read the folder", folder))
 }
@@ -251,6 +269,22 @@ mod tests {
                 NodeFiles::Memory(folder) => folder.with(|files| assert_eq!(files["vote"], b"`bc")),
             }
         }
+    }
+
+    #[test]
+    fn deleting_files_follows_no_symbolic_link() {
+        let (outside, _) = both();
+        let node = tempfile::tempdir().unwrap();
+        let (data, link) = (node.path().join("data"), node.path().join("link"));
+        fs::create_dir_all(data.join("nested")).unwrap();
+        for path in [&data.join("link"), &data.join("nested/link"), &link] {
+            std::os::unix::fs::symlink(outside.path(), path).unwrap();
+        }
+        NodeFiles::Folder(link.clone()).remove_others(|_| false).unwrap();
+        for files in [data, link].map(NodeFiles::Folder) {
+            assert_eq!([files.wipe().unwrap(), files.wipe().unwrap()], [true, false]);
+        }
+        assert!(outside.path().join("log").exists() && outside.path().join("other/file").exists());
     }
 
     #[test]
