@@ -500,7 +500,7 @@ fn a_script_that_judges_nothing_is_a_warning() {
         golden(&Run::start(&["explore", "--script", path.to_str().expect("UTF-8"), "--seeds", "1"], "").end())
     };
     assert!(explore("cluster servers=2 clients=1\n").contains("warning: the script judges nothing"));
-    let judged = explore("cluster servers=2 clients=1 seed=5\nput c1 x 1\nverify messages\n");
+    let judged = explore("cluster servers=2 clients=1 seed=5 protocol=raft\nworkload lin-kv rate=10 time=4s\n");
     assert!(judged.starts_with("exit code: 0\n") && !judged.contains("warning"), "{judged}");
 }
 

@@ -79,6 +79,8 @@ pub fn verdict_word(verdict: Verdict) -> &'static str {
 pub fn judge(calls: &[Call], question: &Question<'_>, budget: &Budget<'_>) -> Result<HistoryVerdict, HistoryError> {
     let model = question.model.unwrap_or_else(|| ModelName::of(calls));
     let mut operations = operations_of(calls, model)?;
+    // Any history of operations that all timed out has an order: the empty one.
+    let has_evidence = operations.iter().any(|operation| operation.ended.is_some());
     let is_lock = calls.iter().any(|call| ["acquire", "release"].contains(&call.kind()));
     let is_value = matches!(model, ModelName::Register | ModelName::Text) && !is_lock;
     let has_nil = is_value && let_nil_be_a_value(&mut operations, model, question.initial == Some("nil"));
@@ -93,7 +95,12 @@ pub fn judge(calls: &[Call], question: &Question<'_>, budget: &Budget<'_>) -> Re
         };
         begin_with(&mut operations, &actions);
     }
-    Ok(judge_operations(&operations, model, question, budget))
+    let judged = judge_operations(&operations, model, question, budget);
+    Ok(if judged.verdict == Verdict::Passed && !has_evidence { nothing_to_judge() } else { judged })
+}
+
+fn nothing_to_judge() -> HistoryVerdict {
+    HistoryVerdict::new(Verdict::Undecided, "no operation is known to have happened".to_owned())
 }
 
 /// Judges operations, which must be in the order of their invocations.
@@ -104,8 +111,7 @@ fn judge_operations(
     budget: &Budget<'_>,
 ) -> HistoryVerdict {
     if operations.is_empty() {
-        let text = "no operation is known to have happened".to_owned();
-        return HistoryVerdict::new(Verdict::Undecided, text);
+        return nothing_to_judge();
     }
     if let Some(foreign) = operations.iter().find(|operation| !model.has(&operation.action)) {
         let (action, line) = (foreign.action.in_words(foreign.ended.is_some()), foreign.begun_text());

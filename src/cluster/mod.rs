@@ -33,6 +33,6 @@ pub use protocol_error::{NodeFailure, ProtocolError, Quoted, Transport, log_in_w
 pub use replay::{RecordingEnd, RecordingReplay, ReplayDifference, ReplayStop, Replayed, TraceReplay, replay};
 pub use run_error::{LimitReached, RunError};
 pub use simulation::{
-    ClusterSettings, Conduct, DiskExit, DurableLog, LinkState, NodeExit, OperationId, SimulatedCluster, StartConfig,
-    WatchId,
+    ClusterSettings, Conduct, DiskExit, DurableLog, LinkState, MessageStorm, NodeExit, OperationId, SimulatedCluster,
+    StartConfig, WatchId,
 };

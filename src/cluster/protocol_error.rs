@@ -200,6 +200,9 @@ pub enum LineProblem {
     /// The message is for a node that does not exist.
     #[error("it put out a message for `{0}`, which is neither a node that was joined nor `clock`, `disk` or `master`")]
     UnknownDestination(String),
+    /// The message is for a service that the command `services` has excluded.
+    #[error("it sent a message to the service {0}, which the script does not allow")]
+    ForbiddenService(NodeName),
     /// The line has no line break at its end. The inner error is what happened next.
     #[error("it put out half a line, without a line break; then {0}")]
     Incomplete(Box<ProtocolError>),

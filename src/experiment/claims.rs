@@ -60,6 +60,9 @@ pub fn check_claim(
     match claim {
         // `expectations.rs` checks these claims itself, because they take time.
         Claim::Get { .. } | Claim::Exec { .. } => unreachable!("it takes time"),
+        Claim::LeaderCount(_) | Claim::Leader(_) if !can_see_roles(experiment) => {
+            Ok(CheckResult::unknown("no server that can report its role: that takes the node protocol"))
+        }
         Claim::LeaderCount(wanted) => Ok(check_leader_count(experiment, *wanted)),
         Claim::Leader(server) => Ok(check_leader(experiment, server.name)),
         Claim::Alive(server) => Ok(match experiment.cluster.runs_program(server.name) {
@@ -121,6 +124,14 @@ pub fn visible_state(experiment: &Experiment) -> Option<impl PartialEq + use<>> 
         shows_changes.then_some((server, is_alive, is_paused, digest, status))
     };
     experiment.servers.iter().map(look).collect::<Option<Vec<_>>>()
+}
+
+/// Returns whether the master would know of a leader. Programs for Maelstrom have no way to report one.
+fn can_see_roles(experiment: &Experiment) -> bool {
+    let mut servers = experiment.servers.iter();
+    experiment.settings.leader_command.is_some()
+        || servers.all(|server| experiment.cluster.speaks_node_protocol(*server))
+        || experiment.servers.iter().any(|server| experiment.cluster.reported_status(*server).role.is_some())
 }
 
 fn check_leader_count(experiment: &Experiment, wanted: u64) -> CheckResult {

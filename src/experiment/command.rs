@@ -46,6 +46,11 @@ pub trait Command: fmt::Debug {
         None
     }
 
+    /// Returns the name of the workload whose requests the command sends.
+    fn tested_workload(&self) -> Option<&'static str> {
+        self.operation().map(|_| "lin-kv")
+    }
+
     /// Starts the commands that this one runs at nodes, and does not wait for them. Returns `None` if it runs none.
     ///
     /// # Errors

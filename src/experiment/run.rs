@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::base::{NodeName, Span, Verdict};
-use crate::cluster::{ClusterSettings, Interruption, Quoted, RunError, ServerProgram, SimulatedCluster, Spawner};
+use crate::cluster::{
+    ClusterSettings, Interruption, MessageStorm, Quoted, RunError, ServerProgram, SimulatedCluster, Spawner,
+};
 use crate::experiment::check::{check_arguments, check_command, needs_leader};
 use crate::experiment::command::{Script, Statement};
 use crate::experiment::commands::concurrency::{end_operations, run_block};
@@ -97,6 +99,10 @@ pub struct ScriptOutcome {
     /// The consistency that the servers promise to clients, if no command of the script has judged the answers. `None`
     /// also if the script damaged too many disks for any promise, or if the run stopped before its end.
     pub unjudged_promise: Option<Consistency>,
+    /// The first storm of messages, if there was one. It comes before whatever has stopped the run.
+    pub storm: Option<MessageStorm>,
+    /// The built-in services that servers have used.
+    pub used_services: BTreeSet<NodeName>,
     /// Whether the run could differ under another [`Revision`] of the built-in protocols.
     pub depends_on_revision: bool,
 }
@@ -409,6 +415,8 @@ impl Runner {
             stopped: None,
             unanswered: None,
             unjudged_promise: None,
+            storm: self.cluster().conduct().storm().cloned(),
+            used_services: self.cluster().used_services(),
             depends_on_revision: self.experiment.cluster.depends_on_revision,
         };
         match result {
@@ -451,7 +459,7 @@ impl Runner {
         let flood = match error {
             RunError::Limit(_) | RunError::Interrupted | RunError::Cancelled => {
                 let cluster = &self.experiment.cluster;
-                cluster.flood().or_else(|| cluster.conduct().storm().map(str::to_owned))
+                cluster.flood().or_else(|| cluster.conduct().storm().map(MessageStorm::with_hint))
             }
             RunError::Node(_) | RunError::System(_) => None,
         };
@@ -538,6 +546,12 @@ impl Runner {
     /// Returns the names of the checks and workloads that have held.
     pub fn passed_checks(&self) -> impl Iterator<Item = &'static str> {
         self.experiment.reports.passed_checks.iter().copied()
+    }
+
+    /// Returns how often a check has passed with evidence about the servers.
+    #[must_use]
+    pub fn judgments(&self) -> u64 {
+        self.experiment.reports.judgments
     }
 
     /// Returns whether a check has failed so far.

@@ -42,16 +42,28 @@ pub struct LiveRun {
     protocol: Option<&'static Protocol>,
     parser: Parser,
     lines: Vec<String>,
+    /// How many checks had passed before the first fault.
+    early_judgments: u64,
 }
 
 impl LiveRun {
     pub(super) fn new(runner: Runner, protocol: Option<&'static Protocol>) -> Self {
-        Self { runner, protocol, parser: LineParser::new(&TABLE), lines: Vec::new() }
+        Self { runner, protocol, parser: LineParser::new(&TABLE), lines: Vec::new(), early_judgments: 0 }
     }
 
     /// Returns the runner, and the script.
     pub(super) fn finish(self) -> (Runner, String) {
         (self.runner, self.lines.join("\n") + "\n")
+    }
+
+    /// Marks the start of the faults. Checks that have passed so far say nothing about them.
+    pub(super) fn begin_faults(&mut self) {
+        self.early_judgments = self.runner.judgments();
+    }
+
+    /// Returns how many checks had passed at [`Self::begin_faults`].
+    pub(super) fn early_judgments(&self) -> u64 {
+        self.early_judgments
     }
 
     /// Returns the cluster as the last line has left it.

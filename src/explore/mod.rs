@@ -62,7 +62,7 @@ pub use program::{ProgramSchedule, ProgramUnderTest};
 #[cfg(feature = "programs")]
 pub use repeat::{FailureCount, WallRun};
 #[cfg(feature = "programs")]
-pub use report::{MergeError, ReportedSchedule, SearchReport, SearchedPart, merge};
+pub use report::{MergeError, ReportedSchedule, SearchReport, SearchedPart, UndecidedSearch, merge};
 pub use run::{
     Driver, FirstFlaw, Flaw, Replay, ScheduleOutcome, ServersUnderTest, Watch, draw_schedule, drive_schedule,
     run_schedule, run_watched_schedule, script_of_seed,
@@ -71,4 +71,4 @@ pub use scope::{Scope, ScopeEnd, ScopeOutcome, ScopeProgress, ScopeSearch, Scope
 pub use search::{FailingSchedule, FinishedSchedule, ScheduleRunner, Search, SeedRange, search};
 pub use server_invariant::ServerInvariant;
 pub use states::{StateCode, StateObserver};
-pub use tally::{Tally, TypeTally};
+pub use tally::{NOTHING_JUDGED, Tally, TypeTally};

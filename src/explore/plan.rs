@@ -129,7 +129,11 @@ impl SchedulePlan {
     /// Returns the plan for the included protocols, which survive everything.
     #[must_use]
     pub fn whole() -> Self {
-        Self::usual().with_fault(ScheduleFault::WipedDisks).with_check(ScheduleCheck::Available)
+        // Bugs that are planted in the network need no operation to show, so `messages` alone may decide a schedule.
+        Self::usual()
+            .with_fault(ScheduleFault::WipedDisks)
+            .with_check(ScheduleCheck::Available)
+            .with_check(ScheduleCheck::Messages)
     }
 
     /// Returns the plan that textbook protocols survive.
@@ -177,6 +181,17 @@ impl SchedulePlan {
     #[must_use]
     pub fn allows(&self, check: ScheduleCheck) -> bool {
         self.checks[check as usize] != Some(false)
+    }
+
+    /// Returns whether a check of the servers is on. A user who has switched all off looks only for panics.
+    #[must_use]
+    pub fn checks_servers(&self) -> bool {
+        let is_on = |check: &ScheduleCheck| match check {
+            ScheduleCheck::Messages => false,
+            ScheduleCheck::Sequential => self.checks[*check as usize] == Some(true),
+            _ => self.allows(*check),
+        };
+        ScheduleCheck::ALL.iter().any(is_on)
     }
 
     /// Returns the checks that `verify all` must have or leave out, by name.

@@ -93,7 +93,10 @@ impl ProgramSchedule {
     /// The script has mistakes, or starts no servers.
     pub fn of_script(source: &Source) -> Result<Self, String> {
         let script = parse_source(source, None)?;
-        let is_check = |one: &Statement| one.command.is_check || one.command.must_succeed || one.command.name == "exec";
+        // Only these two go on during the faults.
+        let is_check = |one: &Statement| {
+            one.command.name == "workload" || one.command.name == "async" && one.nested().command.name == "exec"
+        };
         let servers = joined_servers(&script.statements);
         // Each schedule has a seed of its own.
         let statements = script.statements.iter().filter(|statement| statement.command.name != "seed");
@@ -176,6 +179,7 @@ impl ProgramSchedule {
         let head = lines.fold(format!("seed {seed}"), |head, line| head + "\n" + &line);
         run.announce(&format!("{head}\n{}", self.after.join("\n")))?;
         run.execute(&head)?;
+        run.begin_faults();
         // The end of a workload takes most of the time, and adds little to the answers that it has judged already.
         let ends_early =
             self.after.is_empty() && run.runner().judges_workload_so_far() && !seed.is_multiple_of(WHOLE_EVERY);

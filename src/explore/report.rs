@@ -15,7 +15,7 @@ use crate::explore::coverage::Coverage;
 use crate::explore::repeat::FailureCount;
 use crate::explore::run::{Flaw, script_of_seed};
 use crate::explore::search::{FailingSchedule, SeedRange};
-use crate::explore::tally::Tally;
+use crate::explore::tally::{NOTHING_JUDGED, Tally};
 use crate::protocol::PROTOCOLS;
 use crate::wire::Digest;
 
@@ -58,7 +58,22 @@ pub struct SearchReport {
     /// machine then, and their counts would not add up to its own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tried: Option<Tally>,
+    /// Why the search proves nothing, if it has found nothing and judged nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undecided: Option<UndecidedSearch>,
     digest: Digest,
+}
+
+/// The reason why a search without a failure is no pass.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[serde(rename_all = "snake_case")]
+pub enum UndecidedSearch {
+    /// The time was over first, or the shard has no seed.
+    #[error("no schedule ran to its end")]
+    NoSchedule,
+    /// All schedules are [unjudged](Tally::unjudged).
+    #[error("{NOTHING_JUDGED}")]
+    NothingJudged,
 }
 
 /// A schedule that failed.
@@ -137,6 +152,7 @@ impl SearchReport {
             states: coverage.states(),
             coverage,
             tried: None,
+            undecided: None,
             digest: Digest::default(),
         }
         .with_digest()
@@ -145,7 +161,12 @@ impl SearchReport {
     /// Adds what has happened in the schedules, unless the search has ended with its findings.
     #[must_use]
     pub fn with_tally(self, tally: Tally) -> Self {
-        Self { tried: Some(tally).filter(|_| self.found.len() < self.findings), ..self }
+        let undecided = match self.schedules {
+            _ if !self.found.is_empty() => None,
+            0 => Some(UndecidedSearch::NoSchedule),
+            schedules => (tally.unjudged == schedules).then_some(UndecidedSearch::NothingJudged),
+        };
+        Self { tried: Some(tally).filter(|_| self.found.len() < self.findings), undecided, ..self }
     }
 
     /// Returns the digest of the result.

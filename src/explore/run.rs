@@ -196,6 +196,7 @@ impl RunConfig<'_> {
             end = driver(&mut run);
             None
         });
+        let early_judgments = run.early_judgments();
         let (mut runner, script) = run.finish();
         let finish = || {
             let result = match end {
@@ -213,7 +214,8 @@ impl RunConfig<'_> {
         let flaw = panic.or_else(|| catching_panics(protocol, finish));
         let checks = runner.passed_checks().map(|name| (name.to_owned(), 1)).collect();
         let (steps, is_by_the_wall) = (runner.events(), runner.cluster().goes_by_wall_clock());
-        let tally = Tally { checks, ..Tally::default() };
+        let unjudged = u64::from(flaw.is_none() && runner.judgments() == early_judgments);
+        let tally = Tally { checks, unjudged, ..Tally::default() };
         ScheduleOutcome { script, flaw, steps, tally, is_by_the_wall, ..ScheduleOutcome::default() }
     }
 
@@ -222,7 +224,7 @@ impl RunConfig<'_> {
         let (traffic, states) = (TrafficObserver::default(), StateObserver::default());
         let observers: [Box<dyn Observer>; 2] = [Box::new(traffic.clone()), Box::new(states.clone())];
         let outcome = self.drive(&mut |run| driver(run, traffic.clone()), observers.into_iter().chain(watch).collect());
-        let tally = Tally { checks: outcome.tally.checks, ..traffic.tally() };
+        let tally = Tally { checks: outcome.tally.checks, unjudged: outcome.tally.unjudged, ..traffic.tally() };
         ScheduleOutcome { tally, states: states.take(), ..outcome }
     }
 }

@@ -10,6 +10,10 @@ use serde::{Deserialize, Serialize};
 /// How many types of messages a tally lists at most. A program may invent any number of types.
 pub(super) const MOST_TYPES: usize = 64;
 
+/// What a search says if all its schedules are [unjudged](Tally::unjudged).
+pub const NOTHING_JUDGED: &str =
+    "nothing was judged: in no schedule did a check see a successful operation during or after the faults";
+
 /// What has happened in some schedules.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tally {
@@ -19,6 +23,13 @@ pub struct Tally {
     pub events: BTreeMap<String, u64>,
     /// In how many schedules each check had enough evidence to hold.
     pub checks: BTreeMap<String, u64>,
+    /// In how many schedules no check of the servers had anything to judge once the faults had begun.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub unjudged: u64,
+}
+
+fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 /// What has happened to the messages of one type.
@@ -47,6 +58,7 @@ impl Tally {
             sum.duplicated += counts.duplicated;
             sum.deaths += counts.deaths;
         }
+        self.unjudged += other.unjudged;
         // The first names stay, so that the sum does not depend on the order of the schedules.
         while self.messages.len() > MOST_TYPES {
             self.messages.pop_last();
@@ -96,7 +108,7 @@ mod tests {
     fn of_types(numbers: std::ops::Range<usize>) -> Tally {
         let counts = TypeTally { sent: 5, lost: 4, late: 3, duplicated: 2, deaths: 1 };
         let messages = numbers.map(|number| (format!("type{number:03}"), counts)).collect();
-        Tally { messages, events: [("restarts".to_owned(), 2)].into(), checks: BTreeMap::new() }
+        Tally { messages, events: [("restarts".to_owned(), 2)].into(), ..Tally::default() }
     }
 
     #[test]

@@ -142,7 +142,7 @@ impl TrafficObserver {
         Tally {
             messages: notes.types.iter().map(|known| (known.name.to_string(), known.tally)).collect(),
             events: notes.events.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect(),
-            checks: BTreeMap::new(),
+            ..Tally::default()
         }
     }
 }

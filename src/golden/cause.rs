@@ -209,6 +209,8 @@ mod tests {
             stopped,
             unanswered,
             unjudged_promise: None,
+            storm: None,
+            used_services: [].into(),
             depends_on_revision: false,
         }
     }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::base::{SystemError, parse_decimal};
-use crate::experiment::{Script, Statement, TABLE, check, own_program, parse_checked};
+use crate::experiment::{Script, Statement, TABLE, check, joined_servers, parse_checked};
 use crate::golden::{TRANSCRIPT, is_script};
 use crate::grade::marks::{Points, SubmissionMarks};
 use crate::grade::reports::submission_files;
@@ -98,16 +98,24 @@ fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Re
         None => script.canonical(),
     };
     let script = parse(&path.with_extension("txt").display().to_string(), &text)?;
-    if own_program(&script.statements).is_none() {
+    let Some(first_run) = script.statements.iter().position(|statement| statement.action.chooses_own_program()) else {
         return mistake(format_args!(
             "{shown} has no `run`, so it would not run the submission; add one, or give --program"
+        ));
+    };
+    if joined_servers(&script.statements[first_run..]).is_empty() {
+        return mistake(format_args!(
+            "{shown} starts no server after `run`, so it would not run the submission; put `run` before `nodes` or `cluster`"
         ));
     }
     let golden = goldens.map(|goldens| goldens.join(&name)).filter(|golden| golden.is_dir());
     let statements = || script.statements.iter().flat_map(Statement::and_nested);
-    let is_compared =
-        |golden: &PathBuf| golden.join(TRANSCRIPT).exists() || statements().any(|one| one.command.name == "snapshot");
-    if !statements().any(|statement| statement.command.is_check) && !golden.as_ref().is_some_and(is_compared) {
+    // A snapshot checks something only with a golden file.
+    let is_snapshot = |statement: &Statement| statement.command.name == "snapshot";
+    let is_compared = |golden: &PathBuf| golden.join(TRANSCRIPT).exists() || statements().any(is_snapshot);
+    if !statements().any(|statement| statement.command.is_check && !is_snapshot(statement))
+        && !golden.as_ref().is_some_and(is_compared)
+    {
         return mistake(format_args!(
             "{shown} checks nothing, so every program would pass; add `workload`, `expect` or `verify`, or a golden file in --snapshots"
         ));

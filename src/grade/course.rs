@@ -20,7 +20,7 @@ use crate::grade::assignment::{GradeError, GradedScript, mistake};
 use crate::grade::boxes::BoxRules;
 use crate::grade::files::{FileList, only_folder_in};
 use crate::grade::job::{Job, JobError, Task, grade_of_listing};
-use crate::grade::marks::{Gradebook, RunGrade, ScriptMarks, SubmissionMarks};
+use crate::grade::marks::{Gradebook, RunGrade, RunResult, ScriptMarks, SubmissionMarks};
 use crate::grade::reports::{course_files, submission_files};
 use crate::grade::results::{BUILD_LOG, EarlierResults, ResultFolder, SAVED};
 
@@ -168,7 +168,7 @@ struct RunId {
 }
 
 /// A grade, and whether it was saved before.
-type ResumedGrade = (RunGrade, bool);
+type ResumedGrade = (RunResult, bool);
 
 impl Grading<'_> {
     fn grade_all(&self, listener: &mut dyn FnMut(GradingEvent<'_>)) -> Result<Gradebook, SystemError> {
@@ -220,15 +220,16 @@ impl Grading<'_> {
     fn finish_submission(
         &self,
         index: usize,
-        grades: &BTreeMap<RunId, RunGrade>,
+        grades: &BTreeMap<RunId, RunResult>,
     ) -> Result<SubmissionMarks, SystemError> {
         let scripts = self.course.scripts.iter().enumerate().map(|(position, script)| {
-            let grade =
-                |seed: &u64| (*seed, grades[&RunId { submission: index, script: position, seed: *seed }].clone());
+            let result = |seed: u64| &grades[&RunId { submission: index, script: position, seed }];
+            let seeds = || self.course.seeds.iter().copied();
             ScriptMarks {
                 name: script.name.clone(),
                 points: script.points,
-                runs: self.course.seeds.iter().map(grade).collect(),
+                runs: seeds().map(|seed| (seed, result(seed).grade.clone())).collect(),
+                services: seeds().flat_map(|seed| result(seed).services.clone()).collect(),
             }
         });
         let marks = SubmissionMarks { name: self.submissions[index].name.clone(), scripts: scripts.collect() };
@@ -246,7 +247,7 @@ impl Grading<'_> {
         let (scripts, submission) = (&self.course.scripts, &self.submissions[index]);
         let hash = match submission.hash.get_or_init(|| self.hash_of(submission)) {
             Ok(hash) => format!("{hash:032x}{:032x}", self.inputs[script]),
-            Err(grade) => return Ok(Some((grade.clone(), false))),
+            Err(grade) => return Ok(Some((grade.clone().into(), false))),
         };
         let evidence = self.evidence_of(run);
         let run = Path::new(&submission.name).join(&evidence);
@@ -259,7 +260,7 @@ impl Grading<'_> {
                 let results = self.results.path.join(&submission.name);
                 self.starter.run(folder, Task::Run { script: scripts[script].clone(), seed, results, evidence }, worker)
             }
-            Err(grade) => grade.clone(),
+            Err(grade) => grade.clone().into(),
         };
         // A job that the signal has ended may seem to have failed.
         if self.interruption.happened() {
@@ -286,7 +287,7 @@ impl Grading<'_> {
         // An error is ignored: only an earlier build that failed has left a log.
         let _ = fs::remove_file(&log);
         let Some(command) = self.course.build.clone() else { return Ok(folder.clone()) };
-        match self.starter.run(folder, Task::Build { command, built: built.clone(), log }, worker) {
+        match self.starter.run(folder, Task::Build { command, built: built.clone(), log }, worker).grade {
             RunGrade::Passed => Ok(built),
             other => Err(other),
         }
@@ -306,11 +307,12 @@ struct JobStarter {
 
 impl JobStarter {
     /// Does a job on a submission, and waits for its grade.
-    fn run(&self, submission: &Path, task: Task, worker: usize) -> RunGrade {
-        self.try_run(submission, task, worker).unwrap_or_else(|error| RunGrade::NotGraded { reason: error.reason })
+    fn run(&self, submission: &Path, task: Task, worker: usize) -> RunResult {
+        self.try_run(submission, task, worker)
+            .unwrap_or_else(|error| RunGrade::NotGraded { reason: error.reason }.into())
     }
 
-    fn try_run(&self, submission: &Path, task: Task, worker: usize) -> Result<RunGrade, JobError> {
+    fn try_run(&self, submission: &Path, task: Task, worker: usize) -> Result<RunResult, JobError> {
         let scratch = self.new_folder()?;
         let parent = i32::try_from(std::process::id()).expect("a process id");
         let (rules, submission, file) = (self.rules.clone(), submission.to_owned(), scratch.path().join("job.json"));
@@ -324,7 +326,7 @@ impl JobStarter {
         command.arg("grade").arg(file).current_dir(scratch.path());
         let (end, output) = self.processes.output_of(command, "a job")?;
         serde_json::from_str(&output)
-            .unwrap_or_else(|_| Ok(RunGrade::NotGraded { reason: format!("the run {}", end_in_words(end)) }))
+            .unwrap_or_else(|_| Ok(RunGrade::NotGraded { reason: format!("the run {}", end_in_words(end)) }.into()))
     }
 
     fn new_folder(&self) -> Result<TempDir, SystemError> {
@@ -337,7 +339,7 @@ impl JobStarter {
         let succeeds = |command: String| {
             let (empty, results) = (self.new_folder()?, self.new_folder()?);
             let task = Task::Build { command, built: results.path().join("built"), log: results.path().join("log") };
-            match self.try_run(empty.path(), task, 0) {
+            match self.try_run(empty.path(), task, 0).map(|result| result.grade) {
                 Ok(RunGrade::Passed) => Ok(true),
                 Ok(RunGrade::Failed { .. }) => Ok(false),
                 Ok(RunGrade::NotGraded { reason }) => Err(explain(JobError { reason, is_refusal: false })),

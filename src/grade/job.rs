@@ -1,9 +1,9 @@
 //! One job of `master grade`, in a process of its own: a test of the box, a build, or a run.
 //!
-//! The process reads scripts and golden files, and is outside of all boxes. It prints a [`RunGrade`] or a [`JobError`] as JSON.
+//! The process reads scripts and golden files, and is outside of all boxes. It prints a [`RunResult`] or a [`JobError`] as JSON.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, BufReader, BufWriter, Read as _};
 use std::os::unix::process::CommandExt as _;
@@ -22,14 +22,17 @@ use crate::container::{
     is_refusal, node_command, refusal,
 };
 use crate::diagram::{Diagram, View, page, read_diagram, visible};
-use crate::experiment::{OnFinding, OutputForm, PlainOutput, RunOptions, ScriptOutcome, SnapshotOutput, run_script};
+use crate::experiment::{
+    OnFinding, OutputForm, PlainOutput, RunOptions, ScriptOutcome, SnapshotOutput, Statement, run_script,
+};
 use crate::golden::{end_in_words, first_difference_from};
 use crate::grade::assignment::{GradedScript, parse};
 use crate::grade::boxes::{BoxRules, Boxes, COPY, sandbox_command};
 use crate::grade::files::{FileList, ListError};
-use crate::grade::marks::{PAGE_FILE, RunGrade, SCRIPT_FILE};
+use crate::grade::marks::{PAGE_FILE, RunGrade, RunResult, SCRIPT_FILE};
 use crate::grade::reason::reason;
 use crate::trace::{Event, EventHeader, Memory, NodeEvent, Observer, Sink, TakenSnapshots, TraceLines};
+use crate::workload::Service;
 
 /// The limits of a build. Compilers need more than servers.
 const BUILD_LIMITS: ResourceLimits = ResourceLimits {
@@ -106,7 +109,7 @@ pub fn do_job(file: &Path) -> Option<String> {
 }
 
 impl Job {
-    fn grade(&self) -> Result<Option<RunGrade>, SystemError> {
+    fn grade(&self) -> Result<Option<RunResult>, SystemError> {
         follow_parent(self.parent).map_err(SystemError::while_trying(|| "end with `master grade`".to_owned()))?;
         if self.rules.is_on {
             enter_own_mounts().map_err(SystemError::while_trying(|| "make a box".to_owned()))?;
@@ -116,14 +119,16 @@ impl Job {
         let _orphans = Orphans::adopt()?;
         let submission = match FileList::of(&self.submission, &self.rules.hidden) {
             Ok(submission) => submission,
-            Err(error) => return Ok(Some(grade_of_listing(&error))),
+            Err(error) => return Ok(Some(grade_of_listing(&error).into())),
         };
         let (mut rules, folder) = (self.rules.clone(), self.scratch.join("nodes"));
         match &self.task {
             Task::Build { command, built, log } => {
                 rules.limits = BUILD_LIMITS;
                 let grade = build(&Boxes::new(rules, submission, folder), command, (built, log));
-                grade.map(Some).map_err(SystemError::while_trying(|| "build the submission".to_owned()))
+                grade
+                    .map(|grade| Some(grade.into()))
+                    .map_err(SystemError::while_trying(|| "build the submission".to_owned()))
             }
             Task::Run { script, seed, results, evidence } => {
                 let boxes = Rc::new(Boxes::new(rules, submission, folder));
@@ -134,7 +139,7 @@ impl Job {
                     run.save(&results.join(evidence), reason).map_err(SystemError::while_trying(attempt))?;
                     *saved = Some(evidence.clone());
                 }
-                Ok(Some(grade))
+                Ok(Some(RunResult { grade, services: run.services }))
             }
         }
     }
@@ -213,6 +218,8 @@ struct GradedRun<'j> {
     script: &'j GradedScript,
     boxes: Rc<Boxes>,
     outcome: ScriptOutcome,
+    /// See [`RunResult::services`].
+    services: BTreeSet<NodeName>,
     /// The transcript, with warnings and findings, and what commands have printed.
     transcript: Memory,
     printed: Memory,
@@ -263,7 +270,11 @@ impl<'j> GradedRun<'j> {
             Box::new(output.clone()),
         ];
         let outcome = run_script(&parsed, options, observers);
-        let run = Self { script, boxes, outcome, transcript, printed, errors, snapshots, output, trace };
+        let statements = parsed.statements.iter().flat_map(Statement::and_nested);
+        let tested: BTreeSet<_> = statements.filter_map(|statement| statement.action.tested_workload()).collect();
+        let mut services = outcome.used_services.clone();
+        services.retain(|service| tested.iter().any(|workload| Service::implements(*service, workload)));
+        let run = Self { script, boxes, outcome, services, transcript, printed, errors, snapshots, output, trace };
         Ok(Some(run).filter(|_| !interruption.happened()))
     }
 
@@ -271,7 +282,7 @@ impl<'j> GradedRun<'j> {
         let sent_too_much = self.output.is_over().then_some(SandboxReport::Exceeded(ExceededLimit::Output));
         // Which of several servers is the first to be found over a limit depends on the machine, so none is named.
         if let Some(report) = self.boxes.first_violation().into_iter().chain(sent_too_much).min() {
-            return Ok(grade_of_report(report, "a server", &self.boxes.rules.limits));
+            return Ok(grade_of_report(report, &self.after_storm("a server"), &self.boxes.rules.limits));
         }
         match self.outcome.verdict {
             Verdict::Passed => {
@@ -289,9 +300,15 @@ impl<'j> GradedRun<'j> {
                     Some((name.parse().ok()?, exception_in_file(&folder.join("log"))?))
                 };
                 let exceptions = self.boxes.folders().into_iter().filter_map(exception).collect();
-                Ok(failed(&self.without_paths(&reason(&self.outcome, &self.diagram()?, &exceptions))))
+                let reason = self.without_paths(&reason(&self.outcome, &self.diagram()?, &exceptions));
+                Ok(failed(&if self.outcome.stopped.is_some() { self.after_storm(&reason) } else { reason }))
             }
         }
+    }
+
+    /// Puts a storm of messages before what has ended the run. Which limit a storm reaches first tells the student nothing.
+    fn after_storm(&self, end: &str) -> String {
+        self.outcome.storm.as_ref().map_or_else(|| end.to_owned(), |storm| format!("{storm}; then {end}"))
     }
 
     fn diagram(&self) -> Result<Diagram, SystemError> {

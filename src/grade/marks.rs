@@ -2,12 +2,13 @@
 //!
 //! Marks have no time of day and no path of the machine, so equal runs give equal reports.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::decimal;
+use crate::base::{NodeName, decimal};
 
 /// The names of the script and of the page in the evidence of a run that has failed.
 pub(super) const SCRIPT_FILE: &str = "script.txt";
@@ -38,6 +39,24 @@ pub struct ScriptMarks {
     pub points: Points,
     /// The result for each seed, in ascending order. There is at least one.
     pub runs: Vec<(u64, RunGrade)>,
+    /// The [services](RunResult::services) of all runs.
+    pub services: BTreeSet<NodeName>,
+}
+
+/// The grade of a run, and what the teacher should know besides.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct RunResult {
+    #[serde(flatten)]
+    pub grade: RunGrade,
+    /// The built-in services that the program used although they implement what the script tests. A grade that was saved
+    /// without this field cannot be read, so `--resume` repeats its run.
+    pub services: BTreeSet<NodeName>,
+}
+
+impl From<RunGrade> for RunResult {
+    fn from(grade: RunGrade) -> Self {
+        Self { grade, services: BTreeSet::new() }
+    }
 }
 
 /// What came of one run.
@@ -101,6 +120,12 @@ impl SubmissionMarks {
         Points(self.scripts.iter().map(|script| script.points.0).sum())
     }
 
+    /// Returns whether the program has used a built-in service that implements what a script tests.
+    #[must_use]
+    pub fn has_used_service(&self) -> bool {
+        self.scripts.iter().any(|script| !script.services.is_empty())
+    }
+
     /// Returns the points that the submission has earned; `None` if it has no grade.
     #[must_use]
     pub fn earned(&self) -> Option<Points> {
@@ -116,7 +141,7 @@ mod tests {
     fn parts_of_points_are_rounded_only_when_they_are_written() {
         let failed = RunGrade::Failed { reason: String::new(), evidence: None };
         let runs = vec![(1, RunGrade::Passed), (2, failed.clone()), (3, failed)];
-        let third = ScriptMarks { name: String::new(), points: Points::ONE, runs };
+        let third = ScriptMarks { name: String::new(), points: Points::ONE, runs, services: BTreeSet::new() };
         let mut marks = SubmissionMarks { name: String::new(), scripts: vec![third; 3] };
         assert_eq!(
             [marks.scripts[0].earned(), marks.earned()].map(|points| points.unwrap().to_string()),

@@ -11,7 +11,7 @@ use crate::base::SystemError;
 use crate::base::whole_file::write_whole;
 use crate::grade::assignment::{GradeError, mistake};
 use crate::grade::job::EVIDENCE;
-use crate::grade::marks::RunGrade;
+use crate::grade::marks::{RunGrade, RunResult};
 
 /// The folder with the saved grades. Only a folder of results has it.
 pub(super) const SAVED: &str = ".graded";
@@ -58,21 +58,21 @@ impl ResultFolder {
     }
 
     /// Returns the grade of a run if it was saved with this hash. `run` is the folder for its evidence, below the results.
-    pub fn saved_grade(&self, run: &Path, hash: &str) -> Option<RunGrade> {
-        let (saved_hash, grade): (String, RunGrade) =
+    pub fn saved_grade(&self, run: &Path, hash: &str) -> Option<RunResult> {
+        let (saved_hash, grade): (String, RunResult) =
             serde_json::from_slice(&fs::read(self.file_of(run)).ok()?).ok()?;
         (saved_hash == hash).then_some(grade)
     }
 
     /// Saves the grade of a run. A failure of the machine is not saved, so that `--resume` tries again.
-    pub fn save_grade(&self, run: &Path, hash: &str, grade: &RunGrade) -> Result<(), SystemError> {
-        if matches!(grade, RunGrade::NotGraded { .. }) {
+    pub fn save_grade(&self, run: &Path, hash: &str, result: &RunResult) -> Result<(), SystemError> {
+        if matches!(result.grade, RunGrade::NotGraded { .. }) {
             return Ok(());
         }
         // A file that a crash has cut short is no JSON, and its run is graded again.
         let file = self.file_of(run);
         let written = file.parent().into_iter().try_for_each(fs::create_dir_all);
-        let written = written.and_then(|()| fs::write(&file, serde_json::json!((hash, grade)).to_string()));
+        let written = written.and_then(|()| fs::write(&file, serde_json::json!((hash, result)).to_string()));
         written.map_err(SystemError::while_trying(|| format!("write {}", file.display())))
     }
 

@@ -198,7 +198,13 @@ impl History {
     ) -> Result<(), SystemError> {
         let operation = self.open.get(&client).expect("an operation that ends was begun").call.operation();
         let is_repeated = requests.server.is_some_and(|server| self.own_servers.contains(&server));
-        let outcome = CallOutcome::of_operation(operation, completion, requests.count, is_repeated);
+        let outcome = match CallOutcome::of_operation(operation, completion, requests.count, is_repeated) {
+            // A program for Maelstrom may mean anything by the codes that splitbrain has defined for itself.
+            CallOutcome::Refused(code) if requests.server.is_some_and(|server| server.kind == NodeKind::Node) => {
+                CallOutcome::of_error(code)
+            }
+            outcome => outcome,
+        };
         let error = match (completion, &outcome) {
             (Completion::Ok(_), _) | (_, CallOutcome::Answered(_)) => None,
             (Completion::Error(error), _) => Some(Error { code: Some(error.code), text: &error.text }),

@@ -1,15 +1,17 @@
 //! Runs scripts on servers with a machine of the user's own.
 
+use std::io::{self, Write as _};
 use std::num::NonZeroUsize;
 use std::ops::RangeInclusive;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::available_parallelism;
 
 use crate::base::NodeName;
 use crate::cluster::Interruption;
 use crate::explore::{
-    FailingSchedule, FirstFlaw, ScheduleCheck, ScheduleFault, SchedulePlan, Search, SeedRange, ServerInvariant,
-    ServersUnderTest, StateView, draw_schedule, run_watched_schedule, search,
+    FailingSchedule, FirstFlaw, NOTHING_JUDGED, ScheduleCheck, ScheduleFault, SchedulePlan, Search, SeedRange,
+    ServerInvariant, ServersUnderTest, StateView, draw_schedule, run_watched_schedule, search,
 };
 use crate::library::script::ScriptRun;
 use crate::library::{Options, Outcome};
@@ -175,6 +177,9 @@ impl Cluster {
     /// run without an end. Returns the first schedule that fails, in its shortest form. [`Cluster::run`] fails with its
     /// script every time, unless a [seed](Self::with_seed) overrides the one in the script.
     ///
+    /// If no check had anything to judge, this returns `None` with a warning on standard error. Tests should use
+    /// [`Cluster::assert_survives`], which fails then.
+    ///
     /// ```
     /// # use std::convert::Infallible;
     /// # use splitbrain::Cluster;
@@ -200,7 +205,19 @@ impl Cluster {
     /// ```
     #[must_use]
     pub fn explore(&self, seeds: RangeInclusive<u64>) -> Option<FailingSchedule> {
-        let interruption = Interruption::default();
+        self.search(seeds).unwrap_or_else(|reason| {
+            // The test harness would hide `eprintln!` in a test that passes. Without standard error nobody can be told.
+            let _ = writeln!(io::stderr(), "warning: Cluster::explore: {reason}");
+            None
+        })
+    }
+
+    /// Returns the first schedule that fails, or as an error why the search proves nothing.
+    fn search(&self, seeds: RangeInclusive<u64>) -> Result<Option<FailingSchedule>, &'static str> {
+        if seeds.is_empty() {
+            return Err("the range of seeds is empty");
+        }
+        let (interruption, has_judged) = (Interruption::default(), AtomicBool::new(false));
         let watch = |found: &FirstFlaw| ServerInvariant::watch(&self.invariants, found);
         let (first, last) = seeds.into_inner();
         let (found, _) = search(&Search {
@@ -208,27 +225,33 @@ impl Cluster {
             jobs: available_parallelism().map_or(1, NonZeroUsize::get),
             findings: 1,
             runner: &|| Box::new(|seed| draw_schedule(seed, self.servers(), &interruption, &watch)),
-            tried: &|_| {},
+            tried: &|tried| _ = has_judged.fetch_or(tried.outcome.tally.unjudged == 0, Ordering::Relaxed),
             keep: &|found| found,
             is_over: &|| false,
         });
+        if !has_judged.into_inner() && self.plan.checks_servers() && self.invariants.is_empty() {
+            return Err(NOTHING_JUDGED);
+        }
         let flaw_of = |script: &str| {
             // Shortening proposes nominations, and no other fault that the script did not have.
             let is_allowed = self.plan.draws(ScheduleFault::Nominations) || !script.contains("\nnominate ");
             is_allowed.then(|| run_watched_schedule(script, self.servers(), &interruption, &watch).flaw)?
         };
-        found.into_iter().next().map(|found| self.hand_over(found.shortened(&flaw_of)))
+        Ok(found.into_iter().next().map(|found| self.hand_over(found.shortened(&flaw_of))))
     }
 
     /// Returns if [`Cluster::explore`] finds nothing.
     ///
     /// # Panics
     /// If a schedule fails. The message has its flaw, its script, and the path of its
-    /// [page](crate::Drawing::save_page).
+    /// [page](crate::Drawing::save_page). Also if checks are on and none had anything to judge, unless there is an
+    /// invariant.
     #[track_caller]
     pub fn assert_survives(&self, seeds: RangeInclusive<u64>) {
-        if let Some(found) = self.explore(seeds) {
-            panic!("{found}\n{}", found.drawing().leave_page());
+        match self.search(seeds) {
+            Ok(None) => {}
+            Ok(Some(found)) => panic!("{found}\n{}", found.drawing().leave_page()),
+            Err(reason) => panic!("undecided: {reason}"),
         }
     }
 

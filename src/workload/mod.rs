@@ -29,7 +29,7 @@ use crate::trace::Problem;
 use crate::wire::ErrorCode;
 
 pub use isolation::{ConsistencyModel, IsolationLevel};
-pub use saved::{MODELS, SavedWorkload, workloads_of};
+pub use saved::{MODELS, SavedWorkload, workload_of_request, workloads_of};
 pub use services::Service;
 pub use topology::Topology;
 
@@ -317,6 +317,21 @@ pub fn what_never_succeeded(operations: &[Call]) -> Vec<String> {
         }
     };
     if !done.is_empty() { missing.map(|kind| why(Some(kind))).collect() } else { vec![why(None)] }
+}
+
+/// Returns why the reads of a workload prove nothing: without an acknowledged write, a server that stores nothing passes.
+/// `others` are the requests outside of the workload.
+#[must_use]
+pub fn why_nothing_to_check(operations: &[Call], others: &[Call]) -> Option<String> {
+    let is_write = |call: &Call| match &call.request {
+        Request::Operation(_) => call.written().is_some(),
+        Request::Message(body) => match body["txn"].as_array() {
+            Some(steps) => steps.iter().any(|step| step[0] != "r"),
+            None => saved::is_change(body) && call.kind() != "topology",
+        },
+    };
+    let has_write = operations.iter().chain(others).any(|call| call.succeeded().is_some() && is_write(call));
+    (!has_write).then(|| "no write was acknowledged, so there is nothing to check; raise `rate` or `time`".to_owned())
 }
 
 /// Checks that an answer has a field, and that its value `holds`. An error describes the right value as `what`.

@@ -14,7 +14,7 @@ use crate::trace::Problem;
 use crate::trace::WorkloadTag;
 use crate::workload::{
     ConsistencyModel, Term, Topology, WORKLOADS, Workload, WorkloadKind, WorkloadOptions, check_validity,
-    what_never_succeeded,
+    what_never_succeeded, why_nothing_to_check,
 };
 
 /// A workload that was read from a history.
@@ -55,7 +55,8 @@ pub fn workloads_of(history: &mut SavedHistory, name: Option<&str>) -> Result<Ve
     let Some(fields) = FieldNames::of(&history.calls, name) else { return Ok(Vec::new()) };
     let requests = || history.calls.iter().map(|call| fields.renamed(call.body()));
     let named = WORKLOADS.iter().find(|workload| Some(workload.name) == name);
-    let kind = named.or_else(|| kind_of_requests(requests().filter_map(|request| name_of(&request)), &history.calls));
+    let kind = named
+        .or_else(|| kind_of_requests(requests().filter_map(|request| workload_of_request(&request)), &history.calls));
     let Some(kind) = kind.filter(|kind| requests().any(|request| belongs_to(&request, kind.name))) else {
         return Ok(Vec::new());
     };
@@ -155,6 +156,7 @@ impl SavedWorkload {
         report.problems.splice(0..0, flaws.into_iter().map(Problem::from));
         if self.is_own && report.problems.is_empty() {
             report.problems.extend(what_never_succeeded(&self.operations).into_iter().map(Problem::from));
+            report.unknown.extend(why_nothing_to_check(&self.operations, &self.others));
         }
         let (verdict, lines) = match (report.problems.is_empty(), report.unknown.is_empty()) {
             (true, true) => (Verdict::Passed, report.warnings),
@@ -204,7 +206,8 @@ fn why_undecidable(operations: &[Call]) -> Option<String> {
 }
 
 /// Returns the name of the workload that makes such a request, if the request shows it.
-fn name_of(request: &Json) -> Option<&'static str> {
+#[must_use]
+pub fn workload_of_request(request: &Json) -> Option<&'static str> {
     let has = |field: &str| request.get(field).is_some();
     Some(match request["type"].as_str()? {
         "txn" if request["txn"].as_array()?.iter().any(|step| step[0] == "append") => "txn-list-append",
@@ -223,14 +226,14 @@ fn name_of(request: &Json) -> Option<&'static str> {
 /// Returns whether a request belongs to a workload. Several workloads make a `read` without a key, so it belongs to any
 /// but those of transactions.
 fn belongs_to(request: &Json, workload: &str) -> bool {
-    match name_of(request) {
+    match workload_of_request(request) {
         Some(name) => name == workload || name.starts_with("txn") && workload.starts_with("txn"),
         None => request["type"] == "read" && !workload.starts_with("txn"),
     }
 }
 
 /// Returns whether a request may change what a read finds.
-fn is_change(request: &Json) -> bool {
+pub(super) fn is_change(request: &Json) -> bool {
     !["read", "poll", "list_committed_offsets", "commit_offsets"].iter().any(|kind| request["type"] == *kind)
 }
 

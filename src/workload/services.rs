@@ -39,6 +39,17 @@ impl Service {
         }
     }
 
+    /// Returns whether a service has the interface that a workload tests, so that a server only has to forward requests.
+    /// Building on a service with another interface, such as `g-counter` on `seq-kv`, is what services are for.
+    #[must_use]
+    pub fn implements(service: NodeName, workload: &str) -> bool {
+        // The weaker stores count too: in a short run their responses are often linearizable.
+        matches!(
+            (service.service(), workload),
+            (Some("lin-kv" | "seq-kv" | "lww-kv"), "lin-kv") | (Some("lin-tso"), "unique-ids")
+        )
+    }
+
     /// Returns the body that answers a request, without `in_reply_to`.
     pub fn answer(&mut self, client: NodeName, request: &Json) -> Json {
         match self {

@@ -82,7 +82,8 @@ fn warn_of_useless(arguments: &ExploreArguments, explored: &Explored<'_>) {
         }
         Explored::Program { schedule, .. } if !schedule.has_check() => {
             tell(
-                "warning: the script judges nothing, so only a server that dies is found; add `workload`, `verify` or `expect`",
+                "warning: the script judges nothing after the faults, so only a server that dies is found; faults follow its \
+                 last `workload`, or else its last line: add `workload` before the checks",
             );
         }
         Explored::Protocol { .. } | Explored::Program { .. } => {}

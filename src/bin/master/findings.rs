@@ -19,11 +19,11 @@ pub fn print_report(report: &SearchReport, format: ReportFormat) -> Result<Verdi
     }
 }
 
-/// Returns the verdict of a search. It is undecided if no schedule was tried.
+/// Returns the verdict of a search. It is undecided if nothing was judged.
 pub fn verdict_of(report: &SearchReport) -> Verdict {
     match report.found.is_empty() {
         false => Verdict::Failed,
-        true if report.schedules == 0 => Verdict::Undecided,
+        true if report.undecided.is_some() => Verdict::Undecided,
         true => Verdict::Passed,
     }
 }
@@ -43,6 +43,15 @@ fn text_of(report: &SearchReport) -> String {
     text.extend(report.early_shards().map(|shard| shard + "\n"));
     let found = report.found.len() + report.found_later.len();
     text.extend(report.tried.iter().filter(|_| *schedules > 0).map(|tally| format!("{tally}\n")));
+    // A few schedules without a successful operation are normal.
+    let unjudged = report.tried.as_ref().map_or(0, |tally| tally.unjudged);
+    match report.undecided {
+        Some(reason) => text += &prose(&format!("undecided: {reason}\n")),
+        None if unjudged > schedules / 2 => {
+            text += &format!("warning: {unjudged} of {schedules} schedules judged nothing\n")
+        }
+        None => {}
+    }
     text + &format!("schedules: {schedules}{of_all}, found: {found}, states: {states}\ndigest: {}\n", report.digest())
 }
 

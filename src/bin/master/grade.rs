@@ -63,6 +63,14 @@ pub fn grade(arguments: &GradeArguments) -> Result<Verdict, Failure> {
         return Ok(Verdict::Interrupted);
     };
     tell(format_args!("written: {}", arguments.out.join("index.html").display()));
+    let using_services = book.submissions.iter().filter(|marks| marks.has_used_service()).count() as u64;
+    if using_services > 0 {
+        tell(format_args!(
+            "warning: {} used a built-in service that implements what a script tests; `services none` in the script \
+             makes such runs fail",
+            counted(using_services, "submission")
+        ));
+    }
     let ungraded = book.submissions.iter().filter(|marks| marks.earned().is_none()).count() as u64;
     if ungraded > 0 {
         tell(format_args!("error: no grade for {}; --resume tries again", counted(ungraded, "submission")));

@@ -96,8 +96,10 @@ impl NodeDisk {
     }
 
     fn wipe(&mut self, wipe: TrackedFault) -> Result<Vec<UnusedFault>, SystemError> {
-        let was_empty = self.lengths.is_empty();
-        self.files.remove_others(|_| false)?;
+        let mut was_empty = self.lengths.is_empty();
+        for files in std::iter::once(&self.files).chain(&self.unreported_files) {
+            was_empty &= !files.wipe()?;
+        }
         self.lengths.clear();
         // An empty disk is not a gap: the server knows that it has lost everything.
         self.is_damaged |= !was_empty;

@@ -33,6 +33,8 @@ use crate::wire::disk::{DiskOutput, FileName};
 #[derive(Debug)]
 pub struct NodeDisk {
     files: NodeFiles,
+    /// The directory of a program with sockets, which reports no writes. Only `wipe` changes it.
+    unreported_files: Option<NodeFiles>,
     lengths: BTreeMap<FileName, FileLength>,
     faults: DiskFaults,
     /// The end of the last sync that a slow disk has begun.
@@ -82,6 +84,7 @@ impl NodeDisk {
         let (lengths, faults) = (BTreeMap::new(), DiskFaults::default());
         Ok(Self {
             files,
+            unreported_files: None,
             lengths,
             faults,
             busy_until: Time(0),
@@ -89,6 +92,12 @@ impl NodeDisk {
             is_damaged: false,
             has_gaps: false,
         })
+    }
+
+    /// Adds a directory whose writes the node does not report.
+    #[must_use]
+    pub fn with_unreported_files(self, unreported_files: Option<NodeFiles>) -> Self {
+        Self { unreported_files, ..self }
     }
 
     /// Returns the location of the files.

@@ -380,6 +380,11 @@ pub trait Spawner {
     /// Returns the place of a node's files. It is asked for once, and stays the same when the node starts again.
     fn files(&mut self, name: NodeName) -> NodeFiles;
 
+    /// Returns the `{data}` directory that a node has if it runs a program with sockets.
+    fn files_of_socket_program(&self, _name: NodeName) -> Option<NodeFiles> {
+        None
+    }
+
     /// Starts a node that waits for `init`.
     ///
     /// # Errors

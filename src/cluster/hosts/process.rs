@@ -279,6 +279,10 @@ impl Spawner for Processes {
         NodeFiles::Folder(self.folder_of(name).join("data"))
     }
 
+    fn files_of_socket_program(&self, name: NodeName) -> Option<NodeFiles> {
+        Some(NodeFiles::Folder(self.data_of(name)))
+    }
+
     fn prepare(
         &mut self,
         names: &[NodeName],

@@ -6,8 +6,10 @@
 //! Deliberately missing: answers between servers. The master does not know which of their messages are requests.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::path::PathBuf;
 
+use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use crate::base::traceback::exception_in_file;
@@ -34,7 +36,33 @@ pub struct Conduct {
     window_start: Time,
     window_requests: u64,
     /// The first storm of the run.
-    storm: Option<String>,
+    storm: Option<MessageStorm>,
+}
+
+/// Far more messages of one type from one server than the requests of clients explain.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MessageStorm {
+    sender: NodeName,
+    kind: String,
+    count: u64,
+    start: Time,
+    end: Time,
+}
+
+impl MessageStorm {
+    /// Returns the description of the storm, followed by its likely cause.
+    #[must_use]
+    pub fn with_hint(&self) -> String {
+        format!("{self}; do servers answer or pass on each other's messages without end?")
+    }
+}
+
+impl fmt::Display for MessageStorm {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { sender, kind, count, start, end } = self;
+        let kind = Quoted::new(kind.as_bytes());
+        write!(formatter, "a storm of messages: {sender} has sent {count} `{kind}` between {start} s and {end} s")
+    }
 }
 
 #[derive(Default)]
@@ -96,11 +124,8 @@ impl Conduct {
         let Some(count) = counts.get_mut(kind) else { return };
         *count += 1;
         if *count >= STORM_MESSAGES.max(self.window_requests * STORM_PER_REQUEST) {
-            let (kind, start) = (Quoted::new(kind.as_bytes()), self.window_start);
-            self.storm = Some(format!(
-                "a storm of messages: {from} has sent {count} `{kind}` between {start} s and {now} s; do servers answer \
-                 or pass on each other's messages without end?"
-            ));
+            let (kind, start) = (kind.to_owned(), self.window_start);
+            self.storm = Some(MessageStorm { sender: from, kind, count: *count, start, end: now });
         }
     }
 
@@ -143,10 +168,10 @@ impl Conduct {
 
 /// Hints.
 impl Conduct {
-    /// Returns a sentence about the first storm of messages, if there was one.
+    /// Returns the first storm of messages, if there was one.
     #[must_use]
-    pub fn storm(&self) -> Option<&str> {
-        self.storm.as_deref()
+    pub fn storm(&self) -> Option<&MessageStorm> {
+        self.storm.as_ref()
     }
 
     /// Returns a sentence about the first answer that its client could not match with a request.

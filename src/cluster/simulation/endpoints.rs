@@ -22,6 +22,8 @@ pub(super) struct Endpoints {
     /// The messages that each caller has received, with their senders, until they are taken.
     inboxes: BTreeMap<NodeName, Vec<(NodeName, Json)>>,
     services: BTreeMap<NodeName, Service>,
+    /// The services that the script does not allow.
+    pub forbidden_services: BTreeSet<NodeName>,
     /// The number of messages that servers and services have sent each other.
     pub server_messages: u64,
 }
@@ -88,6 +90,17 @@ impl SimulatedCluster {
             names.extend(NodeName::services());
         }
         names
+    }
+
+    /// Makes a message to one of these services an error of its sender, and allows all other services.
+    pub fn forbid_services(&mut self, services: BTreeSet<NodeName>) {
+        self.endpoints.forbidden_services = services;
+    }
+
+    /// Returns the services that have received a message.
+    #[must_use]
+    pub fn used_services(&self) -> BTreeSet<NodeName> {
+        self.endpoints.services.keys().copied().collect()
     }
 
     /// Returns the number of messages that servers and services have sent each other.

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::base::{Incarnation, NodeName, Time};
+use crate::base::{Incarnation, NodeName, SystemError, Time};
 use crate::cluster::crash::PendingCrash;
 use crate::cluster::disk::{DiskAfterCrash, DiskError, NodeDisk, NodeState};
 use crate::cluster::hosts::{
@@ -44,11 +44,16 @@ impl SimulatedCluster {
         for name in names {
             // The check for files of other runs has to come before the process starts, because the process may write
             // files at once.
-            let disk = NodeDisk::new(self.spawner.files(*name))?;
+            let disk = self.new_disk(*name)?;
             self.prepared_disks.insert(*name, disk);
         }
         let prepared = self.spawner.prepare(names, program, self.beginning(Incarnation(0)));
         prepared.map_err(|error| self.start_failure(error))
+    }
+
+    fn new_disk(&mut self, name: NodeName) -> Result<NodeDisk, SystemError> {
+        let disk = NodeDisk::new(self.spawner.files(name))?;
+        Ok(disk.with_unreported_files(self.spawner.files_of_socket_program(name)))
     }
 
     /// Returns the nodes that are not ready: they have not answered `init`, or have not given the signs for which the
@@ -87,6 +92,18 @@ impl SimulatedCluster {
         self.host(name).is_none_or(|host| host.speaks_node_protocol())
     }
 
+    /// Returns whether a server reports its writes, or did so before it died.
+    #[must_use]
+    pub fn reports_writes(&self, name: NodeName) -> bool {
+        self.nodes.get(name).is_none_or(|node| node.reports_writes)
+    }
+
+    /// Returns whether a node reads the clock of the host, or did so before it died.
+    #[must_use]
+    pub fn reads_host_clock(&self, name: NodeName) -> bool {
+        self.nodes.get(name).is_some_and(|node| node.reads_host_clock)
+    }
+
     /// Returns the program of a node's last start, or `None` if the node was never started.
     #[must_use]
     pub fn program_of(&self, name: NodeName) -> Option<&ServerProgram> {
@@ -114,7 +131,7 @@ impl SimulatedCluster {
             }
             None => SimulatedNode::new(match self.prepared_disks.remove(&name) {
                 Some(disk) => disk,
-                None => NodeDisk::new(self.spawner.files(name))?,
+                None => self.new_disk(name)?,
             }),
         };
         assert!(!node.is_alive(), "{name} is alive");
@@ -144,9 +161,12 @@ impl SimulatedCluster {
         if let Some(log) = self.host(name).and_then(|host| Some(host.process()?.log().to_owned())) {
             self.conduct.note_log(name, log);
         }
+        let node = self.node(name);
+        node.reports_writes = node.host.as_ref().map_or(node.reports_writes, |host| host.speaks_node_protocol());
+        node.reads_host_clock = node.as_wall_clock_program().is_some();
         // By the wall clock, a start is probed for readiness. The first program that cannot run in virtual time changes
         // the whole run over.
-        if self.node(name).as_wall_clock_program().is_some() {
+        if node.reads_host_clock {
             if self.wall_clock.is_none() {
                 self.trace.measure(self.now, Measure::WallClock);
             }
@@ -373,7 +393,7 @@ impl SimulatedCluster {
         self.measure_leader();
         let counts = self.message_counts_without_heartbeats();
         self.record(Event::End { counts })?;
-        for (name, node) in self.nodes.iter().filter(|(_, node)| node.is_alive()) {
+        for (name, node) in self.nodes.iter().filter(|(_, node)| node.is_alive() && node.reports_writes) {
             node.disk.check_lengths().map_err(|error| self.disk_failure(name, error))?;
         }
         // All nodes are asked to exit before the first is waited for, so that they exit at the same time.

@@ -51,7 +51,7 @@ mod wall_clock_run;
 mod wall_programs;
 mod watches;
 
-pub use conduct::Conduct;
+pub use conduct::{Conduct, MessageStorm};
 pub use lifecycle::StartConfig;
 pub use links::LinkState;
 pub use node::{DiskExit, NodeExit};

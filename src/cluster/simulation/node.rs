@@ -23,6 +23,10 @@ pub(super) struct SimulatedNode {
     pub host: Option<Box<dyn Host>>,
     /// The program of the last start.
     pub program: Option<ServerProgram>,
+    /// Whether that program reports its writes, and whether it reads the clock of the host. Both outlive the process,
+    /// because faults can be set for a dead node.
+    pub reports_writes: bool,
+    pub reads_host_clock: bool,
     /// The number of steps that this incarnation has taken.
     pub steps: u64,
     /// The number of inputs that the node has early: those of steps that were not carried out yet. See `ahead.rs`.
@@ -88,6 +92,8 @@ impl SimulatedNode {
             incarnation: Incarnation(0),
             host: None,
             program: None,
+            reports_writes: true,
+            reads_host_clock: false,
             steps: 0,
             inputs_ahead: 0,
             timers: BTreeMap::new(),

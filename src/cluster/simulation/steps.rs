@@ -337,6 +337,9 @@ impl SimulatedCluster {
                 Err(self.node_failure(name, LineProblem::UnknownDestination(to.to_string()).of(line())))
             }
             NodeOutput::Send { to, payload } | NodeOutput::SendEarly { to, payload } => {
+                if self.endpoints.forbidden_services.contains(&to) {
+                    return Err(self.node_failure(name, LineProblem::ForbiddenService(to).of(line())));
+                }
                 if let Some(source) = self.conduct.wrong_source((name, to), &payload) {
                     return Err(self.node_failure(name, LineProblem::WrongSource(source).of(line())));
                 }

@@ -56,11 +56,11 @@ impl Command for Disk {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let fault = self.fault;
-        let may = |cluster: &SimulatedCluster, server| fault != DiskFault::Wipe || !cluster.is_alive(server);
+        let may = |cluster: &SimulatedCluster, server| fault != DiskFault::Wipe || !cluster.runs_program(server);
         for server in resolve_targets(experiment, statement, &self.servers, may)? {
-            if fault == DiskFault::Wipe && experiment.cluster.is_alive(server) {
+            if fault == DiskFault::Wipe && experiment.cluster.runs_program(server) {
                 experiment.refuse(&format!("{} is alive; `kill` or `crash` it first", server.in_words()))?;
-            } else if !experiment.cluster.speaks_node_protocol(server) {
+            } else if fault != DiskFault::Wipe && !experiment.cluster.reports_writes(server) {
                 experiment.report_finding(&without_disk(server))?;
             } else {
                 let unused = experiment.cluster.set_disk_fault(server, fault, statement.place.line)?;

@@ -40,6 +40,10 @@ impl Command for Expect {
         }
     }
 
+    fn tested_workload(&self) -> Option<&'static str> {
+        matches!(self.that.claim, Claim::Get { .. }).then_some("lin-kv")
+    }
+
     fn needs_network(&self) -> bool {
         matches!(self.that.claim, Claim::Exec { .. })
     }
@@ -366,7 +370,11 @@ fn await_value(
             return Ok(wrong.unwrap_or_else(|| CheckResult::unknown("no answer in that time")));
         };
         let found = value_in_words(&completion);
-        let result = CheckResult::new(found == value, quoted(&found));
+        // A timeout says nothing about the key, so it must not satisfy `expect not`.
+        let result = match completion.is_answered() || found == value {
+            true => CheckResult::new(found == value, quoted(&found)),
+            false => CheckResult::unknown(quoted(&found)),
+        };
         let Some(deadline) = deadline.filter(|_| result.holds != Some(wanted)) else { return Ok(result) };
         let now = experiment.cluster.now();
         // The next attempt may take as long as this one, so it must begin that much before `deadline`.

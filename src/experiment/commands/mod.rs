@@ -18,6 +18,7 @@ mod partitions;
 mod pauses;
 pub(super) mod programs;
 mod servers;
+mod services;
 mod settings;
 mod snapshots;
 mod stabilization;

@@ -49,6 +49,11 @@ impl Command for JoinServer {
             experiment.warn(&format!("{server} joins during a partition, and is alone"))?;
         }
         experiment.start(server)?;
+        // Faults outlive a server's program, and the new program may be one that they cannot reach.
+        let cluster = &experiment.cluster;
+        if !cluster.reports_writes(server) && (cluster.has_disk_fault(server) || cluster.has_pending_crash(server)) {
+            experiment.report_finding(&without_disk(server))?;
+        }
         introduce_again(experiment, server)?;
         await_signs(experiment, self.time)?;
         // The others know a server that has joined before.
@@ -190,16 +195,16 @@ impl Command for Crash {
             return call_off_crashes(experiment, statement, &self.servers);
         }
         for server in resolve_targets(experiment, statement, &self.servers, SimulatedCluster::is_alive)? {
-            if !experiment.cluster.speaks_node_protocol(server) {
+            if self.point.is_none() && !experiment.cluster.is_alive(server) {
+                experiment.refuse(&format!("{} is already dead", server.in_words()))?;
+            } else if !experiment.cluster.reports_writes(server) {
                 experiment.report_finding(&without_disk(server))?;
             } else if let Some(CrashOrder::At(point)) = &self.point {
                 let replaced = experiment.cluster.schedule_crash(server, point.clone(), line);
                 experiment.warn_of_unused(replaced)?;
-            } else if experiment.cluster.is_alive(server) {
+            } else {
                 experiment.cluster.die(server, Death::Crashed)?;
                 handle_node_exits(experiment)?;
-            } else {
-                experiment.refuse(&format!("{} is already dead", server.in_words()))?;
             }
         }
         Ok(())

@@ -64,6 +64,9 @@ pub fn stabilize(experiment: &mut Experiment) -> Result<(), RunError> {
             text.push_str(&format!("\n  a server tells what it holds {}", how_to_report_digest(experiment)));
         }
         experiment.report_finding(&text)?;
+    } else if components.is_empty() {
+        // Not an event, so that the transcripts of such scripts stay as they are.
+        experiment.hints.warn("`stabilize` had nothing to compare: no server runs")?;
     }
     end_rounds(experiment, &components)
 }

@@ -5,8 +5,8 @@ use std::sync::LazyLock;
 
 use super::{
     clients, clusters, concurrency, connections, consensus, delays, disks, expectations, links, messages, networks,
-    operations, partitions, pauses, programs, servers, settings, snapshots, stabilization, stops, time, verification,
-    workloads,
+    operations, partitions, pauses, programs, servers, services, settings, snapshots, stabilization, stops, time,
+    verification, workloads,
 };
 use crate::experiment::command::Command;
 use crate::script::{Arguments, CommandInfo, Entry, Table, Topic};
@@ -17,6 +17,7 @@ pub static TABLE: LazyLock<Table<Rc<dyn Command>>> = LazyLock::new(|| {
         entry::<settings::ChooseProtocols>(Topic::Start),
         entry::<settings::SetSeed>(Topic::Start),
         entry::<settings::RunProgram>(Topic::Start),
+        entry::<services::AllowServices>(Topic::Start),
         entry::<clusters::Cluster>(Topic::Start),
         entry::<clusters::StartNodes>(Topic::Start),
         entry::<servers::JoinServer>(Topic::Servers),

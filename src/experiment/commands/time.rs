@@ -43,6 +43,12 @@ impl Command for SetClock {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         for node in resolve_targets(experiment, statement, &self.nodes, |_, _| true)? {
+            if experiment.cluster.reads_host_clock(node) {
+                experiment.refuse(&format!(
+                    "`clock` did nothing: {node} runs in real time, and reads the clock of the host"
+                ))?;
+                continue;
+            }
             let unused = experiment.cluster.set_clock_fault(node, self.change, statement.place.line)?;
             experiment.warn_of_unused(unused)?;
         }

@@ -101,7 +101,7 @@ const CHECKS: [RunCheck; 10] = [
         judge: events::judge_leaders,
     },
     RunCheck {
-        name: "messages",
+        name: MESSAGES,
         summary: "every message that arrived was sent, and none vanished",
         is_promised: |_| true,
         needs_disks: false,
@@ -145,6 +145,9 @@ const CHECKS: [RunCheck; 10] = [
         judge: recovery::judge_progress,
     },
 ];
+
+/// The name of the only check that is about the network, and says nothing about the servers.
+const MESSAGES: &str = "messages";
 
 /// The name of all checks that servers promise to pass.
 const ALL: &str = "all";
@@ -227,6 +230,7 @@ impl RunCheck {
         let judged = (self.judge)(experiment, evidence)?;
         if judged.verdict == Some(Verdict::Passed) {
             experiment.reports.passed_checks.insert(self.name);
+            experiment.reports.judgments += u64::from(self.name != MESSAGES);
         }
         if judged.verdict != Some(Verdict::Failed) || !self.needs_disks || !experiment.has_lost_disks() {
             return Ok(judged);
@@ -239,7 +243,7 @@ impl RunCheck {
 /// Executes the checks of all properties that the servers promise. Checks without anything to judge are left out.
 fn judge_promises(experiment: &mut Experiment, evidence: &Evidence) -> Result<(), RunError> {
     let program = experiment.settings.server_program.clone();
-    let mut verdicts = Vec::new();
+    let (mut verdicts, judgments) = (Vec::new(), experiment.reports.judgments);
     let promises = experiment.settings.promises.clone();
     let is_promised = |check: &&RunCheck| promises.get(check.name).copied().unwrap_or((check.is_promised)(&program));
     for check in CHECKS.iter().filter(is_promised) {
@@ -249,7 +253,13 @@ fn judge_promises(experiment: &mut Experiment, evidence: &Evidence) -> Result<()
             verdicts.push(verdict);
         }
     }
+    // The network delivers messages even if servers answer nothing. That is enough only for who has asked for just that.
+    let wants_more = promises.get(MESSAGES) != Some(&true) && CHECKS.iter().filter(is_promised).count() > 1;
+    let lacks_evidence = wants_more && experiment.reports.judgments == judgments && has_only_failures(evidence);
     match verdicts.iter().max() {
+        Some(Verdict::Passed) if lacks_evidence => {
+            tell(experiment, ALL, &RunVerdict::undecided("no operation succeeded, so only the network was checked"))?;
+        }
         None => tell(experiment, ALL, &RunVerdict::undecided("nothing has happened that could be judged"))?,
         Some(Verdict::Passed) => {
             let (checks, exercised) = (counted(verdicts.len() as u64, "check"), evidence.notes().exercised());
@@ -265,6 +275,12 @@ fn judge_promises(experiment: &mut Experiment, evidence: &Evidence) -> Result<()
         ),
         ServerProgram::Command(_, Some(_)) | ServerProgram::Protocol(_) | ServerProgram::Networked(_) => Ok(()),
     }
+}
+
+/// Returns whether clients have invoked operations, and none of them has shown anything about a key.
+fn has_only_failures(evidence: &Evidence) -> bool {
+    let operations = evidence.operations();
+    !operations.is_empty() && operations.iter().all(|call| call.succeeded().is_none() && !call.is_mismatch())
 }
 
 /// Reports the verdict of a check: prints a success, reports a violation as a finding, and warns of any other verdict.

@@ -14,7 +14,7 @@ use crate::script::{Choice, Choices, CommandInfo, Count, Decimal, Duration, Obje
 use crate::trace::{Problem, WorkloadTag};
 use crate::workload::{
     ConsistencyModel, FIGURES, Figure, Topology, WORKLOADS, Workload, WorkloadKind, WorkloadOptions, common_figures,
-    number_above, what_never_succeeded,
+    number_above, what_never_succeeded, why_nothing_to_check, workload_of_request,
 };
 
 /// The duration of a workload, unless the script sets another.
@@ -60,6 +60,10 @@ impl Choices for ConsistencyModel {
 impl Command for BeginWorkload {
     fn asks_servers(&self) -> bool {
         true
+    }
+
+    fn tested_workload(&self) -> Option<&'static str> {
+        Some(self.name.name)
     }
 
     fn asks_by_requests(&self) -> bool {
@@ -230,7 +234,8 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
         false => messages_before,
     };
     let messages = messages - run.earlier_messages;
-    run.workload.note_others(&calls_of_others(experiment));
+    let others = calls_of_others(experiment);
+    run.workload.note_others(&others);
     let mut report = run.workload.check(&run.operations);
     let figures = common_figures(&*run.workload, &run.operations, messages).into_iter().chain(report.figures).collect();
     let name = run.kind.name;
@@ -265,6 +270,9 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
             .problems
             .push("faults were still in force in the end: lift them before, and wait a little".to_owned().into());
     }
+    if report.unknown.is_empty() {
+        report.unknown.extend(why_nothing_to_check(&run.operations, &others));
+    }
     experiment.workloads.other_calls.append(&mut run.operations);
     let verdict = match (report.problems.is_empty(), report.unknown.is_empty()) {
         (false, _) => "not valid",
@@ -285,6 +293,7 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
         report.unknown.iter().try_for_each(|unknown| experiment.warn(unknown))?;
     } else {
         experiment.reports.passed_checks.insert(name);
+        experiment.reports.judgments += 1;
     }
     experiment.set_current(interrupted);
     Ok(())
@@ -303,6 +312,10 @@ pub fn judge_so_far(experiment: &mut Experiment) -> Result<(), RunError> {
     }
     if run.operations.iter().any(|call| call.succeeded().is_some()) {
         experiment.reports.passed_checks.insert(name);
+    }
+    // The end of the workload would not pass either of these.
+    if why_nothing_to_check(&run.operations, &others).is_none() && what_never_succeeded(&run.operations).is_empty() {
+        experiment.reports.judgments += 1;
     }
     Ok(())
 }
@@ -461,6 +474,10 @@ arguments! {
 impl Command for CallServer {
     fn asks_servers(&self) -> bool {
         true
+    }
+
+    fn tested_workload(&self) -> Option<&'static str> {
+        workload_of_request(&self.body)
     }
 
     fn asks_by_requests(&self) -> bool {

@@ -59,12 +59,13 @@ impl Hints {
     /// Warns of a storm of messages as soon as there is one, because the run may never reach its end.
     pub fn warn_of_storm(&mut self, cluster: &SimulatedCluster) -> Result<(), RunError> {
         match cluster.conduct().storm() {
-            Some(storm) if !std::mem::replace(&mut self.has_told_storm, true) => self.warn(storm),
+            Some(storm) if !std::mem::replace(&mut self.has_told_storm, true) => self.warn(&storm.with_hint()),
             Some(_) | None => Ok(()),
         }
     }
 
-    fn warn(&self, hint: &str) -> Result<(), RunError> {
+    /// Writes a warning to standard error only.
+    pub fn warn(&self, hint: &str) -> Result<(), RunError> {
         let Some((err, script)) = &self.warnings else { return Ok(()) };
         Ok(err.line(format_args!("warning: {script}: {hint}"))?)
     }

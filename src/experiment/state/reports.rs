@@ -39,6 +39,8 @@ pub struct Reports {
     pub findings: Vec<ScriptFinding>,
     /// The names of the checks of `verify`, and of the workloads, that have held.
     pub passed_checks: BTreeSet<&'static str>,
+    /// How often a check has passed with evidence about the servers. A search reports schedules without any.
+    pub judgments: u64,
     /// The lines of operations that were not answered in time although the script did not expect that.
     unanswered: Vec<usize>,
     /// Whether a command has judged the answers of clients.

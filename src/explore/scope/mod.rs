@@ -161,7 +161,7 @@ pub enum ScopeEnd {
     Holds,
     /// This schedule fails, and none with fewer faults does. Its script is shortened.
     Fails(FailingSchedule),
-    /// Schedules were left out, for this reason.
+    /// Schedules were left out, or none had anything to judge. The text says which.
     Incomplete(String),
 }
 
@@ -204,6 +204,9 @@ impl ScopeOutcome {
             ScopeEnd::Holds if schedules == 1 => "the only schedule of this scope holds".to_owned(),
             ScopeEnd::Holds => format!("all {} schedules of this scope hold", grouped(schedules)),
             ScopeEnd::Fails(_) => format!("{complete}{held}, and the next one fails"),
+            ScopeEnd::Incomplete(reason) if self.progress.complete == Some(self.scope) => {
+                format!("undecided: {reason}")
+            }
             ScopeEnd::Incomplete(reason) => {
                 format!("{complete}undecided: {held}, and the rest was not tried: {reason}")
             }

@@ -206,8 +206,9 @@ impl ScopeSubject<'_> {
         self.servers.protocol.consistency == Consistency::Consensus
     }
 
-    /// Executes a schedule, with the invariants.
-    pub(super) fn judge(&self, scope: Scope, path: &[Transition], epilogue: Epilogue) -> Result<(), FailedScript> {
+    /// Executes a schedule, with the invariants. Returns whether a check of the servers had something to judge.
+    pub(super) fn judge(&self, scope: Scope, path: &[Transition], epilogue: Epilogue) -> Result<bool, FailedScript> {
+        let mut is_judged = false;
         let mut driver = |run: &mut LiveRun| {
             run.announce(VERIFY_ALL)?;
             let mut writer = ScopeWriter::begin(run, self, scope)?;
@@ -217,14 +218,16 @@ impl ScopeSubject<'_> {
                 Epilogue::VerifyUnfinished => writer.end(),
                 Epilogue::Verify => {
                     (self.at_end)(writer.run);
-                    writer.end()
+                    writer.end()?;
+                    is_judged = run.runner().judgments() > 0;
+                    Ok(())
                 }
                 Epilogue::Nothing => Err(RunEnd::Abandoned),
             }
         };
         let watch = |found: &FirstFlaw| ServerInvariant::watch(self.invariants, found);
         let (script, flaw) = drive_schedule(&mut driver, self.servers, self.interruption, &watch);
-        flaw.map_or(Ok(()), |flaw| Err((script, flaw)))
+        flaw.map_or(Ok(is_judged), |flaw| Err((script, flaw)))
     }
 
     /// Executes a script as a user would, with the invariants.

@@ -5,7 +5,7 @@
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use crate::base::Verdict;
 use crate::explore::live::LiveRun;
@@ -13,6 +13,7 @@ use crate::explore::scope::model::{GlobalState, LinkSet, ScopeModel};
 use crate::explore::scope::script::{Epilogue, FailedScript, ScopeAction, ScopeSubject, Slot, Transition};
 use crate::explore::scope::{Scope, ScopeEnd, ScopeOutcome, ScopeProgress, grouped};
 use crate::explore::search::FailingSchedule;
+use crate::explore::tally::NOTHING_JUDGED;
 
 /// The most states of a search. Each takes about 100 bytes, with its share of the model.
 const MOST_STATES: u64 = 100_000_000;
@@ -42,7 +43,12 @@ pub fn search_scope(search: &ScopeSearch<'_>) -> ScopeOutcome {
     let result = Walk::begin(search).and_then(|(mut walk, first)| {
         let result = walk.visit_all(&first);
         progress = walk.progress;
-        result
+        result?;
+        let needs_evidence = search.subject.servers.plan.checks_servers() && search.subject.invariants.is_empty();
+        match needs_evidence && !walk.has_judged.into_inner() {
+            true => Err(Halt::Incomplete(NOTHING_JUDGED.to_owned())),
+            false => Ok(()),
+        }
     });
     let end = match result {
         Ok(()) => ScopeEnd::Holds,
@@ -91,6 +97,8 @@ struct Walk<'w> {
     /// Whether the path has a combination that no collected schedule has.
     has_unchecked_state: bool,
     batch: Vec<(Vec<Transition>, Epilogue)>,
+    /// Whether a check of the servers had something to judge in any schedule.
+    has_judged: AtomicBool,
     progress: ScopeProgress,
 }
 
@@ -124,6 +132,7 @@ impl<'w> Walk<'w> {
             combinations: BTreeSet::new(),
             has_unchecked_state: false,
             batch: Vec::new(),
+            has_judged: AtomicBool::new(false),
             progress: ScopeProgress::default(),
         };
         Ok((walk, first))
@@ -334,10 +343,14 @@ impl Walk<'_> {
     fn execute_batch(&mut self) -> Result<(), Halt> {
         let ScopeSearch { scope, subject, jobs, .. } = *self.search;
         let (batch, next) = (std::mem::take(&mut self.batch), AtomicUsize::new(0));
+        let has_judged = &self.has_judged;
         let halt_at = |(path, epilogue): &(Vec<Transition>, Epilogue)| match subject.judge(scope, path, *epilogue) {
             Err(failed) => Some(Halt::Failed(failed)),
-            // The run may have been ended early, and proves nothing then.
-            Ok(()) => subject.interruption.early_end().map(|_| Halt::out_of_time()),
+            Ok(is_judged) => {
+                has_judged.fetch_or(is_judged, Ordering::Relaxed);
+                // The run may have been ended early, and proves nothing then.
+                subject.interruption.early_end().map(|_| Halt::out_of_time())
+            }
         };
         let work = || {
             let indices = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));

@@ -7,7 +7,9 @@ use std::path::Path;
 use crate::base::counted;
 use crate::diagram::{document, escaped};
 use crate::grade::marks::{Gradebook, PAGE_FILE, Points, ScriptMarks, SubmissionMarks};
-use crate::grade::reports::words::{FailedRuns, NO_GRADE, REPORT, columns, failed_runs, has_passed, sign, total};
+use crate::grade::reports::words::{
+    FailedRuns, NO_GRADE, REPORT, columns, failed_runs, has_passed, service_note, sign, total,
+};
 
 const STYLE: &str = include_str!("index.css");
 const LEGEND: &str = "✓ all seeds passed · ✗ a seed failed · ? the machine failed. \
@@ -16,9 +18,9 @@ const LEGEND: &str = "✓ all seeds passed · ✗ a seed failed · ? the machine
 /// Returns `index.html`.
 pub(super) fn index(book: &Gradebook) -> String {
     let sections: String = book.submissions.iter().enumerate().map(|(place, marks)| section(place, marks)).collect();
-    let (overview, table) = (overview(book), table(book));
+    let (overview, notes, table) = (overview(book), service_notes(book), table(book));
     let body = format!(
-        "<main>\n<h1>Grades</h1>\n<p>{overview}</p>\n<p class=\"faint\">{LEGEND}</p>\n{table}{sections}</main>\n"
+        "<main>\n<h1>Grades</h1>\n<p>{overview}</p>\n{notes}<p class=\"faint\">{LEGEND}</p>\n{table}{sections}</main>\n"
     );
     document("Grades", STYLE, &body)
 }
@@ -34,6 +36,18 @@ fn overview(book: &Gradebook) -> String {
         parts.push(format!("<strong class=\"ungraded\">{ungraded} without a grade</strong>"));
     }
     parts.join(", ")
+}
+
+/// Lists the submissions that have used a service which does the work that a script tests.
+fn service_notes(book: &Gradebook) -> String {
+    let of_submission = |marks: &SubmissionMarks| -> String {
+        let note = |script: &ScriptMarks| {
+            let text = escaped(&format!("{}, {}: {}", marks.name, script.name, service_note(script)?));
+            Some(format!("<p><strong class=\"text ungraded\">{text}</strong></p>\n"))
+        };
+        marks.scripts.iter().filter_map(note).collect()
+    };
+    book.submissions.iter().map(of_submission).collect()
 }
 
 fn table(book: &Gradebook) -> String {

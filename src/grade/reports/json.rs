@@ -5,14 +5,16 @@
 //!
 //! Deliberately missing: Gradescope's `visibility`, which is the teacher's choice, and all execution times.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 use serde_json::{Number, Value, json};
 
-use crate::base::{beginning, parse_decimal};
+use crate::base::{NodeName, beginning, parse_decimal};
 use crate::diagram::visible;
 use crate::grade::marks::{Gradebook, Points, RunGrade, ScriptMarks, SubmissionMarks};
 use crate::grade::reports::words::{
-    NO_GRADE, NO_GRADE_ADVICE, failed_runs, first_reason, has_passed, seeds_passed, total,
+    NO_GRADE, NO_GRADE_ADVICE, failed_runs, first_reason, has_passed, seeds_passed, service_note, total,
 };
 
 /// The version of `grades.json`.
@@ -41,6 +43,8 @@ struct SavedScript<'a> {
     points: Option<Number>,
     possible: Number,
     runs: Vec<SavedRun>,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    services: &'a BTreeSet<NodeName>,
 }
 
 #[derive(Serialize)]
@@ -70,7 +74,7 @@ fn saved_script(script: &ScriptMarks) -> SavedScript<'_> {
         SavedRun { seed, grade }
     });
     let (points, possible) = (script.earned().map(number), number(script.points));
-    SavedScript { name: &script.name, points, possible, runs: runs.collect() }
+    SavedScript { name: &script.name, points, possible, runs: runs.collect(), services: &script.services }
 }
 
 /// Returns `results.json` for Gradescope.
@@ -94,6 +98,7 @@ pub(super) fn gradescope(marks: &SubmissionMarks) -> String {
 
 fn gradescope_test(script: &ScriptMarks) -> Value {
     let mut lines = vec![seeds_passed(script)];
+    lines.extend(service_note(script));
     lines.extend(failed_runs(script).iter().map(|runs| format!("{}: {}", runs.label(), visible(&runs.reason))));
     json!({
         "name": visible(&script.name),

@@ -9,7 +9,9 @@ use textwrap::core::display_width;
 use crate::base::ShellCommand;
 use crate::diagram::visible;
 use crate::grade::marks::{RunGrade, SCRIPT_FILE, ScriptMarks, SubmissionMarks};
-use crate::grade::reports::words::{NO_GRADE, NO_GRADE_ADVICE, failed_runs, first_reason, seeds_passed, sign, total};
+use crate::grade::reports::words::{
+    NO_GRADE, NO_GRADE_ADVICE, failed_runs, remarks, seeds_passed, service_note, sign, total,
+};
 
 const EVIDENCE_ADVICE: &str = "\
 Each folder of evidence has:
@@ -33,7 +35,7 @@ pub fn summary_line(marks: &SubmissionMarks, name_width: usize) -> String {
     let points_width = earned_width + " of ".len() + possible.len();
     let points =
         marks.earned().map_or_else(|| NO_GRADE.to_owned(), |earned| format!("{earned:<earned_width$} of {possible}"));
-    match first_reason(marks) {
+    match remarks(marks) {
         Some(reason) => format!("{name}{padding}  {points:<points_width$}   {}", visible(&reason)),
         None => format!("{name}{padding}  {points}"),
     }
@@ -58,6 +60,7 @@ fn script_lines(script: &ScriptMarks) -> Vec<String> {
     let points =
         script.earned().map_or_else(|| NO_GRADE.to_owned(), |earned| format!("{earned} of {} points", script.points));
     let mut lines = vec![format!("{} {}: {points}, {}", sign(script), script.name, seeds_passed(script))];
+    lines.extend(service_note(script).map(|note| format!("    note: the program {note}")));
     for failure in failed_runs(script) {
         lines.push(format!("    {}: {}", failure.label(), failure.reason));
         if let Some(evidence) = failure.evidence {

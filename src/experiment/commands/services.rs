@@ -1,0 +1,57 @@
+//! `services`: restricts which built-in services the servers may use.
+
+use crate::base::NodeName;
+use crate::cluster::RunError;
+use crate::experiment::command::{Command, Statement};
+use crate::experiment::state::Experiment;
+use crate::script::{Choice, Choices, CommandInfo, Diagnostic, List, SourceSpan, arguments};
+
+arguments! {
+    /// `services NAME...`
+    pub struct AllowServices { name: List<AllowedService, ' '> }
+}
+
+/// An argument of `services`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AllowedService {
+    One(NodeName),
+    All,
+    None,
+}
+
+impl Choices for AllowedService {
+    fn choices() -> Vec<Choice<Self>> {
+        let services = NodeName::services().filter_map(|name| Some(Choice::word(name.service()?, Self::One(name))));
+        services.chain([Choice::word("all", Self::All), Choice::word("none", Self::None)]).collect()
+    }
+}
+
+impl Command for AllowServices {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "services",
+            summary: "Sets which built-in services the servers may use from here on.",
+            details: "NAME is lin-kv, seq-kv, lww-kv or lin-tso, or else `all` or `none`. By default all are allowed. A \
+                      message to any other service ends the run with exit code 3, so a solution cannot pass its work on \
+                      to a service.",
+            example: "services seq-kv",
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
+        let is_allowed =
+            |service| self.name == [AllowedService::All] || self.name.contains(&AllowedService::One(service));
+        experiment.cluster.forbid_services(NodeName::services().filter(|service| !is_allowed(*service)).collect());
+        Ok(())
+    }
+
+    fn mistake(&self, place: SourceSpan) -> Option<Diagnostic> {
+        let is_mixed = self.name.len() > 1 && self.name.iter().any(|name| !matches!(name, AllowedService::One(_)));
+        is_mixed.then(|| {
+            Diagnostic::new("`all` and `none` cannot be combined with other names", place)
+                .label("these contradict each other")
+                .help("write `services all`, `services none`, or only the names of the allowed services")
+        })
+    }
+}

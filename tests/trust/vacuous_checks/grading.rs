@@ -1,0 +1,63 @@
+//! A script restricts the built-in services, and `master grade` reports their use and names a message storm.
+
+use test_needs::needs;
+
+use super::{Directory, assert_says};
+
+const WORKLOAD: &str = "nodes 1\nworkload lin-kv rate=20 time=1s\n";
+const PROXY: &str = "run \"python3 idle.py lin-kv\"\n";
+const GRADE: &str = "grade --box off --scripts hw --out out eve";
+
+#[needs(python3)]
+#[test]
+fn only_the_services_that_a_script_allows_can_be_used() {
+    const FORBIDDEN: &str = "it sent a message to the service lin-kv, which the script does not allow";
+    for (services, code, part) in [
+        ("services seq-kv lin-kv\n", 0, "lin-kv: valid"),
+        ("services none\nservices all\n", 0, "lin-kv: valid"),
+        ("services none\n", 3, FORBIDDEN),
+        ("services seq-kv\n", 3, FORBIDDEN),
+        ("services none lin-kv\n", 2, "cannot be combined"),
+        ("services lin-vk\n", 2, "did you mean `lin-kv`?"),
+    ] {
+        assert_says(&Directory::with_script(&format!("{PROXY}{services}{WORKLOAD}")).master("s.txt"), code, part);
+    }
+    let directory = Directory::with_script("");
+    directory.write(
+        "s.yaml",
+        "steps:\n- run: python3 idle.py lin-kv\n- services: [seq-kv, lin-tso]\n- nodes: 1\n- workload: lin-kv\n",
+    );
+    assert_says(&directory.master("s.yaml"), 3, FORBIDDEN);
+}
+
+#[needs(python3, ptrace)]
+#[test]
+fn every_report_names_a_service_that_implements_the_workload() {
+    const NOTE: &str = "uses the built-in service lin-kv, which implements what the script tests";
+    let directory = Directory::with_script("");
+    directory.write("eve/idle.py", &directory.read("idle.py"));
+    directory.write("hw/raft.txt", &format!("{PROXY}{WORKLOAD}"));
+    directory.write("hw/puts.txt", &format!("{PROXY}nodes 1\njoinClient c1 n0\nmust put c1 x 1\n"));
+    // A counter may be built on a store.
+    directory.write("hw/counter.txt", &format!("{PROXY}nodes 1\nworkload g-counter time=1s\n"));
+    for arguments in [GRADE.to_owned(), format!("{GRADE} --resume")] {
+        assert_says(&directory.master(&arguments), 0, &format!("puts: {NOTE}; raft: {NOTE}; counter 0/1"));
+        for file in ["grades.csv", "index.html", "eve/report.txt", "eve/results.json"] {
+            assert_eq!(directory.read(&format!("out/{file}")).matches(NOTE).count(), 2, "{file}");
+        }
+        let grades: serde_json::Value = serde_json::from_str(&directory.read("out/grades.json")).unwrap();
+        let services = [0, 2].map(|script| grades["submissions"][0]["scripts"][script]["services"].to_string());
+        assert_eq!(services, ["null", "[\"lin-kv\"]"]);
+    }
+}
+
+#[needs(python3, ptrace)]
+#[test]
+fn a_storm_is_named_before_the_limit_that_ends_it() {
+    let directory = Directory::with_script("");
+    directory.write("eve/storm.py", include_str!("../programs/storm.py"));
+    directory.write("hw/echo.txt", "run \"python3 storm.py\"\nnodes 2\nworkload echo\n");
+    let output = directory.master(&format!("{GRADE} --output-limit 1"));
+    assert_says(&output, 0, "echo 0/1: a storm of messages: n");
+    assert_says(&output, 0, "; then a server ");
+}

@@ -1,0 +1,63 @@
+//! A search that has judged nothing is no pass: in JSON, after a merge, and in the library.
+
+use std::convert::Infallible;
+
+use splitbrain::base::{Time, Verdict};
+use splitbrain::machine::{Input, Machine, Outputs, Violation};
+use splitbrain::{Cluster, ScheduleCheck, Scope};
+
+use super::{Directory, assert_says};
+use crate::binary::Run;
+
+#[test]
+fn shards_that_have_judged_nothing_merge_to_undecided() {
+    let directory = Directory::with_script("cluster servers=2 clients=1\nput c1 x 1\nverify linearizable\n");
+    for shard in ["1/2", "2/2"] {
+        let arguments = ["explore", "--script", "s.txt", "--seeds", "1..2", "--format", "json", "--shard", shard];
+        let output = Run::start_in(directory.0.path(), &arguments, "").end();
+        directory.write(&format!("shards/{}.json", &shard[..1]), &String::from_utf8_lossy(&output.stdout));
+    }
+    assert_says(&directory.master("explore merge shards"), 5, "undecided: nothing was judged");
+    let json = directory.master("explore merge shards --format json");
+    assert_says(&json, 5, r#""unjudged":2},"undecided":"nothing_judged""#);
+}
+
+#[test]
+fn a_workload_that_succeeds_during_the_faults_is_judged() {
+    let directory = Directory::with_script("cluster servers=1 protocol=raft\nworkload lin-kv rate=20 time=2s\n");
+    let json = directory.master("explore --script s.txt --seeds 1 --faults network --format json");
+    assert!(json.starts_with("exit code: 0\n") && !json.contains("judged"), "{json}");
+}
+
+/// A server that never answers.
+struct Silent;
+
+impl Machine for Silent {
+    type Peer = Infallible;
+
+    fn step(&mut self, _now: Time, _input: Input<'_, Infallible>, _outputs: &mut Outputs) -> Result<(), Violation> {
+        Ok(())
+    }
+}
+
+#[test]
+#[should_panic = "undecided: nothing was judged"]
+fn servers_that_never_answer_do_not_survive_a_search() {
+    Cluster::new(|_| Silent).assert_survives(1..=2);
+}
+
+#[test]
+#[should_panic = "the range of seeds is empty"]
+fn an_empty_range_of_seeds_is_no_pass() {
+    let first = 1;
+    Cluster::new(|_| Silent).assert_survives(first..=first - 1);
+}
+
+#[test]
+fn a_scope_in_which_nothing_is_judged_is_undecided_unless_the_checks_are_off() {
+    let (cluster, scope) = (Cluster::new(|_| Silent), Scope { servers: 1, operations: 1, faults: 0 });
+    let outcome = cluster.explore_scope(scope);
+    assert_eq!(outcome.verdict(), Verdict::Undecided);
+    assert!(outcome.summary().contains("\nundecided: nothing was judged"), "{outcome}");
+    assert_eq!(cluster.without_checks(ScheduleCheck::ALL).explore_scope(scope).verdict(), Verdict::Passed);
+}
