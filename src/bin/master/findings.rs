@@ -48,7 +48,7 @@ fn text_of(report: &SearchReport) -> String {
     match report.undecided {
         Some(reason) => text += &prose(&format!("undecided: {reason}\n")),
         None if unjudged > schedules / 2 => {
-            text += &format!("warning: {unjudged} of {schedules} schedules judged nothing\n")
+            text += &format!("warning: {unjudged} of {schedules} schedules judged nothing\n");
         }
         None => {}
     }
