@@ -15,6 +15,12 @@ pub(super) enum Scalar {
 
 /// Interprets a number, a boolean, a symbol or a character.
 pub(super) fn scalar(token: &str) -> Result<Scalar, &'static str> {
+    // Most tokens of a history are small counts.
+    if let [b'1'..=b'9', ..] | [b'0'] = token.as_bytes()
+        && let Ok(count) = token.parse::<u64>()
+    {
+        return Ok(Scalar::Number(count.into()));
+    }
     let unsigned = token.strip_prefix(['+', '-']).unwrap_or(token);
     if unsigned.starts_with(|first: char| first.is_ascii_digit()) {
         return number(if token.starts_with('-') { "-" } else { "" }, unsigned);
