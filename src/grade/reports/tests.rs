@@ -136,7 +136,7 @@ fn hostile_text_stays_text() {
 fn paths_are_encoded_for_links_and_quoted_for_shells() {
     let evidence = Some(OsStr::from_bytes(b"-a b#?/\xff").into());
     let marks = submission("javascript:é%", &[(0, 1, RunGrade::Failed { reason: String::new(), evidence })]);
-    assert!(text::report(&marks).contains("master './-a b#?/\u{fffd}/script.txt' --seed "));
+    assert!(text::report(&marks).contains(r"master $'./-a b\043\077/\377/script.txt' --seed "));
     let book = Gradebook { submissions: vec![marks] };
     assert!(html::index(&book).contains("href=\"javascript%3A%C3%A9%25/-a%20b%23%3F/%FF/run.html\""));
     assert!(json::grades(&book).contains("-a b#?/\u{fffd}"));
