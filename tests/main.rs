@@ -15,6 +15,7 @@
 //! | `golden` | every script below `scripts/` matches its golden files |
 //! | `determinism`, `traces` | a script always gives the same output, with processes and in memory |
 //! | `model` | random scripts are compared with a small model of the specification |
+//! | `readme` | the commands and figures of the README |
 //! | `help`, `fmt`, `piped_scripts`, `prompt` | help, formatting, scripts through a pipe, the prompt |
 //! | `bad_scripts`, `bad_yaml` | messages about mistakes, which start nothing |
 //! | `failed_expectations`, `unanswered` | expectations that do not hold, and operations without an answer |
@@ -60,6 +61,7 @@ mod fmt;
 mod help;
 mod piped_scripts;
 mod prompt;
+mod readme;
 mod terminal;
 
 mod bad_scripts;
