@@ -273,9 +273,9 @@ fn the_problems_of_workloads_name_their_operations() {
     insta::assert_snapshot!(verdicts.join("\n"));
 }
 
-/// The picture in the README is what the command draws.
+/// The SVG diagram in `docs/show.md` is what the command draws.
 #[test]
-fn the_picture_of_the_first_page() {
+fn the_svg_diagram_of_the_manual() {
     let folder = tempfile::tempdir().expect("a folder");
     let picture = folder.path().join("partition.svg");
     let drawn = said(&["show", "scripts/cs380d/partition.txt", "--svg", picture.to_str().unwrap()]);

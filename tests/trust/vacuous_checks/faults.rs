@@ -1,5 +1,5 @@
-//! Every fault of a disk, a clock or the power either works or is refused, for every kind of node: the table "Which
-//! faults reach which node" in `docs/faults.md`.
+//! Every fault of a disk, a clock or the power either works or is refused, for every kind of node: the table "What
+//! each kind of node supports" in `docs/virtual-time.md`.
 
 use test_needs::needs;
 

@@ -1,4 +1,4 @@
-//! Runs each row of the table "Checks with nothing to judge" in `docs/checking.md`.
+//! Runs each row of the table "Checks without evidence" in `docs/checking.md`.
 
 use test_needs::needs;
 
