@@ -1,13 +1,19 @@
 //! Runs the commands of the README, and compares its figures with `docs/performance.md`.
 
 use std::fs;
-use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Command;
 
 use test_needs::needs;
 
 const README: &str = include_str!("../README.md");
+/// The files of the repository that the commands read.
+const FILES: [&str; 4] = [
+    "scripts/failover.yaml",
+    "snapshots/failover/transcript.txt",
+    "snapshots/failover/split.txt",
+    "examples/etcd.yaml",
+];
 
 /// Runs each command of the `console` blocks that is selected, and compares its output with the lines below it.
 fn check_commands(is_selected: impl Fn(&str) -> bool) {
@@ -33,10 +39,10 @@ fn check_commands(is_selected: impl Fn(&str) -> bool) {
 /// Returns the standard output of a command. It runs in a temporary directory, because `explore` saves a script.
 fn run(command: &str) -> String {
     let (root, directory) = (Path::new(env!("CARGO_MANIFEST_DIR")), tempfile::tempdir().unwrap());
-    fs::create_dir(directory.path().join("scripts")).unwrap();
-    fs::copy(root.join("scripts/failover.yaml"), directory.path().join("scripts/failover.yaml")).unwrap();
-    for name in ["examples", "snapshots"] {
-        symlink(root.join(name), directory.path().join(name)).unwrap();
+    for file in FILES {
+        let copy = directory.path().join(file);
+        fs::create_dir_all(copy.parent().unwrap()).unwrap();
+        fs::copy(root.join(file), copy).unwrap();
     }
     let programs = Path::new(env!("CARGO_BIN_EXE_master")).parent().unwrap();
     let path = format!("{}:{}", programs.display(), std::env::var("PATH").unwrap());

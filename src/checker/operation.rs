@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value as Json;
 
 use crate::base::{Time, counted};
-use crate::history::{Call, CallOutcome, HistoryError, Request, as_edn, as_text, elements_of, read_value, set_as_list};
+use crate::history::{
+    Call, CallOutcome, HistoryError, Request, as_edn, as_key, as_text, elements_of, is_word, read_value, set_as_list,
+};
 use crate::store::{Operation, Value};
 
 /// An operation of a client, as the checkers need it.
@@ -75,7 +77,7 @@ impl CheckedOperation {
             Request::Operation(operation) => {
                 (Some(operation.key().canonical().to_string()), action_of_operation(call, operation))
             }
-            Request::Message(body) => (body.get("key").map(as_edn), action_of_message(call, model)?),
+            Request::Message(body) => (body.get("key").map(as_key), action_of_message(call, model)?),
         };
         let command = matches!(call.request, Request::Operation(_)).then(|| Command {
             text: call.command(),
@@ -184,12 +186,24 @@ fn action_of_message(call: &Call, model: ModelName) -> Result<Option<HistoryActi
 ///
 /// # Errors
 /// The model has no such state.
-pub(super) fn actions_to(initial: &str, model: ModelName, is_own: bool) -> Result<Vec<HistoryAction>, String> {
+pub(super) fn actions_to(
+    initial: &str,
+    model: ModelName,
+    operations: &[CheckedOperation],
+) -> Result<Vec<HistoryAction>, String> {
     // Values of splitbrain are written as in scripts.
-    if is_own {
+    if operations.iter().any(|operation| operation.command.is_some()) {
         return Ok(vec![HistoryAction::Write(initial.to_owned())]);
     }
-    let state = read_value(initial)?;
+    // A shell removes the quotes of `--initial "a"`. The word is a symbol only if the history has that symbol.
+    let expects_it = |operation: &CheckedOperation| match &operation.action {
+        HistoryAction::Read(Some(value)) | HistoryAction::Replace(value, _) | HistoryAction::Differs(value) => {
+            value == initial
+        }
+        _ => false,
+    };
+    let is_string = is_word(initial) && !operations.iter().any(expects_it);
+    let state = if is_string { initial.into() } else { read_value(initial)? };
     let state = if model == ModelName::Set { set_as_list(state) } else { state };
     Ok(match (model, &state) {
         (ModelName::Register | ModelName::Text, _) => vec![HistoryAction::Write(text_of(&state, model))],

@@ -90,8 +90,7 @@ pub fn judge(calls: &[Call], question: &Question<'_>, budget: &Budget<'_>) -> Re
         let actions = if is_lock {
             vec![HistoryAction::Write(initial.trim_start_matches(':').to_owned())]
         } else {
-            let is_own = operations.iter().any(|operation| operation.command.is_some());
-            actions_to(initial, model, is_own).map_err(HistoryError::Initial)?
+            actions_to(initial, model, &operations).map_err(HistoryError::Initial)?
         };
         begin_with(&mut operations, &actions);
     }

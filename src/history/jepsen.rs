@@ -89,7 +89,14 @@ impl<'t> Events<'t> {
                     return Err(HistoryError::second_run(next_run.unwrap_or(line)));
                 }
                 Some(LogLine::Logged(event) | LogLine::Bare(event)) => match jepsen_log::fields(event) {
-                    Ok(fields) => self.add(line, fields, |event| has_recovered && event.is_read())?,
+                    Ok(fields) => {
+                        // A log that was cut within a number looks complete, and so does one typed without a last newline.
+                        if content.ends_with(|last: char| last.is_ascii_digit()) {
+                            let text = || "the log ends without a newline, so this number may be cut off".to_owned();
+                            self.pairing.warnings.add(HistoryDoubt::Truncated, line, text);
+                        }
+                        self.add(line, fields, |event| has_recovered && event.is_read())?;
+                    }
                     Err(_) if !content.ends_with('\n') => {
                         let text = || "the log ends within this event, which is left out".to_owned();
                         self.pairing.warnings.add(HistoryDoubt::Truncated, line, text);
@@ -97,7 +104,9 @@ impl<'t> Events<'t> {
                     Err(error) => return Err(located(text, error)),
                 },
                 Some(LogLine::Unassigned) => {
-                    let text = || "this looks like an event, but no process can be read; it is left out".to_owned();
+                    let text = || {
+                        "this looks like an event, but its process or type cannot be read; it is left out".to_owned()
+                    };
                     self.pairing.warnings.add(HistoryDoubt::Unassigned, line, text);
                 }
                 Some(LogLine::Start) | None => {}

@@ -3,7 +3,7 @@
 //! The call has a message in the form of Maelstrom's: `{:f :write, :value 1}` sends `{"type":"write","value":1}`. In a
 //! history of several keys the message has a `key`. A `cas` has `from` and `to`, and a transaction has `txn`.
 
-use std::mem::{discriminant, replace};
+use std::mem::replace;
 
 use serde_json::{Map, Value as Json};
 
@@ -19,6 +19,9 @@ use crate::wire::ErrorCode;
 
 /// The fields on which a verdict depends.
 const CHECKED_FIELDS: [&str; 7] = ["process", "type", "f", "value", "key", "error", "final?"];
+
+/// The operations whose value is given at the invocation.
+const WRITES: [&str; 6] = ["write", "put", "cas", "add", "append", "broadcast"];
 
 /// An operation of a process begins or ends.
 pub(super) struct JepsenEvent<'t> {
@@ -62,7 +65,8 @@ impl<'t> JepsenEvent<'t> {
             Some(Edn::Keyword(name)) => Phase::of(name).ok_or_else(|| {
                 format!("`:type` is :invoke, :ok, :fail or :info, and not {}", quoted(&format!(":{name}")))
             })?,
-            _ => return Err("it has no `:type`".to_owned()),
+            Some(_) => return Err("`:type` must be a keyword: :invoke, :ok, :fail or :info".to_owned()),
+            None => return Err("it has no `:type`".to_owned()),
         };
         let value = take("value").unwrap_or(Edn::Nil);
         let function = match take("f") {
@@ -144,7 +148,7 @@ impl<'t> JepsenEvent<'t> {
     fn compare_with_invocation(&self, answer: &Json, pairing: &mut Pairing) -> Result<(), HistoryError> {
         let invocation = pairing.invocation(self.process).filter(|(call, _)| call.kind() == self.function);
         let Some((request, invoked)) = invocation.map(|(call, line)| (call.body(), line)) else { return Ok(()) };
-        let fields: &[_] = if self.is_read() { &["key"] } else { &["key", "value", "from", "to"] };
+        let fields: &[_] = if WRITES.contains(&self.function) { &["key", "value", "from", "to"] } else { &["key"] };
         // A completion may leave out what its invocation says.
         let changed = |name: &&'static str| {
             let (asked, done) = (request.get(*name)?, answer.get(*name)?);
@@ -152,9 +156,7 @@ impl<'t> JepsenEvent<'t> {
         };
         let Some((name, asked, done)) = fields.iter().find_map(changed) else { return Ok(()) };
         // Some clients complete a write with the response of the database, or an addition with the new total.
-        let is_status = matches!(self.value, Edn::Keyword("ok"));
-        let is_same_type = (asked.is_null() || discriminant(asked) == discriminant(done)) && !is_status;
-        let is_response = name == "value" && !(["write", "put"].contains(&self.function) && is_same_type);
+        let is_response = name == "value";
         let (line, name) = (self.order.line, if name == "key" { "key" } else { "value" });
         let reason = format!(
             "process {} completes its `:{}` with the {name} {}, but invoked it with {} in line {invoked}",

@@ -24,7 +24,7 @@ pub(super) enum LogLine<'t> {
     Logged(&'t str),
     /// An event of a client alone in its line.
     Bare(&'t str),
-    /// A line with the columns of an event, but with an unknown logger or process.
+    /// A line with the columns of an event, but with an unknown logger, process or type.
     Unassigned,
     /// The beginning of a run.
     Start,
@@ -45,12 +45,18 @@ impl<'t> LogLine<'t> {
         if !line.contains("jepsen.") {
             return is_event(line).then_some(Self::Bare(line));
         }
-        let message = |logger: &str| Some(line.split_once(logger)?.1.trim_start_matches([' ', '\t', '-', ':']));
+        let message = |logger: &str| {
+            // After a quotation mark, the name of the logger is part of a string in EDN.
+            let (_, message) = line.split_once(logger).filter(|(prefix, _)| !prefix.contains('"'))?;
+            Some(message.trim_start_matches([' ', '\t', '-', ':']))
+        };
         let says = |logger, words| message(logger).is_some_and(|message| message.starts_with(words));
         if let Some(event) = LOGGERS.into_iter().filter_map(message).find(|message| columns(message).is_some()) {
             Some(Self::Logged(event))
         } else if is_event(line) {
             Some(Self::Bare(line))
+        } else if LOGGERS.into_iter().filter_map(message).any(resembles_event) {
+            Some(Self::Unassigned)
         } else if says("jepsen.core", "Running test") || says("jepsen.util", "Relative time begins now") {
             Some(Self::Start)
         } else if says("jepsen.core", "Run complete") || says("jepsen.core", "Analyzing") {
@@ -73,6 +79,13 @@ fn columns(text: &str) -> Option<(&str, &str, &str)> {
     let rest = rest.strip_prefix(char::is_whitespace)?.trim_start().strip_prefix(':')?;
     let (phase, rest) = rest.split_at(rest.find(char::is_whitespace).unwrap_or(rest.len()));
     Some((process, phase, rest))
+}
+
+/// Returns whether a message begins with a number, and has a keyword where an event has its type or function.
+fn resembles_event(message: &str) -> bool {
+    let mut words = message.split_whitespace();
+    words.next().is_some_and(|process| process.parse::<u64>().is_ok())
+        && words.take(2).any(|word| word.starts_with(':'))
 }
 
 /// Returns whether a line without a logger is an event. With tabs it is one even if its type is misspelled.

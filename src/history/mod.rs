@@ -29,4 +29,4 @@ pub use error::{HISTORY_VERSION, HistoryError};
 pub use export::{for_elle, for_knossos, transactions_for_elle};
 pub use log::{CallLog, History};
 pub use saved::{SavedHistory, on_keys, read_history};
-pub use value::{as_edn, as_text, elements_of, read_value, set_as_list, with_plain_literals};
+pub use value::{as_edn, as_key, as_text, elements_of, is_word, read_value, set_as_list, with_plain_literals};

@@ -23,7 +23,8 @@ pub(super) fn scalar(token: &str) -> Result<Scalar, &'static str> {
     }
     let unsigned = token.strip_prefix(['+', '-']).unwrap_or(token);
     if unsigned.starts_with(|first: char| first.is_ascii_digit()) {
-        return number(if token.starts_with('-') { "-" } else { "" }, unsigned);
+        let number = number(if token.starts_with('-') { "-" } else { "" }, unsigned);
+        return number.or_else(|reason| is_identifier(token).then(|| Scalar::Literal(token.to_owned())).ok_or(reason));
     }
     match token {
         "true" | "false" => Ok(Scalar::Boolean(token == "true")),
@@ -47,6 +48,13 @@ pub(super) fn is_symbol(token: &str) -> bool {
         && !token.starts_with(['#', ':', '\''])
         && !name.starts_with(char::is_numeric)
         && token.chars().all(is_allowed)
+}
+
+/// Returns whether a token is a UUID, an IP address or the like. These are not EDN, but logs have them without quotes,
+/// and they cannot be a mistyped number.
+fn is_identifier(token: &str) -> bool {
+    let is_part = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_alphanumeric());
+    token.split(['-', ':', '.']).all(is_part) && (token.contains(['-', ':']) || token.matches('.').count() > 2)
 }
 
 const NOT_A_NUMBER: &str = "is not a number in EDN";
@@ -201,6 +209,9 @@ pub(super) fn instant(text: &str) -> Option<String> {
     }
     let field = |at: usize, length: usize| local[at..at + length].parse::<i32>().ok();
     let (mut year, mut month, mut day) = (field(0, 4)?, field(5, 2)?, field(8, 2)?);
+    if !(1..=12).contains(&month) || !(1..=days_in(year, month)).contains(&day) {
+        return None;
+    }
     let minutes = field(11, 2)? * 60 + field(14, 2)? - offset;
     day += minutes.div_euclid(24 * 60);
     if day == 0 {

@@ -177,6 +177,18 @@ pub fn as_edn(value: &Json) -> String {
     }
 }
 
+/// Returns a key as explanations name it: a string loses its quotes unless it would then read as another value.
+#[must_use]
+pub fn as_key(value: &Json) -> String {
+    value.as_str().filter(|text| is_word(text)).map_or_else(|| as_edn(value), str::to_owned)
+}
+
+/// Returns whether EDN reads a text as a symbol.
+#[must_use]
+pub fn is_word(text: &str) -> bool {
+    token::is_symbol(text) && !["nil", "true", "false"].contains(&text)
+}
+
 fn literal_of(value: &Json) -> Option<&str> {
     value.as_str()?.strip_prefix(LITERAL_MARK)
 }

@@ -52,6 +52,27 @@ fn a_read_finds_a_write_exactly_if_their_values_are_equal() {
 }
 
 #[test]
+fn histories_that_an_earlier_release_judged_correctly_keep_their_verdict() {
+    for (written, other) in [("10.0.0.1", "10.0.0.2"), ("550e8400-e29b", "550e8400-e29c"), ("3-1", "3-2")] {
+        assert_eq!([written, other].map(|read| check(write_and_read(written, read)).0), [0, 1], "{written}");
+    }
+    assert_eq!(check(edn("0 invoke write 5 | 0 ok write 1 | 1 invoke read nil | 1 ok read 5")).0, 0);
+    let stale = edn(r#"0 invoke write ["k" 5] | 0 ok write ["k" 5] | 1 invoke read ["k" nil] | 1 ok read ["k" 4]"#);
+    assert!(check(stale).1.contains("key k is not linearizable"));
+    for read in ["\"a\"", "a"] {
+        let history = edn(&format!("0 invoke read nil | 0 ok read {read}"));
+        let code = |initial| Run::start(&["check", "--initial", initial, "-"], history.clone()).end().status.code();
+        assert_eq!([code("a"), code("b")], [Some(0), Some(1)], "{read}");
+    }
+}
+
+#[test]
+fn a_log_line_in_a_string_does_not_make_a_history_a_log() {
+    let quoted = "{:process :nemesis, :type :info, :f :log, :value \"INFO jepsen.util - 3 :invoke :read nil\"}\n";
+    assert_eq!(check(write_and_read("1", "1") + quoted), (0, "history: holds: 2 operations on 1 key\n".to_owned()));
+}
+
+#[test]
 fn a_history_in_edn_may_be_a_list_of_records_with_java_objects() {
     let nemesis = "{:process :nemesis, :type :info, :f :start, :value {10.0.0.1 #object[java.net.URI 0x1f \"a\"]}}\n";
     for (read, code) in [("1", 0), ("2", 1)] {
@@ -142,6 +163,9 @@ fn contradictions_and_ambiguities_are_reported_with_their_line() {
         ("two values in a log", log("", 7).replace(":read\t7", ":read\t7,5")),
         ("no process in a log", log("", 7).replace("1\t:ok", "l\t:ok")),
         ("truncated log", log("", 7) + "1\t:invoke\t:cas\t[7"),
+        ("log cut within a number", log("", 7).trim_end().to_owned()),
+        ("no colon in a log", log("jepsen.util - ", 7).replace("1\t:ok\t", "1 ok ")),
+        ("no colon in EDN", edn("0 invoke write 1").replace(":invoke", "invoke")),
         ("JSON of Jepsen", r#"[{"type":"invoke","f":"read","process":0}]"#.to_owned()),
         ("other value in JSON", own(r#""value":2"#)),
         ("duplicate key in JSON", own(r#""value":1,"value":2"#)),
