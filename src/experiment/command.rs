@@ -46,9 +46,15 @@ pub trait Command: fmt::Debug {
         None
     }
 
-    /// Returns the name of the workload whose requests the command sends.
-    fn tested_workload(&self) -> Option<&'static str> {
-        self.operation().map(|_| "lin-kv")
+    /// Returns whether the command begins a workload, which goes on beside the commands that follow.
+    fn begins_workload(&self) -> bool {
+        false
+    }
+
+    /// Returns whether this check can run without judging anything. It then counts its own
+    /// [judgments](crate::experiment::Runner::judgments); any other check is one whenever it runs.
+    fn may_lack_evidence(&self) -> bool {
+        false
     }
 
     /// Starts the commands that this one runs at nodes, and does not wait for them. Returns `None` if it runs none.

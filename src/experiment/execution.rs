@@ -11,6 +11,8 @@ use crate::trace::ScriptEvent;
 /// Executes a command, and warns of network faults that the command lifted before they had an effect.
 pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
     statement.action.run(experiment, statement)?;
+    let can_fail = statement.command.is_check || statement.command.must_succeed;
+    experiment.reports.judgments += u64::from(can_fail && !statement.action.may_lack_evidence());
     restore_connections(experiment)?;
     let unused = experiment.cluster.switch().take_unused_faults();
     experiment.warn_of_unused(unused)

@@ -27,6 +27,7 @@ use crate::protocol::{Consistency, Protocol};
 use crate::script::{Diagnostic, Nested, Phase, WhenCondition};
 use crate::trace::{Event, Observer, ScriptEvent, Sink, Trace};
 use crate::wire::control::Revision;
+use crate::workload::Service;
 
 /// The most nodes that are started together if each joins by a command of its own.
 const JOINS_TOGETHER: usize = 16;
@@ -101,8 +102,10 @@ pub struct ScriptOutcome {
     pub unjudged_promise: Option<Consistency>,
     /// The first storm of messages, if there was one. It comes before whatever has stopped the run.
     pub storm: Option<MessageStorm>,
-    /// The built-in services that servers have used.
-    pub used_services: BTreeSet<NodeName>,
+    /// The number of messages among servers and services.
+    pub server_messages: u64,
+    /// The built-in services that servers have used, and that implement what clients asked of the servers.
+    pub tested_services: BTreeSet<NodeName>,
     /// Whether the run could differ under another [`Revision`] of the built-in protocols.
     pub depends_on_revision: bool,
 }
@@ -416,7 +419,8 @@ impl Runner {
             unanswered: None,
             unjudged_promise: None,
             storm: self.cluster().conduct().storm().cloned(),
-            used_services: self.cluster().used_services(),
+            server_messages: self.cluster().server_messages(),
+            tested_services: self.tested_services(),
             depends_on_revision: self.experiment.cluster.depends_on_revision,
         };
         match result {
@@ -437,6 +441,12 @@ impl Runner {
             }
         }
         outcome
+    }
+
+    fn tested_services(&self) -> BTreeSet<NodeName> {
+        let (mut services, tested) = (self.cluster().used_services(), &self.experiment.reports.tested_workloads);
+        services.retain(|service| tested.iter().any(|workload| Service::implements(*service, workload)));
+        services
     }
 
     /// Records in the trace that the run stops early, with the reason in one line.

@@ -42,7 +42,7 @@ pub struct LiveRun {
     protocol: Option<&'static Protocol>,
     parser: Parser,
     lines: Vec<String>,
-    /// How many checks had passed before the first fault.
+    /// How many of the passed checks say nothing about the faults.
     early_judgments: u64,
 }
 
@@ -61,7 +61,7 @@ impl LiveRun {
         self.early_judgments = self.runner.judgments();
     }
 
-    /// Returns how many checks had passed at [`Self::begin_faults`].
+    /// Returns how many of the passed checks say nothing about the faults, like those before [`Self::begin_faults`].
     pub(super) fn early_judgments(&self) -> u64 {
         self.early_judgments
     }
@@ -107,6 +107,14 @@ impl LiveRun {
             self.runner.run(&statement)?;
             self.stop_on_finding()?;
         }
+        Ok(())
+    }
+
+    /// Executes a check that servers pass even if they do no work, so that a schedule needs another one to be judged.
+    pub(super) fn execute_without_judgment(&mut self, check: &str) -> Result<(), RunEnd> {
+        let before = self.runner.judgments();
+        self.execute(check)?;
+        self.early_judgments += self.runner.judgments() - before;
         Ok(())
     }
 

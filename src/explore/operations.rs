@@ -101,5 +101,5 @@ fn stabilize(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let has_only_cuts = testbed.heal_commands.iter().all(|heal_command| heal_command.starts_with("mend "));
     let must_agree =
         testbed.target.plan.allows(ScheduleCheck::Converged) && !testbed.servers_with(has_digest).is_empty();
-    if has_only_cuts && must_agree { testbed.execute("stabilize") } else { Ok(()) }
+    if has_only_cuts && must_agree { testbed.run.execute_without_judgment("stabilize") } else { Ok(()) }
 }

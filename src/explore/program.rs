@@ -11,7 +11,7 @@ use crate::explore::plan::SchedulePlan;
 use crate::explore::simplification::{command_of, time_of};
 use crate::explore::testbed::{ClusterShape, Feature, Testbed};
 use crate::explore::traffic::TrafficObserver;
-use crate::script::Source;
+use crate::script::{Nested, Source};
 
 /// How long there are faults, unless the user's script says how long its workload lasts.
 const FAULTS_TIME: Span = Span::seconds(10);
@@ -93,20 +93,22 @@ impl ProgramSchedule {
     /// The script has mistakes, or starts no servers.
     pub fn of_script(source: &Source) -> Result<Self, String> {
         let script = parse_source(source, None)?;
-        // Only these two go on during the faults.
+        // Without a workload the faults follow the script, and only a command that still runs at a node can see them.
         let is_check = |one: &Statement| {
-            one.command.name == "workload" || one.command.name == "async" && one.nested().command.name == "exec"
+            let is_async = one.command.nested == Some(Nested::Operation);
+            one.action.begins_workload() || is_async && one.nested().action.operation().is_none()
         };
         let servers = joined_servers(&script.statements);
         // Each schedule has a seed of its own.
         let statements = script.statements.iter().filter(|statement| statement.command.name != "seed");
         let lines: Vec<_> = statements.clone().map(|statement| without_seed(statement.canonical())).collect();
-        let names: Vec<_> = statements.map(|statement| statement.command.name).collect();
-        let starts = |name: &&str| ["cluster", "nodes", "joinServer"].contains(name);
-        let Some(started) = names.iter().rposition(starts) else {
+        let statements: Vec<_> = statements.collect();
+        let starts = |one: &&Statement| ["cluster", "nodes", "joinServer"].contains(&one.command.name);
+        let Some(started) = statements.iter().rposition(starts) else {
             return Err("the script starts no servers: it lacks a line such as `cluster servers=3`".to_owned());
         };
-        let faults = names.iter().rposition(|name| *name == "workload").map_or(lines.len(), |place| place + 1);
+        let faults =
+            statements.iter().rposition(|one| one.action.begins_workload()).map_or(lines.len(), |place| place + 1);
         let (start, rest) = lines.split_at(started + 1);
         let (before, after) = rest.split_at(faults.saturating_sub(start.len()));
         // Without a time of its own, a workload lasts as long as a drawn one.

@@ -210,7 +210,8 @@ mod tests {
             unanswered,
             unjudged_promise: None,
             storm: None,
-            used_services: [].into(),
+            server_messages: 0,
+            tested_services: [].into(),
             depends_on_revision: false,
         }
     }

@@ -3,7 +3,7 @@
 //! The process reads scripts and golden files, and is outside of all boxes. It prints a [`RunResult`] or a [`JobError`] as JSON.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufReader, BufWriter, Read as _};
 use std::os::unix::process::CommandExt as _;
@@ -22,9 +22,7 @@ use crate::container::{
     is_refusal, node_command, refusal,
 };
 use crate::diagram::{Diagram, View, page, read_diagram, visible};
-use crate::experiment::{
-    OnFinding, OutputForm, PlainOutput, RunOptions, ScriptOutcome, SnapshotOutput, Statement, run_script,
-};
+use crate::experiment::{OnFinding, OutputForm, PlainOutput, RunOptions, ScriptOutcome, SnapshotOutput, run_script};
 use crate::golden::{end_in_words, first_difference_from};
 use crate::grade::assignment::{GradedScript, parse};
 use crate::grade::boxes::{BoxRules, Boxes, COPY, sandbox_command};
@@ -32,7 +30,6 @@ use crate::grade::files::{FileList, ListError};
 use crate::grade::marks::{PAGE_FILE, RunGrade, RunResult, SCRIPT_FILE};
 use crate::grade::reason::reason;
 use crate::trace::{Event, EventHeader, Memory, NodeEvent, Observer, Sink, TakenSnapshots, TraceLines};
-use crate::workload::Service;
 
 /// The limits of a build. Compilers need more than servers.
 const BUILD_LIMITS: ResourceLimits = ResourceLimits {
@@ -46,6 +43,9 @@ const BUILD_LIMITS: ResourceLimits = ResourceLimits {
 /// How much wall time a step may take, as a multiple of the limit of processor time. Only a program that accepts
 /// lockstep and then sleeps reaches this limit, or a machine that is more than so many times overloaded.
 const STEP_FACTOR: u64 = 10;
+/// So many messages may be what has used up the CPU time, even if they came too slowly to be a storm. Fewer are not
+/// named, because their number at the limit depends on the machine.
+const MANY_MESSAGES: u64 = 1_000;
 /// The most characters of a reason.
 const REASON_LETTERS: usize = 300;
 /// The most bytes that are kept of the beginning of a log, and of what a run has printed.
@@ -139,7 +139,7 @@ impl Job {
                     run.save(&results.join(evidence), reason).map_err(SystemError::while_trying(attempt))?;
                     *saved = Some(evidence.clone());
                 }
-                Ok(Some(RunResult { grade, services: run.services }))
+                Ok(Some(RunResult { grade, services: run.outcome.tested_services }))
             }
         }
     }
@@ -218,8 +218,6 @@ struct GradedRun<'j> {
     script: &'j GradedScript,
     boxes: Rc<Boxes>,
     outcome: ScriptOutcome,
-    /// See [`RunResult::services`].
-    services: BTreeSet<NodeName>,
     /// The transcript, with warnings and findings, and what commands have printed.
     transcript: Memory,
     printed: Memory,
@@ -270,11 +268,7 @@ impl<'j> GradedRun<'j> {
             Box::new(output.clone()),
         ];
         let outcome = run_script(&parsed, options, observers);
-        let statements = parsed.statements.iter().flat_map(Statement::and_nested);
-        let tested: BTreeSet<_> = statements.filter_map(|statement| statement.action.tested_workload()).collect();
-        let mut services = outcome.used_services.clone();
-        services.retain(|service| tested.iter().any(|workload| Service::implements(*service, workload)));
-        let run = Self { script, boxes, outcome, services, transcript, printed, errors, snapshots, output, trace };
+        let run = Self { script, boxes, outcome, transcript, printed, errors, snapshots, output, trace };
         Ok(Some(run).filter(|_| !interruption.happened()))
     }
 
@@ -282,7 +276,8 @@ impl<'j> GradedRun<'j> {
         let sent_too_much = self.output.is_over().then_some(SandboxReport::Exceeded(ExceededLimit::Output));
         // Which of several servers is the first to be found over a limit depends on the machine, so none is named.
         if let Some(report) = self.boxes.first_violation().into_iter().chain(sent_too_much).min() {
-            return Ok(grade_of_report(report, &self.after_storm("a server"), &self.boxes.rules.limits));
+            let subject = self.subject_of(&report);
+            return Ok(grade_of_report(report, &subject, &self.boxes.rules.limits));
         }
         match self.outcome.verdict {
             Verdict::Passed => {
@@ -304,6 +299,16 @@ impl<'j> GradedRun<'j> {
                 Ok(failed(&if self.outcome.stopped.is_some() { self.after_storm(&reason) } else { reason }))
             }
         }
+    }
+
+    /// Returns who has gone over a limit, after the messages that may have led to it.
+    fn subject_of(&self, report: &SandboxReport) -> String {
+        let ScriptOutcome { storm, server_messages, .. } = &self.outcome;
+        let is_of_cpu = matches!(report, SandboxReport::Exceeded(ExceededLimit::ProcessorTime));
+        if is_of_cpu && storm.is_none() && *server_messages >= MANY_MESSAGES {
+            return format!("servers sent {server_messages} messages; then a server");
+        }
+        self.after_storm("a server")
     }
 
     /// Puts a storm of messages before what has ended the run. Which limit a storm reaches first tells the student nothing.

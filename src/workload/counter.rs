@@ -83,6 +83,10 @@ impl Workload for Counter {
         self.others = sums_after(others, BTreeSet::from([0]));
     }
 
+    fn requires_effect_of(&self, other: &Call) -> bool {
+        other.kind() == "add" && other.body()["delta"].is_i64()
+    }
+
     fn check(&self, operations: &[Call]) -> WorkloadReport {
         let mut report = WorkloadReport::default();
         let sums = sums_after(operations, self.others.clone());

@@ -80,6 +80,10 @@ impl Elements {
 }
 
 impl Workload for Elements {
+    fn used_options(&self) -> &'static [&'static str] {
+        if self.neighbours.is_some() { &["topology"] } else { &[] }
+    }
+
     fn introduction(&self) -> Option<Json> {
         self.neighbours.as_ref().map(|neighbours| json!({"type": "topology", "topology": neighbours}))
     }

@@ -56,6 +56,10 @@ impl Logs {
 }
 
 impl Workload for Logs {
+    fn used_options(&self) -> &'static [&'static str] {
+        &["keys", "writes"]
+    }
+
     fn next(&mut self, client: usize, dice: &mut Dice) -> Json {
         let reader = self.readers.entry(client).or_default();
         if !reader.uncommitted.is_empty() {

@@ -115,6 +115,11 @@ pub trait Workload {
         None
     }
 
+    /// Returns the options of a script that change this workload, beside those of its pace.
+    fn used_options(&self) -> &'static [&'static str] {
+        &[]
+    }
+
     /// Returns the next request of a client, without its `msg_id`.
     fn next(&mut self, client: usize, dice: &mut Dice) -> Json;
 
@@ -159,6 +164,11 @@ pub trait Workload {
     /// Takes note of requests that are not of this workload, and were made before it or meanwhile: servers may show
     /// their effects as well. Each call has all such requests so far.
     fn note_others(&mut self, _others: &[Call]) {}
+
+    /// Returns whether servers must show the effect of such a request from outside the workload, if it has succeeded.
+    fn requires_effect_of(&self, _other: &Call) -> bool {
+        false
+    }
 
     /// Takes over the operations of a saved run, as if this workload had made them, before it absorbs and checks them.
     fn adopt(&mut self, _operations: &[Call]) {}
@@ -319,19 +329,39 @@ pub fn what_never_succeeded(operations: &[Call]) -> Vec<String> {
     if !done.is_empty() { missing.map(|kind| why(Some(kind))).collect() } else { vec![why(None)] }
 }
 
-/// Returns why the reads of a workload prove nothing: without an acknowledged write, a server that stores nothing passes.
-/// `others` are the requests outside of the workload.
-#[must_use]
-pub fn why_nothing_to_check(operations: &[Call], others: &[Call]) -> Option<String> {
-    let is_write = |call: &Call| match &call.request {
-        Request::Operation(_) => call.written().is_some(),
-        Request::Message(body) => match body["txn"].as_array() {
+/// Whether the reads of a workload had anything to find. If not, a server that stores nothing passes them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WriteEvidence {
+    /// A write was acknowledged.
+    Acknowledged,
+    /// No write was requested that could have taken effect. That is due to the script or its seed, not to the servers.
+    NoneRequested,
+    /// Writes were requested, and none was acknowledged. The workload is undecided.
+    NoneAcknowledged,
+}
+
+/// Why a workload with [`WriteEvidence::NoneAcknowledged`] is undecided.
+pub const NO_ACKNOWLEDGED_WRITE: &str = "no write was acknowledged, so there is nothing to check";
+
+impl WriteEvidence {
+    /// Returns the evidence in the operations of a workload. `others` are the requests outside of it.
+    #[must_use]
+    pub fn of(workload: &dyn Workload, operations: &[Call], others: &[Call]) -> Self {
+        let is_write = |call: &&Call| match call.body()["txn"].as_array() {
             Some(steps) => steps.iter().any(|step| step[0] != "r"),
-            None => saved::is_change(body) && call.kind() != "topology",
-        },
-    };
-    let has_write = operations.iter().chain(others).any(|call| call.succeeded().is_some() && is_write(call));
-    (!has_write).then(|| "no write was acknowledged, so there is nothing to check; raise `rate` or `time`".to_owned())
+            // A compare-and-set that finds another value is a read.
+            None => saved::is_change(call.body()) && !call.is_mismatch(),
+        };
+        let mut writes = operations.iter().filter(is_write);
+        let others = others.iter().filter(|other| workload.requires_effect_of(other));
+        if writes.clone().chain(others).any(|write| write.succeeded().is_some()) {
+            Self::Acknowledged
+        } else if writes.next().is_some() {
+            Self::NoneAcknowledged
+        } else {
+            Self::NoneRequested
+        }
+    }
 }
 
 /// Checks that an answer has a field, and that its value `holds`. An error describes the right value as `what`.

@@ -13,8 +13,8 @@ use crate::history::{
 use crate::trace::Problem;
 use crate::trace::WorkloadTag;
 use crate::workload::{
-    ConsistencyModel, Term, Topology, WORKLOADS, Workload, WorkloadKind, WorkloadOptions, check_validity,
-    what_never_succeeded, why_nothing_to_check,
+    ConsistencyModel, NO_ACKNOWLEDGED_WRITE, Term, Topology, WORKLOADS, Workload, WorkloadKind, WorkloadOptions,
+    WriteEvidence, check_validity, what_never_succeeded,
 };
 
 /// A workload that was read from a history.
@@ -156,7 +156,9 @@ impl SavedWorkload {
         report.problems.splice(0..0, flaws.into_iter().map(Problem::from));
         if self.is_own && report.problems.is_empty() {
             report.problems.extend(what_never_succeeded(&self.operations).into_iter().map(Problem::from));
-            report.unknown.extend(why_nothing_to_check(&self.operations, &self.others));
+        }
+        if WriteEvidence::of(&*workload, &self.operations, &self.others) == WriteEvidence::NoneAcknowledged {
+            report.unknown.push(NO_ACKNOWLEDGED_WRITE.to_owned());
         }
         let (verdict, lines) = match (report.problems.is_empty(), report.unknown.is_empty()) {
             (true, true) => (Verdict::Passed, report.warnings),

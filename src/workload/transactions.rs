@@ -105,6 +105,10 @@ impl Transactions {
 }
 
 impl Workload for Transactions {
+    fn used_options(&self) -> &'static [&'static str] {
+        &["model", "keys", "length", "writes"]
+    }
+
     fn next(&mut self, _client: usize, dice: &mut Dice) -> Json {
         let length = 1 + dice.below(self.longest);
         let steps = (0..length).map(|_| {

@@ -2,6 +2,7 @@
 
 mod faults;
 mod grading;
+mod hints;
 mod replays;
 mod searches;
 mod table;

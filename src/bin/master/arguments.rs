@@ -117,8 +117,8 @@ pub struct RunArguments {
     /// Replaces the record of an earlier run in that folder; other files in it are left alone.
     #[arg(long, requires = "out")]
     pub force: bool,
-    /// How the script is written; by itself a first line of `---`, `{`, `cluster:`, `network:` or `steps:`, or a name
-    /// that ends in .yaml, is YAML.
+    /// How the script is written; by default it is YAML if its name ends in .yaml, .yml or .json, or if its first line
+    /// that is no comment begins with a key, a list, `{`, `---` or `%YAML`.
     #[arg(long, value_parser = notations())]
     pub format: Option<Notation>,
     /// Leaves out the rest of the script where an expectation fails, or anything else is found.
@@ -183,8 +183,8 @@ pub struct FormatArguments {
     /// The form to write; without it, the one in which it is written.
     #[arg(long, value_parser = notations())]
     pub to: Option<Notation>,
-    /// How the script is written; by itself a first line of `---`, `{`, `cluster:`, `network:` or `steps:`, or a name
-    /// that ends in .yaml, is YAML.
+    /// How the script is written; by default it is YAML if its name ends in .yaml, .yml or .json, or if its first line
+    /// that is no comment begins with a key, a list, `{`, `---` or `%YAML`.
     #[arg(long, value_parser = notations())]
     pub format: Option<Notation>,
 }
@@ -195,7 +195,7 @@ pub struct FormatArguments {
   master test scripts/gossip --filter heal      those with `heal` in their path
   master test scripts/gossip/heal.txt --accept  write its golden; then read it
 
-docs/golden-tests.md says more: goldens with holes, CI, the fields of JSON.")]
+docs/golden-tests.md says more about golden files, and docs/ci.md about CI.")]
 pub struct TestArguments {
     /// Scripts, and folders of scripts; nothing is all scripts.
     pub paths: Vec<PathBuf>,
@@ -366,7 +366,13 @@ pub struct CompareArguments {
 docs/exploring.md says what a schedule is, and how it is made short;
 docs/campaigns.md how many machines share a search.
 
-Exit codes: 0 nothing found, 1 found, 5 no schedule was tried.")]
+Exit codes:
+  0    nothing was found
+  1    a schedule failed
+  2    a mistake in the script or the options, or the program does not start
+  4    the machine failed
+  5    undecided: no schedule ran to its end, or no check had anything to judge
+  130  interrupted")]
 pub struct ExploreArguments {
     #[command(subcommand)]
     pub command: Option<ExploreCommand>,
@@ -385,12 +391,12 @@ pub struct ExploreArguments {
     /// Whether the servers of a program are also paused, killed and restarted, or only their network has faults.
     #[arg(long, value_enum, default_value_t = FaultsOf::All, conflicts_with_all = ["protocol", "plant"])]
     pub faults: FaultsOf,
-    /// How many servers that program has.
-    #[arg(long, value_name = "N", default_value_t = 3, requires = "run", conflicts_with_all = ["protocol", "plant"], allow_negative_numbers = true, value_parser = whole_number::<u64>(1..=u64::from(limits::CLUSTER_SERVERS)))]
-    pub servers: u64,
-    /// What its clients ask.
-    #[arg(long, value_name = "NAME", default_value = "lin-kv", requires = "run", conflicts_with_all = ["protocol", "plant"], value_parser = workloads())]
-    pub workload: String,
+    /// How many servers that program has; by default 3.
+    #[arg(long, value_name = "N", requires = "run", conflicts_with_all = ["protocol", "plant"], allow_negative_numbers = true, value_parser = whole_number::<u64>(1..=u64::from(limits::CLUSTER_SERVERS)))]
+    pub servers: Option<u64>,
+    /// What its clients ask; by default lin-kv.
+    #[arg(long, value_name = "NAME", requires = "run", conflicts_with_all = ["protocol", "plant"], value_parser = workloads())]
+    pub workload: Option<String>,
     /// How time passes; for tests.
     #[arg(long, value_name = "HOW", default_value = "auto", value_parser = time_modes(), hide = true)]
     pub time: TimeMode,
@@ -427,6 +433,11 @@ pub struct ExploreArguments {
 }
 
 impl ExploreArguments {
+    /// Returns the number of servers and the workload for the program of `--run`.
+    pub fn servers_and_workload(&self) -> (u64, &str) {
+        (self.servers.unwrap_or(3), self.workload.as_deref().unwrap_or("lin-kv"))
+    }
+
     /// Returns the bug that `--plant` names.
     pub fn bug(&self) -> Option<&'static PlantedBug> {
         PlantedBug::named(self.plant.as_ref()?.as_ref()?)
@@ -656,9 +667,9 @@ pub struct MaelstromArguments {
     /// How these times are distributed.
     #[arg(long, value_enum, value_name = "NAME", default_value_t = LatencyDistribution::Constant)]
     pub latency_dist: LatencyDistribution,
-    /// Who is whose neighbour, where the workload tells the nodes.
-    #[arg(long, value_name = "NAME", default_value = "grid", value_parser = PossibleValuesParser::new(Topology::ALL.map(|(name, _)| name)))]
-    pub topology: String,
+    /// Who is whose neighbour, in the workload broadcast; by default grid.
+    #[arg(long, value_name = "NAME", value_parser = PossibleValuesParser::new(Topology::ALL.map(|(name, _)| name)))]
+    pub topology: Option<String>,
     /// What transactions must keep to, with commas between them.
     #[arg(long, value_name = "MODELS", value_delimiter = ',', value_parser = consistency_models())]
     pub consistency_models: Vec<String>,

@@ -76,6 +76,14 @@ fn warn_of_useless(arguments: &ExploreArguments, explored: &Explored<'_>) {
     if arguments.guided {
         tell("notice: --guided has no effect, and can be left out");
     }
+    let options_of_run = [
+        ("--servers", arguments.servers.is_some()),
+        ("--workload", arguments.workload.is_some()),
+        ("--gateway", arguments.gateway.is_some()),
+    ];
+    for (option, _) in options_of_run.iter().filter(|(_, is_given)| *is_given && arguments.script.is_some()) {
+        tell(format_args!("warning: {option} has no effect with --script: the script starts and tests the servers"));
+    }
     match explored {
         Explored::Protocol { .. } if arguments.faults == FaultsOf::Network => {
             tell("notice: --faults has an effect only with --run or --script");
@@ -109,15 +117,16 @@ fn all_schedules(arguments: &ExploreArguments) -> Result<Option<ProgramSchedule>
     let Some(run) = &arguments.run else { return Ok(None) };
     let gateway = arguments.gateway.as_ref().map(|name| format!(" gateway={name}"));
     let command = run_statement(run) + gateway.as_deref().unwrap_or_default();
-    let ExploreArguments { servers, workload, .. } = arguments;
+    let (servers, workload) = arguments.servers_and_workload();
     let has_gateway = gateway.is_some();
-    let program = ProgramUnderTest { command: &command, servers: *servers, workload, has_gateway };
+    let program = ProgramUnderTest { command: &command, servers, workload, has_gateway };
     Ok(Some(ProgramSchedule::of_program(program)))
 }
 
 /// Returns the command line that repeats the search on one machine.
 fn search_line(arguments: &ExploreArguments, explored: &Explored<'_>) -> String {
-    let ExploreArguments { gateway, servers, workload, seeds, findings, .. } = arguments;
+    let ExploreArguments { gateway, seeds, findings, .. } = arguments;
+    let (servers, workload) = arguments.servers_and_workload();
     let explore = ShellCommand::new("master explore");
     let explore = match (explored, &arguments.script, &arguments.run) {
         (Explored::Protocol { servers, .. }, ..) => match servers.bug {

@@ -19,6 +19,10 @@ use crate::run_written;
 pub fn maelstrom(arguments: &MaelstromArguments) -> Result<Verdict, Failure> {
     let MaelstromArguments { seed: first, test_count, .. } = *arguments;
     let last = first.saturating_add(test_count - 1).min(limits::GREATEST_SEED);
+    // The script warns of the other options that its workload does not use.
+    if arguments.topology.is_some() && arguments.workload != "broadcast" {
+        tell(format_args!("warning: --topology has no effect on the workload {}", arguments.workload));
+    }
     for seed in first..=last {
         if first < last {
             print(format!("seed {seed}\n"))?;
@@ -126,7 +130,7 @@ fn script_of(arguments: &MaelstromArguments, seed: u64) -> Result<String, Failur
     let clients = arguments.concurrency.clients(servers.len());
     let _ = write!(script, "workload {workload} rate={rate} time={time_limit}s clients={clients}");
     if workload == "broadcast" {
-        let _ = write!(script, " topology={}", arguments.topology);
+        let _ = write!(script, " topology={}", arguments.topology.as_deref().unwrap_or("grid"));
     }
     let options = [
         ("model", arguments.strictest_model().map(str::to_owned)),

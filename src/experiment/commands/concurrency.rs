@@ -252,7 +252,6 @@ fn end_unawaited(experiment: &mut Experiment, name: &str, started: &StartedComma
         if !ended.output.is_empty() {
             experiment.warn(&format!("nobody awaited `{name}`: what it has printed at {node} is not shown"))?;
         }
-        experiment.reports.judgments += 1;
         report_failure(experiment, (node, &started.command), ended.end)?;
     }
     Ok(())

@@ -20,6 +20,7 @@ use crate::script::{
 };
 use crate::store::{Operation, Value};
 use crate::trace::{Exhibit, Problem};
+use crate::wire::{Completion, ErrorCode};
 
 arguments! {
     /// `expect [not] THAT [within TIME] ["MESSAGE"]`
@@ -38,10 +39,6 @@ impl Command for Expect {
                 false
             }
         }
-    }
-
-    fn tested_workload(&self) -> Option<&'static str> {
-        matches!(self.that.claim, Claim::Get { .. }).then_some("lin-kv")
     }
 
     fn needs_network(&self) -> bool {
@@ -350,6 +347,16 @@ fn output_in_words(command: &EndedCommand) -> String {
     parts.join(", and ")
 }
 
+/// Returns whether the end of a get shows that `value`, which it differs from, is not the answer. A timeout or an error
+/// such as "temporarily unavailable" says nothing about the key, so it must not satisfy `expect not`.
+fn rules_out(completion: &Completion, value: &str) -> bool {
+    let Completion::Error(error) = completion else { return true };
+    // With `ERR_DEP` a server rightly withholds a stale value.
+    let is_about_key = [ErrorCode::KEY_DOES_NOT_EXIST, ErrorCode::DEPENDENCIES_NOT_SATISFIED].contains(&error.code);
+    let claims_silence = [ErrorCode::TIMEOUT, ErrorCode::NO_SERVER].iter().any(|code| code.err_name() == value);
+    is_about_key || claims_silence && completion.is_answered()
+}
+
 /// Lets a client ask for a key, and ask again after a wrong answer. The last attempt starts so late that its answer
 /// arrives at the deadline if it takes as long as the one before.
 fn await_value(
@@ -370,8 +377,7 @@ fn await_value(
             return Ok(wrong.unwrap_or_else(|| CheckResult::unknown("no answer in that time")));
         };
         let found = value_in_words(&completion);
-        // A timeout says nothing about the key, so it must not satisfy `expect not`.
-        let result = match completion.is_answered() || found == value {
+        let result = match found == value || rules_out(&completion, value) {
             true => CheckResult::new(found == value, quoted(&found)),
             false => CheckResult::unknown(quoted(&found)),
         };

@@ -155,6 +155,7 @@ pub fn submit(
     operation: Operation,
 ) -> Result<OperationTicket, RunError> {
     let limit = limits::operation_limit(experiment.settings.largest_delay());
+    experiment.reports.tested_workloads.insert("lin-kv");
     experiment.operations.submit(&mut experiment.cluster, client, operation, limit)
 }
 

@@ -93,6 +93,8 @@ pub fn report_failure(
     (node, command): (NodeName, &str),
     end: CommandEnd,
 ) -> Result<(), RunError> {
+    // The command is judged at its end, which may be long after the line that has started it.
+    experiment.reports.judgments += 1;
     let how = match end {
         CommandEnd::Exited(0) => return Ok(()),
         CommandEnd::Exited(code) => format!("ended with the exit code {code}"),

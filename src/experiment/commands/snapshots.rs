@@ -60,6 +60,10 @@ impl Command for Snapshot {
         }
     }
 
+    fn may_lack_evidence(&self) -> bool {
+        true
+    }
+
     fn snapshot_name(&self) -> Option<&str> {
         Some(&self.name)
     }

@@ -177,6 +177,10 @@ impl Command for Verify {
         true
     }
 
+    fn may_lack_evidence(&self) -> bool {
+        true
+    }
+
     fn info() -> CommandInfo {
         let all = (ALL, "each of these that the servers promise; what needs time comes last");
         CommandInfo {
@@ -244,6 +248,8 @@ impl RunCheck {
 fn judge_promises(experiment: &mut Experiment, evidence: &Evidence) -> Result<(), RunError> {
     let program = experiment.settings.server_program.clone();
     let (mut verdicts, judgments) = (Vec::new(), experiment.reports.judgments);
+    // This is noted before `progress` adds operations of its own.
+    let (had_only_failures, mut skipped) = (has_only_failures(evidence), Vec::new());
     let promises = experiment.settings.promises.clone();
     let is_promised = |check: &&RunCheck| promises.get(check.name).copied().unwrap_or((check.is_promised)(&program));
     for check in CHECKS.iter().filter(is_promised) {
@@ -251,6 +257,8 @@ fn judge_promises(experiment: &mut Experiment, evidence: &Evidence) -> Result<()
         if let Some(verdict) = judged.verdict {
             tell(experiment, check.name, &judged)?;
             verdicts.push(verdict);
+        } else {
+            skipped.push(format!("`{}`", check.name));
         }
     }
     // The network delivers messages even if servers answer nothing. That is enough only for who has asked for just that.
@@ -264,6 +272,13 @@ fn judge_promises(experiment: &mut Experiment, evidence: &Evidence) -> Result<()
         Some(Verdict::Passed) => {
             let (checks, exercised) = (counted(verdicts.len() as u64, "check"), evidence.notes().exercised());
             tell(experiment, ALL, &RunVerdict::holds(format!("{checks}; the run had {exercised}")))?;
+            if had_only_failures && !skipped.is_empty() {
+                let skipped = skipped.join(", ");
+                // Not an event, so that the transcripts of such scripts stay as they are.
+                experiment
+                    .hints
+                    .warn(&format!("all: no operation of the script succeeded; nothing to judge for {skipped}"))?;
+            }
         }
         // The checks that did not pass were reported one by one.
         Some(_) => {}

@@ -13,8 +13,8 @@ use crate::history::{Call, CallOutcome, Moment};
 use crate::script::{Choice, Choices, CommandInfo, Count, Decimal, Duration, Object, Phase, Server, arguments};
 use crate::trace::{Problem, WorkloadTag};
 use crate::workload::{
-    ConsistencyModel, FIGURES, Figure, Topology, WORKLOADS, Workload, WorkloadKind, WorkloadOptions, common_figures,
-    number_above, what_never_succeeded, why_nothing_to_check, workload_of_request,
+    ConsistencyModel, FIGURES, Figure, NO_ACKNOWLEDGED_WRITE, Topology, WORKLOADS, Workload, WorkloadKind,
+    WorkloadOptions, WriteEvidence, common_figures, number_above, what_never_succeeded, workload_of_request,
 };
 
 /// The duration of a workload, unless the script sets another.
@@ -23,6 +23,8 @@ const TIME: Span = Span::seconds(10);
 const RATE: u64 = 5_000;
 /// The time in which the cluster can recover before the final requests.
 const RECOVERY: Span = Span::seconds(10);
+/// What to do about a workload that had too little to check.
+const MORE_REQUESTS: &str = "raise `rate` or `time`";
 
 arguments! {
     /// `workload NAME [rate=RATE] [time=TIME] [clients=CLIENTS] …`
@@ -62,8 +64,12 @@ impl Command for BeginWorkload {
         true
     }
 
-    fn tested_workload(&self) -> Option<&'static str> {
-        Some(self.name.name)
+    fn begins_workload(&self) -> bool {
+        true
+    }
+
+    fn may_lack_evidence(&self) -> bool {
+        true
     }
 
     fn asks_by_requests(&self) -> bool {
@@ -128,6 +134,12 @@ impl Command for BeginWorkload {
             initial: Json::Null,
         };
         let mut workload = (self.name.make)(&options);
+        for option in self.given_options().filter(|option| !workload.used_options().contains(option)) {
+            experiment
+                .hints
+                .warn(&format!("the option `{option}` has no effect on the workload {}", self.name.name))?;
+        }
+        experiment.reports.tested_workloads.insert(self.name.name);
         workload.note_others(&experiment.workloads.other_calls);
         if let Some(introduction) = workload.introduction() {
             for &server in &options.servers {
@@ -147,6 +159,20 @@ impl Command for BeginWorkload {
         run.command = experiment.current().cloned();
         experiment.workloads.running = Some(run);
         Ok(())
+    }
+}
+
+impl BeginWorkload {
+    /// Returns the names of the options that are given, and that only some workloads use.
+    fn given_options(&self) -> impl Iterator<Item = &'static str> {
+        let options = [
+            ("topology", self.topology.is_some()),
+            ("model", self.model.is_some()),
+            ("keys", self.keys.is_some()),
+            ("length", self.length.is_some()),
+            ("writes", self.writes.is_some()),
+        ];
+        options.into_iter().filter_map(|(name, is_given)| is_given.then_some(name))
     }
 }
 
@@ -245,7 +271,9 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
             .problems
             .insert(0, format!("{} wrong, the first as told above", counted_answers(run.wrong_count)).into());
     }
-    let is_excused = |server: &NodeName| is_hindered(experiment, &*run.workload, *server);
+    let is_excused = |server: &NodeName| {
+        is_hindered(experiment, &*run.workload, *server) || damaged_disk(experiment, &*run.workload, *server).is_some()
+    };
     if report.problems.is_empty() {
         let never = what_never_succeeded(&run.operations);
         let are_excused = run.clients.iter().all(|client| is_excused(&client.server));
@@ -265,14 +293,14 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
             Problem::of(unanswered, format!("{server} answers no more, and no fault is left that explains it{last}"))
         }));
     }
-    if !report.problems.is_empty() && run.clients.iter().any(|client| is_excused(&client.server)) {
-        report
-            .problems
-            .push("faults were still in force in the end: lift them before, and wait a little".to_owned().into());
+    if !report.problems.is_empty() {
+        report.problems.extend(possible_causes(experiment, &run).map(Problem::from));
     }
-    if report.unknown.is_empty() {
-        report.unknown.extend(why_nothing_to_check(&run.operations, &others));
+    let writes = WriteEvidence::of(&*run.workload, &run.operations, &others);
+    if report.unknown.is_empty() && writes == WriteEvidence::NoneAcknowledged {
+        report.unknown.push(format!("{NO_ACKNOWLEDGED_WRITE}; {MORE_REQUESTS}"));
     }
+    let is_idle = run.operations.iter().all(|call| call.is_last);
     experiment.workloads.other_calls.append(&mut run.operations);
     let verdict = match (report.problems.is_empty(), report.unknown.is_empty()) {
         (false, _) => "not valid",
@@ -293,7 +321,12 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
         report.unknown.iter().try_for_each(|unknown| experiment.warn(unknown))?;
     } else {
         experiment.reports.passed_checks.insert(name);
-        experiment.reports.judgments += 1;
+        experiment.reports.judgments += u64::from(writes == WriteEvidence::Acknowledged);
+        if is_idle || writes == WriteEvidence::NoneRequested {
+            let what = if is_idle { "made only its final requests" } else { "requested no write that could succeed" };
+            // Not an event, so that transcripts do not depend on it.
+            experiment.hints.warn(&format!("the workload {name} {what}, which proves little; {MORE_REQUESTS}"))?;
+        }
     }
     experiment.set_current(interrupted);
     Ok(())
@@ -313,8 +346,10 @@ pub fn judge_so_far(experiment: &mut Experiment) -> Result<(), RunError> {
     if run.operations.iter().any(|call| call.succeeded().is_some()) {
         experiment.reports.passed_checks.insert(name);
     }
-    // The end of the workload would not pass either of these.
-    if why_nothing_to_check(&run.operations, &others).is_none() && what_never_succeeded(&run.operations).is_empty() {
+    // The end of the workload would be no judgment without both of these.
+    if WriteEvidence::of(&*run.workload, &run.operations, &others) == WriteEvidence::Acknowledged
+        && what_never_succeeded(&run.operations).is_empty()
+    {
         experiment.reports.judgments += 1;
     }
     Ok(())
@@ -330,9 +365,7 @@ fn calls_of_others(experiment: &Experiment) -> Vec<Call> {
 /// Returns whether something that the script has left in force may keep a server from answering this workload.
 fn is_hindered(experiment: &Experiment, workload: &dyn Workload, server: NodeName) -> bool {
     let cluster = &experiment.cluster;
-    let is_disturbed = |server: NodeName| {
-        !can_answer(cluster, server) || cluster.has_pending_fault(server) || cluster.has_damaged_disk(server)
-    };
+    let is_disturbed = |server: NodeName| !can_answer(cluster, server) || cluster.has_pending_fault(server);
     if is_disturbed(server) || workload.is_answered_alone() {
         return is_disturbed(server);
     }
@@ -349,6 +382,23 @@ fn is_hindered(experiment: &Experiment, workload: &dyn Workload, server: NodeNam
             .iter()
             .any(|((from, to), state)| from.is_server() && to.is_server() && state.faults.iter().any(stops_messages))
         || has_late_messages(experiment)
+}
+
+/// Returns a server whose damaged disk may keep `server` from answering this workload. No command undoes such damage.
+fn damaged_disk(experiment: &Experiment, workload: &dyn Workload, server: NodeName) -> Option<NodeName> {
+    let mut needed =
+        experiment.servers.iter().copied().filter(|other| *other == server || !workload.is_answered_alone());
+    needed.find(|needed| experiment.cluster.has_damaged_disk(*needed))
+}
+
+/// Returns what the script has done that may explain the violations of a workload.
+fn possible_causes(experiment: &Experiment, run: &WorkloadRun) -> impl Iterator<Item = String> {
+    let servers = || run.clients.iter().map(|client| client.server);
+    let has_faults = servers().any(|server| is_hindered(experiment, &*run.workload, server));
+    let faults =
+        has_faults.then(|| "faults were still in force in the end: lift them before, and wait a little".to_owned());
+    let damaged = servers().find_map(|server| damaged_disk(experiment, &*run.workload, server));
+    faults.into_iter().chain(damaged.map(|server| format!("the script has destroyed data on the disk of {server}")))
 }
 
 /// Returns whether a server runs, and is not paused.
@@ -476,10 +526,6 @@ impl Command for CallServer {
         true
     }
 
-    fn tested_workload(&self) -> Option<&'static str> {
-        workload_of_request(&self.body)
-    }
-
     fn asks_by_requests(&self) -> bool {
         true
     }
@@ -500,6 +546,7 @@ impl Command for CallServer {
         if !takes_requests(experiment) {
             return experiment.report_finding(NO_REQUESTS);
         }
+        experiment.reports.tested_workloads.extend(workload_of_request(&self.body));
         match ask(experiment, self.server, &self.body)? {
             Some(mut answer) => {
                 if answer["type"] == "error" {

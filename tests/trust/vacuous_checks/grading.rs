@@ -53,6 +53,15 @@ fn every_report_names_a_service_that_implements_the_workload() {
 
 #[needs(python3, ptrace)]
 #[test]
+fn a_service_is_named_if_the_requests_come_from_verify() {
+    let directory = Directory::with_script("");
+    directory.write("eve/idle.py", &directory.read("idle.py"));
+    directory.write("hw/probe.txt", &format!("{PROXY}nodes 1\njoinClient c1 n0\nverify progress\n"));
+    assert_says(&directory.master(GRADE), 0, "probe: uses the built-in service lin-kv");
+}
+
+#[needs(python3, ptrace)]
+#[test]
 fn a_storm_is_named_before_the_limit_that_ends_it() {
     let directory = Directory::with_script("");
     directory.write("eve/storm.py", include_str!("../programs/storm.py"));

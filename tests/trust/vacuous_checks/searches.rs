@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use splitbrain::base::{Time, Verdict};
 use splitbrain::machine::{Input, Machine, Outputs, Violation};
 use splitbrain::{Cluster, ScheduleCheck, Scope};
+use test_needs::needs;
 
 use super::{Directory, assert_says};
 use crate::binary::Run;
@@ -27,6 +28,31 @@ fn a_workload_that_succeeds_during_the_faults_is_judged() {
     let directory = Directory::with_script("cluster servers=1 protocol=raft\nworkload lin-kv rate=20 time=2s\n");
     let json = directory.master("explore --script s.txt --seeds 1 --faults network --format json");
     assert!(json.starts_with("exit code: 0\n") && !json.contains("judged"), "{json}");
+}
+
+#[test]
+fn every_check_after_the_faults_is_a_judgment() {
+    let start = "cluster servers=1 clients=1\nput c1 x 1\nworkload lin-kv rate=0 time=1s\n";
+    for (line, code) in [
+        ("expect get c1 x == 1 within 10s", 0),
+        ("must get c1 x", 0),
+        ("! get c1 y", 0),
+        ("stabilize", 0),
+        ("get c1 x", 5),
+        ("snapshot end", 5),
+    ] {
+        let directory = Directory::with_script(&format!("{start}{line}\n"));
+        assert_says(&directory.master("explore --script s.txt --seeds 1 --faults network"), code, "found: 0");
+    }
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn a_command_that_ends_after_the_faults_is_a_judgment() {
+    let script = "run \"sh -c 'echo ready; exec sleep 1000'\" network=ip ready=\"ready\"\ncluster servers=1\n\
+                  async a = exec s1 \"sleep 1\"\n";
+    let output = Directory::with_script(script).master("explore --script s.txt --seeds 1 --faults network");
+    assert!(output.starts_with("exit code: 0\n") && !output.contains("judge"), "{output}");
 }
 
 /// A server that never answers.

@@ -1,0 +1,31 @@
+//! Options without an effect get a warning, and a violation names only causes that are true.
+
+use test_needs::needs;
+
+use super::{Directory, assert_says};
+
+#[test]
+fn a_search_of_a_script_warns_of_the_options_for_a_program() {
+    let directory = Directory::with_script("cluster servers=1 protocol=raft\nworkload lin-kv rate=20 time=2s\n");
+    let output = directory.master("explore --script s.txt --seeds 1 --faults network --servers 3 --workload echo");
+    assert_says(&output, 0, "warning: --servers has no effect with --script");
+    assert_says(&output, 0, "warning: --workload has no effect with --script");
+}
+
+#[needs(python3)]
+#[test]
+fn a_workload_warns_of_the_options_that_it_does_not_use() {
+    let options = "--bin python3 --node-count 1 --time-limit 1 --key-count 2 --topology line idle.py errors";
+    for (workload, warnings) in [("echo", 2), ("broadcast", 1), ("kafka", 1), ("txn-list-append", 1)] {
+        let output = Directory::with_script("").master(&format!("maelstrom test -w {workload} {options}"));
+        assert_eq!(output.matches(&format!("has no effect on the workload {workload}")).count(), warnings, "{output}");
+    }
+}
+
+#[test]
+fn a_wiped_disk_is_no_fault_that_can_be_lifted() {
+    let script = "cluster servers=1\nworkload lin-kv rate=20 time=1s\nwait 2s\nkill s1\ndisk s1 wipe\nrestart s1\n";
+    let output = Directory::with_script(script).master("s.txt");
+    assert_says(&output, 1, "the script has destroyed data on the disk of s1");
+    assert!(!output.contains("still in force"), "{output}");
+}
