@@ -143,7 +143,12 @@ impl ClusterAddresses {
     pub fn address_of(&self, server: NodeName) -> Result<&ServerAddress, AddressError> {
         self.addresses.get(&server).ok_or_else(|| {
             let known: Vec<_> = self.servers().collect();
-            AddressError(format!("{} is none of the cluster's, which are {}", server.in_words(), numbers(&known)))
+            AddressError(format!(
+                "{} is not in the cluster, which has {}; check the id, or set the members with --servers N or \
+                 --cluster FILE",
+                server.in_words(),
+                members_in_words(&known)
+            ))
         })
     }
 }
@@ -210,6 +215,15 @@ pub fn numbers(servers: &[NodeName]) -> String {
     numbers.join(", ")
 }
 
+/// Returns a member set as it stands in a sentence: `servers 1, 2`, or `only server 1`.
+pub(crate) fn members_in_words(servers: &[NodeName]) -> String {
+    match servers {
+        [] => "no servers".to_owned(),
+        [server] => format!("only {}", server.in_words()),
+        _ => format!("servers {}", numbers(servers)),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -230,7 +244,8 @@ mod tests {
         assert_eq!(cluster.address_of(NodeName::server(2)).unwrap().to_string(), "[::1]:9001");
         assert_eq!(
             cluster.address_of(NodeName::server(3)).unwrap_err().to_string(),
-            "server 3 is none of the cluster's, which are 2, 7"
+            "server 3 is not in the cluster, which has servers 2, 7; check the id, or set the members with --servers N \
+             or --cluster FILE"
         );
     }
 

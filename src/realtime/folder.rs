@@ -68,7 +68,8 @@ pub enum ServerFolderError {
     },
     /// The folder belongs to another server.
     #[error(
-        "{place}: it belongs to {found}; this is {expected}. Nothing was changed; start it as that, or give another folder (--data)"
+        "{place}: it belongs to {found}; this is {expected}. Nothing was changed; start the server with {remedy}, or \
+         use another directory (--data)"
     )]
     Foreign {
         /// The file that names the owner.
@@ -77,6 +78,8 @@ pub enum ServerFolderError {
         found: String,
         /// The server that wants to use the folder.
         expected: String,
+        /// The arguments with which the server would be the owner.
+        remedy: String,
     },
     /// The folder belongs to a cluster with other members.
     #[error("{place}: {mismatch}")]
@@ -127,9 +130,20 @@ impl FoundingFile {
             return Err(ServerFolderError::Unreadable { place, why });
         }
         if found.owner() != self.owner() {
-            return Err(ServerFolderError::Foreign { place, found: found.owner(), expected: self.owner() });
+            let remedy = found.arguments_missing_in(self);
+            return Err(ServerFolderError::Foreign { place, found: found.owner(), expected: self.owner(), remedy });
         }
         Ok(found)
+    }
+
+    /// Returns the arguments of this file's owner that `other` was not started with.
+    fn arguments_missing_in(&self, other: &Self) -> String {
+        let arguments = [
+            (self.node != other.node).then(|| format!("the id {}", self.node.number)),
+            (self.protocol != other.protocol).then(|| format!("--protocol {}", self.protocol)),
+            (self.cluster != other.cluster).then(|| format!("a --cluster file for the cluster {:?}", self.cluster)),
+        ];
+        arguments.into_iter().flatten().collect::<Vec<_>>().join(" and ")
     }
 
     fn owner(&self) -> String {
@@ -400,7 +414,11 @@ mod tests {
         let text = refused(options(2, "raft"));
         let expected = "it belongs to server 1 of the cluster \"main\", which runs raft; this is server 2";
         assert!(text.contains(expected), "{text}");
-        assert!(refused(options(1, "gossip")).contains("which runs gossip"));
+        assert!(
+            refused(options(1, "gossip"))
+                .contains("which runs gossip. Nothing was changed; start the server with --protocol raft, or")
+        );
+        assert!(refused(options(2, "gossip")).contains("with the id 1 and --protocol raft, or"));
         fs::write(folder.path().join(NAME), "{").unwrap();
         assert!(refused(options(1, "raft")).contains("it is no founding record"));
         fs::remove_file(folder.path().join(NAME)).unwrap();

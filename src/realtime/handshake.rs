@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::numbers;
+use crate::cluster::members_in_words;
 use crate::founding::DiskStanding;
 use crate::options::NodeOptions;
 use splitbrain_core::base::{NodeName, Span};
@@ -113,7 +113,10 @@ impl Handshake {
         let Self { cluster, protocol, .. } = other;
         let here = self.node.in_words();
         if self.cluster != *cluster {
-            return object(format!("it is of the cluster {cluster:?}, and {here} of {:?}", self.cluster));
+            return object(format!(
+                "it belongs to the cluster {cluster:?}, and {here} to {:?}: use the same --cluster everywhere",
+                self.cluster
+            ));
         }
         if self.protocol != *protocol {
             // The other end may send any characters, and the text is printed on a terminal.
@@ -121,9 +124,9 @@ impl Handshake {
             return object(format!("it was started with --protocol {theirs}, and {here} with {}", self.protocol));
         }
         if self.servers != other.servers {
-            let (theirs, own) = (numbers(&other.servers), numbers(&self.servers));
+            let (theirs, own) = (members_in_words(&other.servers), members_in_words(&self.servers));
             return object(format!(
-                "it takes servers {theirs} for the cluster's, and {here} takes {own}: give all the same"
+                "it was started with {theirs}, and {here} with {own}: use the same --servers or --cluster everywhere"
             ));
         }
         if other.node == self.node {
@@ -131,10 +134,10 @@ impl Handshake {
         }
         match (other.node.is_server(), other.session, &other.standing) {
             (true, None, _) if !other.servers.contains(&other.node) => {
-                object(format!("it says that it is {}, which is none of the cluster's", other.node.in_words()))
+                object(format!("it says that it is {}, which is not in the cluster", other.node.in_words()))
             }
             (true, None, _) if self.node.is_server() && self.delay != other.delay => object(format!(
-                "it delays messages by {}, and {here} by {}: give all the same --delay",
+                "it delays messages by {}, and {here} by {}: use the same --delay for all servers",
                 other.delay, self.delay
             )),
             // A client takes over the delay of its servers, so it need not be started with the same one.
@@ -178,7 +181,7 @@ mod tests {
         let cases = [
             (
                 Handshake { cluster: "lab".to_owned(), ..other.clone() },
-                "it is of the cluster \"lab\", and server 1 of \"main\"",
+                "it belongs to the cluster \"lab\", and server 1 to \"main\": use the same --cluster everywhere",
             ),
             (
                 Handshake { protocol: "multi-paxos".to_owned(), ..other.clone() },
@@ -186,14 +189,14 @@ mod tests {
             ),
             (
                 Handshake { servers: [1, 2].map(NodeName::server).to_vec(), ..other.clone() },
-                "it takes servers 1, 2 for the cluster's, and server 1 takes 1, 2, 3: give all the same",
+                "it was started with servers 1, 2, and server 1 with servers 1, 2, 3: use the same --servers or --cluster everywhere",
             ),
             (
                 Handshake { delay: Span::seconds(2), ..other.clone() },
-                "it delays messages by 2s, and server 1 by 0s: give all the same --delay",
+                "it delays messages by 2s, and server 1 by 0s: use the same --delay for all servers",
             ),
             (server(1), "it says that it is server 1, and so does server 1"),
-            (server(7), "it says that it is server 7, which is none of the cluster's"),
+            (server(7), "it says that it is server 7, which is not in the cluster"),
             (Handshake { session: Some(1), ..other.clone() }, "its introduction contradicts itself"),
             (Handshake { node: NodeName::client(1), ..other }, "its introduction contradicts itself"),
         ];

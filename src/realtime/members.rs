@@ -8,7 +8,7 @@
 
 use std::fmt::{self, Display};
 
-use crate::cluster::{ClusterAddresses, numbers};
+use crate::cluster::{ClusterAddresses, members_in_words};
 use crate::founding::Quorum;
 use splitbrain_core::base::NodeName;
 use splitbrain_core::node::DEFAULT_CLUSTER;
@@ -57,17 +57,18 @@ fn looks_enlarged(founders: &[NodeName], own: NodeName, servers: &[NodeName]) ->
 impl Display for MemberMismatch {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (RecordedMembers::All(members) | RecordedMembers::Founders(members)) = &self.recorded;
-        let (recorded, given) = (numbers(members), numbers(&self.cluster.servers().collect::<Vec<_>>()));
+        let (recorded, given) =
+            (members_in_words(members), members_in_words(&self.cluster.servers().collect::<Vec<_>>()));
         write!(
             formatter,
-            "this data directory belongs to a cluster of servers {recorded}, but the options name servers {given}. Changing \
+            "this data directory belongs to a cluster of {recorded}, but the options name {given}. Changing \
              the members could lose acknowledged writes. Nothing was changed; start the server with "
         )?;
         let is_numbered_from_one = members.iter().zip(1..).all(|(member, number)| member.number == number);
         if is_numbered_from_one && self.cluster.name == DEFAULT_CLUSTER {
             write!(formatter, "--servers {}, or with ", members.len())?;
         }
-        write!(formatter, "a --cluster file that lists servers {recorded}")?;
+        write!(formatter, "a --cluster file that lists {recorded}")?;
         match self.recorded {
             RecordedMembers::All(_) => write!(formatter, ". For a new cluster, use an empty directory (--data)"),
             RecordedMembers::Founders(_) => write!(
@@ -101,6 +102,15 @@ mod tests {
                 assert_eq!(result.is_ok(), members == servers, "{members:?} as {servers:?}");
             }
         }
+    }
+
+    #[test]
+    fn a_single_member_is_named_in_the_singular() {
+        let (one, two) = (NodeName::server(1), NodeName::server(2));
+        let text =
+            RecordedMembers::All(vec![one]).check(one, &cluster(&[one, two]), Quorum::All).unwrap_err().to_string();
+        assert!(text.contains("a cluster of only server 1, but the options name servers 1, 2."), "{text}");
+        assert!(text.contains("--servers 1, or with a --cluster file that lists only server 1."), "{text}");
     }
 
     #[test]

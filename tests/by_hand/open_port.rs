@@ -151,17 +151,17 @@ fn introductions_that_do_not_fit_are_refused_with_the_reason() {
     let cases = [
         (Introduction { version: 2, ..client.clone() }, "it speaks version 2"),
         (Introduction { product: "etcd".to_owned(), ..client.clone() }, "it does not speak as servers and clients"),
-        (Introduction { cluster: "lab".to_owned(), ..client.clone() }, "it is of the cluster \"lab\""),
+        (Introduction { cluster: "lab".to_owned(), ..client.clone() }, "it belongs to the cluster \"lab\""),
         (Introduction { protocol: "raft".to_owned(), ..client.clone() }, "it was started with --protocol raft"),
         (Introduction { protocol: "\u{1b}[2Jraft\n".to_owned(), ..client.clone() }, "--protocol \\u{1b}[2Jraft\\n,"),
-        (Introduction { servers: Vec::new(), ..client.clone() }, "it takes servers  for the cluster's"),
+        (Introduction { servers: Vec::new(), ..client.clone() }, "it was started with no servers"),
         (Introduction { standing: Some(standing.clone()), ..client.clone() }, "its introduction contradicts itself"),
         (Introduction { session: None, ..client.clone() }, "its introduction contradicts itself"),
         (Introduction { session: Some(1), ..server(3) }, "its introduction contradicts itself"),
-        (server(4), "which is none of the cluster's"),
+        (server(4), "which is not in the cluster"),
         (server(2), "and so does server 2"),
         (server(1), "the one with the greater number connects"),
-        (Introduction { delay: Span(u64::MAX), ..server(3) }, "give all the same --delay"),
+        (Introduction { delay: Span(u64::MAX), ..server(3) }, "use the same --delay for all servers"),
     ];
     for (introduction, expected) in cases {
         let mut stream = connect(cluster.port(2));

@@ -16,7 +16,7 @@ struct Otherwise {
 fn delayed() -> Otherwise {
     Otherwise {
         plan: Plan { arguments: &["--delay", "2s"], ..Plan::of("raft") },
-        why: "it delays messages by 2s, and server 1 by 0s: give all the same --delay",
+        why: "it delays messages by 2s, and server 1 by 0s: use the same --delay for all servers",
     }
 }
 
@@ -27,11 +27,11 @@ fn foreign() -> [Otherwise; 3] {
         Otherwise { plan: Plan::of("gossip"), why: "it was started with --protocol gossip, and server 1 with raft" },
         Otherwise {
             plan: Plan { servers: 2, ..right.clone() },
-            why: "it takes servers 1, 2 for the cluster's, and server 1 takes 1, 2, 3: give all the same",
+            why: "it was started with servers 1, 2, and server 1 with servers 1, 2, 3: use the same --servers or --cluster everywhere",
         },
         Otherwise {
             plan: Plan { addresses: Addresses::File { name: "other" }, ..right },
-            why: "it is of the cluster \"other\", and server 1 of \"lab\"",
+            why: "it belongs to the cluster \"other\", and server 1 to \"lab\": use the same --cluster everywhere",
         },
     ]
 }
@@ -100,6 +100,6 @@ fn the_folder_and_the_port_of_another_server_are_refused() {
         assert!(remarks.contains("it belongs to server 1 of the cluster \"lab\""), "{remarks}");
         let (code, remarks) = start(&mut cluster.server_command(&["7"]));
         assert_eq!(code, Some(2), "{remarks}");
-        assert!(remarks.contains("server 7 is none of the cluster's, which are 1, 2, 3"), "{remarks}");
+        assert!(remarks.contains("server 7 is not in the cluster, which has servers 1, 2, 3"), "{remarks}");
     });
 }

@@ -204,19 +204,19 @@ fn a_directory_refuses_every_other_member_set_even_if_files_are_missing() {
         site.write_once(5, "{id} {same} --servers 5", "{same} --servers 5");
         site.write_file("five.txt", "main", &[1, 2, 3, 4, 6], 0);
         let others = [
-            ("1 {same} --record new.record", "1, 2, 3"),
-            ("1 {same} --servers 1", "1"),
-            ("1 {same} --servers 4 --found", "1, 2, 3, 4"),
-            ("1 {same} --servers 7", "1, 2, 3, 4, 5, 6, 7"),
-            ("1 --protocol {protocol} --cluster same.txt", "1, 2, 3"),
-            ("1 --protocol {protocol} --cluster five.txt", "1, 2, 3, 4, 6"),
+            ("1 {same} --record new.record", "servers 1, 2, 3"),
+            ("1 {same} --servers 1", "only server 1"),
+            ("1 {same} --servers 4 --found", "servers 1, 2, 3, 4"),
+            ("1 {same} --servers 7", "servers 1, 2, 3, 4, 5, 6, 7"),
+            ("1 --protocol {protocol} --cluster same.txt", "servers 1, 2, 3"),
+            ("1 --protocol {protocol} --cluster five.txt", "servers 1, 2, 3, 4, 6"),
         ];
         for missing in [&[][..], &["log"], &["members.json"], &["log", "members.json"], &["log", "founding.json"]] {
             let (path, aside) = (|name| site.cluster.data(1).join(name), |name| site.cluster.path(name));
             missing.iter().for_each(|name| fs::rename(path(name), aside(name)).unwrap());
             for (arguments, given) in others {
                 let error = site.refusal(arguments);
-                let sets = format!("a cluster of servers 1, 2, 3, 4, 5, but the options name servers {given}. ");
+                let sets = format!("a cluster of servers 1, 2, 3, 4, 5, but the options name {given}. ");
                 assert!(error.contains(&sets) && error.contains("with --servers 5, "), "{missing:?}: {error}");
             }
             missing.iter().for_each(|name| fs::rename(aside(name), path(name)).unwrap());
@@ -258,7 +258,7 @@ fn a_directory_of_the_first_release_refuses_more_servers() {
         }
         site.write_file("lab.txt", "lab", &[1, 2, 3], 0);
         let error = site.refusal("1 --protocol {protocol} --cluster lab.txt --found");
-        assert!(error.contains("start the server with a --cluster file that lists servers 1. "), "{error}");
+        assert!(error.contains("start the server with a --cluster file that lists only server 1. "), "{error}");
     });
 }
 
@@ -290,7 +290,7 @@ fn a_running_cluster_refuses_an_empty_server_with_another_set_and_a_directory_of
     assert_eq!(site.ask(SAME, "put a 2\n"), "success\n");
     let foreign = format!("3 {{same}} --data {}", other.cluster.data(3).display());
     for (arguments, reason) in
-        [("3 {same} --servers 4 --data empty --found", "it takes servers 1, 2, 3, 4"), (&foreign, "another founding")]
+        [("3 {same} --servers 4 --data empty --found", "with servers 1, 2, 3, 4,"), (&foreign, "another founding")]
     {
         site.start([3], arguments);
         site.cluster.server(1).wait_for_remark(reason);
