@@ -49,14 +49,16 @@ pub struct ProtocolOptions {
 }
 
 /// The rules of the protocols that come with splitbrain. Replays and golden files expect the recorded outputs, so the
-/// rules of earlier releases stay in the code. Later revisions compare greater.
+/// rules of earlier releases stay in the code. Later revisions compare greater, and any release may add one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
 pub enum Revision {
     /// The rules of the first release. In addition to those of `First`, every repeated `prepare` of Multi-Paxos is a
     /// sign of life, and the election timeout of Raft does not adapt to slow votes.
+    #[doc(hidden)]
     #[serde(rename = "0")]
     Initial,
-    /// The rules of traces that name no revision. Servers repeat pieces that wait on a slow link, and under Multi-Paxos
+    /// The rules of the second release. Servers repeat pieces that wait on a slow link, and under Multi-Paxos
     /// they depose a leader after a round without answers.
     #[serde(rename = "1")]
     First,
@@ -68,9 +70,11 @@ pub enum Revision {
 
 impl Revision {
     /// The revisions of earlier releases, newest first.
+    #[doc(hidden)]
     pub const EARLIER: [Self; 2] = [Self::First, Self::Initial];
 
     /// Returns the name of the revision in traces.
+    #[doc(hidden)]
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
