@@ -10,7 +10,9 @@ use std::thread;
 
 use splitbrain::base::Verdict;
 use splitbrain::cluster::Interruption;
-use splitbrain::golden::{self, HumanReporter, Mode, Reporters, SCRIPTS, SNAPSHOTS, ScriptSelection, Suite};
+use splitbrain::golden::{
+    self, EarlierRules, HumanReporter, Mode, Reporters, SCRIPTS, SNAPSHOTS, ScriptSelection, Suite,
+};
 use splitbrain::trace::{Memory, Sink};
 
 use crate::files::scripts;
@@ -40,6 +42,8 @@ fn every_script_has_its_goldens_and_every_golden_its_script() {
         jobs: thread::available_parallelism().unwrap_or(NonZeroUsize::MIN),
         repeat: NonZeroU32::MIN,
         mode: if accept { Mode::accept().unwrap_or_else(|in_ci| panic!("{in_ci}")) } else { Mode::Compare },
+        // Otherwise a regression in the current rules would pass wherever an earlier revision still matches.
+        earlier_rules: EarlierRules::Refused,
         new_goldens: None,
         run_options: Vec::new(),
     };
@@ -47,8 +51,6 @@ fn every_script_has_its_goldens_and_every_golden_its_script() {
     let mut reports = Reporters::new(vec![Box::new(HumanReporter::new(Sink::new("memory", text.clone())))]);
     let verdict = golden::test(&suite, &Interruption::default(), &mut reports).unwrap();
     assert_eq!(verdict, Verdict::Passed, "{}", text.text());
-    // Otherwise a regression in the current rules would pass wherever an earlier revision still matches.
-    assert!(!text.text().contains(golden::EARLIER_RULES), "{}", text.text());
 }
 
 #[test]

@@ -106,7 +106,8 @@ pub struct ScriptOutcome {
     pub server_messages: u64,
     /// The built-in services that servers have used, and that implement what clients asked of the servers.
     pub tested_services: BTreeSet<NodeName>,
-    /// Whether the run could differ under another [`Revision`] of the built-in protocols.
+    /// Whether the run could differ under another [`Revision`] of the built-in protocols, and for no other reason.
+    /// A run in real time can differ at random.
     pub depends_on_revision: bool,
 }
 
@@ -421,7 +422,7 @@ impl Runner {
             storm: self.cluster().conduct().storm().cloned(),
             server_messages: self.cluster().server_messages(),
             tested_services: self.tested_services(),
-            depends_on_revision: self.experiment.cluster.depends_on_revision,
+            depends_on_revision: self.cluster().depends_on_revision && !self.cluster().goes_by_wall_clock(),
         };
         match result {
             Ok(()) => {

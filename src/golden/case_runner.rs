@@ -9,16 +9,16 @@ use tempfile::TempDir;
 
 use crate::base::{ShellCommand, SystemError, Verdict};
 use crate::console::KeptRecords;
-use crate::experiment::TABLE;
 use crate::golden::case::{Case, TRANSCRIPT, can_fail, has_checks, has_network};
 use crate::golden::comparison::{self, accepted, compare, expect_own, kind_of};
 use crate::golden::discovery::ScriptSelection;
+use crate::golden::earlier_rules::{ComparedRun, EarlierRules};
 use crate::golden::evidence::RunEvidence;
 use crate::golden::folder::{LockedGolden, golden_files, interrupted};
 use crate::golden::header::GoldenKind;
 use crate::golden::message_count::explain_count;
 use crate::golden::mode::Mode;
-use crate::golden::outcome::{CaseOutcome, CaseStatus, EARLIER_RULES, Finding, FindingKind, GoldenFault};
+use crate::golden::outcome::{CaseOutcome, CaseStatus, Finding, FindingKind, GoldenFault};
 use crate::golden::run::{GoldenFiles, RunResult, RunStarter, end_in_words};
 use crate::golden::run_page::{PageDrawer, time_of_line};
 use crate::golden::variation::variations;
@@ -31,6 +31,7 @@ pub(super) struct CaseRunner<'a> {
     pub(super) selection: &'a ScriptSelection,
     pub(super) starter: &'a RunStarter,
     pub(super) mode: Mode,
+    pub(super) earlier_rules: EarlierRules,
     pub(super) new_goldens: Option<GoldenKind>,
     pub(super) repeat: NonZeroU32,
     /// The temporary folder in which runs write their snapshots.
@@ -116,8 +117,8 @@ impl CaseRunner<'_> {
             CaseStatus::Passed => self.compare_files(outcome, &files)?,
             _ => self.add_differences(outcome, &files)?,
         }
-        if self.mode == Mode::Compare && may_be_of_earlier_release(outcome) {
-            self.try_earlier_revisions(outcome)?;
+        if self.mode == Mode::Compare {
+            self.try_earlier_revisions(outcome, &first, &files)?;
         }
         if let [Finding { path, what: FindingKind::Differs(difference) }, ..] = &mut outcome.findings[..]
             && path.ends_with(TRANSCRIPT)
@@ -130,21 +131,30 @@ impl CaseRunner<'_> {
 
     /// Lets the case pass with a notice if it passes under an earlier revision. Otherwise the outcome stays that of the
     /// current revision.
-    fn try_earlier_revisions(&self, outcome: &mut CaseOutcome) -> Result<(), SystemError> {
-        for revision in Revision::EARLIER {
+    fn try_earlier_revisions(
+        &self,
+        outcome: &mut CaseOutcome,
+        first: &RunResult,
+        files: &GoldenFiles,
+    ) -> Result<(), SystemError> {
+        let Some(script) = &first.outcome else { return Ok(()) };
+        let differs = match outcome.status {
+            CaseStatus::Differs => true,
+            CaseStatus::Failed | CaseStatus::Undecided => findings(&outcome.case, files)?.iter().any(is_difference),
+            _ => false,
+        };
+        let current = ComparedRun { outcome: script, verdict: CaseStatus::of_end(first.end).verdict(), differs };
+        let matching = self.earlier_rules.find_match(current, |revision| {
             let mut run = self.run_once(outcome, revision)?;
             let files = self.compared_files(outcome, &mut run)?;
-            if run.end.success() && findings(&outcome.case, &files)?.is_empty() {
-                // Only a run that passed can be accepted.
-                outcome.notice = Some(match &outcome.accept {
-                    Some(accept) => format!("{EARLIER_RULES}; update them: {accept}"),
-                    None => format!("{EARLIER_RULES}; adapt the script, which now fails: {}", outcome.repeat),
-                });
-                (outcome.status, outcome.end, outcome.run) = (CaseStatus::Passed, Some(run.end), run.outcome);
-                outcome.findings.clear();
-                outcome.stderr.clear();
-                break;
-            }
+            Ok((run.end.success() && findings(&outcome.case, &files)?.is_empty()).then_some(run))
+        })?;
+        if let Some(run) = matching {
+            let accept = self.command(&outcome.case).literal("--accept");
+            outcome.notice = Some(current.notice(format_args!("update them: {accept}")));
+            (outcome.status, outcome.end, outcome.run) = (CaseStatus::Passed, Some(run.end), run.outcome);
+            outcome.findings.clear();
+            outcome.stderr.clear();
         }
         Ok(())
     }
@@ -186,15 +196,15 @@ impl CaseRunner<'_> {
         Ok(run)
     }
 
-    /// Adds the differences from the golden files to the outcome of a run that did not pass. They do not change its
-    /// status, but help to explain the failure.
+    /// Adds the difference in the transcript to the outcome of a run that did not pass. It does not change the
+    /// status, but helps to explain the failure.
     fn add_differences(&self, outcome: &mut CaseOutcome, files: &GoldenFiles) -> Result<(), SystemError> {
         // A run with a mistake, or with a failure of the machine, has ended too early for a useful comparison.
         if matches!(outcome.status, CaseStatus::Mistake | CaseStatus::Environment) {
             return Ok(());
         }
-        let is_difference = |finding: &Finding| matches!(finding.what, FindingKind::Differs(_));
-        outcome.findings.extend(findings(&outcome.case, files)?.into_iter().filter(is_difference));
+        let is_shown = |finding: &Finding| is_difference(finding) && finding.path.ends_with(TRANSCRIPT);
+        outcome.findings.extend(findings(&outcome.case, files)?.into_iter().filter(is_shown));
         Ok(())
     }
 
@@ -296,7 +306,7 @@ impl CaseRunner<'_> {
         let folders = [("--scripts", scripts, SCRIPTS), ("--snapshots", snapshots, SNAPSHOTS)].into_iter();
         let folders = folders.filter(|(_, folder, default)| *folder != Path::new(default));
         let test = folders.fold(ShellCommand::new("master test"), |test, (name, folder, _)| test.option(name, folder));
-        self.with_case(test, case)
+        self.with_case(test.flag("--no-earlier-rules", self.earlier_rules == EarlierRules::Refused), case)
     }
 
     /// Adds the options of the runs and the arguments of the case to a command.
@@ -314,29 +324,6 @@ pub const SCRIPTS: &str = "scripts";
 /// The default folder of golden files, and the name of the option that changes it.
 pub const SNAPSHOTS: &str = "snapshots";
 
-/// Returns whether an earlier revision of the protocols could explain why a case did not pass.
-fn may_be_of_earlier_release(outcome: &CaseOutcome) -> bool {
-    let Some(run) = outcome.run.as_ref().filter(|run| run.depends_on_revision) else { return false };
-    let is_malformed = |finding: &Finding| matches!(finding.what, FindingKind::Fault(_));
-    match outcome.status {
-        CaseStatus::Differs => !outcome.findings.iter().any(is_malformed),
-        // An expectation may rely on who led under the old rules. Only a transcript shows that it was accepted then. A
-        // violation that `verify` or a workload finds is named after its check, not after a command, and always fails.
-        CaseStatus::Failed | CaseStatus::Undecided => {
-            outcome.golden == GoldenKind::Transcript
-                && outcome.findings.iter().any(|finding| finding.path.ends_with(TRANSCRIPT))
-                && run.findings.iter().all(|finding| finding.check == "!" || TABLE.find(&finding.check).is_some())
-        }
-        CaseStatus::Passed
-        | CaseStatus::Accepted
-        | CaseStatus::New
-        | CaseStatus::NotDeterministic
-        | CaseStatus::NodeFault
-        | CaseStatus::Mistake
-        | CaseStatus::Environment => false,
-    }
-}
-
 /// Returns a fault if the golden file holds nothing of the run, and the script checks nothing itself.
 fn vacuous_golden(outcome: &CaseOutcome, files: &GoldenFiles, findings: &[Finding]) -> Option<GoldenFault> {
     // A new golden file already has its header.
@@ -350,6 +337,10 @@ fn vacuous_golden(outcome: &CaseOutcome, files: &GoldenFiles, findings: &[Findin
         GoldenKind::Printed | GoldenKind::Transcript => return None,
     };
     (!can_fail(&outcome.case.script)).then_some(fault)
+}
+
+fn is_difference(finding: &Finding) -> bool {
+    matches!(finding.what, FindingKind::Differs(_))
 }
 
 fn problem(path: &Path, words: String) -> Finding {

@@ -14,7 +14,7 @@
 //! 3. A golden file is compared byte for byte with the transcript, unless its first lines demand another comparison.
 //! 4. No run outlives the runner, interrupted or not.
 //! 5. Golden files of earlier releases pass: a case that matches only under an earlier revision of the built-in
-//!    protocols passes with a notice.
+//!    protocols passes with a notice, unless [`EarlierRules`] refuses that.
 //!
 //! Deliberately missing: a cache of scripts that passed, and watching files for changes. A run takes only some
 //! hundredths of a second.
@@ -25,6 +25,7 @@ mod cause;
 mod comparison;
 mod difference;
 mod discovery;
+mod earlier_rules;
 mod evidence;
 mod folder;
 mod header;
@@ -44,11 +45,12 @@ pub use crate::base::whole_file::write_whole;
 pub use case::{TRANSCRIPT, is_script};
 pub use case_runner::{SCRIPTS, SNAPSHOTS};
 pub use discovery::{DiscoveryError, ScriptSelection};
+pub use earlier_rules::{ComparedRun, EarlierRules};
 pub use evidence::RunEvidence;
 pub use header::GoldenKind;
 pub use message_count::SentTypes;
 pub use mode::Mode;
-pub use outcome::{EARLIER_RULES, UNANSWERED};
+pub use outcome::UNANSWERED;
 pub use report::{
     HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, ReportError, Reporter, Reporters,
     WorkflowReporter,

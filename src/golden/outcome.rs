@@ -102,9 +102,6 @@ impl CaseStatus {
 /// The prefix of the line on standard error that counts the operations which were unexpectedly not answered.
 pub const UNANSWERED: &str = "unanswered: ";
 
-/// The beginning of the notice about golden files of an earlier release.
-pub const EARLIER_RULES: &str = "the golden files match only under the protocol rules of an earlier release";
-
 /// The outcome of a case.
 #[derive(Clone, Debug)]
 pub struct CaseOutcome {

@@ -32,6 +32,14 @@ pub fn compare_snapshots(snapshots: &TakenSnapshots, folder: &Path) -> Result<Ve
     Ok(mismatches)
 }
 
+impl SnapshotMismatch {
+    /// Returns whether the golden file exists, and has other content than the snapshot.
+    #[must_use]
+    pub fn differs(&self) -> bool {
+        matches!(self.what, FindingKind::Differs(_))
+    }
+}
+
 /// Returns the golden files of snapshots in `folder` that the run did not take, each with the name of its snapshot.
 ///
 /// # Errors

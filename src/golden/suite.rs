@@ -16,6 +16,7 @@ use crate::console::KeptRecords;
 use crate::golden::case::Case;
 use crate::golden::case_runner::{CaseRunner, Progress};
 use crate::golden::discovery::{DiscoveryError, ScriptSelection, discover};
+use crate::golden::earlier_rules::EarlierRules;
 use crate::golden::folder::unreferenced;
 use crate::golden::header::GoldenKind;
 use crate::golden::mode::Mode;
@@ -38,6 +39,8 @@ pub struct Suite {
     pub repeat: NonZeroU32,
     /// Whether golden files are compared or written.
     pub mode: Mode,
+    /// Whether golden files of earlier releases pass.
+    pub earlier_rules: EarlierRules,
     /// What newly accepted golden files contain. Without a choice this is usually the transcript.
     pub new_goldens: Option<GoldenKind>,
     /// Further options of `master run` for every run, such as `--step-limit 5`.
@@ -135,7 +138,7 @@ fn run_all(
     (temporary, kept, pages): (&Path, Option<&KeptRecords>, Option<&PageDrawer>),
     report: impl FnOnce(&Receiver<Progress>) -> Result<(), SystemError>,
 ) -> Result<(), SystemError> {
-    let &Suite { ref selection, mode, new_goldens, repeat, .. } = suite;
+    let &Suite { ref selection, mode, earlier_rules, new_goldens, repeat, .. } = suite;
     let next = AtomicUsize::new(0);
     std::thread::scope(|scope| {
         let (sender, receiver) = channel();
@@ -143,8 +146,18 @@ fn run_all(
             let (next, sender) = (&next, sender.clone());
             let run = move || {
                 let progress = &sender;
-                let runner =
-                    CaseRunner { selection, starter, mode, new_goldens, repeat, temporary, kept, pages, progress };
+                let runner = CaseRunner {
+                    selection,
+                    starter,
+                    mode,
+                    earlier_rules,
+                    new_goldens,
+                    repeat,
+                    temporary,
+                    kept,
+                    pages,
+                    progress,
+                };
                 run_cases(&runner, cases, next);
             };
             let started = std::thread::Builder::new().spawn_scoped(scope, run);

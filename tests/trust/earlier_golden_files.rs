@@ -6,6 +6,8 @@
 use std::fs;
 use std::path::Path;
 
+use splitbrain::experiment::ScriptOutcome;
+
 use crate::binary::Run;
 use crate::files::files_below;
 use crate::golden_runner::folder::Folder;
@@ -71,13 +73,54 @@ fn a_regression_fails_with_the_difference_under_the_current_rules() {
 }
 
 #[test]
-fn a_failed_expectation_passes_only_with_the_transcript_of_an_earlier_release() {
+fn a_failed_expectation_passes_only_with_a_golden_file_of_an_earlier_release() {
     let folder = released();
     let transcript = "snapshots/e520f5e6/expectation/transcript.txt";
     folder.write(transcript, "# expectations only\n");
     assert_eq!(folder.test(&[EXPECTATION]).code, 1);
     fs::remove_file(folder.path().join(transcript)).unwrap();
     assert_eq!(folder.test(&[EXPECTATION]).code, 1);
+}
+
+#[test]
+fn both_commands_follow_one_rule_for_a_failed_expectation() {
+    let folder = released();
+    folder.write("snapshots/e520f5e6/snapshot/transcript.txt", "# expectations only\n");
+    let script = folder.read(SNAPSHOT);
+    let both = |addition: &str, more: &[&str]| {
+        folder.write(SNAPSHOT, format!("{script}{addition}\n"));
+        let said = folder.test(&[&[SNAPSHOT], more].concat());
+        let (code, error) = master(&folder, &[&["--snapshots", SNAPSHOT_DIRECTORY, SNAPSHOT], more].concat(), "");
+        let notice = format!("the expectation in line {} no longer holds: edit the script", script.lines().count() + 1);
+        assert_eq!((said.code, said.out.contains(&notice)), (code, error.contains(&notice)), "{said:?} {error}");
+        (code, error.contains(&notice))
+    };
+    assert_eq!(both("expect leader == s2", &[]), (0, true));
+    assert_eq!(both("expect leader == s2", &["--no-earlier-rules"]), (1, false));
+    assert_eq!(both("expect not alive s1", &[]), (1, false));
+    assert_eq!(both("", &["--no-earlier-rules"]), (1, false));
+    assert_eq!(both("", &["--accept"]), (0, false));
+    assert_eq!(both("expect leader == s2", &[]), (1, false), "current golden files excuse nothing");
+}
+
+#[test]
+fn a_run_that_falls_back_to_real_time_is_not_retried() {
+    let folder = Folder::with(&[]);
+    let server = r#"read -r line
+id=${line#*'"msg_id":'}
+echo '{"src":"s2","dest":"master","body":{"type":"init_ok","in_reply_to":'"${id%%[!0-9]*}"'}}'
+exec cat > /dev/null
+"#;
+    folder.write("server.sh", server);
+    let may_be_retried = |more: &str| {
+        // `shims` is `auto` on a machine without the supervisor.
+        let arguments = ["--time", "shims", "--outcome", "outcome.json"];
+        let (code, error) = master(&folder, &arguments, &format!("cluster servers=1 protocol=raft\n{more}"));
+        assert_eq!(code, 0, "{error}");
+        serde_json::from_str::<ScriptOutcome>(&folder.read("outcome.json")).unwrap().depends_on_revision
+    };
+    assert!(may_be_retried(""));
+    assert!(!may_be_retried("run \"sh server.sh\"\njoinServer s2\nkill s2\n"));
 }
 
 #[test]

@@ -135,6 +135,9 @@ pub struct RunArguments {
     /// variable CI is set.
     #[arg(long, requires = "snapshots", visible_aliases = ["bless", "update"])]
     pub accept: bool,
+    /// Fails if golden files match only under the protocol rules of an earlier release.
+    #[arg(long, requires = "snapshots")]
+    pub no_earlier_rules: bool,
     /// Writes the packets of programs that talk TCP or UDP into this file, for Wireshark. Only a file of an earlier run is replaced.
     #[arg(long, value_name = "FILE")]
     pub pcap: Option<PathBuf>,
@@ -221,6 +224,9 @@ pub struct TestArguments {
     /// Fails runs with an operation that was not answered, unless the script expects that (`!`, `expect`).
     #[arg(long)]
     pub strict: bool,
+    /// Fails if golden files match only under the protocol rules of an earlier release.
+    #[arg(long)]
+    pub no_earlier_rules: bool,
     /// Only the I-th of N parts, for machines that share the work.
     #[arg(long, value_name = "I/N")]
     pub shard: Option<Shard>,
@@ -412,6 +418,9 @@ pub struct ExploreArguments {
     /// How many schedules are carried out at once; nothing is as many as there are processors.
     #[arg(long, short, value_name = "N", allow_negative_numbers = true, value_parser = whole_number::<NonZeroUsize>(1..=u64::MAX))]
     pub jobs: Option<NonZeroUsize>,
+    /// Fails if golden files match only under the protocol rules of an earlier release.
+    #[arg(long)]
+    pub no_earlier_rules: bool,
     /// Only the I-th of N parts, for machines that share the work; `master explore merge` joins their results.
     #[arg(long, value_name = "I/N")]
     pub shard: Option<Shard>,

@@ -208,7 +208,7 @@ fn run_parsed(
         let (mut readers, sent) = (recording.readers()?, SentTypes::default());
         readers.extend(arguments.sent.is_some().then(|| Box::new(sent.clone()) as Box<dyn Observer>));
         let outcome = run_script_in_revision(&script, options, readers, arguments.revision.unwrap_or_default());
-        recording.depends_on_revision.set(outcome.depends_on_revision);
+        recording.outcome.set(Some(outcome.clone()));
         if let Some(path) = &arguments.sent {
             create(path)?.bytes(sent.to_json().as_bytes())?;
         }
@@ -293,8 +293,8 @@ struct Recording {
     /// The file for the output of commands, which `master test` compares.
     printed: Option<Sink>,
     snapshots: TakenSnapshots,
-    /// Set after the run: whether it could differ under an earlier revision of the protocols.
-    depends_on_revision: Cell<bool>,
+    /// Set after the run of a script.
+    outcome: Cell<Option<ScriptOutcome>>,
     interruption: Interruption,
     out: Sink,
 }
@@ -356,15 +356,14 @@ fn recorded(
         connections,
         printed,
         snapshots,
-        depends_on_revision: Cell::new(false),
+        outcome: Cell::new(None),
         interruption,
         out,
     };
     let verdict = run(&recording).unwrap_or_else(explain);
-    let Recording { snapshots, depends_on_revision, interruption, .. } = &recording;
-    let depends_on_revision = depends_on_revision.get();
-    let finished = FinishedRun { arguments, script, verdict, snapshots, depends_on_revision, interruption };
-    let verdict = verdict.max(finished.conclude_snapshots(mode).unwrap_or_else(explain));
+    let Recording { snapshots, outcome, interruption, .. } = &recording;
+    let finished = FinishedRun { arguments, script, verdict, snapshots, outcome: outcome.take(), interruption };
+    let verdict = finished.conclude_snapshots(mode).unwrap_or_else(|error| verdict.max(explain(error)));
     // This ends all processes of the run.
     drop((removal, orphans));
     recording.connections.iter().for_each(tell);

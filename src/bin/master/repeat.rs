@@ -43,6 +43,7 @@ fn run_line(arguments: &RunArguments, with_out: impl FnOnce(ShellCommand) -> She
         strict,
         snapshots,
         accept,
+        no_earlier_rules,
         pcap: _,
         connections,
         parent: _,
@@ -69,6 +70,7 @@ fn run_line(arguments: &RunArguments, with_out: impl FnOnce(ShellCommand) -> She
         .iter()
         .fold(with_out(command), |command, folder| command.option("--snapshots", folder))
         .flag("--accept", *accept)
+        .flag("--no-earlier-rules", *no_earlier_rules)
         .flag("--connections", *connections)
         .optional("--format", format.as_ref());
     with_script(command, limits, script.as_deref())

@@ -4,11 +4,12 @@ use std::io;
 use std::path::Path;
 
 use splitbrain::base::{SystemError, Verdict};
-use splitbrain::cluster::{Interruption, TimeMode};
+use splitbrain::cluster::Interruption;
 use splitbrain::experiment::{
-    OnFinding, OutputForm, RunOptions, Script, SnapshotOutput, own_program, run_script_in_revision, snapshot_names,
+    OnFinding, OutputForm, RunOptions, Script, ScriptOutcome, SnapshotOutput, own_program, run_script_in_revision,
+    snapshot_names,
 };
-use splitbrain::golden::{self, EARLIER_RULES, Mode};
+use splitbrain::golden::{self, ComparedRun, EarlierRules, Mode};
 use splitbrain::protocol::Protocol;
 use splitbrain::trace::{Sink, TakenSnapshots};
 use splitbrain::wire::control::Revision;
@@ -23,23 +24,27 @@ pub struct FinishedRun<'a> {
     pub script: Option<&'a Script>,
     pub verdict: Verdict,
     pub snapshots: &'a TakenSnapshots,
-    /// Whether an earlier revision of the protocols could have given other snapshots.
-    pub depends_on_revision: bool,
+    /// `None` at the prompt, or if the script did not start.
+    pub outcome: Option<ScriptOutcome>,
     pub interruption: &'a Interruption,
 }
 
 impl FinishedRun<'_> {
-    /// Compares the snapshots with their golden files, or accepts them if the run has passed.
+    /// Compares the snapshots with their golden files, or accepts them if the run has passed. Returns the final
+    /// verdict.
     pub fn conclude_snapshots(&self, mode: Mode) -> Result<Verdict, SystemError> {
-        let Some(directory) = &self.arguments.snapshots else { return Ok(Verdict::Passed) };
+        let Some(directory) = &self.arguments.snapshots else { return Ok(self.verdict) };
         match mode {
-            Mode::Accept(_) => self.accept(directory).map(|()| Verdict::Passed),
+            Mode::Accept(_) => self.accept(directory).map(|()| self.verdict),
             Mode::Compare => self.compare(directory),
         }
     }
 
     fn accept(&self, directory: &Path) -> Result<(), SystemError> {
-        if self.verdict != Verdict::Passed {
+        // `master test` collects snapshots in a temporary directory, and compares those of a failed run too.
+        let is_collected =
+            self.arguments.outcome.is_some() && matches!(self.verdict, Verdict::Failed | Verdict::Undecided);
+        if self.verdict != Verdict::Passed && !is_collected {
             tell("accepted: nothing, for the run did not pass");
         } else if self.snapshots.in_order().is_empty() {
             tell("accepted: nothing, because the run took no snapshot");
@@ -55,32 +60,33 @@ impl FinishedRun<'_> {
         let name = name_of(self.arguments.script.as_deref());
         let mismatches = golden::compare_snapshots(self.snapshots, directory)?;
         let mut failures: Vec<_> = mismatches.iter().map(|one| format!("{name}:{}: {one}", one.line)).collect();
+        let mut verdict = self.verdict;
         // A run that did not pass may have stopped before its snapshots, and has a better explanation.
-        if self.verdict == Verdict::Passed {
-            let (skipped, foreign) = self.unused_files(self.snapshots, directory)?;
-            failures.extend(skipped.iter().map(|path| {
-                format!("{name}: {path} was not compared: the script has this snapshot, but the run did not take it")
-            }));
-            if !failures.is_empty() && self.matches_earlier_revision(directory)? {
-                tell(format_args!("notice: {name}: {EARLIER_RULES}; --accept updates them"));
-                failures.clear();
-            } else if failures.is_empty() && self.snapshots.in_order().is_empty() {
-                failures.push(format!(
-                    "{name}: nothing was compared with {}, because the run took no snapshot; add `snapshot NAME` to the \
+        let has_passed = verdict == Verdict::Passed;
+        let (skipped, foreign) =
+            if has_passed { self.unused_files(self.snapshots, directory)? } else { Default::default() };
+        failures.extend(skipped.iter().map(|path| {
+            format!("{name}: {path} was not compared: the script has this snapshot, but the run did not take it")
+        }));
+        let differs = if has_passed { !failures.is_empty() } else { mismatches.iter().any(|one| one.differs()) };
+        if let Some(notice) = self.match_earlier_revision(directory, differs)? {
+            tell(format_args!("notice: {name}: {notice}"));
+            failures.clear();
+            verdict = Verdict::Passed;
+        } else if has_passed && failures.is_empty() && self.snapshots.in_order().is_empty() {
+            failures.push(format!(
+                "{name}: nothing was compared with {}, because the run took no snapshot; add `snapshot NAME` to the \
                      script, or omit --snapshots",
-                    directory.display()
-                ));
-            }
-            // Several scripts may share a directory, so this is no failure.
-            if let Some((first, others)) = foreign.split_first() {
-                let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
-                tell(format_args!(
-                    "warning: {name}: not compared, because the script has no such snapshot: {first}{more}"
-                ));
-            }
+                directory.display()
+            ));
+        }
+        // Several scripts may share a directory, so this is no failure.
+        if let Some((first, others)) = foreign.split_first() {
+            let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+            tell(format_args!("warning: {name}: not compared, because the script has no such snapshot: {first}{more}"));
         }
         failures.iter().for_each(|failure| tell(format_args!("failed: {failure}")));
-        Ok(if failures.is_empty() { Verdict::Passed } else { Verdict::Failed })
+        Ok(if failures.is_empty() { verdict } else { verdict.max(Verdict::Failed) })
     }
 
     /// Returns the golden files of snapshots that were not taken: those that the script names, and the others.
@@ -97,21 +103,17 @@ impl FinishedRun<'_> {
         Ok((skipped, foreign))
     }
 
-    /// Returns whether the script passes under an earlier revision, with exactly the snapshots of the golden files.
-    fn matches_earlier_revision(&self, directory: &Path) -> Result<bool, SystemError> {
-        // In real time a second run could match by chance.
-        let is_repeatable = self.depends_on_revision && self.arguments.time != TimeMode::Wall;
-        let Some(script) = self.script.filter(|_| is_repeatable) else { return Ok(false) };
-        for revision in Revision::EARLIER {
-            if let Some(taken) = self.run_again(script, revision)?
-                && !taken.in_order().is_empty()
+    /// Returns a notice if the script passes under an earlier revision, with exactly the snapshots of the golden files.
+    fn match_earlier_revision(&self, directory: &Path, differs: bool) -> Result<Option<String>, SystemError> {
+        let (Some(script), Some(outcome)) = (self.script, &self.outcome) else { return Ok(None) };
+        let current = ComparedRun { outcome, verdict: self.verdict, differs };
+        EarlierRules::unless(self.arguments.no_earlier_rules).find_match(current, |revision| {
+            let Some(taken) = self.run_again(script, revision)? else { return Ok(None) };
+            let matches = !taken.in_order().is_empty()
                 && golden::compare_snapshots(&taken, directory)?.is_empty()
-                && self.unused_files(&taken, directory)?.0.is_empty()
-            {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+                && self.unused_files(&taken, directory)?.0.is_empty();
+            Ok(matches.then(|| current.notice("--accept updates them")))
+        })
     }
 
     /// Runs the script without output. Returns its snapshots if it passes.
@@ -135,6 +137,7 @@ impl FinishedRun<'_> {
         let _limit = arguments.limits.limit(interruption)?;
         let taken = TakenSnapshots::default();
         let outcome = run_script_in_revision(script, options, [taken.clone()], revision);
-        Ok((outcome.verdict == Verdict::Passed).then_some(taken))
+        let is_undecided = arguments.strict && outcome.unanswered.is_some();
+        Ok((outcome.verdict == Verdict::Passed && !is_undecided).then_some(taken))
     }
 }

@@ -11,8 +11,8 @@ use splitbrain::base::whole_file::make_folder_of;
 use splitbrain::cluster::{Interruption, Orphans};
 use splitbrain::console::terminal_width;
 use splitbrain::golden::{
-    self, DiscoveryError, HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Mode,
-    ReportError, Reporter, Reporters, ScriptSelection, Suite, WorkflowReporter,
+    self, DiscoveryError, EarlierRules, HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter,
+    Mode, ReportError, Reporter, Reporters, ScriptSelection, Suite, WorkflowReporter,
 };
 use splitbrain::protocol::Protocol;
 use splitbrain::trace::Sink;
@@ -59,6 +59,7 @@ fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
         jobs: arguments.jobs.or_else(|| std::thread::available_parallelism().ok()).unwrap_or(NonZeroUsize::MIN),
         repeat: arguments.repeat,
         mode,
+        earlier_rules: EarlierRules::unless(arguments.no_earlier_rules),
         new_goldens: arguments.golden,
         run_options: strict.into_iter().chain(limit_options(&arguments.limits)).collect(),
     }
