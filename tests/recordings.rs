@@ -39,7 +39,9 @@ pub fn replay(bytes: impl AsRef<[u8]>) -> Result<RecordingReplay, ReplayStop> {
 }
 
 fn replay_with(bytes: &[u8], spawner: &mut dyn Spawner) -> Result<RecordingReplay, ReplayStop> {
-    let replayed = cluster::replay(bytes, spawner, &Interruption::default(), &mut |_, _, _, _| {})?;
+    let attempt =
+        |assumed| Ok::<_, ()>(cluster::replay(bytes, assumed, spawner, &Interruption::default(), &mut |_, _, _, _| {}));
+    let replayed = cluster::under_matching_revision(attempt, |result| result.as_ref().err()).unwrap()?;
     let cluster::Replayed::Recording(recording) = replayed else { panic!("no recording: {replayed:?}") };
     Ok(recording)
 }
@@ -47,7 +49,7 @@ fn replay_with(bytes: &[u8], spawner: &mut dyn Spawner) -> Result<RecordingRepla
 /// Returns the line, the recorded output and the new one, of a replay that must find a difference.
 pub fn difference(text: &str) -> (usize, String, String) {
     match replay(text) {
-        Err(ReplayStop::RecordingDifference { line, recorded, now }) => (line, recorded, now),
+        Err(ReplayStop::RecordingDifference { line, recorded, now, .. }) => (line, recorded, now),
         other => panic!("no difference is found: {other:?}"),
     }
 }
@@ -203,6 +205,23 @@ fn the_last_line_is_the_input_at_which_the_machine_panics() {
     assert!(text.lines().last().unwrap().contains(r#""id":"fatal""#), "{text}");
     let replayed = replay_with(text.as_bytes(), &mut Planted).unwrap();
     assert_eq!((replayed.inputs, replayed.end), (2, RecordingEnd::Panicked));
+}
+
+#[test]
+fn a_recording_without_a_revision_is_replayed_under_the_one_that_matches() {
+    let file = Memory::default();
+    let program = recorder(&file).record(node::server(&FRAGILE), None, FRAGILE.name);
+    let mut setup = setup();
+    setup.protocol_options.revision = Revision::Initial;
+    let (mut machine, mut outputs) = ((program.machine)(setup), Outputs::default());
+    machine.step(Time(1), AnyInput::Start { records: &[] }, &mut outputs).unwrap();
+    machine.flush(&mut outputs);
+    let replay_as = |revision: &str| {
+        replay_with(file.text().replacen(r#","revision":"0""#, revision, 1).as_bytes(), &mut Planted).is_ok()
+    };
+    assert!(replay_as("") && !replay_as(r#","revision":"1""#));
+    let of_format_1 = replay_with(released("a-server").as_bytes(), &mut Planted);
+    assert!(matches!(of_format_1, Err(ReplayStop::RecordingDifference { is_revision_assumed: true, .. })));
 }
 
 #[test]

@@ -6,6 +6,7 @@ use std::process::Output;
 use splitbrain::cluster::{InMemory, Interruption, ReplayStop, Replayed, TraceReplay, replay};
 use splitbrain::protocol::PROTOCOLS;
 use splitbrain::trace::Ending;
+use splitbrain::wire::control::Revision;
 use tempfile::TempDir;
 
 use crate::binary::{self, golden};
@@ -20,7 +21,8 @@ const EVERYTHING: &str = "joinServer 0\njoinServer 1\njoinServer 2\njoinClient 9
     restart 1\ndisk 1 wipe\nrestart 1\nkill 2\nstabilize\nprintStore 1\n";
 
 fn replayed(trace: &str) -> Result<TraceReplay, ReplayStop> {
-    let replayed = replay(trace.as_bytes(), &mut InMemory, &Interruption::default(), &mut |_, _, _, _| {})?;
+    let replayed =
+        replay(trace.as_bytes(), Revision::First, &mut InMemory, &Interruption::default(), &mut |_, _, _, _| {})?;
     let Replayed::Run(run) = replayed else { panic!("no run: {replayed:?}") };
     Ok(run)
 }
@@ -224,4 +226,24 @@ fn what_a_release_has_recorded_is_done_again() {
     let trace = include_str!("released/nominated-leader-is-deposed.jsonl");
     let revised = trace.replace(r#""protocol":"multi-paxos""#, r#""protocol":"multi-paxos","revision":"2""#);
     assert!(matches!(replayed(&revised), Err(ReplayStop::Difference(_))), "the trace needs no earlier rule");
+}
+
+#[test]
+fn a_trace_without_a_revision_is_replayed_under_the_one_that_matches() {
+    let folder = TempDir::new().unwrap();
+    let path = |name: &str| folder.path().join(name).display().to_string();
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/golden/scripts/08d5ad4/repeated-prepare.txt");
+    let record = path("record");
+    fs::create_dir(&record).unwrap();
+    let run = master(&["--in-process", "--revision", "0", "--record", &record, script], "");
+    assert_eq!(run.status.code(), Some(0), "{}", golden(&run));
+    let trace = fs::read_to_string(path("record/trace.jsonl")).unwrap();
+    let replay_with = |revision: &str| {
+        fs::write(path("record/trace.jsonl"), trace.replace(r#","revision":"2""#, revision)).unwrap();
+        master(&["replay", &record], "").status.code()
+    };
+    assert_eq!(replay_with(r#","revision":"1""#), Some(1), "a revision that the trace names is binding");
+    assert_eq!(replay_with(""), Some(0));
+    let shown = master(&["show", &record, "--html", &path("run.html")], "");
+    assert!(shown.status.success() && !text(&shown.stderr).contains("warning"), "{}", golden(&shown));
 }

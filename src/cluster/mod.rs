@@ -30,7 +30,9 @@ pub use hosts::{
 #[cfg(feature = "programs")]
 pub use hosts::{Confinement, Processes, Removal, TimeMode, WallLimit, fix_environment, keep_to_processor, last_lines};
 pub use protocol_error::{NodeFailure, ProtocolError, Quoted, Transport, log_in_words};
-pub use replay::{RecordingEnd, RecordingReplay, ReplayDifference, ReplayStop, Replayed, TraceReplay, replay};
+pub use replay::{
+    RecordingEnd, RecordingReplay, ReplayDifference, ReplayStop, Replayed, TraceReplay, replay, under_matching_revision,
+};
 pub use run_error::{LimitReached, RunError};
 pub use simulation::{
     ClusterSettings, Conduct, DiskExit, DurableLog, LinkState, MessageStorm, NodeExit, OperationId, SimulatedCluster,

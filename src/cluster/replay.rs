@@ -125,6 +125,8 @@ pub enum ReplayStop {
         recorded: String,
         /// The output of the replay.
         now: String,
+        /// Whether the node is a server whose revision the recording does not name.
+        is_revision_assumed: bool,
     },
     /// The replay was interrupted, or took too long.
     #[error("{0}")]
@@ -156,26 +158,46 @@ pub struct ReplayDifference {
     pub then: Quoted,
     /// The line that the node put out instead in the replay.
     pub now: Quoted,
+    /// Whether the node is a built-in server whose revision the trace does not name.
+    pub is_revision_assumed: bool,
 }
 
 /// A function that inspects a node after a step. It gets the number of the event, the name of the node, the node, and
 /// what the step has changed.
 pub type NodeLook<'l> = dyn FnMut(u64, NodeName, &mut dyn Host, &StateChange) + 'l;
 
+/// Calls `attempt` with the revisions of the releases that named none in their files, until a replay does not diverge
+/// in a server that depends on this choice. If all diverge, returns the one that came furthest. `stop_of` says why a
+/// replay ended early.
+///
+/// # Errors
+/// If `attempt` fails.
+pub fn under_matching_revision<T, E>(
+    mut attempt: impl FnMut(Revision) -> Result<T, E>,
+    stop_of: impl Fn(&T) -> Option<&ReplayStop>,
+) -> Result<T, E> {
+    let divergence = |result: &T| stop_of(result).and_then(ReplayStop::divergence_under_assumed_revision);
+    let first = attempt(Revision::First)?;
+    let Some(reached) = divergence(&first) else { return Ok(first) };
+    let initial = attempt(Revision::Initial)?;
+    Ok(if divergence(&initial).is_none_or(|position| position > reached) { initial } else { first })
+}
+
 /// Replays the trace of a run, or a recording. The nodes of a run come from `spawner`, and `look` is called after each
-/// of their steps. `interruption` may end the replay early.
+/// of their steps. `interruption` may end the replay early. Servers follow `assumed` if the file names no revision.
 ///
 /// # Errors
 /// If a node puts out other lines, the file is no trace, a node cannot be started, or the replay has to end early.
 pub fn replay(
     input: impl BufRead,
+    assumed: Revision,
     spawner: &mut dyn Spawner,
     interruption: &Interruption,
     look: &mut NodeLook<'_>,
 ) -> Result<Replayed, ReplayStop> {
     let mut trace = SavedTrace::of_run_or_node(input)?;
-    let Some(mut node) = trace.recorded().map(NodeByHand::new) else {
-        return replay_run(trace, spawner, interruption, look).map(Replayed::Run);
+    let Some(mut node) = trace.recorded().map(|node| NodeByHand::new(node, assumed)) else {
+        return replay_run(trace, assumed, spawner, interruption, look).map(Replayed::Run);
     };
     while !node.is_over()
         && let Some(SavedEvent { line, what, .. }) = trace.next_event()?
@@ -190,6 +212,7 @@ pub fn replay(
 
 fn replay_run(
     mut trace: SavedTrace<impl BufRead>,
+    assumed: Revision,
     spawner: &mut dyn Spawner,
     interruption: &Interruption,
     look: &mut NodeLook<'_>,
@@ -206,7 +229,8 @@ fn replay_run(
         if let SavedNodeEvent::Started { protocol, run, revision } = what {
             let node = nodes.entry(name).or_insert_with(|| ReplayedNode::new(spawner.files(name)));
             // A program of the user's must get the very line that it got in the run.
-            node.revision = if run.is_none() { revision } else { Revision::default() };
+            node.revision = if run.is_none() { revision.unwrap_or(assumed) } else { Revision::default() };
+            node.is_revision_assumed = name.is_server() && run.is_none() && revision.is_none();
             let program = program_of(protocol, run, spawner).ok_or_else(|| unsound("there is no such protocol"))?;
             // The node starts at its first step: a program with a network of its own takes none, and must not run here.
             node.program = Some(program);
@@ -286,6 +310,7 @@ struct ReplayedNode {
     program: Option<ServerProgram>,
     /// The rules that the node followed in the run. They are not on its lines.
     revision: Revision,
+    is_revision_assumed: bool,
     host: Option<Box<dyn Host>>,
     /// The number of steps since its last start.
     steps: u64,
@@ -306,13 +331,22 @@ impl ReplayStop {
         match self {
             Self::Difference(_) => Verdict::Failed,
             Self::RecordingDifference { .. } => Verdict::NodeFault,
+            Self::System(_) | Self::Unreadable(TraceError::OutOfMemory { .. }) => Verdict::Environment,
             Self::Unreadable(_)
             | Self::Unsound { .. }
             | Self::Networked(_)
             | Self::RealTime { .. }
             | Self::NotStarted { .. } => Verdict::Mistake,
-            Self::System(_) => Verdict::Environment,
             Self::Early(reason) => reason.verdict(),
+        }
+    }
+
+    /// Returns the event or line at which a server diverged, if its revision was only assumed.
+    fn divergence_under_assumed_revision(&self) -> Option<u64> {
+        match self {
+            Self::Difference(difference) if difference.is_revision_assumed => Some(difference.event),
+            Self::RecordingDifference { line, is_revision_assumed: true, .. } => Some(*line as u64),
+            _ => None,
         }
     }
 }
@@ -323,6 +357,7 @@ impl ReplayedNode {
             files,
             program: None,
             revision: Revision::default(),
+            is_revision_assumed: false,
             host: None,
             steps: 0,
             has_run: false,
@@ -358,9 +393,17 @@ impl ReplayedNode {
         };
         let result = with_input(line, take).map_err(unsound)?;
         let result = if host.as_wall_clock_program().is_some() { Err(ProtocolError::NoVirtualTime) } else { result };
+        let is_revision_assumed = self.is_revision_assumed;
         let differs = |then: &[u8], now: &[u8]| {
             let (line, then, now) = (Quoted::new(line.as_bytes()), Quoted::new(then), Quoted::new(now));
-            ReplayStop::Difference(Box::new(ReplayDifference { node: name, event, line, then, now }))
+            ReplayStop::Difference(Box::new(ReplayDifference {
+                node: name,
+                event,
+                line,
+                then,
+                now,
+                is_revision_assumed,
+            }))
         };
         let is_first = !std::mem::replace(&mut self.has_run, true);
         result.map_err(|error| match error {
@@ -436,12 +479,22 @@ struct NodeByHand {
     expected: VecDeque<String>,
     /// The result, if the recording ends here.
     result: RecordingReplay,
+    /// The revision for a recording that names none.
+    assumed: Revision,
+    is_revision_assumed: bool,
 }
 
 impl NodeByHand {
-    fn new(node: NodeName) -> Self {
+    fn new(node: NodeName, assumed: Revision) -> Self {
         let result = RecordingReplay { node, inputs: 0, outputs: 0, end: RecordingEnd::Whole };
-        Self { machine: None, pending: Outputs::default(), expected: VecDeque::new(), result }
+        Self {
+            machine: None,
+            pending: Outputs::default(),
+            expected: VecDeque::new(),
+            result,
+            assumed,
+            is_revision_assumed: false,
+        }
     }
 
     /// Returns whether the machine has refused an input or panicked, and nothing is left to compare.
@@ -489,7 +542,8 @@ impl NodeByHand {
             Some(session) => node::client_in_session(protocol.consistency, session),
             None => node::server(protocol),
         };
-        setup.protocol_options.revision = revision;
+        setup.protocol_options.revision = revision.unwrap_or(self.assumed);
+        self.is_revision_assumed = self.result.node.is_server() && revision.is_none();
         self.machine = Some((program.machine)(setup));
         self.step(at, AnyInput::Start { records: &records })
     }
@@ -534,7 +588,8 @@ impl NodeByHand {
         }
         let recorded = recorded.unwrap_or("nothing more").to_owned();
         let nothing = if recorded.starts_with(&refusal("")) { "it does not" } else { "nothing more" };
-        Err(ReplayStop::RecordingDifference { line, recorded, now: now.unwrap_or_else(|| nothing.to_owned()) })
+        let now = now.unwrap_or_else(|| nothing.to_owned());
+        Err(ReplayStop::RecordingDifference { line, recorded, now, is_revision_assumed: self.is_revision_assumed })
     }
 }
 

@@ -10,19 +10,20 @@ use crate::base::{NodeName, limits};
 use crate::cluster::{Host, Interruption, ReplayStop, Spawner, replay};
 use crate::diagram::{State, StateParts};
 use crate::store::Value;
-use crate::wire::control::{Inspect, InspectOk, Part};
+use crate::wire::control::{Inspect, InspectOk, Part, Revision};
 
 /// Replays a trace, and inspects each server when its state may have changed. Returns the states, and the reason why
-/// the replay ended early, if it did.
+/// the replay ended early, if it did. Servers follow `assumed` if the trace names no revision.
 pub fn read_states(
     trace: impl BufRead,
+    assumed: Revision,
     spawner: &mut dyn Spawner,
     interruption: &Interruption,
 ) -> (Vec<State>, Option<ReplayStop>) {
     let mut states = Vec::new();
     // For each server, the parts that it held last, and whether it has ever reported a change.
     let mut known: BTreeMap<NodeName, (StateParts, bool)> = BTreeMap::new();
-    let result = replay(trace, spawner, interruption, &mut |event, node, host, changes| {
+    let result = replay(trace, assumed, spawner, interruption, &mut |event, node, host, changes| {
         // Programs for Maelstrom do not show their state.
         if !node.is_server() || !host.speaks_node_protocol() {
             return;

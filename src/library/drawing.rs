@@ -9,6 +9,7 @@ use crate::explore::{FirstFlaw, catch_quietly};
 use crate::library::script::ScriptRun;
 use crate::protocol::Protocol;
 use crate::trace::{Memory, Sink, TraceLines};
+use crate::wire::control::Revision;
 
 /// The length of a trace from which on further events are left out. A failing test must not run out of memory.
 const MOST_TRACE_BYTES: usize = 32 * 1024 * 1024;
@@ -50,7 +51,9 @@ impl ScriptRun {
     /// Adds what the servers held after each step, by replaying the trace.
     fn add_states(&self, diagram: &mut Diagram, trace: &str) {
         let mut nodes = ReplayedInMemory(self.options.protocol);
-        let stop = match catch_quietly(|| read_states(trace.as_bytes(), &mut nodes, &Interruption::default())) {
+        let stop = match catch_quietly(|| {
+            read_states(trace.as_bytes(), Revision::Latest, &mut nodes, &Interruption::default())
+        }) {
             Ok((states, stop)) => {
                 diagram.states = states;
                 stop.map(|stop| stop.to_string())

@@ -86,7 +86,7 @@ impl AnyMachine for RecordedMachine {
             self.lines.started(&MachineStart {
                 at: now,
                 protocol: self.protocol.to_owned(),
-                revision: self.setup.protocol_options.revision,
+                revision: Some(self.setup.protocol_options.revision),
                 setup: self.setup.clone(),
                 session: self.session,
                 records: records.iter().map(const_hex::encode).collect(),

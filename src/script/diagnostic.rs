@@ -100,6 +100,8 @@ pub struct DiagnosticReport {
     pub(super) count: usize,
     /// The text of the lines that are shown, by their numbers.
     lines: BTreeMap<usize, String>,
+    /// Whether the script did not fit into memory. That is a failure of the machine, and the script may be correct.
+    pub is_out_of_memory: bool,
 }
 
 impl DiagnosticReport {
@@ -248,6 +250,8 @@ pub(super) struct Diagnostics {
     count: usize,
     /// Warnings, which are no mistakes.
     pub(super) warnings: DoubtfulWords,
+    /// Whether the parser stopped for lack of memory.
+    pub(super) is_out_of_memory: bool,
     /// The indices of the kept mistakes about an unknown node, each with that node.
     unknown_ids: Vec<(usize, SoughtId)>,
 }
@@ -307,10 +311,10 @@ impl Diagnostics {
 
     /// Returns the report of all mistakes, with the lines of `source` that are shown.
     pub(super) fn into_report(self, source: &Source) -> DiagnosticReport {
-        let count = self.count;
+        let Self { count, is_out_of_memory, .. } = self;
         let shown = self.into_kept();
         let wanted: BTreeSet<_> = shown.iter().flat_map(Diagnostic::lines).collect();
         let lines = source.lines_of(&wanted);
-        DiagnosticReport { source_name: source.name.clone(), shown, count, lines }
+        DiagnosticReport { source_name: source.name.clone(), shown, count, lines, is_out_of_memory }
     }
 }

@@ -51,6 +51,7 @@ const NESTING_DEPTH: usize = 8;
 pub fn parse<A>(table: &'static Table<A>, source: &Source) -> Result<Script<A>, DiagnosticReport> {
     let mistakes = match parse_as_it_stands(table, source) {
         Ok(script) => return Ok(script),
+        Err(report) if report.is_out_of_memory => return Err(report),
         Err(mistakes) => mistakes,
     };
     let mistaken = mistakes.mistaken_lines();
@@ -172,6 +173,7 @@ impl<A> LineParser<A> {
             Err(_) => {
                 // The error needs memory too.
                 drop(parsed);
+                self.diagnostics.is_out_of_memory = true;
                 self.diagnostics.add(|| {
                     let place = SourceSpan { line: 1, start: 0, end: 0 };
                     Diagnostic::new("the script does not fit into the available memory", place)

@@ -1,9 +1,13 @@
 //! Ordinary input files are read correctly, or refused with the reason.
 
 use std::fs::{self, File};
+use std::io::Write as _;
+use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use test_needs::needs;
 
 use crate::binary::{Run, golden, master_in};
@@ -248,11 +252,14 @@ fn a_trace_with_a_huge_line_is_refused() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("trace.jsonl");
     let header = "{\"format\":\"splitbrain trace\",\"version\":1}\n";
-    for (start, error) in [("", "its first line is not"), (header, "its line 2 is too long")] {
+    let too_large = "its line 2 does not fit into the available memory";
+    for (start, code, error) in [("", 2, "its first line is not"), (header, 4, too_large)] {
         fs::write(&path, start).unwrap();
         File::options().write(true).open(&path).unwrap().set_len(600_000_000).unwrap();
-        let printed = within(400, folder.path(), "replay trace.jsonl");
-        assert!(printed.starts_with("exit code: 2\n") && printed.contains(error), "{printed}");
+        for command in ["replay trace.jsonl", "show ."] {
+            let printed = within(400, folder.path(), command);
+            assert!(printed.starts_with(&format!("exit code: {code}\n")) && printed.contains(error), "{printed}");
+        }
     }
 }
 
@@ -267,14 +274,23 @@ fn a_long_script_runs_in_little_memory_or_is_refused() {
     assert!(printed.starts_with("exit code: 0\n"), "{printed}");
     write((0..1_500_000).map(|key| format!("get c1 {key}\n")).collect()).unwrap();
     let printed = within(400, folder.path(), "--in-process long.txt");
-    assert!(printed.starts_with("exit code: 2\n") && printed.contains("does not fit into"), "{printed}");
+    assert!(printed.starts_with("exit code: 4\n") && printed.contains("does not fit into"), "{printed}");
 }
 
 #[test]
 fn a_failed_allocation_has_an_exit_code() {
-    let folder = tempfile::tempdir().unwrap();
-    // The script is read into memory, and then its copy does not fit.
-    fs::write(folder.path().join("long.txt"), "\n".repeat(60_000_000)).unwrap();
-    let printed = within(220, folder.path(), "--in-process long.txt");
-    assert!(printed.starts_with("exit code: 4\n") && printed.contains("memory"), "{printed}");
+    // The limit for data does not count the program's code, and is less than the 64 MiB that are read of a script.
+    let arguments = ["--data=64000000", "--core=0", env!("CARGO_BIN_EXE_master"), "--in-process", "/dev/zero"];
+    let printed = golden(&Command::new("prlimit").args(arguments).output().unwrap());
+    assert!(printed.starts_with("exit code: 4\n") && printed.contains("memory allocation of"), "{printed}");
+}
+
+#[test]
+fn without_a_memory_limit_an_abort_stays_an_abort() {
+    let arguments = ["--core=0", env!("CARGO_BIN_EXE_master"), "--in-process"];
+    let mut master = Command::new("prlimit").args(arguments).stdin(Stdio::piped()).spawn().unwrap();
+    // This is more than a pipe holds, so the master has started to read when the write returns.
+    master.stdin.as_mut().unwrap().write_all(&vec![b' '; 2 << 20]).unwrap();
+    kill(Pid::from_raw(master.id().try_into().unwrap()), Signal::SIGABRT).unwrap();
+    assert_eq!(master.wait().unwrap().signal(), Some(Signal::SIGABRT as i32));
 }

@@ -37,6 +37,11 @@ impl From<SystemError> for Failure {
 
 impl From<DiagnosticReport> for Failure {
     fn from(mistakes: DiagnosticReport) -> Self {
+        if mistakes.is_out_of_memory {
+            let text = "it does not fit into the available memory; raise the memory limit, or split the script";
+            let source = io::Error::new(io::ErrorKind::OutOfMemory, text);
+            return Self::Environment(SystemError { attempt: "parse the script".to_owned(), source });
+        }
         Self::Mistake(mistakes.to_string())
     }
 }

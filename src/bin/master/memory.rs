@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::{fs, io};
 
+use rustix::process::{Resource, getrlimit};
 use signal_hook::consts::SIGABRT;
 use splitbrain::base::{SystemError, Verdict};
 use splitbrain::trace::{Event, EventHeader, Observer};
@@ -15,11 +16,22 @@ const EVENTS_BETWEEN_LOOKS: u64 = 4_096;
 
 /// Makes a failed allocation end the process with the exit code for a failure of the machine.
 ///
-/// Rust prints `memory allocation of N bytes failed` and aborts. Without unsafe code, the signal is the only hook.
+/// Rust prints `memory allocation of N bytes failed` and aborts. Without unsafe code, the signal is the only hook, and it
+/// does not show the reason. So the handler exists only where allocations can fail; elsewhere an abort stays an abort.
 pub fn exit_when_allocation_fails() {
+    if !can_allocations_fail() {
+        return;
+    }
     let code = Verdict::Environment.exit_code().into();
     // If no handler can be installed, the process still works, and aborts.
     let _ = signal_hook::flag::register_conditional_shutdown(SIGABRT, code, Arc::new(AtomicBool::new(true)));
+}
+
+/// Returns whether the kernel refuses memory when it runs out. Otherwise it kills the process that uses too much.
+fn can_allocations_fail() -> bool {
+    const NEVER_OVERCOMMIT: &str = "2";
+    [Resource::As, Resource::Data].into_iter().any(|resource| getrlimit(resource).current.is_some())
+        || fs::read_to_string("/proc/sys/vm/overcommit_memory").is_ok_and(|mode| mode.trim() == NEVER_OVERCOMMIT)
 }
 
 /// Observes a run, and fails if the master could not grow by another quarter.

@@ -6,6 +6,7 @@ use splitbrain::base::{SystemError, Verdict, counted};
 use splitbrain::cluster::{self, Orphans, RecordingEnd, RecordingReplay, ReplayStop, Replayed, TimeMode, TraceReplay};
 use splitbrain::console::TRACE;
 use splitbrain::trace::Ending;
+use splitbrain::wire::control::Revision;
 
 use crate::arguments::ReplayArguments;
 use crate::common::{Failure, listen, open_trace, print, prose, remove_at_exit, spawner, tell};
@@ -18,16 +19,22 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, Failure> {
     let _orphans = if arguments.in_process { None } else { Some(Orphans::adopt()?) };
     let interruption = listen()?;
     let _limit = arguments.limits.limit(&interruption)?;
-    let replay = |time: TimeMode| {
+    let attempt = |time: TimeMode, assumed| {
         let file = open_trace(&path)?;
         let nodes = tempfile::tempdir().map_err(SystemError::while_trying(|| "make a temporary folder".to_owned()))?;
         let _removal = remove_at_exit(nodes.path(), &interruption);
         let folder = nodes.path().to_owned();
         let mut spawner = spawner(arguments.in_process, folder, &arguments.limits, (time, &interruption));
-        Ok::<_, Failure>(cluster::replay(file, &mut *spawner, &interruption, &mut |_, _, _, _| {}))
+        Ok::<_, Failure>(cluster::replay(file, assumed, &mut *spawner, &interruption, &mut |_, _, _, _| {}))
+    };
+    // A pipe can be read only once.
+    let may_retry = path.is_file();
+    let replay = |time| match may_retry {
+        true => cluster::under_matching_revision(|assumed| attempt(time, assumed), |result| result.as_ref().err()),
+        false => attempt(time, Revision::First),
     };
     let mut result = replay(TimeMode::Auto)?;
-    if matches!(result, Err(ReplayStop::Difference(_))) {
+    if may_retry && matches!(result, Err(ReplayStop::Difference(_))) {
         // Where the record was made, the programs may have run with a shim.
         result = replay(TimeMode::Shims)?.or(result);
     }

@@ -8,7 +8,7 @@ use anstyle::{AnsiColor, Style};
 use splitbrain::base::wrap::wrapped;
 use splitbrain::base::{NodeName, SystemError, Time, Verdict};
 use splitbrain::base::{ShellCommand, whole_file::may_be_replaced};
-use splitbrain::cluster::{Interruption, Orphans, Spawner, TimeMode};
+use splitbrain::cluster::{Interruption, Orphans, Spawner, TimeMode, under_matching_revision};
 use splitbrain::console::colour::{has_colours, standard_error};
 use splitbrain::console::{TRACE, width};
 use splitbrain::diagram::{
@@ -20,7 +20,8 @@ use splitbrain::experiment::{
 };
 use splitbrain::explore::planted::PlantedBug;
 use splitbrain::protocol::Protocol;
-use splitbrain::trace::{Memory, Sink, TraceLines};
+use splitbrain::trace::{Memory, Sink, TraceError, TraceLines};
+use splitbrain::wire::control::Revision;
 
 use crate::arguments::ShowArguments;
 use crate::common::{
@@ -191,8 +192,13 @@ fn draw(
     if watch.is_some_and(|watch| watch.is_too_high()) {
         return Err(too_high(format_args!("more than {MOST_PICTURE_HEIGHT}")));
     }
-    let mut diagram = read_diagram(open_trace(&trace)?)
-        .map_err(|error| Failure::Mistake(format!("error: {}: {error}", trace.display())))?;
+    let mut diagram = read_diagram(open_trace(&trace)?).map_err(|error| match error {
+        TraceError::OutOfMemory { .. } => Failure::Environment(SystemError {
+            attempt: format!("read {}", trace.display()),
+            source: std::io::Error::other(error),
+        }),
+        _ => Failure::Mistake(format!("error: {}: {error}", trace.display())),
+    })?;
     let servers = arguments.plant.as_deref().or(run.protocol.map(|protocol| protocol.name));
     let choices = [run.seed.map(|seed| format!(" seed {seed}")), servers.map(|name| format!(" {name}"))];
     let name = format!("{}{}", run.source.display(), choices.into_iter().flatten().collect::<String>());
@@ -283,9 +289,13 @@ fn add_states(
     interruption: &Interruption,
 ) -> Result<(), Failure> {
     let in_process = diagram.runs_only_protocols();
-    let nodes = folder.join("replayed");
-    let mut spawner = nodes_of(arguments, in_process, nodes, interruption);
-    let (states, stop) = read_states(open_trace(trace)?, &mut *spawner, interruption);
+    let attempt = |assumed: Revision| {
+        // Each attempt needs empty disks.
+        let nodes = folder.join(format!("replayed-{}", assumed.name()));
+        let mut spawner = nodes_of(arguments, in_process, nodes, interruption);
+        Ok::<_, Failure>(read_states(open_trace(trace)?, assumed, &mut *spawner, interruption))
+    };
+    let (states, stop) = under_matching_revision(attempt, |(_, stop)| stop.as_ref())?;
     diagram.states = states;
     if let Some(stop) = stop {
         let text = format!("what servers held is not known to the end: {stop}");

@@ -74,8 +74,7 @@ impl Migration {
         let copy = |body: Box<RawValue>| move |out: &mut Vec<u8>| out.extend_from_slice(body.get().as_bytes());
         match serde_json::from_slice(line)? {
             OldLine::Start { now: at, records } => {
-                let (protocol, setup, revision) =
-                    (protocol.clone(), setup.clone(), revision.unwrap_or(Revision::First));
+                let (protocol, setup, revision) = (protocol.clone(), setup.clone(), *revision);
                 return Ok(lines.started(&MachineStart { at, protocol, revision, setup, session: *session, records }));
             }
             OldLine::Message { now, from, body } => {

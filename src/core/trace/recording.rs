@@ -27,8 +27,8 @@ pub struct MachineStart {
     pub at: Time,
     /// The protocol of the servers.
     pub protocol: String,
-    /// The rules of the protocol.
-    pub revision: Revision,
+    /// The rules of the protocol. Early recordings name none.
+    pub revision: Option<Revision>,
     /// The options with which the machine is created.
     pub setup: Setup,
     /// The number of the session, if the node is a client.
@@ -68,7 +68,7 @@ impl RecordingLines {
         let MachineStart { at, protocol, revision, setup, session, records } = start;
         self.step = StepHeader { now: *at, step: 1 };
         let line = self.begin("started").field("incarnation", setup.incarnation).field("protocol", protocol);
-        let line = line.field("revision", revision).field("setup", setup).field_if_any("session", *session);
+        let line = line.field_if_any("revision", *revision).field("setup", setup).field_if_any("session", *session);
         line.field("records", records).end()
     }
 

@@ -102,7 +102,15 @@ pub enum TraceError {
         /// The error of the parser.
         reason: serde_json::Error,
     },
-    /// A line does not fit into memory, or exceeds the limit.
+    /// A line does not fit into memory.
+    #[error("its line {line} does not fit into the available memory: it has more than {} MB", bytes / 1_000_000)]
+    OutOfMemory {
+        /// The number of the line, from 1.
+        line: usize,
+        /// The bytes of the line that were read.
+        bytes: usize,
+    },
+    /// A line exceeds the limit.
     #[error("its line {line} is too long to read: it has more than {} MB", bytes / 1_000_000)]
     LongLine {
         /// The number of the line, from 1.
@@ -169,8 +177,8 @@ pub enum SavedNodeEvent<'a> {
         protocol: Option<String>,
         /// The command line of the program that the node runs, if it is one of the user's.
         run: Option<Vec<String>>,
-        /// The rules of the protocol, if the node is a server that comes with splitbrain.
-        revision: Revision,
+        /// The rules of the protocol, if the node is a server that comes with splitbrain, and the trace names them.
+        revision: Option<Revision>,
     },
     /// The machine of a node by hand was started.
     StartedByHand(Box<MachineStart>),
@@ -346,8 +354,11 @@ impl<R: BufRead> SavedTrace<R> {
     /// Reads up to a line break. `read_until` alone would abort the process when the memory runs out.
     fn read_bytes(&mut self, bytes: &mut Vec<u8>) -> Result<(), TraceError> {
         loop {
-            if bytes.len() >= MAX_LINE_BYTES || bytes.try_reserve(CHUNK_BYTES).is_err() {
-                return Err(TraceError::LongLine { line: self.line, bytes: std::mem::take(bytes).len() });
+            if bytes.len() >= MAX_LINE_BYTES {
+                return Err(TraceError::LongLine { line: self.line, bytes: bytes.len() });
+            }
+            if bytes.try_reserve(CHUNK_BYTES).is_err() {
+                return Err(TraceError::OutOfMemory { line: self.line, bytes: std::mem::take(bytes).len() });
             }
             let read = self.input.by_ref().take(CHUNK_BYTES as u64).read_until(b'\n', bytes)?;
             if read < CHUNK_BYTES || bytes.ends_with(b"\n") {
@@ -367,7 +378,7 @@ impl<R: BufRead> SavedTrace<R> {
         let outputs = outputs.map(|outputs| outputs.into_iter().map(RawValue::get).collect());
         let what = match kind {
             "started" if self.recorded.is_some() => SavedNodeEvent::StartedByHand(serde_json::from_str(&self.text)?),
-            "started" => SavedNodeEvent::Started { protocol, run, revision: revision.unwrap_or(Revision::First) },
+            "started" => SavedNodeEvent::Started { protocol, run, revision },
             "step" => SavedNodeEvent::Step { line: line()?, outputs: outputs.unwrap_or_default() },
             "flushed" => SavedNodeEvent::Flushed(outputs),
             "output" => SavedNodeEvent::Output(line()?),
