@@ -84,7 +84,8 @@ fn graded_builds_and_servers_keep_no_more() {
         let graded = workspace.master_under(user, &arguments);
         for log in ["lockstep/seed-1/s1.log", "supervisor/seed-1/n0.log", "network/seed-1/s1.log"] {
             let text = fs::read_to_string(workspace.path().join("out/ada").join(log));
-            assert_within(log, user, &text.unwrap_or_else(|_| graded.text.clone()), allowed);
+            let text = text.unwrap_or_else(|error| panic!("{log}, {user}, box {sandbox}: {error}\n{}", graded.text));
+            assert_within(log, user, &text, allowed);
         }
         let built = workspace.master_under(user, &[&arguments[..], &["--resume", "--build", "sh probe.sh"]].concat());
         assert_within("build", user, &built.text, allowed);

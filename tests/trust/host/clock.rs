@@ -35,5 +35,11 @@ fn the_python_shim_sets_the_date_of_its_node() {
     let script = "run \"python3 set_clock.py shim\"\nnodes 1\n";
     let workspace = Workspace::with(&[("set_clock.py", PROGRAM), ("script.txt", script)]);
     let outcome = workspace.master_under(WITHOUT_CLOCK, &["--time", "shims", "script.txt"]);
-    assert!(outcome.text.contains("| all checks have passed"), "{}", outcome.text);
+    // The program exits without answering `init`, so the error shows its exit status and its log.
+    assert_eq!(outcome.code, Some(3), "{}", outcome.text);
+    assert!(
+        outcome.text.contains("exit status 0") && outcome.text.contains("| all checks have passed"),
+        "{}",
+        outcome.text
+    );
 }

@@ -4,8 +4,8 @@ use test_needs::needs;
 
 use super::{GRADE, Outcome, Workspace};
 
-/// `AF_UNIX`, `AF_INET` and `AF_INET6`.
-const PASSED: &str = "passed 1 2 10 end";
+/// `AF_UNIX`, `AF_INET` and `AF_INET6`. The probe knows the 32-bit entry of x86-64 only.
+const PASSED: &str = if cfg!(target_arch = "x86_64") { "passed 1 2 10 (with i386) end" } else { "passed 1 2 10 end" };
 
 #[needs(cc, ptrace, namespaces, tun)]
 #[test]
