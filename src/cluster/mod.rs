@@ -28,7 +28,9 @@ pub use hosts::{
     NodeStart, OngoingWait, ReadinessSigns, ServerProgram, SignalEffect, Spawner, Waits,
 };
 #[cfg(feature = "programs")]
-pub use hosts::{Confinement, Processes, Removal, TimeMode, WallLimit, fix_environment, keep_to_processor, last_lines};
+pub use hosts::{
+    Confinement, Processes, Removal, SAVED_FILES, TimeMode, WallLimit, fix_environment, keep_to_processor, last_lines,
+};
 pub use protocol_error::{NodeFailure, ProtocolError, Quoted, Transport, log_in_words};
 pub use replay::{
     RecordingEnd, RecordingReplay, ReplayDifference, ReplayStop, Replayed, TraceReplay, replay, under_matching_revision,

@@ -42,15 +42,15 @@ pub enum Transport {
 }
 
 impl Transport {
-    /// Returns the advice for a program that listens with this protocol, and has not answered `init`.
-    fn advice(self) -> &'static str {
+    /// Returns the advice for a program that listens with this protocol and has not answered `init`, without a subject.
+    pub(super) fn advice(self) -> &'static str {
         match self {
             Self::Tcp => {
-                "the program listens on a TCP port: a server with sockets needs `network=ip` or `port=PORT` in `run` \
+                "listens on a TCP port: a server with sockets needs `network=ip` or `port=PORT` in `run` \
                  (for `explore`: --gateway or --script)"
             }
             Self::Udp => {
-                "the program listens on a UDP port: a server with sockets needs `network=ip` in `run` (for `explore`: --script)"
+                "listens on a UDP port: a server with sockets needs `network=ip` in `run` (for `explore`: --script)"
             }
         }
     }
@@ -124,11 +124,21 @@ pub enum ProtocolError {
     #[error("it does not answer `init`")]
     InitUnanswered,
     /// The node failed before it answered `init`, while its program listened on a socket.
-    #[error("{}", with_advice(error, transport.advice()))]
+    #[error("it {}; {error}", transport.advice())]
     WithListener {
         /// How the node failed.
         error: Box<ProtocolError>,
         /// The protocol of the socket.
+        transport: Transport,
+    },
+    /// The node died before it answered `init`, while another node with its program listened, perhaps on the same port.
+    #[error("{}", with_advice(error, &format!("{other} runs the same program, and {}", transport.advice())))]
+    WithOtherListener {
+        /// How the node died.
+        error: Box<ProtocolError>,
+        /// The node that listens. It has not answered `init` either.
+        other: NodeName,
+        /// The protocol of its socket.
         transport: Transport,
     },
     /// The supervisor has ended the program.

@@ -27,7 +27,7 @@ use crate::trace::{Observer, Sink, TraceLines};
 
 use file::RecordFile;
 use folder::{FILES, SCRIPT, STDOUT, TRANSCRIPT};
-pub use folder::{HISTORY, RecordDestination, RecordError, TRACE, server_logs};
+pub use folder::{HISTORY, RecordDestination, RecordError, TRACE, saved_files, server_logs};
 pub use kept::{BadLimit, KeptRecords};
 
 /// The length of the beginning of each file in a temporary folder, in bytes: for a run that can be repeated, and for

@@ -45,7 +45,7 @@ pub use addresses::{
 };
 #[cfg(feature = "programs")]
 pub use capabilities::{SERVER_CAPABILITIES, keep_capabilities};
-pub use command::{SMALL_ALLOCATOR, TURN_SECONDS, name_this_process, node_command};
+pub use command::{SANDBOX_COMMAND, SMALL_ALLOCATOR, TURN_SECONDS, name_this_process, node_command};
 #[cfg(feature = "programs")]
 pub use descriptors::{receive_descriptors, send_descriptors};
 #[cfg(feature = "programs")]

@@ -400,6 +400,10 @@ impl Runner {
         unused.sort_by_key(|unused| unused.line);
         experiment.warn_of_unused(unused)?;
         experiment.hints.warn_of_rest(&experiment.cluster)?;
+        let silent = experiment.cluster.confirm_starts()?;
+        if !silent.is_empty() {
+            experiment.hints.warn(&format!("the run ended without an answer to `init` from {}", names(&silent)))?;
+        }
         experiment.cluster.shut_down()
     }
 

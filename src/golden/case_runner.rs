@@ -8,7 +8,7 @@ use std::sync::mpsc::{Sender, channel};
 use tempfile::TempDir;
 
 use crate::base::{ShellCommand, SystemError, Verdict};
-use crate::console::KeptRecords;
+use crate::console::{KeptRecords, saved_files};
 use crate::golden::case::{Case, TRANSCRIPT, can_fail, has_checks, has_network};
 use crate::golden::comparison::{self, accepted, compare, expect_own, kind_of};
 use crate::golden::discovery::ScriptSelection;
@@ -151,7 +151,7 @@ impl CaseRunner<'_> {
         })?;
         if let Some(run) = matching {
             let accept = self.command(&outcome.case).literal("--accept");
-            outcome.notice = Some(current.notice(format_args!("update them: {accept}")));
+            outcome.add_notice(&current.notice(format_args!("update them: {accept}")));
             (outcome.status, outcome.end, outcome.run) = (CaseStatus::Passed, Some(run.end), run.outcome);
             outcome.findings.clear();
             outcome.stderr.clear();
@@ -193,6 +193,7 @@ impl CaseRunner<'_> {
     fn run_once(&self, outcome: &mut CaseOutcome, revision: Revision) -> Result<RunResult, SystemError> {
         let run = self.starter.run(&outcome.case, revision, self.temporary)?;
         outcome.wall += run.wall_time;
+        saved_files(run.record.path()).lines().for_each(|warning| outcome.add_notice(warning));
         Ok(run)
     }
 

@@ -123,7 +123,8 @@ pub struct CaseOutcome {
     pub evidence: RunEvidence,
     /// The verdict and the findings of the first run. `None` if the script was not executed.
     pub run: Option<ScriptOutcome>,
-    /// One line about a case that passes only under an earlier revision of the protocols.
+    /// One line about a case that passes only under an earlier revision of the protocols, or whose nodes have moved
+    /// files of the user's.
     pub notice: Option<String>,
     /// The command that accepts the output as golden files, if that is possible.
     pub accept: Option<String>,
@@ -132,6 +133,10 @@ pub struct CaseOutcome {
 }
 
 impl CaseOutcome {
+    pub(super) fn add_notice(&mut self, text: &str) {
+        self.notice = Some(self.notice.take().map_or_else(|| text.to_owned(), |earlier| format!("{earlier}; {text}")));
+    }
+
     /// Returns the operations that were unexpectedly not answered, if there are any.
     #[must_use]
     pub fn unanswered(&self) -> Option<&UnansweredOperations> {

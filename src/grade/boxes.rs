@@ -14,7 +14,8 @@ use serde::{Deserialize, Serialize};
 use crate::base::{NodeName, SystemError};
 use crate::cluster::Confinement;
 use crate::container::{
-    ExceededLimit, ResourceLimits, Sandbox, SandboxFolders, SandboxReport, TURN_SECONDS, is_disk_full, limit_folder,
+    ExceededLimit, ResourceLimits, SANDBOX_COMMAND, Sandbox, SandboxFolders, SandboxReport, TURN_SECONDS, is_disk_full,
+    limit_folder,
 };
 use crate::grade::files::{FileList, give_to_program, make_folder_for_program};
 use crate::node::DATA_FOLDER;
@@ -135,6 +136,7 @@ impl Confinement for Boxes {
 /// Returns the words that run the words after them in a box.
 pub(super) fn sandbox_command(sandbox: &Sandbox) -> io::Result<Vec<OsString>> {
     // The parent is 0 for none: the guard that starts the sandbox also ends it.
-    let words = ["/proc/self/exe", "node", "--parent", "0", "sandbox", &serde_json::to_string(sandbox)?, "--"];
-    Ok(words.map(OsString::from).to_vec())
+    let sandbox = serde_json::to_string(sandbox)?;
+    let words = SANDBOX_COMMAND.into_iter().chain([sandbox.as_str(), "--"]);
+    Ok(words.map(OsString::from).collect())
 }

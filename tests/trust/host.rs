@@ -2,6 +2,7 @@
 
 mod capabilities;
 mod clock;
+mod failed_starts;
 mod full_tmpdir;
 mod killed_master;
 mod listeners;

@@ -1,23 +1,30 @@
 //! Notices a server that listens on a socket instead of reading `init`, because its script lacks `network=ip`.
 //!
-//! A listener alone proves nothing: a correct program may open a metrics port and then start slowly. So a program is
-//! given up only if it also leaves `init` unread for [`IDLE_POLLS`] polls, in which it neither computes nor sleeps through.
+//! A listener alone proves nothing: a correct program may open a metrics port and then start slowly. So a listener with
+//! `init` unread brings a warning, and the program is given up only after a [`Stall`] of [`STALLED_POLLS`] polls.
 //!
 //! Deliberately missing: the port number, which may differ in each run and would reach golden files and grades.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Once;
+use std::time::Duration;
 
-use nix::libc;
 use nix::unistd::Pid;
 
+use crate::base::NodeName;
 use crate::cluster::hosts::activity::{computes_below, threads_below};
+use crate::cluster::hosts::node_process::NodeProcess;
+use crate::cluster::hosts::stalled::Stall;
 use crate::cluster::hosts::timekeeping::Timekeeping;
-use crate::cluster::protocol_error::Transport;
+use crate::cluster::protocol_error::{ProtocolError, Transport};
 
-/// For how many polls a program may listen idly. They are [`limits::LISTENER_POLL`](crate::base::limits::LISTENER_POLL) apart.
-const IDLE_POLLS: u32 = 6;
+/// For how many polls a listener may be stalled. They are [`limits::LISTENER_POLL`](crate::base::limits::LISTENER_POLL) apart.
+const STALLED_POLLS: u32 = 4;
+/// How often a program that has printed a banner is polled for a listening socket, and the time between the polls.
+const BANNER_POLLS: usize = 20;
+const BANNER_POLL: Duration = Duration::from_millis(50);
 /// The socket tables in `/proc/PID/net`, each with the state of a socket that waits for any peer.
 const TABLES: [(&str, &str, Transport); 4] = [
     ("tcp", "0A", Transport::Tcp),
@@ -27,42 +34,72 @@ const TABLES: [(&str, &str, Transport); 4] = [
 ];
 
 /// What is known about the sockets of a program that has not answered `init`.
-#[derive(Default)]
 pub(super) struct ListenerMonitor {
+    name: NodeName,
+    guard: Pid,
     /// The listener that was seen last. It is remembered, because the program is dead when its error is explained.
-    pub seen: Option<Transport>,
+    seen: Option<Transport>,
     /// Whether a shim reads `init` for the program, so that the pipe does not show whether the program has taken it.
-    pub has_shim: bool,
-    idle_polls: u32,
-    /// The sleeps at the first of these polls.
-    sleeps: BTreeSet<Sleep>,
+    has_shim: bool,
+    /// The stall at the last poll, and the number of polls since it was first seen.
+    stall: Option<Stall>,
+    stalled_polls: u32,
 }
 
-/// One sleep: the directory of a thread in `/proc`, and how often the thread had blocked by then.
-type Sleep = (PathBuf, String);
-
 impl ListenerMonitor {
-    pub fn new(timekeeping: Timekeeping) -> Self {
-        Self { has_shim: timekeeping == Timekeeping::Shim, ..Self::default() }
+    /// Returns `None` for a node of splitbrain's own.
+    pub fn new(name: NodeName, process: NodeProcess, timekeeping: Timekeeping) -> Option<Self> {
+        let NodeProcess::Guard(guard) = process else { return None };
+        let has_shim = timekeeping == Timekeeping::Shim;
+        Some(Self { name, guard, seen: None, has_shim, stall: None, stalled_polls: 0 })
     }
 
-    /// Polls the program below `guard`. Returns its listener once there is no reason to wait any longer.
-    pub fn poll(&mut self, guard: Pid, is_init_unread: bool) -> Option<Transport> {
-        let listener = listener_below(guard);
+    /// Returns the socket on which the program listens, or did before it died.
+    pub fn listener(&self) -> Option<Transport> {
+        self.seen.or_else(|| listener_below(self.guard))
+    }
+
+    /// Returns whether the program was seen to listen, and may never have read `init`.
+    pub fn ignores_init(&self, has_unread_input: bool) -> bool {
+        self.seen.is_some() && (self.has_shim || has_unread_input)
+    }
+
+    /// Polls the program.
+    ///
+    /// # Errors
+    /// It listens, and cannot get to `init` any more.
+    pub fn poll(&mut self, has_unread_input: bool) -> Result<(), ProtocolError> {
+        let listener = listener_below(self.guard);
         self.seen = listener.or(self.seen);
-        if listener.is_none() || !is_init_unread || computes_below(guard) {
-            self.idle_polls = 0;
-            return None;
+        let suspect = listener.filter(|_| self.ignores_init(has_unread_input) && !computes_below(self.guard));
+        let stall = suspect.and_then(|transport| {
+            self.warn(transport);
+            Stall::below(self.guard)
+        });
+        self.stalled_polls = if stall.is_some() && stall == self.stall { self.stalled_polls + 1 } else { 0 };
+        self.stall = stall;
+        if self.stalled_polls < STALLED_POLLS { Ok(()) } else { Err(ProtocolError::InitUnanswered) }
+    }
+
+    /// Looks for the listener of a program that has printed an invalid line, as long as one `may_follow`. Servers print a
+    /// banner before they listen.
+    pub fn await_listener(&mut self, mut may_follow: impl FnMut() -> bool) {
+        for _ in 0..BANNER_POLLS {
+            let may_follow = may_follow();
+            self.seen = self.listener();
+            if self.seen.is_some() || !may_follow {
+                return;
+            }
+            std::thread::sleep(BANNER_POLL);
         }
-        let sleeps = threads_below(guard).into_iter().filter_map(sleep_of).collect();
-        if self.idle_polls >= IDLE_POLLS && self.sleeps.is_disjoint(&sleeps) {
-            return listener;
-        }
-        if self.idle_polls.is_multiple_of(IDLE_POLLS) {
-            (self.idle_polls, self.sleeps) = (0, sleeps);
-        }
-        self.idle_polls += 1;
-        None
+    }
+
+    /// Warns once for all nodes and runs. This is no warning of the script, because it depends on the speed of the host.
+    fn warn(&self, transport: Transport) {
+        static WARNED: Once = Once::new();
+        WARNED.call_once(|| {
+            eprintln!("warning: {} has not answered `init` yet, and {}", self.name, transport.advice());
+        });
     }
 }
 
@@ -88,31 +125,4 @@ fn listener_of(process: &Path) -> Option<Transport> {
 /// Returns whether a directory `/proc/PID/task/TID` is that of a main thread.
 fn is_main_thread(thread: &Path) -> bool {
     thread.file_name() == thread.ancestors().nth(2).and_then(Path::file_name)
-}
-
-/// Returns the sleep of a thread that waits for a time, after which the program may still read `init`.
-fn sleep_of(thread: PathBuf) -> Option<Sleep> {
-    /// Event loops of idle servers have longer timeouts.
-    const MAX_DELAY_MS: u64 = 20_000;
-    let text = fs::read_to_string(thread.join("syscall")).ok()?;
-    let mut words = text.split(' ');
-    let number: libc::c_long = words.next()?.parse().ok()?;
-    let mut argument = |index| u64::from_str_radix(words.nth(index)?.strip_prefix("0x")?, 16).ok();
-    #[cfg(target_arch = "x86_64")]
-    let number = match number {
-        libc::SYS_select => libc::SYS_pselect6,
-        libc::SYS_epoll_wait => libc::SYS_epoll_pwait,
-        other => other,
-    };
-    let is_sleep = match number {
-        libc::SYS_nanosleep | libc::SYS_clock_nanosleep => true,
-        libc::SYS_pselect6 => argument(0)? == 0,
-        // The background threads of runtimes wait with timeouts all the time.
-        libc::SYS_futex => is_main_thread(&thread) && argument(3)? != 0,
-        libc::SYS_epoll_pwait => is_main_thread(&thread) && argument(3)? <= MAX_DELAY_MS,
-        _ => false,
-    };
-    let status = fs::read_to_string(thread.join("status")).ok().filter(|_| is_sleep)?;
-    let blocked = status.lines().find(|line| line.starts_with("voluntary_ctxt_switches"))?.to_owned();
-    Some((thread, blocked))
 }

@@ -18,8 +18,9 @@
 //! - `watchdog.rs` ends a step that takes too long, `wall_limit.rs` a run that does, and `interruption` one that
 //!   gets a signal. `cancellation.rs` ends one command of the prompt, and `waits.rs` tells the user what takes long.
 //!   `activity.rs` finds out whether a silent program computes, and `listener.rs` whether it listens on a socket.
+//!   `stalled.rs` finds out whether it can continue by itself.
 //!   `removal.rs` removes the temporary folder even if the master is killed. `moved_files.rs` saves files that a node
-//!   has moved into its private directories.
+//!   has moved into its temporary directories.
 //!
 //! Deliberately missing: the event queue and the links between nodes. A host knows no other node.
 
@@ -57,6 +58,8 @@ mod removal;
 #[cfg(feature = "programs")]
 mod shims;
 #[cfg(feature = "programs")]
+mod stalled;
+#[cfg(feature = "programs")]
 mod starting;
 #[cfg(feature = "programs")]
 mod timekeeping;
@@ -76,6 +79,8 @@ pub use launcher::{Confinement, fix_environment};
 pub use memory::InMemory;
 #[cfg(test)]
 pub use memory::MemoryHost;
+#[cfg(feature = "programs")]
+pub use moved_files::SAVED_FILES;
 pub use networked::{
     CommandResult, ErrorStream, NetworkDevice, NetworkedProgram, NodeCommand, ProgramEnd, ReadinessProbe,
     ReadinessSigns, SteppedNetwork,
@@ -226,6 +231,9 @@ pub trait HostedProcess {
     /// Returns the socket on which a program listens that has not answered `init`.
     fn listener(&self) -> Option<Transport>;
 
+    /// Returns whether this is a program under test that has got `init`, and has not answered it.
+    fn owes_init_ok(&self) -> bool;
+
     /// Stops a program of the user's until [`resume`](Self::resume).
     fn pause(&self);
 
@@ -278,6 +286,17 @@ pub trait WallClockProgram: Host {
     /// The program listens instead of reading `init`.
     fn poll_listener(&mut self) -> Result<(), ProtocolError> {
         Ok(())
+    }
+
+    /// Waits at the end of a run until the program has shown that it could start, at most until [`START_GRACE`] after its
+    /// start. Returns whether it has. The output that shows it is no part of the run.
+    ///
+    /// [`START_GRACE`]: crate::base::limits::START_GRACE
+    ///
+    /// # Errors
+    /// The program broke the protocol, or died.
+    fn confirm_start(&mut self) -> Result<bool, ProtocolError> {
+        Ok(true)
     }
 }
 
@@ -384,6 +403,17 @@ pub trait Spawner {
     fn files_of_socket_program(&self, _name: NodeName) -> Option<NodeFiles> {
         None
     }
+
+    /// Returns a node that listens on a socket, and that was prepared but not yet spawned.
+    fn prepared_listener(&self) -> Option<(NodeName, Transport)> {
+        None
+    }
+
+    /// Notes a command line before a node runs it, because the command may move files of the user's.
+    fn before_command(&self, _words: &[String]) {}
+
+    /// Saves the files of the user's that a node has moved to its disk, before the disk is wiped.
+    fn before_wipe(&self, _name: NodeName) {}
 
     /// Starts a node that waits for `init`.
     ///

@@ -21,9 +21,9 @@ use nix::unistd::Pid;
 
 use crate::base::{NodeName, SystemError, limits};
 use crate::cluster::hosts::HostedProcess;
-use crate::cluster::hosts::activity::{computes_below, threads_below};
+use crate::cluster::hosts::activity::computes_below;
 use crate::cluster::hosts::interruption::Interruption;
-use crate::cluster::hosts::listener::{ListenerMonitor, listener_below};
+use crate::cluster::hosts::listener::ListenerMonitor;
 use crate::cluster::hosts::networked::how_it_died;
 use crate::cluster::hosts::node_process::NodeProcess;
 use crate::cluster::hosts::processors::allowed_processors;
@@ -37,9 +37,6 @@ use crate::node;
 const STDERR_TAIL_BYTES: u64 = 64 * 1024;
 /// How long a pipe may be silent until the master checks whether the process is still alive, in milliseconds.
 const SILENCE_MS: u16 = (limits::LISTENER_POLL.0 / 1_000) as u16;
-/// How often a program that has printed a banner is polled for a listening socket, and the time between the polls.
-const BANNER_POLLS: usize = 20;
-const BANNER_POLL: Duration = Duration::from_millis(50);
 /// How long a process may take to end after it has closed its pipe, in wall time.
 const EXIT_WAIT: Duration = Duration::from_secs(1);
 /// How long a killed node may take to end with everything that it has started, in wall time.
@@ -155,8 +152,8 @@ impl NodePipes {
     }
 
     fn step_timeout(&self) -> ProtocolError {
-        let listens = self.listener.as_ref().is_some_and(|monitor| monitor.seen.is_some());
-        if listens && self.activity == Activity::Waits && self.may_ignore_init() {
+        let ignores_init = |monitor: &ListenerMonitor| monitor.ignores_init(has_unread(self.input.as_ref()));
+        if self.activity == Activity::Waits && self.listener.as_ref().is_some_and(ignores_init) {
             // The question whether it flushes would mislead.
             return ProtocolError::InitUnanswered;
         }
@@ -279,7 +276,7 @@ impl NodePipes {
 impl NodePipes {
     /// Notes that the node is given `init`.
     pub fn begin_init(&mut self, timekeeping: Timekeeping) {
-        self.listener = (!self.process.is_ours()).then(|| ListenerMonitor::new(timekeeping));
+        self.listener = ListenerMonitor::new(self.name, self.process, timekeeping);
     }
 
     /// Notes that the node has answered `init`. Its sockets are no error then.
@@ -289,31 +286,19 @@ impl NodePipes {
 
     /// See [`WallClockProgram::poll_listener`](super::WallClockProgram::poll_listener).
     pub fn poll_listener(&mut self) -> Result<(), ProtocolError> {
-        let is_init_unread = self.may_ignore_init();
-        let (Some(monitor), NodeProcess::Guard(guard)) = (&mut self.listener, self.process) else { return Ok(()) };
-        monitor.poll(guard, is_init_unread).map_or(Ok(()), |_| Err(ProtocolError::InitUnanswered))
+        self.listener.as_mut().map_or(Ok(()), |monitor| monitor.poll(has_unread(self.input.as_ref())))
     }
 
-    /// Looks for the listener of a program that has printed an invalid line. Servers print a banner before they listen.
+    /// See [`ListenerMonitor::await_listener`].
     pub fn await_listener(&mut self) {
-        for _ in 0..BANNER_POLLS {
-            let may_follow = self.has_unread_input() && matches!(self.child.try_wait(), Ok(None));
-            let (Some(monitor), NodeProcess::Guard(guard)) = (&mut self.listener, self.process) else { return };
-            monitor.seen = monitor.seen.or_else(|| listener_below(guard));
-            if monitor.seen.is_some() || !may_follow {
-                return;
-            }
-            std::thread::sleep(BANNER_POLL);
+        if let Some(monitor) = &mut self.listener {
+            monitor.await_listener(|| has_unread(self.input.as_ref()) && matches!(self.child.try_wait(), Ok(None)));
         }
     }
+}
 
-    fn may_ignore_init(&self) -> bool {
-        self.listener.as_ref().is_some_and(|monitor| monitor.has_shim || self.has_unread_input())
-    }
-
-    fn has_unread_input(&self) -> bool {
-        self.input.as_ref().is_some_and(|input| rustix::io::ioctl_fionread(input).is_ok_and(|bytes| bytes > 0))
-    }
+fn has_unread(input: Option<&ChildStdin>) -> bool {
+    input.is_some_and(|input| rustix::io::ioctl_fionread(input).is_ok_and(|bytes| bytes > 0))
 }
 
 /// Exchanges.
@@ -561,10 +546,11 @@ impl HostedProcess for NodePipes {
     }
 
     fn listener(&self) -> Option<Transport> {
-        // A server also dies because another node has taken its port, and that node may not have got `init` yet.
-        let (Some(monitor), NodeProcess::Guard(guard)) = (&self.listener, self.process) else { return None };
-        let has_ended = threads_below(guard).is_empty();
-        monitor.seen.or_else(|| listener_below(if has_ended { Pid::this() } else { guard }))
+        self.listener.as_ref()?.listener()
+    }
+
+    fn owes_init_ok(&self) -> bool {
+        self.listener.is_some()
     }
 
     fn pause(&self) {

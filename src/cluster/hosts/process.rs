@@ -19,7 +19,8 @@ use crate::cluster::disk::NodeFiles;
 use crate::cluster::hosts::idle::IdleNodes;
 use crate::cluster::hosts::interruption::Interruption;
 use crate::cluster::hosts::launcher::{Confinement, Launcher, PrivateFolders, fix_environment};
-use crate::cluster::hosts::moved_files::PrivateDirectories;
+use crate::cluster::hosts::listener::listener_below;
+use crate::cluster::hosts::moved_files::{NodeDirectories, SAVED_FILES, UserFiles};
 use crate::cluster::hosts::networked::{
     HostsFile, NetworkedHost, NetworkedProgram, Ports, ReadinessProbe, ReadinessSigns, StartedNode, SteppedHost,
 };
@@ -35,6 +36,7 @@ use crate::cluster::hosts::starting;
 use crate::cluster::hosts::timekeeping::{ProgramTimekeeping, TimeMode, Timekeeping};
 use crate::cluster::hosts::watchdog::Watchdog;
 use crate::cluster::hosts::{Beginning, Host, LineCapture, NodeStart, ServerProgram, Spawner};
+use crate::cluster::protocol_error::Transport;
 use crate::container::{FOLDER_OF_NODES, address_of, node_command};
 use crate::gateway::{Access, ClientCommands};
 use crate::node::{DATA_FOLDER, open_files};
@@ -54,8 +56,9 @@ pub struct Processes {
     prepared: BTreeMap<NodeName, (Timekeeping, NodePipes)>,
     /// The nodes with a network of their own that [`Spawner::prepare`] has started, until they are spawned.
     prepared_with_network: BTreeMap<NodeName, StartedNode>,
-    /// The private directories of each node with a network.
-    private_directories: BTreeMap<NodeName, PrivateDirectories>,
+    /// The directories of each node with a network.
+    directories: BTreeMap<NodeName, NodeDirectories>,
+    user_files: Rc<UserFiles>,
     /// Whether nodes find the folder of all nodes as [`FOLDER_OF_NODES`].
     renames_nodes: bool,
     /// Whether the kernel has refused to give a node in virtual time private folders.
@@ -100,7 +103,8 @@ impl Processes {
             timekeeping: ProgramTimekeeping::default(),
             prepared: BTreeMap::new(),
             prepared_with_network: BTreeMap::new(),
-            private_directories: BTreeMap::new(),
+            directories: BTreeMap::new(),
+            user_files: Rc::new(UserFiles::new()),
             renames_nodes: false,
             refuses_folders: false,
             hosts: HostsFile::new(absolute.join("hosts")),
@@ -169,6 +173,7 @@ impl Processes {
             idle: self.idle.clone(),
             planted_bug: self.planted_bug,
             worker: self.worker,
+            user_files: Rc::clone(&self.user_files),
             refusal_of_steps: Rc::clone(&self.refusal_of_steps),
             ..Self::new(self.executable.clone(), self.nodes.clone(), self.step_limit, self.interruption.clone())
         })
@@ -283,6 +288,24 @@ impl Spawner for Processes {
         Some(NodeFiles::Folder(self.data_of(name)))
     }
 
+    fn prepared_listener(&self) -> Option<(NodeName, Transport)> {
+        self.prepared.iter().find_map(|(name, (_, pipes))| match pipes.process {
+            NodeProcess::Guard(guard) => Some((*name, listener_below(guard)?)),
+            NodeProcess::Node(_) => None,
+        })
+    }
+
+    fn before_command(&self, words: &[String]) {
+        // A confined program cannot move the user's files.
+        if self.confinement.is_none() {
+            self.user_files.list(words);
+        }
+    }
+
+    fn before_wipe(&self, name: NodeName) {
+        self.directories.get(&name).into_iter().for_each(NodeDirectories::before_wipe);
+    }
+
     fn prepare(
         &mut self,
         names: &[NodeName],
@@ -347,7 +370,7 @@ impl Processes {
         };
         let log_start = started.log_start;
         let (child, network, directories) = started.await_network(name)?;
-        self.keep_directories(name, directories);
+        self.keep_directories(name, Some(directories));
         let log = self.folder_of(name).join("log");
         let (watchdog, interruption) = (self.watchdog()?, self.interruption.clone());
         let pipes = NodePipes::new(child, (name, NodeProcess::Guard), log, watchdog, interruption)?;
@@ -396,6 +419,7 @@ impl Processes {
         let name = launcher.name;
         let data = self.data_of(name);
         make_folder(&data)?;
+        self.before_command(&program.words);
         let commands = self.folder_of(name).join("commands");
         // Those of the last life are over.
         let _ = fs::remove_dir_all(&commands);
@@ -442,23 +466,22 @@ impl Processes {
         let log_start = fs::metadata(&launcher.log).map_or(0, |log| log.len());
         let folder = program.folder.as_ref().filter(|_| name.is_server()).map(fill_in);
         let (shared, kept_tmp) =
-            (self.shared_folders(folder.as_deref()), self.private_directories.get(&name).map(PrivateDirectories::tmp));
+            (self.shared_folders(folder.as_deref()), self.directories.get(&name).and_then(NodeDirectories::tmp));
         let folders =
             (!self.refuses_folders).then(|| PrivateFolders { shared, nodes: self.absolute_nodes(), kept_tmp });
         let (pipes, directories) = launcher.start_with_network(&place, &variables, &words, folders)?;
         self.refuses_folders = directories.is_none();
         self.renames_nodes |= directories.is_some();
-        directories.into_iter().for_each(|directories| self.keep_directories(name, directories));
+        self.keep_directories(name, directories);
         let readiness = ReadinessProbe::new(signs, Ports::In(commands.join("ports")), &launcher.log, log_start);
         let host = ProcessHost::new(name, pipes, Timekeeping::Lockstep, lines, None);
         Ok(Box::new(SteppedHost::new(host, readiness, commands)))
     }
 
-    fn keep_directories(&mut self, name: NodeName, directories: [OwnedFd; 3]) {
-        match self.private_directories.get_mut(&name) {
-            Some(earlier) => earlier.replace(directories),
-            None => drop(self.private_directories.insert(name, PrivateDirectories::new(name, directories))),
-        }
+    fn keep_directories(&mut self, node: NodeName, private: Option<[OwnedFd; 3]>) {
+        let (data, warnings) = (self.data_of(node), self.nodes.join(SAVED_FILES));
+        let new = || NodeDirectories { node, private: None, data, warnings, user_files: Rc::clone(&self.user_files) };
+        self.directories.entry(node).or_insert_with(new).replace(private);
     }
 
     fn absolute_nodes(&self) -> PathBuf {
@@ -482,6 +505,7 @@ impl Processes {
     /// Starts a server, or a client in which commands can run.
     fn start_networked(&self, name: NodeName, program: &NetworkedProgram) -> Result<StartedNode, SystemError> {
         assert!(self.confinement.is_none(), "confined programs run in virtual time");
+        self.before_command(&program.words);
         // Programs that run by the wall clock work at the same time.
         leave_this_processor();
         let data = self.data_of(name);
@@ -512,7 +536,7 @@ impl Processes {
             command.args(program.words.iter().map(fill_in));
             command.envs(program.environment.iter().map(|(variable, value)| (variable, fill_in(value))));
         }
-        StartedNode::start(name, &mut command, log, self.private_directories.get(&name).map(PrivateDirectories::tmp))
+        StartedNode::start(name, &mut command, log, self.directories.get(&name).and_then(NodeDirectories::tmp))
     }
 }
 

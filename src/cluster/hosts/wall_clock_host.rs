@@ -6,12 +6,12 @@
 
 use nix::poll::PollFd;
 
-use crate::base::NodeName;
+use crate::base::{NodeName, Time, limits};
 use crate::cluster::hosts::node_line::{NodeLine, Speaker, parse};
 use crate::cluster::hosts::pipes::NodePipes;
 use crate::cluster::hosts::process_host::init_of_maelstrom;
 use crate::cluster::hosts::timekeeping::Timekeeping;
-use crate::cluster::hosts::{Host, HostedProcess, ProgramOutput, WallClockProgram};
+use crate::cluster::hosts::{Host, HostedProcess, ProgramOutput, WallClock, WallClockProgram};
 use crate::cluster::protocol_error::{LineProblem, ProtocolError, Quoted};
 use crate::machine::AnyInput;
 use crate::node::{NodeOutput, StepInput, StepOutput};
@@ -35,13 +35,15 @@ pub(super) struct WallClockHost {
     /// because a program may need them to answer.
     early: Vec<u8>,
     agreement: Option<Consistency>,
+    /// The time since the start of the program.
+    age: WallClock,
 }
 
 impl WallClockHost {
     /// Takes over a process that waits for `init`.
     pub fn new(name: NodeName, pipes: NodePipes) -> Self {
         let (text, unsent, unanswered_init, early, agreement) = (name.to_string(), Vec::new(), None, Vec::new(), None);
-        Self { name, text, pipes, unsent, unanswered_init, early, agreement }
+        Self { name, text, pipes, unsent, unanswered_init, early, agreement, age: WallClock::from(Time(0)) }
     }
 
     /// Gives the program a line, at once or as soon as there is room.
@@ -96,6 +98,16 @@ impl WallClockProgram for WallClockHost {
 
     fn poll_listener(&mut self) -> Result<(), ProtocolError> {
         self.pipes.poll_listener()
+    }
+
+    fn confirm_start(&mut self) -> Result<bool, ProtocolError> {
+        // Any message will do: a program may ask a service before it answers, and no service responds any more.
+        while !self.is_ready() && self.read_output()?.is_none() {
+            if self.age.wait(&mut self.poll_fds(), Time(0) + limits::START_GRACE) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     fn poll_fds(&self) -> Vec<PollFd<'_>> {

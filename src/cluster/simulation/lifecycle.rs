@@ -202,6 +202,7 @@ impl SimulatedCluster {
         words: &[String],
         errors: ErrorStream,
     ) -> Result<Option<NodeCommand>, RunError> {
+        self.spawner.before_command(words);
         let network = self.node(name).host.as_mut().and_then(|host| host.as_stepped_network());
         if let Some(folder) = network.map(|network| network.commands().to_owned()) {
             self.numbers.control += 1;
@@ -385,6 +386,22 @@ impl SimulatedCluster {
         }
     }
 
+    /// Waits briefly for the programs in real time that have not answered `init`, so that a run cannot pass by ending
+    /// before they fail. Returns those that stay silent.
+    ///
+    /// # Errors
+    /// If such a program has died, or broken the protocol.
+    pub fn confirm_starts(&mut self) -> Result<Vec<NodeName>, RunError> {
+        let mut silent = Vec::new();
+        for name in self.unready_nodes() {
+            let confirmed = self.node(name).as_wall_clock_program().map_or(Ok(true), |program| program.confirm_start());
+            if !confirmed.map_err(|error| self.node_failure(name, error))? {
+                silent.push(name);
+            }
+        }
+        Ok(silent)
+    }
+
     /// Ends the trace and all nodes.
     ///
     /// # Errors
@@ -423,6 +440,9 @@ impl SimulatedCluster {
         fault: DiskFault,
         line: usize,
     ) -> Result<Vec<UnusedFault>, RunError> {
+        if matches!(fault, DiskFault::Wipe) {
+            self.spawner.before_wipe(name);
+        }
         let node = self.node(name);
         let room_before = node.disk.room();
         let unused = node.disk.set_fault(fault, line)?.into_iter().map(|unused| unused.of(name)).collect();

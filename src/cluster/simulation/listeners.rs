@@ -1,6 +1,7 @@
 //! Finds servers that listen on a socket instead of answering `init`.
 
 use crate::base::NodeName;
+use crate::cluster::hosts::{HostedProcess, ServerProgram};
 use crate::cluster::protocol_error::{ProtocolError, Transport};
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::node::SimulatedNode;
@@ -14,10 +15,26 @@ impl SimulatedCluster {
 
     /// Adds to the error of a node that it listens on a socket, if it does and has not answered `init`.
     pub(super) fn with_listener(&self, name: NodeName, error: ProtocolError) -> ProtocolError {
-        match self.listener(name) {
-            Some(transport) => ProtocolError::WithListener { error: Box::new(error), transport },
+        if let Some(transport) = self.listener(name) {
+            return ProtocolError::WithListener { error: Box::new(error), transport };
+        }
+        let is_starting = self.host(name).and_then(|host| host.process()).is_some_and(HostedProcess::owes_init_ok);
+        let died_at_start = is_starting && matches!(error, ProtocolError::Died { .. });
+        match died_at_start.then(|| self.rival_of(name)).flatten() {
+            Some((other, transport)) => ProtocolError::WithOtherListener { error: Box::new(error), other, transport },
             None => error,
         }
+    }
+
+    /// Returns a node that may have taken the port of this one: it runs the same command, and listens without having
+    /// answered `init`.
+    fn rival_of(&self, name: NodeName) -> Option<(NodeName, Transport)> {
+        let command_of = |node| match self.program_of(node)? {
+            ServerProgram::Command(words, _) => Some(words),
+            ServerProgram::Protocol(_) | ServerProgram::Networked(_) => None,
+        };
+        let mut rivals = self.unready_nodes().into_iter().filter(|other| command_of(*other) == command_of(name));
+        rivals.find_map(|other| Some((other, self.listener(other)?))).or_else(|| self.spawner.prepared_listener())
     }
 
     /// Checks that no node listens on a socket, when the time to answer `init` is over.

@@ -13,6 +13,7 @@ use tempfile::TempDir;
 
 use super::kept::BadLimit;
 use crate::base::{NodeName, SystemError};
+use crate::cluster::SAVED_FILES;
 
 /// The name of the script, as it was read or typed.
 pub(super) const SCRIPT: &str = "script.txt";
@@ -198,6 +199,9 @@ fn remove_earlier_record(path: &Path) -> Result<(), SystemError> {
     for name in FILES {
         remove_file(&path.join(name))?;
     }
+    if is_folder(&path.join(NODES)) {
+        remove_file(&path.join(NODES).join(SAVED_FILES))?;
+    }
     for node in node_folders(path)? {
         remove_file(&node.join(NODE_LOG))?;
         for folder in NODE_FOLDERS.map(|name| node.join(name)) {
@@ -227,6 +231,12 @@ pub fn server_logs(record: &Path) -> BTreeMap<NodeName, PathBuf> {
         name.is_server().then(|| (name, node.join(NODE_LOG)))
     };
     node_folders(record).into_iter().flatten().filter_map(log).collect()
+}
+
+/// Returns the warnings in a record about files of the user's that nodes have moved, one per line.
+#[must_use]
+pub fn saved_files(record: &Path) -> String {
+    fs::read_to_string(record.join(NODES).join(SAVED_FILES)).unwrap_or_default()
 }
 
 fn is_file(path: &Path) -> bool {

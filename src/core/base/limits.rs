@@ -55,6 +55,8 @@ pub const LISTENING: Span = Span::seconds(20);
 pub const LISTENING_FOR_ITSELF: Span = Span::seconds(3);
 /// How long a program for Maelstrom may take to answer `init`.
 pub const INIT_TIMEOUT: Span = Span::seconds(60);
+/// For how long after its start the end of a run waits for a program in real time that has not answered `init`.
+pub const START_GRACE: Span = Span::seconds(3);
 /// How often a program that has not answered `init` is polled for a listening socket, in real time.
 pub const LISTENER_POLL: Span = Span::milliseconds(500);
 /// The most servers that one command starts.

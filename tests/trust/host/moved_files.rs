@@ -1,18 +1,32 @@
-//! A file that a node moves into a private directory is saved, with a warning.
+//! A file that a node moves into a private directory or `{data}` is saved, with a warning.
 
-use std::fs;
+use std::fs::{self, File, FileTimes};
 use std::path::Path;
+use std::time::{Duration, UNIX_EPOCH};
 
 use test_needs::needs;
 
 use super::{Outcome, Workspace};
 
-fn run(time: &str, commands: &str) -> (Workspace, Outcome) {
+fn workspace(commands: &str) -> Workspace {
     let script = format!("run \"sleep 60\" network=ip\ncluster servers=1\n{commands}\n");
-    let workspace = Workspace::with(&[("ada/notes", "only copy\n"), ("script.txt", &script)]);
+    let workspace = Workspace::with(&[("ada/notes", "only copy\n"), ("ada/old", "of 2000\n"), ("script.txt", &script)]);
+    let start_of_virtual_time = UNIX_EPOCH + Duration::from_secs(946_684_800);
+    let times = FileTimes::new().set_modified(start_of_virtual_time).set_accessed(start_of_virtual_time);
+    File::open(workspace.path().join("ada/old")).unwrap().set_times(times).unwrap();
+    workspace
+}
+
+fn run(time: &str, commands: &str) -> (Workspace, Outcome) {
+    let workspace = workspace(commands);
     let outcome = workspace.master(&["--time", time, "script.txt"]);
     assert_eq!(outcome.code, Some(0), "{}", outcome.text);
     (workspace, outcome)
+}
+
+fn saved_file(outcome: &Outcome, path: &str) -> String {
+    let (_, rest) = outcome.text.split_once("; saved in ").unwrap_or_else(|| panic!("{path}: {outcome:?}"));
+    fs::read_to_string(Path::new(rest.lines().next().unwrap()).join(path)).unwrap()
 }
 
 #[needs(ptrace, namespaces, tun)]
@@ -24,12 +38,18 @@ fn a_moved_file_is_saved() {
             ("exec s1 \"mv ada /tmp/moved-ada\"\nkill s1\nrestart s1", "tmp/moved-ada/notes", "only copy\n"),
             ("exec s1 \"mv ada/notes /dev/shm\"\nkill s1\nrestart s1", "dev/shm/notes", "only copy\n"),
             ("exec s1 \"sh -c 'mv ada/notes /run; echo more >> /run/notes'\"", "run/notes", "only copy\nmore\n"),
+            ("exec s1 \"mv ada/old /run\"", "run/old", "of 2000\n"),
+            ("exec s1 \"mv ada/notes {data}/\"", "{data}/notes", "only copy\n"),
+            ("exec s1 \"mv ada/notes {data}/\"\nkill s1\ndisk s1 wipe", "{data}/notes", "only copy\n"),
+            (
+                "exec s1 \"cp -p ada/notes /dev/shm\"\nkill s1\nrestart s1\nexec s1 \"mv ada/notes /dev/shm\"",
+                "dev/shm/notes",
+                "only copy\n",
+            ),
         ] {
             let (_workspace, outcome) = run(time, commands);
-            let (_, directory) =
-                outcome.text.split_once("; saved in ").unwrap_or_else(|| panic!("{commands}: {outcome:?}"));
             assert!(outcome.text.starts_with("warning: s1 has moved"), "{}", outcome.text);
-            assert_eq!(fs::read_to_string(Path::new(directory.trim()).join(saved)).unwrap(), content);
+            assert_eq!(saved_file(&outcome, saved), content);
         }
     }
 }
@@ -37,9 +57,27 @@ fn a_moved_file_is_saved() {
 #[needs(ptrace, namespaces, tun)]
 #[test]
 fn own_files_copies_and_files_that_were_moved_back_bring_no_warning() {
-    let commands = "exec s1 \"sh -c 'echo > /tmp/own-file; cp -p ada/notes /dev/shm; mv ada/notes /tmp/away'\"\n\
+    let commands = "exec s1 \"sh -c 'echo > /tmp/own-file; cp -p ada/notes /dev/shm; cp -p /etc/passwd /run; cp -a ada {data}; mv ada/notes /tmp/away'\"\n\
                     exec s1 \"mv /tmp/away ada/notes\"";
     for time in ["virtual", "wall"] {
         assert_eq!(run(time, commands).1.text, "");
     }
+}
+
+#[needs(ptrace, namespaces)]
+#[test]
+fn a_file_from_outside_the_working_directory_is_saved() {
+    let outside = Workspace::with(&[("far away", "only copy\n")]);
+    let (_workspace, outcome) = run("virtual", &format!("exec s1 \"mv '{}/far away' /run\"", outside.path().display()));
+    assert_eq!(saved_file(&outcome, "run/far away"), "only copy\n");
+}
+
+#[needs(ptrace, namespaces)]
+#[test]
+fn a_passing_test_names_the_saved_file() {
+    let workspace = workspace("exec s1 \"mv ada/notes /run\"\nexpect exec s1 \"echo a\" == a");
+    fs::copy(workspace.path().join("script.txt"), workspace.path().join("hw/a.txt")).unwrap();
+    let outcome = workspace.master(&["test", "--scripts", "hw"]);
+    assert!(outcome.code == Some(0) && outcome.text.contains("notice: s1 has moved 1 file"), "{outcome:?}");
+    assert_eq!(saved_file(&outcome, "run/notes"), "only copy\n");
 }
