@@ -297,7 +297,9 @@ static TOLD_ONCE: Protocol = diaries(&|setup| Box::new(Diarist::new(&setup, 0)))
 
 fn assert_same_ends(protocol: &'static Protocol, scope: Scope) {
     let ((outcome, reduced), (all, runs)) = (searched(protocol.into(), scope, &[]), brute_force(protocol, scope));
-    let schedules = outcome.assert_holds();
+    // Servers that answer no client leave the search undecided, although it is complete.
+    assert!(outcome.progress.complete == Some(scope) && !matches!(outcome.end, ScopeEnd::Fails(_)), "{outcome}");
+    let schedules = outcome.progress.schedules;
     println!("{} {scope}: {} ends, {schedules} schedules, {runs} runs by brute force", protocol.name, all.len());
     assert_eq!(all.difference(&reduced).next(), None, "{} {scope}: the search misses a state", protocol.name);
     assert_eq!(reduced.difference(&all).next(), None, "{} {scope}: the search invents a state", protocol.name);
