@@ -134,6 +134,11 @@ pub(super) fn can_fail(script: &Path) -> bool {
     has_command(script, |command| command.is_check || command.must_succeed)
 }
 
+/// Returns whether a script runs a user's program, which fails the run if it does not start or if it exits.
+pub(super) fn runs_program(script: &Path) -> bool {
+    statements(script).is_some_and(|statements| own_program(&statements).is_some())
+}
+
 /// Returns whether servers of a script communicate over TCP or UDP.
 pub(super) fn has_network(script: &Path) -> bool {
     statements(script).is_some_and(|statements| statements.iter().any(|one| one.action.chooses_network()))

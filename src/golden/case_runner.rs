@@ -9,7 +9,7 @@ use tempfile::TempDir;
 
 use crate::base::{ShellCommand, SystemError, Verdict};
 use crate::console::{KeptRecords, saved_files};
-use crate::golden::case::{Case, TRANSCRIPT, can_fail, has_checks, has_network};
+use crate::golden::case::{Case, TRANSCRIPT, can_fail, has_checks, has_network, runs_program};
 use crate::golden::comparison::{self, accepted, compare, expect_own, kind_of};
 use crate::golden::discovery::ScriptSelection;
 use crate::golden::earlier_rules::{ComparedRun, EarlierRules};
@@ -332,7 +332,11 @@ fn vacuous_golden(outcome: &CaseOutcome, files: &GoldenFiles, findings: &[Findin
     let prints_nothing = files.get(TRANSCRIPT).is_some_and(|printed| text(printed).is_ok_and(is_empty));
     let fault = match outcome.golden {
         GoldenKind::Expectations => GoldenFault::ChecksNothing,
-        GoldenKind::Printed if prints_nothing && findings.iter().all(|one| one.what.difference().is_none()) => {
+        GoldenKind::Printed
+            if prints_nothing
+                && !runs_program(&outcome.case.script)
+                && findings.iter().all(|one| one.what.difference().is_none()) =>
+        {
             GoldenFault::PrintsNothing
         }
         GoldenKind::Printed | GoldenKind::Transcript => return None,

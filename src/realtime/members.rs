@@ -59,11 +59,21 @@ impl Display for MemberMismatch {
         let (RecordedMembers::All(members) | RecordedMembers::Founders(members)) = &self.recorded;
         let (recorded, given) =
             (members_in_words(members), members_in_words(&self.cluster.servers().collect::<Vec<_>>()));
-        write!(
-            formatter,
-            "this data directory belongs to a cluster of {recorded}, but the options name {given}. Changing \
-             the members could lose acknowledged writes. Nothing was changed; start the server with "
-        )?;
+        let risk = "Changing the members could lose acknowledged writes. Nothing was changed";
+        match self.recorded {
+            RecordedMembers::All(_) => write!(
+                formatter,
+                "this data directory belongs to a cluster of {recorded}, but the options name {given}. {risk}; start the \
+                 server with "
+            )?,
+            // The founders may be only a majority, and starting with them alone would lock the other members out.
+            RecordedMembers::Founders(_) => write!(
+                formatter,
+                "this data directory belongs to a cluster that was bootstrapped by {recorded}, but the options name \
+                 {given}. {risk}. If the cluster has more members than these and was bootstrapped with --found, name \
+                 all of them and pass --found again. Otherwise start the server with "
+            )?,
+        }
         let is_numbered_from_one = members.iter().zip(1..).all(|(member, number)| member.number == number);
         if is_numbered_from_one && self.cluster.name == DEFAULT_CLUSTER {
             write!(formatter, "--servers {}, or with ", members.len())?;
@@ -71,10 +81,7 @@ impl Display for MemberMismatch {
         write!(formatter, "a --cluster file that lists {recorded}")?;
         match self.recorded {
             RecordedMembers::All(_) => write!(formatter, ". For a new cluster, use an empty directory (--data)"),
-            RecordedMembers::Founders(_) => write!(
-                formatter,
-                ". If they bootstrapped a larger cluster with --found, name all of its servers and pass --found again"
-            ),
+            RecordedMembers::Founders(_) => Ok(()),
         }
     }
 }

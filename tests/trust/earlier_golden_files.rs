@@ -8,6 +8,8 @@ use std::path::Path;
 
 use splitbrain::experiment::ScriptOutcome;
 
+use test_needs::needs;
+
 use crate::binary::Run;
 use crate::files::files_below;
 use crate::golden_runner::folder::Folder;
@@ -176,6 +178,17 @@ fn the_snapshots_option_says_what_it_did_not_compare() {
         run(&["--fail-fast"], "cluster servers=1\nexpect not alive s1\nsnapshot a\n"),
     ];
     insta::assert_snapshot!(results.concat());
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn a_program_that_must_start_and_a_command_that_must_succeed_are_checks() {
+    let script = "run \"sleep 60\" network=ip\ncluster servers=1\nexec s1 \"test -d {data}\"\n";
+    let folder = Folder::with(&[("a.txt", script)]);
+    folder.write("snapshots/a/transcript.txt", "# printed lines only\n");
+    assert_eq!(folder.test(&[]).code, 0);
+    folder.write("scripts/a.txt", &script.replace("-d", "-f"));
+    assert_eq!(folder.test(&[]).code, 1);
 }
 
 #[test]

@@ -216,7 +216,7 @@ fn a_directory_refuses_every_other_member_set_even_if_files_are_missing() {
             missing.iter().for_each(|name| fs::rename(path(name), aside(name)).unwrap());
             for (arguments, given) in others {
                 let error = site.refusal(arguments);
-                let sets = format!("a cluster of servers 1, 2, 3, 4, 5, but the options name {given}. ");
+                let sets = format!(" servers 1, 2, 3, 4, 5, but the options name {given}. ");
                 assert!(error.contains(&sets) && error.contains("with --servers 5, "), "{missing:?}: {error}");
             }
             missing.iter().for_each(|name| fs::rename(aside(name), path(name)).unwrap());
