@@ -187,7 +187,7 @@ fn a_program_that_must_start_and_a_command_that_must_succeed_are_checks() {
     let folder = Folder::with(&[("a.txt", script)]);
     folder.write("snapshots/a/transcript.txt", "# printed lines only\n");
     assert_eq!(folder.test(&[]).code, 0);
-    folder.write("scripts/a.txt", &script.replace("-d", "-f"));
+    folder.write("scripts/a.txt", script.replace("-d", "-f"));
     assert_eq!(folder.test(&[]).code, 1);
 }
 
