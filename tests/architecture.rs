@@ -66,8 +66,8 @@ const SHARED_NAMES: &[&str] = &[
 
 /// The words that let wall-clock time or randomness in, each with the only files that may use it.
 const ENTRANCES: &[(&str, &[&str])] = &[
-    // Servers and clients in real time, whose output is never compared.
-    ("SystemTime", &["realtime/system.rs"]),
+    // Servers and clients in real time, whose output is never compared. File times identify moved files, for a warning.
+    ("SystemTime", &["realtime/system.rs", "cluster/hosts/moved_files.rs"]),
     // golden: how long scripts took. explore: the progress of a search. Both are only shown to people. supervisor: how long
     // a program computes, which ends at the limit of a step.
     (
@@ -88,6 +88,7 @@ const ENTRANCES: &[(&str, &[&str])] = &[
         "thread::sleep",
         &[
             "cluster/hosts/interruption/signals.rs",
+            "cluster/hosts/listener.rs",
             "cluster/hosts/pipes.rs",
             "cluster/hosts/waits.rs",
             "golden/wall_time.rs",
@@ -102,6 +103,7 @@ const ENTRANCES: &[(&str, &[&str])] = &[
             "bin/master/common.rs",
             "bin/master/search_progress.rs",
             "cluster/hosts/interruption/signals.rs",
+            "cluster/hosts/listener.rs",
             "cluster/hosts/pipes.rs",
             "cluster/hosts/process.rs",
             "cluster/hosts/waits.rs",
