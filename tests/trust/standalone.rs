@@ -258,7 +258,7 @@ fn a_directory_of_the_first_release_refuses_more_servers() {
         }
         site.write_file("lab.txt", "lab", &[1, 2, 3], 0);
         let error = site.refusal("1 --protocol {protocol} --cluster lab.txt --found");
-        assert!(error.contains("start the server with a --cluster file that lists only server 1. "), "{error}");
+        assert!(error.contains("start the server with a --cluster file that lists only server 1"), "{error}");
     });
 }
 
