@@ -42,9 +42,8 @@ impl<'h> NumberedKey<'h> {
     /// Numbers the values of operations, which must be in the order of their invocations.
     pub fn of(operations: &[&'h CheckedOperation], model: ModelName) -> Self {
         let (mut numbers, mut texts) = (BTreeMap::new(), Vec::new());
-        // Values are often counted up. With their lengths first, those of one time are close together in the map.
         let mut number = |text: &'h String| {
-            *numbers.entry((text.len(), text.as_str())).or_insert_with(|| {
+            *numbers.entry(sort_key(text)).or_insert_with(|| {
                 texts.push(text.as_str());
                 texts.len() - 1
             })
@@ -72,6 +71,13 @@ impl<'h> NumberedKey<'h> {
         operations.extend(candidates.filter(|one| one.ended.is_some() || !one.action.is_read()));
         KeyHistory { model: self.model, texts: &self.texts, operations }
     }
+}
+
+/// Returns the key under which a value is sorted. Values are often counted up, so with their lengths first, those of one
+/// time are close together. The first bytes as a number decide most comparisons without a look at the text.
+pub(super) fn sort_key(text: &str) -> (usize, u64, &str) {
+    let start = text.bytes().take(size_of::<u64>()).fold(0, |start, byte| start << u8::BITS | u64::from(byte));
+    (text.len(), start, text)
 }
 
 /// How many steps a search makes before it looks at the clock again, so that this costs little.

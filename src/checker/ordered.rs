@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::checker::key::{Action, Candidate, Found, KeyHistory};
+use crate::checker::key::{Action, Candidate, Found, KeyHistory, sort_key};
 use crate::checker::operation::HistoryAction;
 
 /// The position of an operation: how long the text or how large the set was before it, and whether the operation adds
@@ -62,14 +62,13 @@ fn positions_in_text(history: &KeyHistory<'_>) -> Option<Option<Vec<Option<Posit
     let longest = operations.iter().map(|operation| found(operation.action)).max_by_key(|found| found.len());
     let longest = longest.unwrap_or_default();
     let piece = |(index, operation): (usize, &Candidate<'_>)| match operation.action {
-        HistoryAction::Append(piece) => Some(((texts[*piece].len(), texts[*piece]), index)),
+        HistoryAction::Append(piece) => Some((sort_key(texts[*piece]), index)),
         _ => None,
     };
-    // Pieces are often counted up. By their lengths first they are nearly in order then, which is the fastest.
     let appends: Vec<_> = operations.iter().enumerate().filter_map(piece).collect();
     let count = appends.len();
     let pieces = BTreeMap::from_iter(appends);
-    let mut lengths: Vec<_> = pieces.keys().map(|(length, _)| *length).collect();
+    let mut lengths: Vec<_> = pieces.keys().map(|(length, ..)| *length).collect();
     lengths.dedup();
     if pieces.len() < count || lengths.contains(&0) {
         return None;
@@ -78,18 +77,17 @@ fn positions_in_text(history: &KeyHistory<'_>) -> Option<Option<Vec<Option<Posit
     let mut at = 0;
     // Divides the longest read into the pieces that were appended.
     while at < longest.len() {
-        let begins = lengths.iter().filter_map(|length| pieces.get(&(*length, longest.get(at..at + length)?)));
-        let begins: Vec<_> = begins.collect();
-        match begins.as_slice() {
+        let mut begins = lengths.iter().filter_map(|length| pieces.get(&sort_key(longest.get(at..at + length)?)));
+        match (begins.next(), begins.next()) {
             // No append explains the rest of the text.
-            [] => return Some(None),
-            [index] if positions[**index].is_none() => {
-                positions[**index] = Some((at, true));
-                let HistoryAction::Append(piece) = operations[**index].action else { unreachable!("a piece") };
+            (None, _) => return Some(None),
+            (Some(index), None) if positions[*index].is_none() => {
+                positions[*index] = Some((at, true));
+                let HistoryAction::Append(piece) = operations[*index].action else { unreachable!("a piece") };
                 at += texts[*piece].len();
             }
             // The piece is there twice, and was appended once.
-            [_] => return Some(None),
+            (Some(_), None) => return Some(None),
             // Several pieces fit, so the read does not show which came first.
             _ => return None,
         }

@@ -2,6 +2,7 @@
 //!
 //! The call has a message in the form of Maelstrom's: `{:f :write, :value 1}` sends `{"type":"write","value":1}`. In a
 //! history of several keys the message has a `key`. A `cas` has `from` and `to`, and a transaction has `txn`.
+//! The response to a write is `null`.
 
 use std::mem::replace;
 
@@ -130,6 +131,8 @@ impl<'t> JepsenEvent<'t> {
             Phase::Ok => {
                 let answer = self.body([self.function, "_ok"].concat()).map_err(located)?;
                 self.compare_with_invocation(&answer, pairing)?;
+                // The response to a write says nothing more, and a map for each would double the memory of a history.
+                let answer = if WRITES.contains(&self.function) { Json::Null } else { answer };
                 (Json::Null, CallOutcome::Answered(Answer::Message(answer)))
             }
             Phase::Fail => (Json::Null, CallOutcome::Refused(self.error)),

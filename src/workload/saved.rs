@@ -65,7 +65,7 @@ pub fn workloads_of(history: &mut SavedHistory, name: Option<&str>) -> Result<Ve
         if let Request::Message(body) = &mut call.request {
             fields.rename(body);
         }
-        call.answer_mut().into_iter().for_each(|answer| fields.rename(answer));
+        call.answer_mut().into_iter().filter(|answer| !answer.is_null()).for_each(|answer| fields.rename(answer));
         belongs_to(call.body(), kind.name)
     });
     mark_last_reads(&mut operations);
@@ -173,7 +173,10 @@ impl SavedWorkload {
 fn take_answers(workload: &mut dyn Workload, operations: &mut [Call]) -> Vec<String> {
     let (mut flaws, mut succeeded) = (Vec::new(), Vec::new());
     for call in operations {
-        match call.answer().map(|answer| check_validity(workload, call.body(), answer)) {
+        // In a Jepsen history, the response to a write has no body that could be invalid.
+        let validity =
+            |answer: &Json| if answer.is_null() { Ok(()) } else { check_validity(workload, call.body(), answer) };
+        match call.answer().map(validity) {
             None => {}
             Some(Ok(())) => succeeded.push((call.ended, call)),
             Some(Err(reason)) => {

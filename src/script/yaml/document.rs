@@ -18,6 +18,7 @@ use crate::base::limits;
 use crate::script::diagnostic::{Diagnostic, Diagnostics};
 use crate::script::excerpt::{boundary_before, in_backquotes};
 use crate::script::reference::SourceSpan;
+use crate::script::remarks::LineRemarks;
 use crate::script::usage::is_null;
 use crate::script::yaml::syntax_errors::explain;
 
@@ -26,7 +27,7 @@ pub(super) struct Document {
     /// The root node of the only document. `None` if the text is empty or cannot be parsed.
     pub(super) root: Option<Node>,
     /// The comments by the number of their line, without their marks.
-    pub(super) comments: BTreeMap<usize, String>,
+    pub(super) comments: LineRemarks,
 }
 
 /// A node with its place. If the node extends over several lines, the place is its part of the first line.
@@ -103,7 +104,7 @@ pub(super) fn read(text: &str, diagnostics: &mut Diagnostics) -> Document {
         parser: Parser::new_from_str_with_options(text, options),
         lines: Lines::of(text),
         diagnostics,
-        comments: BTreeMap::new(),
+        comments: LineRemarks::new(),
         brackets: Vec::new(),
         had_anchor: false,
         had_alias: false,
@@ -119,7 +120,7 @@ struct Reader<'r, 't> {
     parser: Parser<'t, StrInput<'t>>,
     lines: Lines<'t>,
     diagnostics: &'r mut Diagnostics,
-    comments: BTreeMap<usize, String>,
+    comments: LineRemarks,
     /// The places of the open brackets, from the outermost to the innermost.
     brackets: Vec<SourceSpan>,
     /// Whether an anchor was reported.
@@ -158,7 +159,7 @@ impl<'t> Reader<'_, 't> {
             })?;
             match event {
                 Event::Comment(text, _) => {
-                    self.comments.insert(self.lines.place(&span).line, text.trim().to_owned());
+                    self.comments.push((self.lines.place(&span).line, Some(text.trim().into())));
                 }
                 // Only the first anchor is reported: removing them is one correction.
                 Event::Anchor(_, name) => {

@@ -41,13 +41,12 @@ pub(super) fn read<A>(table: &Table<A>, text: &str, diagnostics: &mut Diagnostic
         diagnostics.add(|| too_long(text));
         return (Vec::new(), LineRemarks::new());
     }
-    let Document { root, comments } = document::read(text, diagnostics);
+    let Document { root, comments: mut remarks } = document::read(text, diagnostics);
     let steps = root.map(|root| steps::in_lines(table, &root, diagnostics)).unwrap_or_default();
     // Blanks at the end of the text are removed first, since they are no blank line.
     let lines = (1..).zip(text.trim_end_matches([' ', '\t']).lines());
     let blank = lines.filter(|(_, line)| line.trim().is_empty()).map(|(number, _)| (number, None));
-    let mut remarks: LineRemarks =
-        blank.chain(comments.into_iter().map(|(number, text)| (number, Some(text.into())))).collect();
+    remarks.extend(blank);
     remarks.sort_by_key(|(number, _)| *number);
     (steps, remarks)
 }
