@@ -332,7 +332,7 @@ pub fn what_never_succeeded(operations: &[Call]) -> Vec<String> {
 /// Whether the reads of a workload had anything to find. If not, a server that stores nothing passes them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriteEvidence {
-    /// A write was acknowledged.
+    /// A write was acknowledged, or a read of a register found its value.
     Acknowledged,
     /// No write was requested that could have taken effect. That is due to the script or its seed, not to the servers.
     NoneRequested,
@@ -354,7 +354,14 @@ impl WriteEvidence {
         };
         let mut writes = operations.iter().filter(is_write);
         let others = others.iter().filter(|other| workload.requires_effect_of(other));
-        if writes.clone().chain(others).any(|write| write.succeeded().is_some()) {
+        // A write that timed out has taken effect if a read finds its value.
+        let is_found = || {
+            let read: BTreeSet<_> =
+                operations.iter().filter_map(|read| Some(read.answer()?.get("value")?.to_string())).collect();
+            let mut written = writes.clone().filter_map(|write| write.body().get("value").or(write.body().get("to")));
+            written.any(|value| read.contains(&value.to_string()))
+        };
+        if writes.clone().chain(others).any(|write| write.succeeded().is_some()) || is_found() {
             Self::Acknowledged
         } else if writes.next().is_some() {
             Self::NoneAcknowledged
