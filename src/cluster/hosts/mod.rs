@@ -18,7 +18,7 @@
 //! - `watchdog.rs` ends a step that takes too long, `wall_limit.rs` a run that does, and `interruption` one that
 //!   gets a signal. `cancellation.rs` ends one command of the prompt, and `waits.rs` tells the user what takes long.
 //!   `activity.rs` finds out whether a silent program computes, and `listener.rs` whether it listens on a socket.
-//!   `stalled.rs` finds out whether it can continue by itself.
+//!   `stalled.rs` finds out whether it can continue without input.
 //!   `removal.rs` removes the temporary folder even if the master is killed. `moved_files.rs` saves files that a node
 //!   has moved into its temporary directories.
 //!
@@ -409,10 +409,10 @@ pub trait Spawner {
         None
     }
 
-    /// Notes a command line before a node runs it, because the command may move files of the user's.
+    /// Notes a command line before a node runs it, because the command may move the user's files.
     fn before_command(&self, _words: &[String]) {}
 
-    /// Saves the files of the user's that a node has moved to its disk, before the disk is wiped.
+    /// Saves the user's files that a node has moved to its disk, before the disk is wiped.
     fn before_wipe(&self, _name: NodeName) {}
 
     /// Starts a node that waits for `init`.

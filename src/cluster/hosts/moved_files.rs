@@ -1,4 +1,4 @@
-//! Saves files of the user's that a node has moved into its private directories or into `{data}`, before these are deleted.
+//! Saves the user's files that a node has moved into its private directories or into `{data}`, before these are deleted.
 //!
 //! The user's files are listed before a node can move them. A move keeps the inode of a file, or else its times. So a file
 //! of a node is saved if it matches a listed file that has disappeared. Copies and unpacked archives are not saved.
@@ -20,7 +20,7 @@ use crate::container::PRIVATE_DIRECTORIES;
 
 /// The file in the directory of all nodes that has the warnings about saved files, one per line.
 pub const SAVED_FILES: &str = "saved-files";
-/// The number of entries that are listed below one directory of the user's, nearest first.
+/// The number of entries that are listed below one of the user's directories, nearest first.
 const MAX_LISTED: usize = 10_000;
 
 /// A property that a moved file shares with its original.
