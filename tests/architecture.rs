@@ -433,7 +433,7 @@ fn every_file_opens_with_a_sentence() {
 #[test]
 fn every_doc_comment_stands_alone() {
     // The texts of `--help` stand below each other, where a reader sees the one above.
-    let files = source_files().into_iter().filter(|file| file.name != "bin/master/arguments.rs");
+    let files = source_files().into_iter().filter(|file| !file.name.starts_with("bin/master/arguments"));
     let dependent: Vec<_> = files
         .flat_map(|file| {
             let text = fs::read_to_string(source().join(&file.name)).unwrap();

@@ -1,0 +1,238 @@
+//! The options of `master maelstrom`.
+
+use std::path::PathBuf;
+
+use clap::builder::PossibleValuesParser;
+use clap::{Args, Subcommand, ValueEnum};
+use splitbrain::base::{decimal, limits, parse_decimal, whole_number};
+use splitbrain::cluster::TimeMode;
+use splitbrain::workload::{ConsistencyModel, Topology};
+
+use crate::arguments::run::{RunArguments, ShownPackets};
+use crate::arguments::shared::{WallLimits, possible_model, time_modes, workloads};
+
+#[derive(Subcommand)]
+pub enum MaelstromCommand {
+    /// Runs a workload against a program, and prints its figures, the same run as a script, and the verdict.
+    Test(MaelstromArguments),
+}
+
+/// The options of Maelstrom's `test`, with its defaults.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  master maelstrom test -w echo --bin ./echo.py --time-limit 5
+  master maelstrom test -w broadcast --bin ./broadcast.py --node-count 5 \\
+    --time-limit 20 --rate 10 --nemesis partition")]
+pub struct MaelstromArguments {
+    /// What clients ask, and what must hold.
+    #[arg(long, short, value_name = "NAME", default_value = "lin-kv", value_parser = workloads())]
+    pub workload: String,
+    /// The program that each node runs.
+    #[arg(long, value_name = "FILE")]
+    pub bin: String,
+    /// How many nodes there are.
+    #[arg(long, value_name = "N", default_value_t = 5, value_parser = whole_number::<u32>(1..=limits::CLUSTER_SERVERS.into()))]
+    pub node_count: u32,
+    /// The names of the nodes, with commas between them: n1,n2,n3.
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', conflicts_with = "node_count")]
+    pub nodes: Vec<String>,
+    /// The name of a node, for each node.
+    #[arg(long, short, value_name = "NAME", conflicts_with_all = ["node_count", "nodes"])]
+    pub node: Vec<String>,
+    /// A file with a name in each line.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["node_count", "nodes", "node"])]
+    pub nodes_file: Option<PathBuf>,
+    /// How many seconds requests are made.
+    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = whole_number::<u64>(1..=100_000))]
+    pub time_limit: u64,
+    /// How many requests are made in a second, about.
+    #[arg(long, value_name = "RATE", default_value = "5", value_parser = rate)]
+    pub rate: String,
+    /// How many clients there are: a number, or one such as 2n, which is twice as many as nodes.
+    #[arg(long, value_name = "N", default_value = "1n", value_parser = concurrency)]
+    pub concurrency: Concurrency,
+    /// The faults, separated by commas: partition, kill, pause.
+    #[arg(long, value_name = "FAULTS", value_delimiter = ',', value_parser = nemesis_fault)]
+    pub nemesis: Vec<NemesisFault>,
+    /// How many seconds lie between a fault and its end, on average.
+    #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = milliseconds)]
+    pub nemesis_interval: u64,
+    /// How many milliseconds a message between nodes takes, on average. With 0 it takes one.
+    #[arg(long, value_name = "MILLISECONDS", default_value_t = 0, value_parser = whole_number::<u64>(0..=1_000_000))]
+    pub latency: u64,
+    /// How these times are distributed.
+    #[arg(long, value_enum, value_name = "NAME", default_value_t = LatencyDistribution::Constant)]
+    pub latency_dist: LatencyDistribution,
+    /// Who is whose neighbour, in the workload broadcast; by default grid.
+    #[arg(long, value_name = "NAME", value_parser = PossibleValuesParser::new(Topology::ALL.map(|(name, _)| name)))]
+    pub topology: Option<String>,
+    /// What transactions must keep to, with commas between them.
+    #[arg(long, value_name = "MODELS", value_delimiter = ',', value_parser = consistency_models())]
+    pub consistency_models: Vec<String>,
+    /// How many keys transactions and logs use at a time.
+    #[arg(long, value_name = "N", value_parser = whole_number::<u64>(1..=100_000))]
+    pub key_count: Option<u64>,
+    /// How many steps a transaction has at most.
+    #[arg(long, value_name = "N", value_parser = whole_number::<u64>(1..=100_000))]
+    pub max_txn_length: Option<u64>,
+    /// How often a key is written before another takes its place.
+    #[arg(long, value_name = "N", value_parser = whole_number::<u64>(1..=100_000))]
+    pub max_writes_per_key: Option<u64>,
+    /// The part of all requests that must succeed: a number from 0 to 1, or `total`.
+    #[arg(long, value_name = "PART", value_parser = availability)]
+    pub availability: Option<String>,
+    /// How time passes: virtually, by the wall, or virtually as long as the program can.
+    #[arg(long, value_name = "HOW", default_value = "auto", value_parser = time_modes())]
+    pub time: TimeMode,
+    /// Prints what the nodes write to their standard error, at the end.
+    #[arg(long)]
+    pub log_stderr: bool,
+    /// Prints each message that a node sends, with its time, on standard error.
+    #[arg(long)]
+    pub log_net_send: bool,
+    /// Prints each message that a node receives.
+    #[arg(long)]
+    pub log_net_recv: bool,
+    /// The seed of everything that is drawn.
+    #[arg(long, default_value_t = 1, value_parser = whole_number::<u64>(0..=limits::GREATEST_SEED))]
+    pub seed: u64,
+    /// How many tests are run at most, each with the next seed. The first that does not pass is the last.
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = whole_number::<u64>(1..=1_000_000))]
+    pub test_count: u64,
+    /// Prints the transcript of the run.
+    #[arg(long, short = 'v')]
+    pub transcript: bool,
+    /// Keeps the record of the run in this folder, which must be absent or empty.
+    #[arg(long, value_name = "DIR", conflicts_with = "test_count")]
+    pub out: Option<PathBuf>,
+    /// Replaces the record of an earlier run in that folder; other files in it are left alone.
+    #[arg(long, requires = "out")]
+    pub force: bool,
+    #[command(flatten)]
+    pub limits: WallLimits,
+    /// Arguments for the program. Those that begin with `-` come after `--`.
+    pub arguments: Vec<String>,
+}
+
+impl MaelstromArguments {
+    /// Returns the options with which the script of this test is run.
+    pub fn run_arguments(&self) -> RunArguments {
+        // Without a limit, servers that send more and more messages would never end.
+        let usual = 60 + 3 * self.time_limit;
+        let limits = WallLimits { step: self.limits.step, run: self.limits.run.or(Some(usual)) };
+        RunArguments {
+            transcript: self.transcript,
+            time: self.time,
+            out: self.out.clone(),
+            force: self.force,
+            packets: ShownPackets { sent: self.log_net_send, received: self.log_net_recv },
+            limits,
+            ..RunArguments::default()
+        }
+    }
+
+    /// Returns the name of a consistency model that forbids what any of the chosen ones forbids.
+    pub fn strictest_model(&self) -> Option<&'static str> {
+        let models: Vec<_> = self.consistency_models.iter().filter_map(|name| ConsistencyModel::named(name)).collect();
+        ConsistencyModel::all_of(&models).map(|model| model.name)
+    }
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+pub enum LatencyDistribution {
+    Constant,
+    Uniform,
+    Exponential,
+}
+
+/// A fault of `--nemesis`.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum NemesisFault {
+    Partition,
+    Kill,
+    Pause,
+}
+
+impl NemesisFault {
+    /// Returns the name of the fault, which is also its command in a script.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Partition => "partition",
+            Self::Kill => "kill",
+            Self::Pause => "pause",
+        }
+    }
+}
+
+/// Parses a fault. Maelstrom allows spaces around the commas.
+fn nemesis_fault(text: &str) -> Result<NemesisFault, &'static str> {
+    let faults = [NemesisFault::Partition, NemesisFault::Kill, NemesisFault::Pause];
+    faults.into_iter().find(|fault| fault.name() == text.trim()).ok_or("expected partition, kill or pause")
+}
+
+/// The number of clients.
+#[derive(Clone, Copy)]
+pub enum Concurrency {
+    Clients(u32),
+    /// The number of clients for each node.
+    PerNode(u32),
+}
+
+impl Concurrency {
+    /// Returns the number of clients for this number of nodes.
+    pub fn clients(self, nodes: usize) -> usize {
+        match self {
+            Self::Clients(clients) => clients as usize,
+            Self::PerNode(clients) => clients as usize * nodes,
+        }
+    }
+}
+
+fn concurrency(text: &str) -> Result<Concurrency, String> {
+    let (digits, make): (_, fn(u32) -> Concurrency) = match text.strip_suffix('n') {
+        Some(digits) => (digits, Concurrency::PerNode),
+        None => (text, Concurrency::Clients),
+    };
+    let number = digits.parse().ok().filter(|number| (1..=limits::CLUSTER_CLIENTS).contains(number));
+    number.map(make).ok_or_else(|| "expected a number of clients, such as 10 or 2n".to_owned())
+}
+
+/// Returns a number in thousandths. Like Maelstrom's options it may be written as `.5` or `1e2`.
+fn thousandths(text: &str) -> Result<u64, String> {
+    let (digits, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
+    let digits = if digits.starts_with('.') { format!("0{digits}") } else { digits.to_owned() };
+    let factor = exponent.parse().ok().and_then(|exponent| 10_u64.checked_pow(exponent));
+    let number = parse_decimal(&digits, 3).zip(factor).and_then(|(number, factor)| number.checked_mul(factor));
+    number.ok_or_else(|| "expected a number with at most three places behind the point".to_owned())
+}
+
+fn rate(text: &str) -> Result<String, String> {
+    // The number is written as in a script, where `10.0` is 10.
+    thousandths(text).map(|rate| decimal(rate, 3))
+}
+
+/// Returns a positive number of seconds in milliseconds.
+fn milliseconds(text: &str) -> Result<u64, String> {
+    match thousandths(text)? {
+        milliseconds @ 1..=100_000_000 => Ok(milliseconds),
+        _ => Err("expected a number of seconds from 0.001 to 100000".to_owned()),
+    }
+}
+
+fn availability(text: &str) -> Result<String, String> {
+    if text == "total" {
+        return Ok(text.to_owned());
+    }
+    // Figures have three places, so a number with more is rounded up.
+    let places = text.find('.').map_or(text.len(), |point| text.len().min(point + 4));
+    let (kept, more) = text.split_at_checked(places).unwrap_or((text, ""));
+    let is_number = more.bytes().all(|byte| byte.is_ascii_digit());
+    let part =
+        thousandths(kept).ok().filter(|_| is_number).map(|part| part + u64::from(more.contains(|digit| digit != '0')));
+    let part = part.filter(|part| *part <= 1_000).map(|part| decimal(part, 3));
+    part.ok_or_else(|| "expected a number from 0 to 1, or total".to_owned())
+}
+
+fn consistency_models() -> PossibleValuesParser {
+    PossibleValuesParser::new(ConsistencyModel::ALL.iter().map(possible_model))
+}

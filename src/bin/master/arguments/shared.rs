@@ -1,0 +1,79 @@
+//! Options and value parsers that several subcommands share.
+
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::{Args, ValueEnum};
+use splitbrain::base::{SystemError, limits, whole_number};
+use splitbrain::cluster::{Interruption, TimeMode, WallLimit};
+use splitbrain::workload::{ConsistencyModel, WORKLOADS};
+
+/// Whom a report is for: people, or programs.
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum ReportFormat {
+    Human,
+    Json,
+}
+
+pub(super) fn first_and_last(text: &str) -> Result<(u64, u64), String> {
+    let (first, last) = text.split_once("..").unwrap_or((text, text));
+    let number = |text: &str| text.parse::<u64>().ok().filter(|seed| *seed <= limits::GREATEST_SEED);
+    let seeds = number(first).zip(number(last)).filter(|(first, last)| first <= last);
+    seeds.ok_or_else(|| {
+        let greatest = limits::GREATEST_SEED;
+        format!("seeds are written FIRST..LAST, such as 1..1000, or 17 for one; the greatest is {greatest}")
+    })
+}
+
+pub(super) fn workloads() -> PossibleValuesParser {
+    PossibleValuesParser::new(WORKLOADS.iter().map(|workload| workload.name))
+}
+
+/// Returns the value for a model. The help lists only the isolation levels.
+pub(super) fn possible_model(model: &ConsistencyModel) -> PossibleValue {
+    PossibleValue::new(model.name).hide(!model.is_level())
+}
+
+/// How long a run may take.
+#[derive(Args)]
+pub struct WallLimits {
+    /// How many seconds of wall time a node may take for one step.
+    #[arg(
+        long = "step-limit",
+        value_name = "SECONDS",
+        allow_negative_numbers = true,
+        default_value_t = limits::STEP_WALL_SECONDS,
+        value_parser = whole_number::<u64>(1..=u64::MAX)
+    )]
+    pub step: u64,
+    /// How many seconds of wall time a run may take; it then ends with exit code 5. Each run, where there are several.
+    #[arg(
+        long = "wall-limit",
+        value_name = "SECONDS",
+        allow_negative_numbers = true,
+        value_parser = whole_number::<u64>(1..=u64::MAX)
+    )]
+    pub run: Option<u64>,
+}
+
+impl Default for WallLimits {
+    fn default() -> Self {
+        Self { step: limits::STEP_WALL_SECONDS, run: None }
+    }
+}
+
+impl WallLimits {
+    /// Starts the time limit of a run, if there is one.
+    pub fn limit(&self, interruption: &Interruption) -> Result<Option<WallLimit>, SystemError> {
+        self.run.map(|seconds| WallLimit::start(seconds, interruption)).transpose()
+    }
+}
+
+/// The modes in which time passes, by their names. The help leaves out the last one, which is for tests.
+pub const TIME_MODES: [(&str, TimeMode); 4] =
+    [("auto", TimeMode::Auto), ("virtual", TimeMode::Virtual), ("wall", TimeMode::Wall), ("shims", TimeMode::Shims)];
+
+/// Parses the name of a mode in which time passes.
+pub(super) fn time_modes() -> impl TypedValueParser<Value = TimeMode> {
+    let names = TIME_MODES.map(|(name, mode)| PossibleValue::new(name).hide(mode == TimeMode::Shims));
+    PossibleValuesParser::new(names)
+        .map(|name| TIME_MODES.into_iter().find(|(known, _)| *known == name).expect("one of these names").1)
+}
