@@ -71,7 +71,7 @@ fn an_unknown_command_near_none() {
 
 #[test]
 fn quotes_in_a_value() {
-    insta::assert_snapshot!(refused(format!("{NODES}put 2 title \"two words\"\n")));
+    insta::assert_snapshot!(refused(format!("{NODES}put 2 title \"two words\" more\n")));
 }
 
 // Several things at once, and things that wait.

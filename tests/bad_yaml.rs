@@ -93,10 +93,7 @@ cases! {
     a_list_in_place_of_a_step: refused_steps("  - [heal]\n");
     two_commands_in_a_step: refused_steps("  - put: [c1, x, 1]\n    get: [c1, x]\n");
     an_unknown_command: refused_steps("  - prnitStore: s1\n");
-    a_value_with_a_blank: refused_steps("  - put: [c1, title, \"two words\"]\n");
-    a_value_that_would_begin_a_comment: refused_steps("  - put: [c1, color, \"#ff0000\"]\n");
-    an_empty_value: refused_steps("  - put: [c1, color, \"\"]\n");
-    a_value_with_a_line_end: refused_steps("  - put: [c1, color, \"a\\nb\"]\n");
+    a_word_with_a_blank: refused_steps("  - snapshot: {name: a, of: [\"s1 s2\"]}\n");
     a_mapping_in_place_of_a_word: refused_steps("  - put: [c1, {key: x}, 1]\n");
     words_of_a_wrong_kind: refused_steps("  - wait: 5\n  - put: [s1, x, 1]\n  - cut: [s1, s1]\n");
     a_node_that_never_joins: refused_steps("  - cut: [s1, s9]\n");

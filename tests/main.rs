@@ -16,6 +16,7 @@
 //! | `determinism`, `traces` | a script always gives the same output, with processes and in memory |
 //! | `model` | random scripts are compared with a small model of the specification |
 //! | `readme` | the commands and figures of the README |
+//! | `inputs` | the ways to write keys, values, lists and links |
 //! | `help`, `fmt`, `piped_scripts`, `prompt` | help, formatting, scripts through a pipe, the prompt |
 //! | `bad_scripts`, `bad_yaml` | messages about mistakes, which start nothing |
 //! | `failed_expectations`, `unanswered` | expectations that do not hold, and operations without an answer |
@@ -59,6 +60,7 @@ mod model;
 
 mod fmt;
 mod help;
+mod inputs;
 mod piped_scripts;
 mod prompt;
 mod readme;

@@ -121,6 +121,20 @@ pub(super) fn message(text: &str) -> String {
     if has_colours(&io::stderr()) { text.split('\n').map(message_line).collect::<Vec<_>>().join("\n") } else { text }
 }
 
+/// Adds the suggestion that scripts get to an error about an enumerated value. clap finds neither parts of a value nor
+/// capitals.
+#[must_use]
+pub fn with_suggestion(mut error: clap::Error) -> clap::Error {
+    use clap::error::{ContextKind, ContextValue};
+    if let (Some(ContextValue::String(typed)), Some(ContextValue::Strings(valid))) =
+        (error.get(ContextKind::InvalidValue), error.get(ContextKind::ValidValue))
+        && let Some(meant) = crate::script::nearest_choice(typed, valid.iter().map(String::as_str)).map(str::to_owned)
+    {
+        error.insert(ContextKind::SuggestedValue, ContextValue::String(meant));
+    }
+    error
+}
+
 /// Prints a mistake on the command line as other errors are, or the help that was asked for, and exits.
 pub fn exit_with(error: &clap::Error) -> ! {
     if !error.use_stderr() {

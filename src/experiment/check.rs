@@ -8,7 +8,7 @@ use crate::experiment::command::{Script, Statement};
 use crate::experiment::commands::TABLE;
 use crate::experiment::state::Settings;
 use crate::protocol::{Consistency, PROTOCOLS, Protocol};
-use crate::script::{self, Diagnostic, DiagnosticReport, Source, nearest};
+use crate::script::{self, Diagnostic, DiagnosticReport, Source, nearest_choice};
 
 /// Parses a script, and gives its statements to `check`.
 ///
@@ -187,7 +187,7 @@ fn check_message_types(statement: &Statement, protocol: &Protocol) -> Option<Dia
     let known = || protocol.all_message_types();
     let unknown =
         statement.and_nested().flat_map(|one| &one.message_types).find(|typed| known().all(|known| known != *typed))?;
-    let near = nearest(unknown, known()).map_or_else(String::new, |near| format!("did you mean `{near}`?\n"));
+    let near = nearest_choice(unknown, known()).map_or_else(String::new, |near| format!("did you mean `{near}`?\n"));
     let owners = PROTOCOLS.iter().filter(|other| other.all_message_types().any(|known| known == unknown));
     let owners: Vec<_> = owners.map(|owner| owner.name).collect();
     let elsewhere = match owners.is_empty() {

@@ -30,6 +30,7 @@ mod changes;
 mod check;
 mod comparison;
 mod output;
+mod printing;
 mod reference;
 mod run;
 mod summary;

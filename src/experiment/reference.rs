@@ -122,14 +122,16 @@ A step is one command:
 - put: {client: c1, key: color, value: blue}  by name: `master help put`
 - crash: [s1, s2]                             several nodes (s1,s2 in lines)
 - partition: [[s1, s2], [s3]]                 groups of nodes (s1 s2 | s3)
+- cut: {from: s1, to: s3}                     one direction (s1 -> s3)
+- drop: {between: [s1, s3], type: write}      both directions (write s1 s3)
 - async: {name: a, do: {put: [c1, x, 1]}}     holds a command; so does `when`
 - fails: {put: [c1, x, 1]}                    must fail (! put c1 x 1)
 - par: [{put: [c1, x, 1]}, {get: [c2, y]}]    steps that start at one instant
 - at: {console: s1, line: print bc}           at a console (s1: print bc)
 
 A scalar is a text as it stands. `null`, and texts with brackets, quotes, `: `
-or ` #` in them, stand in quotes; keys and values have no blanks, but at a
-console. `master fmt --to yaml SCRIPT` writes lines in YAML, `--to lines` YAML
+or ` #` in them, stand in quotes; a key or value may be any text.
+`master fmt --to yaml SCRIPT` writes lines in YAML, `--to lines` YAML
 in lines; docs/scripts.md says more.
 ";
 

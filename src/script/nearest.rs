@@ -23,6 +23,21 @@ pub fn nearest<'k>(typed: &str, known: impl IntoIterator<Item = &'k str>) -> Opt
         .map(|(_, word)| word)
 }
 
+/// The shortest word that counts as a part of another, in bytes. Shorter ones are in too many words by chance.
+const PART_BYTES: usize = 3;
+
+/// Returns the [`nearest`] of some enumerated values, or else the first that contains `typed` or is contained in it,
+/// whatever their case: `multi-paxos` for `Paxos`.
+#[must_use]
+pub fn nearest_choice<'k>(typed: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
+    let known: Vec<_> = known.into_iter().collect();
+    let is_part = |part: &str, whole: &str| {
+        part.len() >= PART_BYTES && whole.len() <= COMPARED_BYTES && whole.to_lowercase().contains(&part.to_lowercase())
+    };
+    nearest(typed, known.iter().copied())
+        .or_else(|| known.into_iter().find(|word| is_part(typed, word) || is_part(word, typed)))
+}
+
 #[cfg(test)]
 mod tests {
     use super::nearest;

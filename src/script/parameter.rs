@@ -52,6 +52,8 @@ pub enum Syntax {
     Nodes,
     /// The two ends of links, perhaps with an arrow between them.
     Links,
+    /// Links, perhaps after the number and the type of messages on them.
+    Messages,
     /// Words up to the end of the line, each with a meaning of its own.
     List,
     /// Several words that have a meaning only together.

@@ -30,12 +30,13 @@ use crate::script::notation::Notation;
 use crate::script::parser::console::{meant_console, no_command, take_console, written_apart};
 use crate::script::parser::order::{OuterCommand, ScriptOrder};
 use crate::script::parser::parsed_lines::ParsedLines;
+use crate::script::quoting::begins_comment;
 use crate::script::reference::{Numbering, SourceSpan};
 use crate::script::remarks::{LineRemarks, Remarks};
 use crate::script::source::{LinesBeforeTyping, Source};
 use crate::script::source_line::{LineOrigin, SourceLine};
 use crate::script::table::{FoundCommand, ParsedCommand, Script, Statement, Table};
-use crate::script::words::{BLANKS, TypedCommand, begins_comment, command_name, command_separator};
+use crate::script::words::{BLANKS, TypedCommand, command_name, command_separator};
 use crate::script::yaml;
 
 /// The deepest nesting of commands in one line.
@@ -336,7 +337,9 @@ impl<A> LineParser<A> {
         if let Some(outer) = outer {
             outer.check(command, place, &mut self.diagnostics);
         }
+        let reads_quotes = self.reads_quotes(typed, &found);
         let mut reader = ArgumentReader::new(typed, &found, &self.known, &mut self.diagnostics);
+        reader.reads_quotes = reads_quotes;
         let action = (found.entry.read)(&mut reader);
         let ParsedLine { arguments, keys, roles, message_types, new_names, nested_at, comment_at } = reader.parsed;
         self.comment = comment_at;
@@ -360,6 +363,23 @@ impl<A> LineParser<A> {
         let (arguments, roles, message_types) = (arguments.into(), roles.into(), message_types.into());
         let parsed = ParsedCommand { command, action, typed_name, console, arguments, roles, message_types };
         Some(Statement { parsed: Rc::new(parsed), nested, place })
+    }
+
+    /// Returns whether quotes enclose the keys and values of a command. They do only if the line has fewer mistakes
+    /// then, since quotes are part of keys and values in lines that are valid that way.
+    fn reads_quotes(&self, typed: &TypedCommand<'_>, found: &FoundCommand<A>) -> bool {
+        let mistakes = |reads_quotes| {
+            let mut diagnostics = Diagnostics::default();
+            let mut reader = ArgumentReader::new(typed, found, &self.known, &mut diagnostics);
+            reader.reads_quotes = reads_quotes;
+            (found.entry.read)(&mut reader);
+            // A YAML scalar has no comments, so that what looks like one is inside the quotes.
+            let loses_text = typed.line.is_mapped() && reader.parsed.comment_at.is_some();
+            diagnostics.count() + usize::from(loses_text)
+        };
+        let may_have_quotes =
+            found.console.is_none() && found.entry.info.takes_datum() && typed.line.text.contains('"');
+        may_have_quotes && mistakes(true) < mistakes(false)
     }
 
     /// Parses the command that is nested in `command`, from the byte `at` on.

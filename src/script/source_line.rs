@@ -8,6 +8,7 @@
 use std::ops::Range;
 
 use crate::script::command::{CommandInfo, ConsoleForm};
+use crate::script::quoting::json_string;
 use crate::script::reference::SourceSpan;
 use crate::script::usage::hint_in_yaml;
 
@@ -61,6 +62,13 @@ impl<'t> SourceLine<'t> {
         matches!(self.origin, LineOrigin::Mapped(_))
     }
 
+    /// Returns the key or value of a script in YAML for which the word at the byte `start` is a placeholder.
+    pub(super) fn datum_at(&self, start: usize) -> Option<&'t str> {
+        let LineOrigin::Mapped(mapped) = self.origin else { return None };
+        let index = mapped.data.binary_search_by_key(&start, |(at, _)| *at).ok()?;
+        Some(&mapped.data[index].1)
+    }
+
     /// Returns a line with the same number and another text. Its places must not be shown, since they are positions in
     /// the new text.
     pub(super) fn with_text(self, text: &'t str) -> Self {
@@ -102,6 +110,8 @@ impl<'t> SourceLine<'t> {
 pub(super) struct MappedLine {
     pub(super) text: String,
     parts: Vec<(Range<usize>, SourceSpan)>,
+    /// The keys and values that are not single words, each with the byte at which its placeholder begins.
+    data: Vec<(usize, String)>,
     /// Whether a part of the line was refused and is missing. That was reported, so the line must not be executed.
     pub(super) is_refused: bool,
 }
@@ -111,6 +121,13 @@ impl MappedLine {
     pub(super) fn push(&mut self, text: &str, place: SourceSpan) {
         self.separate();
         self.glue(text, place);
+    }
+
+    /// Appends a placeholder for a key or value that is not a single word.
+    pub(super) fn push_datum(&mut self, text: &str, place: SourceSpan) {
+        self.separate();
+        self.data.push((self.text.len(), text.to_owned()));
+        self.glue(&json_string(text).replace('"', "'").replace(' ', "\\x20"), place);
     }
 
     /// Appends a blank, unless the line is empty.

@@ -13,6 +13,7 @@ use crate::script::arguments::{ArgumentReader, Arguments};
 use crate::script::command::{CommandInfo, ConsoleForm, Phase};
 use crate::script::doubtful_words::DoubtfulWords;
 use crate::script::parameter::{ArgumentPosition, Parameter, Syntax};
+use crate::script::quoting::quote_all;
 use crate::script::reference::{NodeReference, Role, SourceSpan};
 use crate::script::remarks::Remarks;
 use crate::script::words::command_name;
@@ -251,11 +252,15 @@ impl<A> Statement<A> {
     }
 
     fn write_arguments(&self, line: &mut String) {
+        let data = self.command.parameters.iter().zip(&self.arguments);
+        let data = data.filter(|(parameter, _)| parameter.syntax == Syntax::Datum && self.console.is_none());
+        let mut quoted = quote_all(data.filter_map(|(_, text)| text.as_deref())).into_iter().flatten();
         for (parameter, argument) in self.given() {
             line.push(' ');
             line.extend(parameter.before());
             match parameter.syntax {
                 Syntax::Text => line.push_str(&in_quotes(argument)),
+                Syntax::Datum => line.push_str(quoted.next().as_ref().unwrap_or(argument)),
                 syntax => line.extend([argument, syntax.mark()]),
             }
         }

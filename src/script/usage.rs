@@ -2,6 +2,7 @@
 
 use crate::script::command::{CommandInfo, ConsoleForm, ConsoleShape, Phase};
 use crate::script::parameter::{ArgumentPosition, Parameter, Syntax};
+use crate::script::quoting::json_string;
 
 /// The name of the command [`MUST_FAIL`] in YAML, where `!` would begin a tag.
 pub(super) const FAILS: &str = "fails";
@@ -76,7 +77,9 @@ fn example_in_yaml(command: &CommandInfo) -> String {
     }
     match (words, command.parameters.as_slice()) {
         ("", _) => name.to_owned(),
-        (_, [only]) if only.syntax == Syntax::Text => format!("{name}: {}", flow_scalar(words.trim_matches('"'))),
+        (_, [first, ..]) if first.syntax == Syntax::Text && words.ends_with('"') => {
+            format!("{name}: {}", flow_scalar(words.trim_matches('"')))
+        }
         (_, parameters) => match pairs_of_example(words, parameters) {
             Some(pairs) => format!("{name}: {{{}}}", pairs.join(", ")),
             None => format!("{name}: {}", flow_scalar(words)),
@@ -120,12 +123,14 @@ pub(super) fn key_in_yaml(parameter: &Parameter) -> String {
 /// The characters that have a special meaning in a flow collection of YAML.
 const INDICATORS: [char; 10] = [',', '[', ']', '{', '}', '"', '\'', '#', ':', '\\'];
 
-/// Writes a text without control characters as a YAML scalar that is valid anywhere, also in a flow collection. It has
+/// Writes a text as a YAML scalar that is valid anywhere, also in a flow collection. It has
 /// quotes only if it needs them.
 pub(super) fn flow_scalar(text: &str) -> String {
     let begins_plain = text.starts_with(|first: char| first.is_alphanumeric() || "_./+$".contains(first));
     let is_plain = begins_plain && !text.contains(INDICATORS) && !text.ends_with(' ') && !is_null(text);
-    if is_plain {
+    if text.contains(char::is_control) {
+        json_string(text)
+    } else if is_plain {
         text.to_owned()
     } else if text.contains(['"', '\\']) {
         format!("'{}'", text.replace('\'', "''"))

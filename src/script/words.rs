@@ -9,6 +9,7 @@
 use std::ops::Range;
 
 use crate::base::input_text::first_disguised;
+use crate::script::quoting::{begins_comment, read_json_string};
 use crate::script::source_line::SourceLine;
 use crate::script::usage::MUST_FAIL;
 use crate::store::Value;
@@ -77,6 +78,8 @@ pub(super) enum WordForm {
     Plain,
     /// A text in double quotes, or a plain word if it does not begin with a quote.
     Text,
+    /// A JSON string, or a plain word if it does not begin with a quote.
+    Json,
     /// A Python literal, or a word without quotes, which stands for its own text.
     Literal,
 }
@@ -243,7 +246,8 @@ impl<'l> Words<'l> {
         let value = match form {
             WordForm::Literal => self.take_literal(),
             WordForm::Text if opens => Some(Value::text(&self.take_quoted())),
-            WordForm::Text | WordForm::Plain => {
+            WordForm::Json if opens => Some(Value::text(&self.take_json())),
+            WordForm::Text | WordForm::Json | WordForm::Plain => {
                 self.saw_ordinary_quote |= opens;
                 None
             }
@@ -254,7 +258,7 @@ impl<'l> Words<'l> {
             None => self.word_length(),
             Some(mark) => self.note_glued(mark, start),
         };
-        if value.is_some() && form == WordForm::Text && glued > 0 {
+        if value.is_some() && form != WordForm::Literal && glued > 0 {
             self.note(WordError::MissingBlank, self.at..self.at + glued);
         }
         self.at += glued;
@@ -320,6 +324,13 @@ impl<'l> Words<'l> {
             Form::List | Form::ListAfterComma | Form::Closed => rest.find([' ', '\t', ',', ')']),
         }
         .unwrap_or(rest.len())
+    }
+
+    /// Parses the JSON string that begins here.
+    fn take_json(&mut self) -> String {
+        let Some((text, length)) = read_json_string(self.rest()) else { return self.take_quoted() };
+        self.at += length;
+        text
     }
 
     /// Parses the quoted text that begins here, up to the next quote that is not escaped.
@@ -431,9 +442,3 @@ pub(super) fn command_separator(line: &str) -> Option<Range<usize>> {
 
 /// The characters that separate words.
 pub(super) const BLANKS: [char; 2] = [' ', '\t'];
-
-/// Returns whether the text begins a comment. It must begin where a word could begin; so no word begins with `#` or
-/// `//`.
-pub(super) fn begins_comment(rest: &str) -> bool {
-    rest.starts_with('#') || rest.starts_with("//")
-}

@@ -12,7 +12,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory as _, Parser, Subcommand};
 use splitbrain::base::{NodeName, Span, whole_number};
 use splitbrain::by_hand::console::{self, ClusterArguments, DebugArguments};
-use splitbrain::console::colour::exit_with;
+use splitbrain::console::colour::{exit_with, with_suggestion};
 use splitbrain::experiment::HELP_WIDTH;
 use splitbrain::node;
 use splitbrain::protocol::PROTOCOLS;
@@ -83,7 +83,7 @@ fn refuse_arguments(error: &clap::Error) -> ! {
 }
 
 fn main() -> ExitCode {
-    let arguments = Arguments::try_parse().unwrap_or_else(|error| refuse_arguments(&error));
+    let arguments = Arguments::try_parse().map_err(with_suggestion).unwrap_or_else(|error| refuse_arguments(&error));
     match (arguments.command, arguments.id) {
         (Some(Command::Bench(bench)), _) => console::exit(load::put_load(&bench)),
         (None, Some(id)) => {

@@ -41,7 +41,7 @@ use mimalloc::MiMalloc;
 use splitbrain::base::whole_file::may_be_replaced;
 use splitbrain::base::{ShellCommand, SystemError, Verdict};
 use splitbrain::cluster::{Interruption, Orphans};
-use splitbrain::console::colour::{exit_with, has_colours, standard_error, transcript_sink};
+use splitbrain::console::colour::{exit_with, has_colours, standard_error, transcript_sink, with_suggestion};
 use splitbrain::console::{RecordDestination, RecordError, RunRecord, prompt, redirect_output_to_terminal};
 use splitbrain::container::follow_parent;
 use splitbrain::experiment::{
@@ -72,7 +72,8 @@ fn main() -> ExitCode {
         return node::be_a_node(words);
     }
     memory::exit_when_allocation_fails();
-    let arguments = MasterArguments::try_parse().unwrap_or_else(|error| refuse_arguments(&error));
+    let arguments =
+        MasterArguments::try_parse().map_err(with_suggestion).unwrap_or_else(|error| refuse_arguments(&error));
     let result = match arguments.command {
         None => run(&arguments.run),
         Some(MasterCommand::Run(arguments)) => run(&arguments),

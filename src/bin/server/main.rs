@@ -9,7 +9,7 @@ use clap::error::ErrorKind;
 use clap::{CommandFactory as _, Parser};
 use splitbrain::base::{NodeName, Verdict};
 use splitbrain::by_hand::console::{self, ClusterArguments, DebugArguments};
-use splitbrain::console::colour::exit_with;
+use splitbrain::console::colour::{exit_with, with_suggestion};
 use splitbrain::experiment::HELP_WIDTH;
 use splitbrain::node;
 use splitbrain::protocol::{PROTOCOLS, Protocol};
@@ -69,7 +69,7 @@ Exit codes: 0 it was told to leave; 2 a mistake on the command line, or in a lin
 its terminal failed; 130 interrupted.";
 
 fn main() -> ExitCode {
-    let arguments = Arguments::try_parse().unwrap_or_else(|error| exit_with(&error));
+    let arguments = Arguments::try_parse().map_err(with_suggestion).unwrap_or_else(|error| exit_with(&error));
     match arguments.id {
         Some(id) => console::exit(serve(id, arguments)),
         None if std::io::stdin().is_terminal() => {

@@ -4,10 +4,11 @@ use crate::base::NodeKind;
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::{Command, ConsoleRequest, ShownState, Statement};
 use crate::experiment::commands::servers::inspect_or_refuse;
+use crate::experiment::printing::print_each;
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::Experiment;
 use crate::protocol::replicated::ReportedStatus;
-use crate::script::{CommandInfo, ConsoleForm, ConsoleShape, Server, Servers, arguments};
+use crate::script::{CommandInfo, ConsoleForm, ConsoleShape, Servers, arguments};
 use crate::wire::control::Control;
 use crate::wire::{ServerRole, printed};
 
@@ -100,7 +101,7 @@ impl Command for PrintLeader {
 
 arguments! {
     /// `printRole SERVER`
-    pub struct PrintRole { server: Server }
+    pub struct PrintRole { server: Servers }
 }
 
 impl Command for PrintRole {
@@ -129,21 +130,23 @@ impl Command for PrintRole {
         }
     }
 
-    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        match experiment.cluster.reported_status(self.server) {
-            ReportedStatus { role: Some(role), term, queued } => {
-                let (term, queued) = (term.unwrap_or(0), queued.unwrap_or(0));
-                experiment.print(&printed::role(role, term, queued))
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        print_each(experiment, (statement, &self.server), SimulatedCluster::is_alive, |experiment, server, margin| {
+            match experiment.cluster.reported_status(server) {
+                ReportedStatus { role: Some(role), term, queued } => {
+                    let (term, queued) = (term.unwrap_or(0), queued.unwrap_or(0));
+                    experiment.print(&format!("{margin}{}", printed::role(role, term, queued)))
+                }
+                ReportedStatus { role: None, .. } => {
+                    let what = if experiment.cluster.is_alive(server) {
+                        "tells no part that it plays"
+                    } else {
+                        "is dead, and plays no part"
+                    };
+                    experiment.refuse(&format!("{} {what}", server.in_words()))
+                }
             }
-            ReportedStatus { role: None, .. } => {
-                let what = if experiment.cluster.is_alive(self.server) {
-                    "tells no part that it plays"
-                } else {
-                    "is dead, and plays no part"
-                };
-                experiment.refuse(&format!("{} {what}", self.server.in_words()))
-            }
-        }
+        })
     }
 
     fn mistake_without_leader(&self, protocol: &str) -> Option<String> {
@@ -157,7 +160,7 @@ impl Command for PrintRole {
 
 arguments! {
     /// `printLog SERVER`
-    pub struct PrintLog { server: Server }
+    pub struct PrintLog { server: Servers }
 }
 
 impl Command for PrintLog {
@@ -181,9 +184,11 @@ impl Command for PrintLog {
         }
     }
 
-    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        let log = inspect_or_refuse(experiment, self.server, "log", SimulatedCluster::inspect_log)?;
-        log.iter().flatten().try_for_each(|entry| experiment.print(&entry.to_string()))
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        print_each(experiment, (statement, &self.server), SimulatedCluster::is_alive, |experiment, server, margin| {
+            let log = inspect_or_refuse(experiment, server, "log", SimulatedCluster::inspect_log)?;
+            log.iter().flatten().try_for_each(|entry| experiment.print(&format!("{margin}{entry}")))
+        })
     }
 
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
@@ -193,7 +198,7 @@ impl Command for PrintLog {
 
 arguments! {
     /// `printQueue SERVER`
-    pub struct PrintQueue { server: Server }
+    pub struct PrintQueue { server: Servers }
 }
 
 impl Command for PrintQueue {
@@ -217,9 +222,11 @@ impl Command for PrintQueue {
         }
     }
 
-    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        let queue = inspect_or_refuse(experiment, self.server, "queue", SimulatedCluster::inspect_queue)?;
-        queue.iter().flatten().try_for_each(|request| experiment.print(&request.to_string()))
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        print_each(experiment, (statement, &self.server), SimulatedCluster::is_alive, |experiment, server, margin| {
+            let queue = inspect_or_refuse(experiment, server, "queue", SimulatedCluster::inspect_queue)?;
+            queue.iter().flatten().try_for_each(|request| experiment.print(&format!("{margin}{request}")))
+        })
     }
 
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {

@@ -6,10 +6,11 @@ use std::collections::BTreeSet;
 use crate::base::{NodeKind, NodeName};
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::{Command, ConsoleRequest, ShownState, Statement};
+use crate::experiment::printing::print_each;
 use crate::experiment::roles::{resolve_roles, resolve_targets};
 use crate::experiment::state::Experiment;
 use crate::network::{LinkEnds, both_ways, have_link};
-use crate::script::{CommandInfo, ConsoleForm, ConsoleShape, LinkSelector, Node, Nodes, Server, ServerList, arguments};
+use crate::script::{CommandInfo, ConsoleForm, ConsoleShape, LinkSelector, Nodes, Server, ServerList, arguments};
 use crate::wire::printed::{self, CutDirection};
 
 /// Changes each direction of the `links` that a command names. `change` returns how many directions it has changed. If
@@ -195,7 +196,7 @@ impl Command for Isolate {
 
 arguments! {
     /// `printBrokenLinks NODE`
-    pub struct PrintBrokenLinks { node: Node }
+    pub struct PrintBrokenLinks { node: Nodes }
 }
 
 impl Command for PrintBrokenLinks {
@@ -217,19 +218,25 @@ impl Command for PrintBrokenLinks {
         }
     }
 
-    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        let node = self.node;
-        for other in experiment.cluster.node_names().into_iter().filter(|&other| have_link(node, other)) {
-            let switch = experiment.cluster.switch();
-            let broken = match (switch.is_cut_one_way((node, other)), switch.is_cut_one_way((other, node))) {
-                (false, false) => continue,
-                (true, true) => CutDirection::Both,
-                (true, false) => CutDirection::Outgoing,
-                (false, true) => CutDirection::Incoming,
-            };
-            experiment.print(&printed::cut_link(node, other, broken))?;
-        }
-        Ok(())
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        print_each(
+            experiment,
+            (statement, &self.node),
+            |_, _| true,
+            |experiment, node, margin| {
+                for other in experiment.cluster.node_names().into_iter().filter(|&other| have_link(node, other)) {
+                    let switch = experiment.cluster.switch();
+                    let broken = match (switch.is_cut_one_way((node, other)), switch.is_cut_one_way((other, node))) {
+                        (false, false) => continue,
+                        (true, true) => CutDirection::Both,
+                        (true, false) => CutDirection::Outgoing,
+                        (false, true) => CutDirection::Incoming,
+                    };
+                    experiment.print(&format!("{margin}{}", printed::cut_link(node, other, broken)))?;
+                }
+                Ok(())
+            },
+        )
     }
 
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {

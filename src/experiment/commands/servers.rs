@@ -8,12 +8,13 @@ use crate::experiment::commands::disks::without_disk;
 use crate::experiment::commands::workloads::introduce_again;
 use crate::experiment::execution::handle_node_exits;
 use crate::experiment::inspection::{Inspected, inspect};
+use crate::experiment::printing::print_each;
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::{Experiment, Settings};
 use crate::fault::{AwaitedMessage, CrashPoint};
 use crate::script::{
     Choice, Choices, CommandInfo, ConsoleForm, ConsoleShape, Duration, NewServer, OutputSide, Outputs, SendingPoint,
-    Server, Servers, Target, arguments,
+    Servers, Target, arguments,
 };
 use crate::trace::Death;
 use crate::wire::control::{Control, Part};
@@ -256,7 +257,7 @@ impl Command for Restart {
 
 arguments! {
     /// `printStore ID`
-    pub struct PrintStore { id: Server }
+    pub struct PrintStore { id: Servers }
 }
 
 impl Command for PrintStore {
@@ -278,12 +279,14 @@ impl Command for PrintStore {
         }
     }
 
-    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        let Some(store) = inspect_or_refuse(experiment, self.id, "store", SimulatedCluster::inspect_store)? else {
-            return Ok(());
-        };
-        let lines = printed::store(store.iter().map(|(key, value)| (key, value)));
-        lines.iter().try_for_each(|line| experiment.print(line))
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        print_each(experiment, (statement, &self.id), SimulatedCluster::is_alive, |experiment, server, margin| {
+            let Some(store) = inspect_or_refuse(experiment, server, "store", SimulatedCluster::inspect_store)? else {
+                return Ok(());
+            };
+            let lines = printed::store(store.iter().map(|(key, value)| (key, value)));
+            lines.iter().try_for_each(|line| experiment.print(&format!("{margin}{line}")))
+        })
     }
 
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
@@ -293,7 +296,7 @@ impl Command for PrintStore {
 
 arguments! {
     /// `printBlockchain ID`
-    pub struct PrintBlockchain { id: Server }
+    pub struct PrintBlockchain { id: Servers }
 }
 
 impl Command for PrintBlockchain {
@@ -316,13 +319,15 @@ impl Command for PrintBlockchain {
         }
     }
 
-    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        let Some(blocks) = inspect_or_refuse(experiment, self.id, "blockchain", SimulatedCluster::inspect_chain)?
-        else {
-            return Ok(());
-        };
-        blocks.iter().try_for_each(|block| experiment.print(&block.to_string()))?;
-        experiment.verify_chain(self.id, &blocks)
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        print_each(experiment, (statement, &self.id), SimulatedCluster::is_alive, |experiment, server, margin| {
+            let Some(blocks) = inspect_or_refuse(experiment, server, "blockchain", SimulatedCluster::inspect_chain)?
+            else {
+                return Ok(());
+            };
+            blocks.iter().try_for_each(|block| experiment.print(&format!("{margin}{block}")))?;
+            experiment.verify_chain(server, &blocks)
+        })
     }
 
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
@@ -332,7 +337,7 @@ impl Command for PrintBlockchain {
 
 arguments! {
     /// `printDepth ID`
-    pub struct PrintDepth { id: Server }
+    pub struct PrintDepth { id: Servers }
 }
 
 impl Command for PrintDepth {
@@ -354,15 +359,17 @@ impl Command for PrintDepth {
         }
     }
 
-    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        let depth = inspect_or_refuse(experiment, self.id, "blockchain", |cluster, server| {
-            Ok(match cluster.summarize(server, Part::Chain)? {
-                Some(summary) => Some(summary.entries),
-                // Without a summary, the whole chain must be read.
-                None => cluster.inspect_chain(server)?.map(|blocks| blocks.len() as u64),
-            })
-        })?;
-        depth.map_or(Ok(()), |depth| experiment.print(&depth.to_string()))
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        print_each(experiment, (statement, &self.id), SimulatedCluster::is_alive, |experiment, server, margin| {
+            let depth = inspect_or_refuse(experiment, server, "blockchain", |cluster, server| {
+                Ok(match cluster.summarize(server, Part::Chain)? {
+                    Some(summary) => Some(summary.entries),
+                    // Without a summary, the whole chain must be read.
+                    None => cluster.inspect_chain(server)?.map(|blocks| blocks.len() as u64),
+                })
+            })?;
+            depth.map_or(Ok(()), |depth| experiment.print(&format!("{margin}{depth}")))
+        })
     }
 
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {

@@ -13,7 +13,7 @@
 //! Servers with equal state share an entry. A store has one line for each key, in byte order, so that a diff shows
 //! which keys changed. Keys, values and operations are in canonical form.
 //!
-//! Hashes are left out, because one change in a chain would change all later ones. The chain is verified instead.
+//! Hashes are left out by default, because one change in a chain would change all later ones. The chain is verified instead.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -50,7 +50,8 @@ impl Command for Snapshot {
             name: "snapshot",
             summary: "Shows the blockchains and stores of servers, to be kept and compared.",
             details: "Of all servers that have joined, unless some are named; servers that hold the same are said \
-                      once. PARTS is chain, store, or both with a comma between them. Without --snapshots it is \
+                      once. PARTS is chain, store, or both with a comma between them. The part hashes is the chain with \
+                      each block's nonce, previous hash and hash. Without --snapshots it is \
                       printed; with --snapshots DIR it is compared with DIR/NAME.txt, or written there with --accept. \
                       Each NAME is there once in a script.",
             example: "snapshot healed of=0,1 parts=store",
@@ -74,8 +75,11 @@ impl Command for Snapshot {
             None => experiment.servers(),
         };
         servers.sort_unstable();
-        let is_wanted = |part: &SnapshotPart| self.parts.as_ref().is_none_or(|parts| parts.contains(part));
-        let text = snapshot_of(experiment, &servers, SnapshotPart::EVERY.into_iter().filter(is_wanted))?;
+        let mut parts = self.parts.clone().unwrap_or_else(|| [SnapshotPart::Chain, SnapshotPart::Store].into());
+        if parts.contains(&SnapshotPart::Hashes) {
+            parts.remove(&SnapshotPart::Chain);
+        }
+        let text = snapshot_of(experiment, &servers, parts)?;
         if text.is_empty() {
             experiment.warn("there is no server: the snapshot is empty")?;
         }
@@ -89,18 +93,21 @@ impl Command for Snapshot {
 pub enum SnapshotPart {
     /// The blockchain.
     Chain,
+    /// The blockchain with the nonce, previous hash and hash of each block.
+    Hashes,
     /// The store.
     Store,
 }
 
 impl SnapshotPart {
-    /// Both parts, in the order in which a snapshot shows them.
-    const EVERY: [Self; 2] = [Self::Chain, Self::Store];
+    /// All parts, in the order in which a snapshot shows them.
+    const EVERY: [Self; 3] = [Self::Chain, Self::Hashes, Self::Store];
 
     /// Returns the name of the part in scripts.
     pub fn word(self) -> &'static str {
         match self {
             Self::Chain => "chain",
+            Self::Hashes => "hashes",
             Self::Store => "store",
         }
     }
@@ -118,10 +125,20 @@ pub fn snapshot_of(
     let mut text = SnapshotText::default();
     for part in parts {
         match part {
-            SnapshotPart::Chain => {
+            SnapshotPart::Chain | SnapshotPart::Hashes => {
                 let chains = inspect_all(experiment, servers, SimulatedCluster::inspect_chain)?;
-                let blocks = |chain: &Vec<BlockRecord>| chain.iter().map(block_in_words).collect();
-                for (servers, chain) in text.add((part, "block"), chains, blocks) {
+                let has_hashes = part == SnapshotPart::Hashes;
+                let without = chains.iter().filter(|(_, chain)| has_hashes && matches!(chain, Inspected::NotShown));
+                let without: Vec<_> = without.map(|(server, _)| *server).collect();
+                if !without.is_empty() {
+                    let servers = names(&without);
+                    experiment.report_finding(&format!(
+                        "`parts=hashes` needs a blockchain, and there is none on {servers}"
+                    ))?;
+                }
+                let line = if has_hashes { block_with_hashes } else { block_in_words };
+                let blocks = |chain: &Vec<BlockRecord>| chain.iter().map(line).collect();
+                for (servers, chain) in text.add((SnapshotPart::Chain, "block"), chains, blocks) {
                     // These servers all have this chain, so one finding is enough.
                     experiment.verify_chain(servers[0], &chain)?;
                 }
@@ -133,6 +150,11 @@ pub fn snapshot_of(
         }
     }
     Ok(text.into_text())
+}
+
+fn block_with_hashes(block: &BlockRecord) -> String {
+    let previous = block.previous.as_ref().map_or_else(|| "None".to_owned(), ToString::to_string);
+    format!("{} nonce={} previous={previous} hash={}", block_in_words(block), block.nonce, block.hash)
 }
 
 fn keys_in_words(store: &StoreEntries) -> Vec<String> {

@@ -6,7 +6,7 @@ use crate::script::arguments::kind::{ParameterKind, ReadValue};
 use crate::script::arguments::reader::ArgumentReader;
 use crate::script::diagnostic::Diagnostic;
 use crate::script::excerpt::in_backquotes;
-use crate::script::nearest::nearest;
+use crate::script::nearest::nearest_choice;
 use crate::script::parameter::Syntax;
 use crate::script::words::Word;
 
@@ -94,6 +94,7 @@ impl<T: Choices, const SEPARATOR: char> ParameterKind for List<T, SEPARATOR> {
     fn read<'r>(reader: &mut ArgumentReader<'r>, name: &str, word: &Word<'r>) -> ReadValue<Vec<T>> {
         let words: Vec<_> = match SEPARATOR {
             ' ' => reader.take_rest(word),
+            ',' => reader.comma_separated(word),
             _ => word.split(SEPARATOR).collect(),
         };
         let (found, values): (Vec<_>, Vec<_>) = reader.known_choices(name, &words).into_iter().unzip();
@@ -106,7 +107,8 @@ impl<T: Choices + Ord> ParameterKind for BTreeSet<T> {
     type Value = Self;
 
     fn read<'r>(reader: &mut ArgumentReader<'r>, name: &str, word: &Word<'r>) -> ReadValue<Self> {
-        let found = reader.known_choices::<T>(name, &word.split(',').collect::<Vec<_>>());
+        let words = reader.comma_separated(word);
+        let found = reader.known_choices::<T>(name, &words);
         // The canonical text has the words in the order of the choices, so that equal sets have equal texts.
         let in_order = words_of(&<T as Choices>::choices());
         let written = in_order.into_iter().filter(|choice| found.iter().any(|(word, _)| word == choice));
@@ -139,7 +141,7 @@ impl<'r> ArgumentReader<'r> {
     /// Reports a word that is none of the choices.
     pub(super) fn report_no_choice(&mut self, name: &str, choices: &[&'static str], word: &Word<'_>) {
         self.report(word.range.clone(), |reader, place| {
-            let meant = nearest(word.text, choices.iter().copied());
+            let meant = nearest_choice(word.text, choices.iter().copied());
             let listed = format!("{name} is one of {}", choices.join(", "));
             let help = meant.map_or(listed.clone(), |near| format!("did you mean `{near}`? {listed}"));
             Diagnostic::new(format!("`{}` does not know {}", reader.typed, in_backquotes(word.text)), place)

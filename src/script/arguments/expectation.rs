@@ -23,8 +23,9 @@ use crate::script::arguments::pattern::OutputPattern;
 use crate::script::arguments::reader::ArgumentReader;
 use crate::script::diagnostic::Diagnostic;
 use crate::script::excerpt::in_backquotes;
-use crate::script::nearest::nearest;
+use crate::script::nearest::nearest_choice;
 use crate::script::parameter::Syntax;
+use crate::script::quoting::quote_all;
 use crate::script::reference::{NodeReference, Target, in_a_list};
 use crate::script::table::in_quotes;
 use crate::script::words::Word;
@@ -148,7 +149,10 @@ impl fmt::Display for Claim {
             targets => format!(" {}", in_a_list(targets, ",")),
         };
         match self {
-            Self::Get { client, key, value } => write!(formatter, "get {client} {key} == {value}"),
+            Self::Get { client, key, value } => match quote_all([key.as_str(), value].into_iter()) {
+                Some(words) => write!(formatter, "get {client} {}", words.join(" == ")),
+                None => write!(formatter, "get {client} {key} == {value}"),
+            },
             Self::LeaderCount(count) => write!(formatter, "leader count == {count}"),
             Self::Leader(server) => write!(formatter, "leader == {server}"),
             Self::StoresEqual(targets) => write!(formatter, "stores equal{}", of(targets)),
@@ -211,7 +215,7 @@ impl<'r> ArgumentReader<'r> {
                 self.report(subject.range.clone(), |_, place| {
                     Diagnostic::new(format!("{} is nothing to expect", in_backquotes(subject.text)), place)
                         .label(format!("expected one of {}", SUBJECTS.join(", ")))
-                        .did_you_mean(nearest(subject.text, SUBJECTS))
+                        .did_you_mean(nearest_choice(subject.text, SUBJECTS))
                 });
                 None
             }
@@ -223,16 +227,26 @@ impl<'r> ArgumentReader<'r> {
         let client = self.word_behind(subject, "C KEY == VALUE")?;
         // An unknown client is no reason to stop: the words after it are checked as well.
         let reference = self.known_node("C", Some(NodeKind::Client), &client);
-        let key = self.word_behind(&client, "KEY == VALUE")?;
+        let (key, key_text) = self.datum_behind(&client, "KEY == VALUE")?;
         let equals = self.equals_behind(&key, "VALUE")?;
-        let value = self.word_behind(&equals, "VALUE")?;
-        Some(Claim::Get { client: reference?, key: key.text.to_owned(), value: value.text.to_owned() })
+        let (_, value) = self.datum_behind(&equals, "VALUE")?;
+        Some(Claim::Get { client: reference?, key: key_text, value })
+    }
+
+    /// Parses the key or value after the word `before`. Returns its word and its text.
+    fn datum_behind(&mut self, before: &Word<'_>, missing: &str) -> Option<(Word<'r>, String)> {
+        let Some(word) = self.next(if self.reads_quotes { Syntax::Datum } else { Syntax::Word }) else {
+            self.report_missing_after(before, missing);
+            return None;
+        };
+        let text = self.quoted_datum(&word).unwrap_or_else(|| word.text.to_owned());
+        Some((word, text))
     }
 
     /// Parses `exec NODES "COMMAND" == TEXT`, or the same with `contains TEXT` or `matches REGEX`.
     fn exec_claim(&mut self, subject: &Word<'r>) -> Option<Claim> {
         let node = self.word_behind(subject, "NODES \"COMMAND\" == TEXT")?;
-        let nodes = self.targets("NODES", None, node.split(','));
+        let nodes = self.listed_targets("NODES", None, &node);
         let Some(command) = self.next(Syntax::Text) else {
             self.report_missing_after(&node, "\"COMMAND\"");
             return None;
@@ -291,7 +305,7 @@ impl<'r> ArgumentReader<'r> {
             return Some(Vec::new());
         }
         let servers = self.next_word()?;
-        self.targets("SERVERS", Some(NodeKind::Server), servers.split(','))
+        self.listed_targets("SERVERS", Some(NodeKind::Server), &servers)
     }
 
     /// Parses `chain S prefix-of S`.

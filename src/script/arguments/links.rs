@@ -150,11 +150,11 @@ impl fmt::Display for MessageSelector {
 
 parameter_kinds! {
     LinkSelector: LinkSelector, Links, |_| "A [->] B".to_owned() => |reader, _, word| reader.links(word).map(with_text);
-    MessageSelector: MessageSelector, Phrase, |_| format!("[{NEXT} [N]] [TYPE] A [->] B") => |reader, _, word| {
+    MessageSelector: MessageSelector, Messages, |_| format!("[{NEXT} [N]] [TYPE] A [->] B") => |reader, _, word| {
         reader.messages(word).map(with_text)
     };
     /// All messages of a [`MessageSelector`], which must not have `next`.
-    AllMessages: MessageSelector, Phrase, |_| "[TYPE] A [->] B".to_owned() => |reader, _, word| {
+    AllMessages: MessageSelector, Messages, |_| "[TYPE] A [->] B".to_owned() => |reader, _, word| {
         if word.text == NEXT {
             let expected = "it is about all of them; `deliver next` lets some pass that are held";
             reader.refuse::<()>(word, "stands in the wrong place", expected);
@@ -207,6 +207,10 @@ impl<'r> ArgumentReader<'r> {
             match self.line.is_by_hand() {
                 // The first end is the node of the console, which is not typed.
                 true => self.report_missing_after(&Word::at(first.range.start, self.typed), "DEST"),
+                false if first.text.ends_with(',') => {
+                    let list = &self.line.text[first.range.start..self.words.end];
+                    self.report_missing_after(&Word::at(first.range.start, list), "B");
+                }
                 false => self.report_missing_after(first, "B"),
             }
             return None;
@@ -236,7 +240,7 @@ impl<'r> ArgumentReader<'r> {
         if word.text == EVERYBODY {
             return Some(LinkEnd::All);
         }
-        self.targets("", None, word.split(',')).map(LinkEnd::Nodes)
+        self.listed_targets("", None, word).map(LinkEnd::Nodes)
     }
 
     /// Parses links, optionally with the number and the type of messages before them.
@@ -271,24 +275,26 @@ impl<'r> ArgumentReader<'r> {
     fn groups(&mut self, name: &str, shapes: &[&'static str], first: &Word<'r>) -> Option<Vec<Vec<Target>>> {
         let mut groups: Vec<Vec<Target>> = vec![Vec::new()];
         let mut is_whole = true;
-        let mut word = Some(first.clone());
-        while let Some(next) = word {
+        let words: Vec<_> = self.take_rest(first).iter().flat_map(split_at_bars).collect();
+        for (index, next) in words.iter().enumerate() {
             if next.text == "|" {
                 groups.push(Vec::new());
-            } else if groups.len() == 1 && groups[0].is_empty() && self.peek().is_none() && looks_like_a_name(next.text)
+            } else if groups.len() == 1
+                && groups[0].is_empty()
+                && index + 1 == words.len()
+                && looks_like_a_name(next.text)
             {
-                self.report_no_choice(name, shapes, &next);
+                self.report_no_choice(name, shapes, next);
                 return None;
-            } else if let Some(target) = self.target("", None, &next) {
+            } else if let Some(target) = self.target("", None, next) {
                 if groups.iter().flatten().any(|other| *other == target) {
-                    self.refuse::<()>(&next, "is named twice", "a node is in one group");
+                    self.refuse::<()>(next, "is named twice", "a node is in one group");
                     is_whole = false;
                 }
                 groups.last_mut().expect("there is one from the start").push(target);
             } else {
                 is_whole = false;
             }
-            word = self.next_word();
         }
         if is_whole && groups.iter().any(Vec::is_empty) {
             let expected = "each group has a node at least, and `|` stands between groups";
@@ -296,6 +302,21 @@ impl<'r> ArgumentReader<'r> {
         }
         is_whole.then_some(groups)
     }
+}
+
+/// Splits a word so that each `|` is a word of its own.
+fn split_at_bars<'l>(word: &Word<'l>) -> Vec<Word<'l>> {
+    let mut words = Vec::new();
+    for part in word.split('|') {
+        if part.range.start > word.range.start {
+            words.push(Word::at(part.range.start - 1, "|"));
+        }
+        // An empty word is a node that is missing next to a comma, which is reported.
+        if !part.text.is_empty() || word.text.is_empty() {
+            words.push(part);
+        }
+    }
+    words
 }
 
 #[cfg(test)]

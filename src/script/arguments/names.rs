@@ -14,7 +14,7 @@ parameter_kinds! {
     NewOperation: String, Name => |reader, _, word| reader.new_operation(word);
     /// The name of an operation that an earlier line began, and that no line has waited for yet.
     BegunOperation: String, Word => |reader, _, word| reader.begun_operation(word);
-    /// A new name for a snapshot, and for its file: lower-case letters, digits and dashes.
+    /// A new name for a snapshot, and for its file: letters, digits, `-`, `_` and `.`.
     NewSnapshot: String, Word => |reader, _, word| reader.new_snapshot(word);
 }
 
@@ -50,19 +50,22 @@ impl ArgumentReader<'_> {
     }
 
     fn new_snapshot(&mut self, word: &Word<'_>) -> ReadValue<String> {
-        let is_name = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-        if !word.text.bytes().all(is_name) {
-            let expected = "expected lower-case letters, digits and dashes";
+        let is_name = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+        // A file whose name begins with a dot is hidden, and is never taken for a golden file.
+        if !word.text.bytes().all(is_name) || word.text.starts_with('.') {
+            let expected = "expected ASCII letters, digits, `-`, `_` and `.`, with no `.` at the start";
             return self.refuse(word, "is not a name for a snapshot", expected);
         }
         if word.text.len() > limits::SNAPSHOT_NAME_BYTES {
             let most = format!("at most {} letters", limits::SNAPSHOT_NAME_BYTES);
             return self.refuse(word, "is too long for the name of a snapshot", most);
         }
-        if word.text == TRANSCRIPT {
+        if word.text.eq_ignore_ascii_case(TRANSCRIPT) {
             return self.refuse(word, "is the name of the transcript itself", "choose another one");
         }
-        self.new_name(NameUse::Snapshot, word, |mistake| mistake.help("each is a file of its own"))
+        self.new_name(NameUse::Snapshot, word, |mistake| {
+            mistake.help("each is a file of its own, and some file systems ignore case")
+        })
     }
 
     /// Records a name that the line defines, and reports it if an earlier line defined it in the same way.
@@ -72,7 +75,9 @@ impl ArgumentReader<'_> {
         name: &Word<'_>,
         explain: impl FnOnce(Diagnostic) -> Diagnostic,
     ) -> ReadValue<String> {
-        if let Some(first) = self.known.first_use(way, name.text) {
+        // Golden files whose names differ only in case would be one file on macOS and Windows.
+        let key = if way == NameUse::Snapshot { name.text.to_ascii_lowercase() } else { name.text.to_owned() };
+        if let Some(first) = self.known.first_use(way, &key) {
             let things = if way == NameUse::Snapshot { "snapshots" } else { "operations" };
             self.report(name.range.clone(), |_, place| {
                 explain(Diagnostic::new(format!("{} names two {things}", in_backquotes(name.text)), place))
@@ -80,7 +85,7 @@ impl ArgumentReader<'_> {
                     .also(first, "the first one")
             });
         }
-        self.parsed.new_names.others.push((way, name.text.to_owned()));
+        self.parsed.new_names.others.push((way, key));
         Some((name.text.to_owned(), name.text.to_owned()))
     }
 

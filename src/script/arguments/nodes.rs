@@ -10,7 +10,7 @@ use crate::script::command::ConsoleShape;
 use crate::script::diagnostic::Diagnostic;
 use crate::script::excerpt::in_backquotes;
 use crate::script::names::{JoinedNode, NodeId};
-use crate::script::nearest::nearest;
+use crate::script::nearest::nearest_choice;
 use crate::script::reference::{NodeReference, Role, Target, in_a_list, looks_like_a_name};
 use crate::script::words::Word;
 
@@ -48,13 +48,13 @@ parameter_kinds! {
 
     /// Servers separated by commas, by name or by role.
     Servers: Vec<Target>, Nodes => |reader, name, word| {
-        reader.targets(name, Some(NodeKind::Server), word.split(',')).map(|targets| several(targets, ","))
+        reader.listed_targets(name, Some(NodeKind::Server), word).map(|targets| several(targets, ","))
     };
     /// Nodes separated by commas, by name or by role.
     Nodes: Vec<Target>, Nodes => |reader, name, word| {
-        reader.targets(name, None, word.split(',')).map(|targets| several(targets, ","))
+        reader.listed_targets(name, None, word).map(|targets| several(targets, ","))
     };
-    /// Servers separated by blanks, up to the end of the line, by name or by role.
+    /// Servers separated by blanks or commas, up to the end of the line, by name or by role.
     ServerList: Vec<Target>, Phrase, |name| format!("{name}...") => |reader, name, word| {
         let words = reader.take_rest(word);
         reader.targets(&format!("{name}..."), Some(NodeKind::Server), words).map(|targets| several(targets, " "))
@@ -159,6 +159,17 @@ impl<'r> ArgumentReader<'r> {
         Some(node)
     }
 
+    /// Parses the nodes or roles of the list with commas that begins with `first`.
+    pub(super) fn listed_targets(
+        &mut self,
+        name: &str,
+        wanted: Option<NodeKind>,
+        first: &Word<'r>,
+    ) -> Option<Vec<Target>> {
+        let words = self.comma_separated(first);
+        self.targets(name, wanted, words)
+    }
+
     /// Parses nodes of the kind `wanted`, or of any kind, by name or by role.
     pub(super) fn targets(
         &mut self,
@@ -190,7 +201,7 @@ impl<'r> ArgumentReader<'r> {
             let words = Role::EVERY.map(Role::word);
             Diagnostic::new(format!("{} is no node, and no part that servers play", in_backquotes(word.text)), place)
                 .label(format!("expected a number, s or c and a number, or one of {}", words.join(", ")))
-                .did_you_mean(nearest(word.text, words))
+                .did_you_mean(nearest_choice(word.text, words))
         });
         None
     }

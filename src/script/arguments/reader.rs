@@ -10,6 +10,7 @@ use crate::script::command::{CommandInfo, ConsoleForm, ConsoleShape};
 use crate::script::diagnostic::{Diagnostic, Diagnostics};
 use crate::script::names::{KnownNames, NewNames};
 use crate::script::parameter::{ArgumentPosition, Parameter, Syntax};
+use crate::script::quoting::QUOTED;
 use crate::script::reference::{ARROW, Role, looks_like_a_name};
 use crate::script::source_line::SourceLine;
 use crate::script::table::FoundCommand;
@@ -63,6 +64,8 @@ pub struct ArgumentReader<'r> {
     /// The number of mistakes before the arguments of this line.
     earlier: usize,
     pub(super) first_end: Option<(NodeName, Range<usize>)>,
+    /// Whether quotes enclose keys and values, instead of being part of them.
+    pub(in crate::script) reads_quotes: bool,
     /// The results apart from the fields of the command.
     pub(in crate::script) parsed: ParsedLine,
 }
@@ -108,6 +111,7 @@ impl<'r> ArgumentReader<'r> {
             earlier: diagnostics.count(),
             diagnostics,
             first_end: None,
+            reads_quotes: false,
             parsed,
         }
     }
@@ -116,6 +120,7 @@ impl<'r> ArgumentReader<'r> {
     pub fn read(&mut self, fields: &mut [FieldReader<'_>]) {
         self.settle_node();
         if self.read_in_order(fields) {
+            self.skip_quoted_mark();
             if self.command.nested.is_some() {
                 self.find_nested(fields.len());
             } else if self.has_mostly_keys() {
@@ -145,6 +150,7 @@ impl<'r> ArgumentReader<'r> {
         let form = match syntax {
             Syntax::Text => WordForm::Text,
             Syntax::Datum if self.console.is_some() => WordForm::Literal,
+            Syntax::Datum if self.reads_quotes => WordForm::Json,
             _ => WordForm::Plain,
         };
         self.node.take().cloned().or_else(|| self.words.next(form))
@@ -169,9 +175,35 @@ impl<'r> ArgumentReader<'r> {
         self.words.clone().next(WordForm::Plain)
     }
 
-    /// Returns `first` and all remaining words.
+    /// Returns `first` and all remaining words. Spaces or commas separate them.
     pub(super) fn take_rest(&mut self, first: &Word<'r>) -> Vec<Word<'r>> {
-        std::iter::once(first.clone()).chain(std::iter::from_fn(|| self.next_word())).collect()
+        let mut words = self.comma_separated(first);
+        while let Some(word) = self.next_word() {
+            words.extend(self.comma_separated(&word));
+        }
+        words
+    }
+
+    /// Returns the elements of the list that begins with `first`. Commas separate them, with or without spaces.
+    pub(super) fn comma_separated(&mut self, first: &Word<'r>) -> Vec<Word<'r>> {
+        let mut elements: Vec<_> = first.split(',').collect();
+        while let Some(next) = self.peek().filter(|next| self.words.are_plain() && !next.text.contains('=')) {
+            let ends_with_comma = elements.last().is_some_and(|last| last.text.is_empty());
+            if ends_with_comma == next.text.starts_with(',') {
+                break;
+            }
+            self.next_word();
+            elements.truncate(elements.len() - usize::from(ends_with_comma));
+            elements.extend(next.split(',').skip(usize::from(!ends_with_comma)));
+        }
+        elements
+    }
+
+    /// Skips the word that may follow the last key or value of a line with quotes.
+    fn skip_quoted_mark(&mut self) {
+        if self.reads_quotes && self.peek().is_some_and(|word| word.text == QUOTED) {
+            self.next_word();
+        }
     }
 
     /// Skips all remaining words.

@@ -230,7 +230,7 @@ impl ArgumentReader<'_> {
             }
             // A key or value in quotes with blanks in it probably caused the additional words.
             match reader.words.saw_ordinary_quote && reader.command.takes_datum() {
-                true => mistake.more_help("keys and values hold no blanks, and quotes are not special in them"),
+                true => mistake.more_help("a key or value with spaces is one JSON string: \"a b\""),
                 false => mistake,
             }
         });

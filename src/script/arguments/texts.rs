@@ -13,7 +13,7 @@ use crate::store::Value;
 use crate::store::literal::LiteralError;
 
 parameter_kinds! {
-    /// A key or value: a word without special characters, or at a console a Python literal.
+    /// A key or value: a word or a quoted string, or at a console a Python literal.
     Datum: Value, Datum => |reader, _, word| reader.datum(word);
     /// A text for people, in double quotes (`\"` and `\\` stand for a quote and a backslash).
     Text: String, Text, in_quotes => |reader, name, word| reader.text(name, word);
@@ -37,10 +37,21 @@ fn in_quotes(name: &str) -> String {
 impl ArgumentReader<'_> {
     fn datum(&mut self, word: &Word<'_>) -> ReadValue<Value> {
         if self.console.is_none() {
-            self.diagnostics.warnings.look_at(word.text, &self.line);
-            return Some((Value::text(word.text), word.text.to_owned()));
+            let text = self.quoted_datum(word).unwrap_or_else(|| {
+                self.diagnostics.warnings.look_at(word.text, &self.line);
+                word.text.to_owned()
+            });
+            return Some((Value::text(&text), text));
         }
         word.value.clone().map(|value| (value.clone(), value.repr().to_string()))
+    }
+
+    /// Returns the key or value that a word stands for, if that is not the word itself.
+    pub(super) fn quoted_datum(&self, word: &Word<'_>) -> Option<String> {
+        match &word.value {
+            Some(Value::Text(text)) => Some(text.to_string()),
+            _ => self.line.datum_at(word.range.start).map(str::to_owned),
+        }
     }
 
     pub(super) fn text(&mut self, name: &str, word: &Word<'_>) -> ReadValue<String> {

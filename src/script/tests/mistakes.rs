@@ -99,14 +99,14 @@ fn too_many_words() {
 
 #[test]
 fn a_value_in_quotes_with_a_blank() {
-    insta::assert_snapshot!(reading(format!("{NODES}put 2 a \"hello there\"")), @r#"
+    insta::assert_snapshot!(reading(format!("{NODES}put 2 a \"hello there\" b")), @r#"
     error: too many words for `put`
      --> a.txt:5:16
       |
-    5 | put 2 a "hello there"
-      |                ^^^^^^ 1 word too many
+    5 | put 2 a "hello there" b
+      |                ^^^^^^^^ 2 words too many
       |
-      = help: keys and values hold no blanks, and quotes are not special in them
+      = help: a key or value with spaces is one JSON string: "a b"
               usage: put CLIENT KEY VALUE
               example: put 2 a 1
 

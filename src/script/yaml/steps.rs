@@ -6,6 +6,9 @@
 //!
 //! Deliberately missing: the meaning of the words, which is determined when the line is parsed.
 
+mod data;
+mod links;
+
 use crate::base::NodeName;
 use crate::base::identity::parse_number;
 use crate::script::command::{CommandInfo, Phase};
@@ -14,11 +17,11 @@ use crate::script::excerpt::in_backquotes;
 use crate::script::nearest::nearest;
 use crate::script::notation::{SECTIONS, SKELETON};
 use crate::script::parameter::{ArgumentPosition, Parameter, Syntax};
+use crate::script::quoting::begins_comment;
 use crate::script::reference::{Role, SourceSpan};
 use crate::script::source_line::MappedLine;
 use crate::script::table::{Table, in_quotes};
 use crate::script::usage::{FAILS, MUST_FAIL, NESTED_KEY, PAR_EXAMPLE, hint_in_yaml, key_in_yaml};
-use crate::script::words::begins_comment;
 use crate::script::yaml::document::{Content, Entry, Node, Text};
 
 /// The name of the step with a line at a console.
@@ -203,11 +206,16 @@ impl<A> StepWriter<'_, A> {
                 // A part in quotes may contain several blanks, which `words` would not keep.
                 parameters
                     if text.text.contains('"')
-                        && parameters.iter().any(|one| matches!(one.syntax, Syntax::Text | Syntax::Phrase)) =>
+                        && parameters
+                            .iter()
+                            .any(|one| matches!(one.syntax, Syntax::Text | Syntax::Phrase | Syntax::Datum)) =>
                 {
                     self.whole(text);
                 }
-                _ => self.words(text),
+                parameters => {
+                    let has_data = parameters.iter().any(|one| one.syntax == Syntax::Datum);
+                    self.words(text, has_data || command.takes_datum() && data::is_get_claim(&text.text));
+                }
             },
             (Content::List(nodes), Some(command)) => self.in_order(command, nodes),
             (Content::Map { entries, is_whole }, Some(command)) => {
@@ -280,6 +288,9 @@ impl<A> StepWriter<'_, A> {
     /// Appends the arguments of a command that are given as a list.
     fn in_order(&mut self, command: &CommandInfo, nodes: &[Node]) {
         let parameters = &command.parameters;
+        if parameters.first().is_some_and(|first| first.syntax == Syntax::Claim) && self.get_claim(command, nodes) {
+            return;
+        }
         let are_lists = nodes.iter().all(|node| matches!(node.content, Content::List(_)));
         if are_lists && nodes.len() > 1 && parameters.iter().any(|parameter| parameter.syntax == Syntax::Groups) {
             return self.groups(nodes);
@@ -310,6 +321,7 @@ impl<A> StepWriter<'_, A> {
     /// Appends the arguments of a command that are given by name, in the order of the parameters.
     fn by_name(&mut self, command: &CommandInfo, entries: &[Entry]) {
         let keys: Vec<_> = command.parameters.iter().map(key_in_yaml).collect();
+        let link_keys = self.links_by_name(command, entries);
         for (parameter, name) in command.parameters.iter().zip(&keys) {
             let Some(Entry { key, value }) = entries.iter().find(|entry| entry.key.text == *name) else { continue };
             if let Some(keyword) = parameter.keyword() {
@@ -330,7 +342,7 @@ impl<A> StepWriter<'_, A> {
                 _ => self.argument(command, parameter.syntax, value),
             }
         }
-        let known: Vec<_> = keys.iter().map(String::as_str).collect();
+        let known: Vec<_> = keys.iter().map(String::as_str).chain(link_keys.iter().copied()).collect();
         for Entry { key, .. } in entries.iter().filter(|entry| !known.contains(&entry.key.text.as_str())) {
             self.refuse_key(&in_backquotes(command.name), key, &known, &self.hint(command));
             // The unknown key stays in the line, so that its parser assumes as many nodes as there may be.
@@ -343,13 +355,14 @@ impl<A> StepWriter<'_, A> {
         match (&node.content, syntax) {
             (_, Syntax::Command) => self.nested(node),
             (Content::Text(text), Syntax::Text) => self.in_quotes(text, ""),
-            (Content::Text(text), Syntax::Datum) => drop(self.word(text)),
+            (Content::Text(text), Syntax::Datum) => self.datum(text),
+            (Content::Text(text), Syntax::Claim) if text.text.contains('"') => self.whole(text),
             (Content::Text(text), Syntax::Name) => {
                 self.word(text);
                 self.line.mark(syntax.mark());
             }
             (Content::Text(text), _) => {
-                self.words(text);
+                self.words(text, syntax == Syntax::Claim && data::is_get_claim(&text.text));
                 if !text.text.ends_with(syntax.mark()) {
                     self.line.mark(syntax.mark());
                 }
@@ -357,7 +370,9 @@ impl<A> StepWriter<'_, A> {
             (Content::List(nodes), Syntax::Nodes) => self.joined(nodes),
             (Content::List(nodes), Syntax::Groups) => self.groups(nodes),
             (Content::List(nodes), _) if !syntax.is_one_word() && syntax != Syntax::Text => {
-                nodes.iter().for_each(|node| self.element(command, Syntax::Phrase, node));
+                if syntax != Syntax::Claim || !self.get_claim(command, nodes) {
+                    nodes.iter().for_each(|node| self.element(command, Syntax::Phrase, node));
+                }
             }
             (Content::Refused, _) => self.line.is_refused = true,
             (Content::Null, _) => {
@@ -448,20 +463,19 @@ impl<A> StepWriter<'_, A> {
         } else if text.contains(char::is_control) {
             (in_backquotes(&text.escape_debug().to_string()), "it has a tab, a line end or another control character")
         } else if text.contains(' ') {
-            (in_backquotes(text), "it has a blank, and a key or value of a script has none")
+            (in_backquotes(text), "it has a blank")
         } else if begins_comment(text) {
             (in_backquotes(text), "in lines this would begin a comment")
         } else {
             return true;
         };
-        let help = "what scripts name is a word, with no blank in it and no # or // at its beginning, in YAML as in lines\n\
-                    at a console it is a literal of Python: - at: {console: c1, line: put 'a b' 'c'}";
+        let help = "only keys, values and messages can be empty, contain spaces, or begin with # or //";
         self.refuse(*place, format!("{what} is no word"), label, help);
         false
     }
 
-    /// Appends the words of a text, each with its own place.
-    fn words(&mut self, text: &Text) {
+    /// Appends the words of a text, each with its own place. With `has_data`, a word may be a key or value.
+    fn words(&mut self, text: &Text, has_data: bool) {
         if text.text.trim_matches(' ').is_empty() || text.text.contains(char::is_control) {
             // `is_word` reports the text.
             self.is_word(text);
@@ -470,7 +484,9 @@ impl<A> StepWriter<'_, A> {
         let mut start = 0;
         for word in text.text.split(' ') {
             let place = text.part(start..start + word.len());
-            if !word.is_empty() {
+            if has_data && begins_comment(word) {
+                self.line.push_datum(word, place);
+            } else if !word.is_empty() {
                 self.word(&Text { text: word.to_owned(), place });
             }
             start += word.len() + 1;

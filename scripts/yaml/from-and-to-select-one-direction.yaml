@@ -1,0 +1,8 @@
+# `from` and `to` select one direction of a link, and `between` selects both.
+cluster: {servers: 3}
+network:
+  - delay: {from: s1, to: s2, delay: 50ms}
+  - cut: {between: [s2, s3]}
+  - drop: {to: s1, type: write, next: 1}
+steps:
+  - printNetwork

@@ -1,0 +1,28 @@
+//! Runs a print command for each of the nodes that it names.
+//!
+//! If the command can name several nodes, the lines of each are indented below its name. That depends on the command
+//! alone, not on how many servers a role stands for, so that the output always has the same form.
+
+use crate::base::NodeName;
+use crate::cluster::{RunError, SimulatedCluster};
+use crate::experiment::command::Statement;
+use crate::experiment::roles::resolve_targets;
+use crate::experiment::state::Experiment;
+use crate::script::{Role, Target};
+
+/// Calls `print` with each node and the indentation of its lines. Roles stand for `eligible` servers only.
+pub fn print_each(
+    experiment: &mut Experiment,
+    (statement, targets): (&Statement, &[Target]),
+    eligible: impl Fn(&SimulatedCluster, NodeName) -> bool,
+    print: impl Fn(&mut Experiment, NodeName, &str) -> Result<(), RunError>,
+) -> Result<(), RunError> {
+    let is_single = matches!(targets, [Target::Node(_) | Target::Role(Role::Leader | Role::Random)]);
+    for node in resolve_targets(experiment, statement, targets, eligible)? {
+        if !is_single {
+            experiment.print(&format!("{node}:"))?;
+        }
+        print(experiment, node, if is_single { "" } else { "  " })?;
+    }
+    Ok(())
+}

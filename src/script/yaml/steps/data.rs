@@ -1,0 +1,41 @@
+//! Converts the keys and values of a step, which may be any string.
+
+use crate::script::command::CommandInfo;
+use crate::script::parameter::Syntax;
+use crate::script::quoting::is_word;
+use crate::script::yaml::document::{Content, Node, Text};
+use crate::script::yaml::steps::StepWriter;
+
+impl<A> StepWriter<'_, A> {
+    /// Appends a key or value.
+    pub(super) fn datum(&mut self, Text { text, place }: &Text) {
+        if is_word(text) { self.line.push(text, *place) } else { self.line.push_datum(text, *place) }
+    }
+
+    /// Appends a list of the form `[get, CLIENT, KEY, ==, VALUE]`, which may begin with `not`, and may go on with
+    /// `within`, a duration and a message. Returns false if the list has another form.
+    pub(super) fn get_claim(&mut self, command: &CommandInfo, nodes: &[Node]) -> bool {
+        let is = |index: usize, word: &str| {
+            nodes.get(index).is_some_and(|node| matches!(&node.content, Content::Text(text) if text.text == word))
+        };
+        let get = usize::from(is(0, "not"));
+        if !is(get, "get") || !is(get + 3, "==") {
+            return false;
+        }
+        let message = get + if is(get + 5, "within") { 7 } else { 5 };
+        for (index, node) in nodes.iter().enumerate() {
+            let syntax = match &node.content {
+                _ if index == get + 2 || index == get + 4 => Syntax::Datum,
+                Content::Text(text) if index == message && !text.text.starts_with('"') => Syntax::Text,
+                _ => Syntax::Phrase,
+            };
+            self.element(command, syntax, node);
+        }
+        true
+    }
+}
+
+/// Returns whether a claim is about the result of a `get`.
+pub(super) fn is_get_claim(claim: &str) -> bool {
+    claim.split_whitespace().find(|word| *word != "not") == Some("get")
+}

@@ -1,0 +1,74 @@
+//! Converts links and messages that a step names by keys: `drop: {from: s1, to: s2, type: write, next: 2}`.
+//!
+//! `from` and `to` select one direction, as an arrow does, and an absent one stands for all nodes. `between` selects
+//! both directions. A connection has no direction, so that there `from` and `to` are only its ends.
+
+use crate::script::command::CommandInfo;
+use crate::script::excerpt::in_backquotes;
+use crate::script::parameter::Syntax;
+use crate::script::reference::ARROW;
+use crate::script::usage::key_in_yaml;
+use crate::script::yaml::document::{Content, Entry};
+use crate::script::yaml::steps::StepWriter;
+
+const FROM: &str = "from";
+const TO: &str = "to";
+const BETWEEN: &str = "between";
+const TYPE: &str = "type";
+const NEXT: &str = "next";
+
+impl<A> StepWriter<'_, A> {
+    /// Appends the links that a command begins with, if the entries name them by the keys of this module. Returns those
+    /// of the keys that the command takes.
+    pub(super) fn links_by_name(&mut self, command: &CommandInfo, entries: &[Entry]) -> &'static [&'static str] {
+        let Some(first) = command.parameters.first() else { return &[] };
+        let keys: &[&str] = match first.syntax {
+            Syntax::Links | Syntax::LinkEnd => &[FROM, TO, BETWEEN],
+            Syntax::Messages => &[FROM, TO, BETWEEN, TYPE, NEXT],
+            _ => return &[],
+        };
+        let given = |name: &str| entries.iter().find(|entry| entry.key.text == name);
+        let taken = |name: &str| given(name).filter(|_| keys.contains(&name));
+        let Some(any) = keys.iter().find_map(|key| given(key)) else { return keys };
+        let (from, to, between) = (given(FROM), given(TO), given(BETWEEN));
+        let own_keys = command.parameters.iter().filter(|one| one.syntax == first.syntax).map(key_in_yaml);
+        if let Some(other) = own_keys.filter_map(|key| given(&key)).next().or(from.or(to).and(between)) {
+            let what = format!("`{}` cannot be combined with {}", any.key.text, in_backquotes(&other.key.text));
+            self.refuse(other.key.place, what, "this selects links too", self.hint(command));
+            return keys;
+        }
+        if let Some(Entry { key, value }) = taken(NEXT) {
+            self.line.push(NEXT, key.place);
+            self.argument(command, Syntax::Word, value);
+        }
+        if let Some(Entry { value, .. }) = taken(TYPE) {
+            self.argument(command, Syntax::Word, value);
+        }
+        if let Some(Entry { value, .. }) = between {
+            match &value.content {
+                Content::List(ends) if ends.len() == 2 => {
+                    ends.iter().for_each(|end| self.argument(command, Syntax::Nodes, end));
+                }
+                _ => self.refuse(
+                    value.place,
+                    "`between` takes a list of two ends",
+                    "expected [A, B]",
+                    self.hint(command),
+                ),
+            }
+            return keys;
+        }
+        let has_direction = first.syntax != Syntax::LinkEnd;
+        for (index, end) in [from, to].into_iter().enumerate() {
+            if index > 0 && has_direction {
+                self.line.mark(&format!(" {ARROW}"));
+            }
+            match end {
+                Some(Entry { value, .. }) => self.argument(command, Syntax::Nodes, value),
+                None if has_direction => self.line.push("*", any.key.place),
+                None => {}
+            }
+        }
+        keys
+    }
+}
