@@ -1,10 +1,7 @@
 //! Checks that each fault in the table of commands is in `docs/faults.md`, and has scripts in which it has an effect.
-//!
-//! `ACCEPT=1 cargo test --test suite faults::` writes the table in the documentation.
-
-use std::fs;
 
 use crate::files::scripts;
+use crate::generated::assert_current;
 use crate::library::{self, Run, Setup};
 use splitbrain::base::Verdict;
 use splitbrain::cluster::InMemory;
@@ -13,21 +10,9 @@ use splitbrain::protocol::{PROTOCOLS, Protocol};
 use splitbrain::script::CommandInfo;
 use splitbrain::trace::TraceHash;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/faults.md");
-/// The marks before and after the table.
-const COMMANDS: &str = "<!-- the table of commands -->\n";
-const END: &str = "<!-- its end -->\n";
-
 #[test]
-fn the_documentation_has_the_table() {
-    let (table, page) = (faults_as_markdown(), fs::read_to_string(PAGE).expect("the page"));
-    let (before, rest) = page.split_once(COMMANDS).expect("where the table begins");
-    let (found, after) = rest.split_once(END).expect("where it ends");
-    if std::env::var_os("ACCEPT").is_some_and(|value| value == "1") {
-        fs::write(PAGE, format!("{before}{COMMANDS}{table}{END}{after}")).expect("the page is written");
-    } else {
-        assert_eq!(found, table, "`ACCEPT=1 cargo test --test suite faults::` writes it");
-    }
+fn generated_table_of_faults_is_current() {
+    assert_current("docs/faults.md", &faults_as_markdown());
 }
 
 /// Returns the commands for faults as a table in Markdown: usage, effect, and the scripts that show each. The links

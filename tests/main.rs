@@ -16,6 +16,7 @@
 //! | `determinism`, `traces` | a script always gives the same output, with processes and in memory |
 //! | `model` | random scripts are compared with a small model of the specification |
 //! | `readme` | the commands and figures of the README |
+//! | `reference` | the generated pages of the manual |
 //! | `inputs` | the ways to write keys, values, lists and links |
 //! | `help`, `fmt`, `piped_scripts`, `prompt` | help, formatting, scripts through a pipe, the prompt |
 //! | `bad_scripts`, `bad_yaml` | messages about mistakes, which start nothing |
@@ -64,6 +65,7 @@ mod inputs;
 mod piped_scripts;
 mod prompt;
 mod readme;
+mod reference;
 mod terminal;
 
 mod bad_scripts;
@@ -121,6 +123,7 @@ mod own_log;
 mod binary;
 mod consensus;
 mod files;
+mod generated;
 mod library;
 mod pseudo_terminal;
 mod series;
