@@ -14,9 +14,14 @@ mod programs;
 
 use std::time::{Duration, Instant};
 
+use mimalloc::MiMalloc;
 use splitbrain::experiment::TABLE;
 use splitbrain::script::{self, Notation, Source};
 use splitbrain::{Options, run};
+
+/// The allocator of `master`, because this program does the work of `master`.
+#[global_allocator]
+static ALLOCATOR: MiMalloc = MiMalloc;
 
 const RUNS: usize = 3;
 /// The limit: how many times as long ten times the input may take.

@@ -43,7 +43,7 @@ impl<'h> NumberedKey<'h> {
     pub fn of(operations: &[&'h CheckedOperation], model: ModelName) -> Self {
         let (mut numbers, mut texts) = (BTreeMap::new(), Vec::new());
         let mut number = |text: &'h String| {
-            *numbers.entry(sort_key(text)).or_insert_with(|| {
+            *numbers.entry(SortKey::of(text)).or_insert_with(|| {
                 texts.push(text.as_str());
                 texts.len() - 1
             })
@@ -73,11 +73,28 @@ impl<'h> NumberedKey<'h> {
     }
 }
 
-/// Returns the key under which a value is sorted. Values are often counted up, so with their lengths first, those of one
-/// time are close together. The first bytes as a number decide most comparisons without a look at the text.
-pub(super) fn sort_key(text: &str) -> (usize, u64, &str) {
-    let start = text.bytes().take(size_of::<u64>()).fold(0, |start, byte| start << u8::BITS | u64::from(byte));
-    (text.len(), start, text)
+/// The key under which a value is sorted. Values are often counted up, so with their lengths first, those of one time
+/// are close together. Most comparisons, and all of short values, need no look at the text.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct SortKey<'h> {
+    length: usize,
+    start: u64,
+    long_text: Option<&'h str>,
+}
+
+impl<'h> SortKey<'h> {
+    fn of(text: &'h str) -> Self {
+        Self {
+            length: text.len(),
+            start: first_bytes(text),
+            long_text: (text.len() > size_of::<u64>()).then_some(text),
+        }
+    }
+}
+
+/// Returns the first eight bytes of a text, padded with zeros. A smaller number means a lexicographically smaller text.
+pub(super) fn first_bytes(text: &str) -> u64 {
+    text.bytes().zip((0..u64::BITS).step_by(8).rev()).fold(0, |start, (byte, shift)| start | u64::from(byte) << shift)
 }
 
 /// How many steps a search makes before it looks at the clock again, so that this costs little.

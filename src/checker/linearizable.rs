@@ -89,11 +89,15 @@ fn first_shown_wrong(key: &NumberedKey<'_>, all: &KeyHistory<'_>, budget: &Budge
     let mut ends: Vec<_> = answers.filter_map(|operation| Some((operation.ended?, operation.place))).collect();
     ends.sort();
     let (last, ends) = ends.split_last()?;
-    // If the history up to some line has no order, no longer part has one.
-    let first = ends.partition_point(|(end, _)| {
+    let has_order = |(end, _): &(u64, usize)| {
         budget.is_over_before(all.operations.len()) || shown_order(&key.until(*end)) != Some(Found::Nothing)
-    });
-    Some(ends.get(first).unwrap_or(last).1)
+    };
+    // Often only a final read finds a lost write, and that is where each step of a bisection costs most.
+    if ends.last().is_none_or(has_order) {
+        return Some(last.1);
+    }
+    // If the history up to some line has no order, no longer part has one.
+    Some(ends.get(ends.partition_point(has_order)).unwrap_or(last).1)
 }
 
 /// Returns the first read of a value that nobody had begun to write.

@@ -62,12 +62,12 @@ pub(super) enum HistoryAction<V = String> {
 /// # Errors
 /// A call is none that the checkers know.
 pub(super) fn operations_of(calls: &[Call], model: ModelName) -> Result<Vec<CheckedOperation>, HistoryError> {
-    let read = |call: &Call| {
-        CheckedOperation::of(call, model)
-            .map_err(|reason| HistoryError::Line { line: call.begun.number, reason })
-            .transpose()
-    };
-    calls.iter().filter_map(read).collect()
+    let mut operations = Vec::with_capacity(calls.len());
+    for call in calls {
+        let line = call.begun.number;
+        operations.extend(CheckedOperation::of(call, model).map_err(|reason| HistoryError::Line { line, reason })?);
+    }
+    Ok(operations)
 }
 
 impl CheckedOperation {

@@ -5,9 +5,7 @@
 //! read is behind what it found. Then only real time can contradict: no operation may be ordered after another one that
 //! began only when the first had ended.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use crate::checker::key::{Action, Candidate, Found, KeyHistory, sort_key};
+use crate::checker::key::{Action, Candidate, Found, KeyHistory, first_bytes};
 use crate::checker::operation::HistoryAction;
 
 /// The position of an operation: how long the text or how large the set was before it, and whether the operation adds
@@ -61,37 +59,26 @@ fn positions_in_text(history: &KeyHistory<'_>) -> Option<Option<Vec<Option<Posit
     let found = |action: &Action| if let HistoryAction::Read(Some(found)) = action { texts[*found] } else { "" };
     let longest = operations.iter().map(|operation| found(operation.action)).max_by_key(|found| found.len());
     let longest = longest.unwrap_or_default();
-    let piece = |(index, operation): (usize, &Candidate<'_>)| match operation.action {
-        HistoryAction::Append(piece) => Some((sort_key(texts[*piece]), index)),
-        _ => None,
-    };
-    let appends: Vec<_> = operations.iter().enumerate().filter_map(piece).collect();
-    let count = appends.len();
-    let pieces = BTreeMap::from_iter(appends);
-    let mut lengths: Vec<_> = pieces.keys().map(|(length, ..)| *length).collect();
-    lengths.dedup();
-    if pieces.len() < count || lengths.contains(&0) {
-        return None;
-    }
+    let pieces = Pieces::of(history)?;
     let mut positions = vec![None; operations.len()];
+    let mut is_boundary = vec![false; longest.len() + 1];
     let mut at = 0;
     // Divides the longest read into the pieces that were appended.
     while at < longest.len() {
-        let mut begins = lengths.iter().filter_map(|length| pieces.get(&sort_key(longest.get(at..at + length)?)));
-        match (begins.next(), begins.next()) {
-            // No append explains the rest of the text.
-            (None, _) => return Some(None),
-            (Some(index), None) if positions[*index].is_none() => {
-                positions[*index] = Some((at, true));
-                let HistoryAction::Append(piece) = operations[*index].action else { unreachable!("a piece") };
-                at += texts[*piece].len();
-            }
-            // The piece is there twice, and was appended once.
-            (Some(_), None) => return Some(None),
-            // Several pieces fit, so the read does not show which came first.
-            _ => return None,
+        // No append explains the rest of the text.
+        let Some(piece) = pieces.longest_prefix_of(&longest[at..]) else { return Some(None) };
+        // Several pieces fit, so the read does not show which came first.
+        if piece.shorter.is_some() {
+            return None;
         }
+        // The piece is there twice, and was appended once.
+        if positions[piece.operation].replace((at, true)).is_some() {
+            return Some(None);
+        }
+        is_boundary[at] = true;
+        at += piece.text.len();
     }
+    is_boundary[at] = true;
     for (index, operation) in operations.iter().enumerate() {
         match operation.action {
             HistoryAction::Read(_) => {
@@ -109,9 +96,56 @@ fn positions_in_text(history: &KeyHistory<'_>) -> Option<Option<Vec<Option<Posit
         }
     }
     // A read ends where the next piece begins, or where the longest read ends: no state has a part of a piece.
-    let ends: BTreeSet<_> = positions.iter().flatten().filter(|(_, adds)| *adds).map(|(at, _)| *at).collect();
-    let is_whole = |(at, adds): &Position| *adds || *at == longest.len() || ends.contains(at);
-    Some(positions.iter().flatten().all(is_whole).then_some(positions))
+    Some(positions.iter().flatten().all(|(at, _)| is_boundary[*at]).then_some(positions))
+}
+
+/// The appended texts in lexicographic order, in which the prefixes of a text come before it.
+struct Pieces<'h>(Vec<Piece<'h>>);
+
+struct Piece<'h> {
+    /// The first bytes of the text, which decide most comparisons.
+    start: u64,
+    text: &'h str,
+    /// The index of the append.
+    operation: usize,
+    /// The index of the longest other piece that is a prefix of this one.
+    shorter: Option<usize>,
+}
+
+impl<'h> Pieces<'h> {
+    /// Returns the pieces of a history; `None` if one is empty, or two are equal.
+    fn of(history: &KeyHistory<'h>) -> Option<Self> {
+        let mut pieces = Vec::with_capacity(history.operations.len());
+        for (operation, candidate) in history.operations.iter().enumerate() {
+            if let HistoryAction::Append(text) = candidate.action {
+                let text = history.texts[*text];
+                pieces.push(Piece { start: first_bytes(text), text, operation, shorter: None });
+            }
+        }
+        pieces.sort_by_key(|piece| (piece.start, piece.text));
+        let mut pieces = Self(pieces);
+        for index in 0..pieces.0.len() {
+            let text = pieces.0[index].text;
+            let shorter = pieces.prefix_before(index, text);
+            if shorter.map_or(0, |shorter| pieces.0[shorter].text.len()) == text.len() {
+                return None;
+            }
+            pieces.0[index].shorter = shorter;
+        }
+        Some(pieces)
+    }
+
+    fn longest_prefix_of(&self, text: &str) -> Option<&Piece<'h>> {
+        let key = (first_bytes(text), text);
+        let end = self.0.partition_point(|piece| (piece.start, piece.text) <= key);
+        self.prefix_before(end, text).map(|index| &self.0[index])
+    }
+
+    /// Returns the longest prefix of a text that sorts at `end`. Each one is also a prefix of the piece before `end`.
+    fn prefix_before(&self, end: usize, text: &str) -> Option<usize> {
+        let mut prefixes = std::iter::successors(end.checked_sub(1), |index| self.0[*index].shorter);
+        prefixes.find(|index| text.starts_with(self.0[*index].text))
+    }
 }
 
 /// Returns the position of each operation on a set. A position is `None` for an addition of unknown outcome that nobody
@@ -164,4 +198,41 @@ fn positions_in_set(history: &KeyHistory<'_>) -> Option<Option<Vec<Option<Positi
         }
     }
     Some(Some(positions))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::{Dice, Draw};
+    use crate::checker::operation::ModelName;
+
+    #[test]
+    fn pieces_find_the_prefixes_that_a_linear_search_finds() {
+        let mut dice = Dice::new(Draw::of(1).named("pieces"));
+        // Texts share their first eight bytes or differ in them, and a zero byte looks like the padding of a short one.
+        let mut text = |max_parts| -> String {
+            (0..dice.below(max_parts)).map(|_| ["a", "\0", "é", "aaaaaaa"][dice.index(4)]).collect()
+        };
+        let mut searched = 0;
+        for _ in 0..2_000 {
+            let owned: Vec<_> = (0..5).map(|_| text(5)).collect();
+            let texts: Vec<_> = owned.iter().map(String::as_str).collect();
+            let actions: Vec<_> = (0..texts.len()).map(HistoryAction::Append).collect();
+            let operations = actions.iter().map(|action| Candidate { place: 0, action, begun: 0, ended: None });
+            let history = KeyHistory { model: ModelName::Text, texts: &texts, operations: operations.collect() };
+            let is_unusable = |index: usize| texts[index].is_empty() || texts[..index].contains(&texts[index]);
+            let pieces = Pieces::of(&history);
+            assert_eq!(pieces.is_none(), (0..texts.len()).any(is_unusable), "{texts:?}");
+            let Some(pieces) = pieces else { continue };
+            for read in (0..10).map(|_| text(8)) {
+                let prefixes: Vec<_> = texts.iter().copied().filter(|piece| read.starts_with(piece)).collect();
+                let expected = prefixes.iter().max().map(|longest| (*longest, prefixes.len() > 1));
+                let found =
+                    pieces.longest_prefix_of(&read).map(|piece| (texts[piece.operation], piece.shorter.is_some()));
+                assert_eq!(found, expected, "{read:?} in {texts:?}");
+                searched += usize::from(found.is_some());
+            }
+        }
+        assert!(searched > 500, "{searched}");
+    }
 }

@@ -85,6 +85,11 @@ impl<'t> Reader<'t> {
             return Err(EdnError::new(self.rest, format!("values are nested deeper than {DEPTH}")));
         }
         loop {
+            self.take(self.rest.bytes().take_while(|byte| matches!(byte, b' ' | b',' | b'\n')).count());
+            // Nearly always an element follows, and nothing has to be decoded.
+            if self.rest.bytes().next().is_none_or(|byte| byte.is_ascii_graphic() && !matches!(byte, b';' | b'#')) {
+                return Ok(());
+            }
             self.rest = self.rest.trim_start_matches(is_separator);
             if self.rest.starts_with(';') {
                 self.take(self.rest.find('\n').unwrap_or(self.rest.len()));
@@ -171,7 +176,9 @@ impl<'t> Reader<'t> {
 
     fn token(&mut self) -> &'t str {
         let ends = |letter| is_separator(letter) || matches!(letter, '(' | ')' | '[' | ']' | '{' | '}' | '"' | ';');
-        self.take(self.rest.find(ends).unwrap_or(self.rest.len()))
+        // Names and numbers are skipped without decoding them.
+        let plain = self.rest.bytes().take_while(|byte| matches!(byte, b'-'..=b':' | b'a'..=b'z')).count();
+        self.take(self.rest[plain..].find(ends).map_or(self.rest.len(), |more| plain + more))
     }
 }
 

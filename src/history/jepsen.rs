@@ -32,7 +32,11 @@ struct Events<'t> {
 
 impl<'t> Events<'t> {
     fn of(text: &'t str) -> Self {
-        let (pairing, waiting) = Default::default();
+        /// Fewer bytes than the invocation and the completion of a call usually take.
+        const CALL_BYTES: usize = 64;
+        let (mut pairing, waiting): (Pairing, _) = Default::default();
+        // A list that grows would be copied several times. Most calls have two lines.
+        pairing.calls.reserve((line_breaks(text) as usize / 2).min(text.len() / CALL_BYTES) + 1);
         let (first_plain, first_keyed_read, first_invocation, writes) = Default::default();
         Self { text, pairing, waiting, first_plain, first_keyed_read, first_invocation, writes, last: 0 }
     }

@@ -98,7 +98,12 @@ impl<'t> JepsenEvent<'t> {
     /// Returns whether the value of an invocation may be a key with its value.
     pub fn has_pair(&self) -> bool {
         // The value of a `cas` without a key is a pair as well: `[from to]`. With a key it is `[key [from to]]`.
-        pair(&self.value).is_some_and(|[_, value]| self.function != "cas" || pair(value).is_some())
+        pair(&self.value).is_some_and(|[_, value]| match self.function {
+            "cas" => pair(value).is_some(),
+            // So is a transaction of two steps.
+            "txn" => !is_transaction(&self.value),
+            _ => true,
+        })
     }
 
     /// Returns whether the value of an invocation can only be a key with its value, such as `[key nil]` in a read.

@@ -231,6 +231,10 @@ impl Dependencies {
         let writes = with(&[WriteWrite]);
         let reads = with(&[WriteWrite, WriteRead]);
         let all = with(&[WriteWrite, WriteRead, ReadWrite]);
+        // Most histories have no cycle at all, which one pass shows.
+        if self.components(&all).into_iter().enumerate().all(|(transaction, component)| transaction == component) {
+            return None;
+        }
         // The cycle of an anomaly begins with the first relation, and continues with any of the others. The narrowest
         // anomalies come first, because some cycles also match a wider one.
         let kinds = [

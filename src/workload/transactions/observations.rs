@@ -101,7 +101,8 @@ impl<'o> Observations<'o> {
     /// Returns what these operations show, which are in the order of their invocations. Each key holds `initial` before
     /// them.
     pub fn of(values: Values, level: IsolationLevel, initial: &Json, operations: &'o [Call]) -> Self {
-        let mut observations = Self { values, level, transactions: Vec::new(), keys: Vec::new(), found: Vec::new() };
+        let transactions = Vec::with_capacity(operations.len());
+        let mut observations = Self { values, level, transactions, keys: Vec::new(), found: Vec::new() };
         let mut names: BTreeMap<Term, (usize, BTreeMap<Term, usize>)> = BTreeMap::new();
         for operation in operations {
             let fate = match &operation.outcome {
@@ -177,7 +178,7 @@ impl<'o> Observations<'o> {
     /// Adds the dependencies between transactions to those of real time, and reports what no order can explain.
     /// Returns the keys whose writes are in an order that nothing shows.
     pub fn relate(&self, dependencies: &mut Dependencies, problems: &mut Vec<Problem>) -> Vec<OpenKey> {
-        let mut reads = Vec::new();
+        let mut reads = Vec::with_capacity(self.transactions.len());
         for index in 0..self.transactions.len() {
             if self.transactions[index].fate == Fate::Committed {
                 self.check_reads(index, &mut reads, problems);

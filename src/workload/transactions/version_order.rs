@@ -126,17 +126,22 @@ impl Decisions<'_> {
             let transactions = std::iter::once(&writer.transaction).chain(&writer.readers);
             transactions.for_each(|transaction| keys_of[*transaction].push(key));
         }
+        // The writers of each key with their places. A decision moves few of them, so the next sort is cheap.
+        let mut orders: Vec<Vec<_>> =
+            keys.iter().map(|open| open.writers.iter().map(|one| (0, one)).collect()).collect();
         let mut unchecked: BTreeSet<usize> = (0..keys.len()).collect();
         while let Some(key) = unchecked.pop_first() {
-            let mut order: Vec<_> = keys[key].writers.iter().collect();
-            order.sort_by_key(|writer| self.graph.place(writer.transaction));
+            let order = &mut orders[key];
+            order.iter_mut().for_each(|(place, writer)| *place = self.graph.place(writer.transaction));
+            order.sort_by_key(|(place, _)| *place);
             self.graph.steps += order.len() as u64;
             // A sort for each decision would take quadratic time for a key with many writers.
             let mut decisions_left = 1 + order.len() / WRITERS_FOR_A_DECISION;
             // With each version before the next one, all are in order.
             for pair in order.windows(2) {
-                if self.is_undecided_conflict(pair[0], pair[1]) {
-                    self.decide(key, [pair[0].transaction, pair[1].transaction])?;
+                let (earlier, later) = (pair[0].1, pair[1].1);
+                if self.is_undecided_conflict(earlier, later) {
+                    self.decide(key, [earlier.transaction, later.transaction])?;
                     unchecked.insert(key);
                     decisions_left -= 1;
                     if decisions_left == 0 {
