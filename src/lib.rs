@@ -28,7 +28,7 @@
 #[doc(inline)]
 pub use splitbrain_core::{base, ledger, machine, protocol, store, wire};
 #[doc(hidden)]
-pub use splitbrain_core::{client, fault, node, trace};
+pub use splitbrain_core::{client, fault, node, trace, wording};
 #[cfg(feature = "programs")]
 #[doc(hidden)]
 pub use splitbrain_realtime as realtime;

@@ -24,7 +24,8 @@ const fn module(name: &'static str, layer: u32, beside: &'static [&'static str])
 const MODULES: &[Module] = &[
     module("base", 0, &[]),
     module("series", 0, &[]), // only in tests
-    module("fault", 0, &["base"]),
+    module("wording", 0, &["base"]),
+    module("fault", 0, &["base", "wording"]),
     module("store", 0, &["base"]),
     module("ledger", 0, &["base", "store"]),
     module("wire", 0, &["base", "store", "ledger"]),

@@ -16,7 +16,8 @@ fn said(options: &[&str], script: &str) -> (String, Duration) {
 
 const ECHO: &str = "{\"type\":\"echo\",\"echo\":\"a\"}";
 const ECHOED: &str = "{\"echo\":\"a\",\"type\":\"echo_ok\"}\n";
-const REMARK: &str = "warning: standard input:2: the program of n0 does not accept `lockstep`: from here on the run goes by the wall clock\n";
+const REMARK: &str =
+    "warning: standard input:2: the program of n0 does not support `lockstep`; the run continues in real time\n";
 
 /// So it is where no process may trace others.
 #[test]
@@ -90,7 +91,7 @@ fn a_command_finds_the_operation_begun_that_stands_before_it() {
         golden(&Run::start(&["--time", "wall"], script).end())
     };
     let killed = said("kill s1");
-    assert!(killed.contains("it may or may not have been taken"), "{killed}");
+    assert!(killed.contains("the write may or may not have been applied"), "{killed}");
     let jumped = said("clock c1 jump +100s");
     assert!(jumped.starts_with("exit code: 0\n"), "{jumped}");
 }
@@ -98,7 +99,7 @@ fn a_command_finds_the_operation_begun_that_stands_before_it() {
 #[test]
 fn a_clock_that_such_a_program_does_not_see_is_told() {
     let (said, _) = said(&["--time", "shims"], &format!("clock n0 jump +5s\ncall n0 {ECHO}\n"));
-    assert!(said.starts_with("exit code: 0\n") && said.contains("`clock` did nothing"), "{said}");
+    assert!(said.starts_with("exit code: 0\n") && said.contains("`clock` had no effect"), "{said}");
 }
 
 /// Other programs are still read, and commands end.

@@ -72,6 +72,7 @@ mod bad_scripts;
 mod bad_yaml;
 mod failed_expectations;
 mod unanswered;
+mod wording;
 
 mod golden_files;
 mod golden_runner;

@@ -143,7 +143,7 @@ fn ctrl_c_ends_a_wait_and_the_cluster_stays() {
     enter(&mut seen, "put c1 a 1", "success");
     enter(&mut seen, "wait 10000min", "note: waiting for ");
     seen.press(CTRL_C);
-    seen.wait_for("the cluster stays");
+    seen.wait_for("the cluster keeps running");
     enter(&mut seen, "kill s1", "killed s1");
     enter(&mut seen, "restart s1", "restarted s1");
     enter(&mut seen, "get c1 a", "a:1\r\n");
@@ -165,7 +165,7 @@ fn after_ctrl_c_in_another_command_the_script_says_that_it_does_not_repeat_the_r
     enter(&mut seen, "workload lin-kv time=10000min", "ok\r\n");
     enter(&mut seen, "require ok > 1", "note: waiting for ");
     seen.press(CTRL_C);
-    seen.wait_for("the cluster stays");
+    seen.wait_for("the cluster keeps running");
     enter(&mut seen, "put c1 a 1", "success");
     seen.wait_for("> ");
     seen.signal("TERM");

@@ -123,7 +123,7 @@ fn a_server_that_stops_answering() {
 fn elements_that_a_read_repeats_are_a_warning() {
     let repeated = said("broadcast", "repeats", "");
     assert!(repeated.starts_with("exit code: 0\n"), "{repeated}");
-    assert!(repeated.contains("warning: ") && repeated.contains("n0 names more than once: "), "{repeated}");
+    assert!(repeated.contains("warning: ") && repeated.contains("n0 returned duplicate elements: "), "{repeated}");
 }
 
 /// A value that no store can hold is not the same as none.

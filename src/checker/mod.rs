@@ -30,3 +30,4 @@ pub use sessions::judge_sessions;
 pub use verdict::{
     Explanation, Guarantee, HistoryVerdict, Question, explanation, impossible_answer, judge, verdict_word,
 };
+pub use wrong_answer::{SHOW_ANY_SCRIPT, WHY_LABEL};

@@ -10,7 +10,7 @@ use crate::base::{NodeName, Verdict, counted};
 use crate::checker::verdict::HistoryVerdict;
 use crate::history::{Call, CallOutcome};
 use crate::store::{Operation, Value};
-use crate::trace::Problem;
+use crate::trace::{FailureKind, Problem};
 use crate::wire::Stamp;
 
 /// A write that a client has made or read, with the call that did so.
@@ -115,7 +115,7 @@ fn explain(call: &Call, known: &Call) -> Problem {
         (false, false) => "monotonic writes",
         (false, true) => "writes follow reads",
     };
-    let line = |call: &Call| {
+    let answered = |call: &Call| {
         let answer = match call.operation() {
             Operation::Get { .. } => {
                 call.found().map_or_else(|| "nothing".to_owned(), |value| value.canonical().to_string())
@@ -123,12 +123,18 @@ fn explain(call: &Call, known: &Call) -> Problem {
             Operation::Put { .. } | Operation::Cas { .. } => "ok".to_owned(),
         };
         let server = call.server.map(|server| format!(", says {server}")).unwrap_or_default();
-        let answered = call.ended.expect("the call succeeded").at;
-        format!("\n  {answered}  {}: {answer}{server}", call.command())
+        format!("{}: {answer}{server}", call.command())
     };
+    let line = |call: &Call| format!("\n  {}  {}", call.ended.expect("the call succeeded").at, answered(call));
     let what = if is_read { "this answer is older" } else { "this write counts as older" };
     let text = format!("{guarantee}: {what} than what the client knew{}{}", line(known), line(call));
-    Problem::of([call.event], text).against([known.event])
+    let (earlier, later) = (answered(known), answered(call));
+    let kind = if is_read {
+        FailureKind::StaleRead { earlier, later }
+    } else {
+        FailureKind::ReorderedWrite { earlier, later }
+    };
+    Problem { kind: Some(kind), ..Problem::of([call.event], text).against([known.event]) }
 }
 
 #[cfg(test)]

@@ -8,6 +8,11 @@ use crate::checker::linearizable::find_order;
 use crate::checker::operation::{CheckedOperation, HistoryAction, ModelName};
 use crate::trace::{Exhibit, Problem};
 
+/// The label before the command that shows the causes of a wrong answer.
+pub const WHY_LABEL: &str = "what led to it";
+/// The placeholder for that command while the script has no file. Whoever saves the script fills it in.
+pub const SHOW_ANY_SCRIPT: &str = "master show SCRIPT";
+
 /// How many operations an explanation shows, and how many elements of a set.
 pub(super) const SHOWN: usize = 12;
 /// How many letters of a value are shown from its beginning, and from its end.
@@ -74,8 +79,8 @@ impl<'h> WrongAnswer<'h> {
             text.push_str(&format!("\n  possible was: {}", possible.join(", ")));
         }
         let Some(command) = &broken.command else { return text.into() };
-        let show = shown_by.cloned().unwrap_or_else(|| ShellCommand::new("master show SCRIPT"));
-        text.push_str(&format!("\n  what led to it: {}", show.option("--why", &command.text)));
+        let show = shown_by.cloned().unwrap_or_else(|| ShellCommand::new(SHOW_ANY_SCRIPT));
+        text.push_str(&format!("\n  {WHY_LABEL}: {}", show.option("--why", &command.text)));
         Problem { text, ..self.register_problem(&possible) }
     }
 

@@ -12,6 +12,7 @@
 use crate::base::{ClockRate, Offset, Span, Time};
 use crate::cluster::queue::DueTime;
 use crate::fault::{ClockFault, TrackedFault, UnusedFault};
+use crate::wording::NoEffect;
 
 /// The number of parts of a microsecond. Rates are in millionths.
 const MILLION: u64 = ClockRate::TRUE.0;
@@ -110,9 +111,6 @@ pub struct NodeClock {
     unseen: Vec<(TrackedFault, ClockFault, Time)>,
 }
 
-const UNSEEN: &str = "`clock` did nothing: no step and no timer went by the clock";
-const NO_CHANGE: &str = "`clock` did nothing: the clock was so already, and does not go back beyond 0";
-
 impl NodeClock {
     /// Returns whether the clock shows the master's time, and will continue to do so.
     #[must_use]
@@ -170,7 +168,7 @@ impl NodeClock {
         self.delay_of_timers =
             Span((self.delay_of_timers + (old - new_reading)).0.saturating_sub((new_reading - old).0));
         if self.clock == before.rebased(master) {
-            return Vec::from_iter(new.unused(NO_CHANGE));
+            return Vec::from_iter(new.unused("clock", NoEffect::ClockUnchanged));
         }
         let is_true = self.clock.is_true();
         // A rate that is replaced at the same instant has had no effect. After that the clock still shows what it has
@@ -178,7 +176,11 @@ impl NodeClock {
         let is_replaced = |(_, old, at): &mut (TrackedFault, ClockFault, Time)| {
             is_true || *at == master && matches!((*old, fault), (ClockFault::Rate { .. }, ClockFault::Rate { .. }))
         };
-        let replaced = self.unseen.extract_if(.., is_replaced).filter_map(|(old, ..)| old.unused(UNSEEN)).collect();
+        let replaced = self
+            .unseen
+            .extract_if(.., is_replaced)
+            .filter_map(|(old, ..)| old.unused("clock", NoEffect::ClockUnread))
+            .collect();
         // A correct rate is no fault, even if the clock stays wrong by what it has gained or lost.
         if !is_true && fault != (ClockFault::Rate { rate: ClockRate::TRUE }) {
             self.unseen.push((new, fault, master));
@@ -188,7 +190,7 @@ impl NodeClock {
 
     /// Returns the faults that have had no effect so far.
     pub fn unused_faults(&self) -> impl Iterator<Item = UnusedFault> {
-        self.unseen.iter().filter_map(|(fault, ..)| fault.unused(UNSEEN))
+        self.unseen.iter().filter_map(|(fault, ..)| fault.unused("clock", NoEffect::ClockUnread))
     }
 }
 

@@ -3,6 +3,7 @@
 use crate::base::NodeName;
 use crate::fault::{AwaitedMessage, CrashPoint, UnusedFault};
 use crate::node::NodeOutput;
+use crate::wording::NoEffect;
 
 /// A crash that has not happened yet.
 #[derive(Clone, Debug)]
@@ -40,15 +41,14 @@ impl PendingCrash {
 
     /// Returns the warning about a crash that has not happened.
     pub fn unused(&self, name: NodeName) -> UnusedFault {
-        let name = name.in_words();
         let reason = match &self.point {
-            _ if self.is_called_off => format!("`verify` called it off ({name})"),
-            CrashPoint::AfterOutputs(_) => format!("{name} put out fewer outputs"),
-            CrashPoint::AtMessage { message: AwaitedMessage { kind, to }, .. } => {
-                let to = to.map_or_else(|| "anybody".to_owned(), |to| to.to_string());
-                format!("{name} sent no {kind} to {to}")
-            }
+            _ if self.is_called_off => NoEffect::CrashCancelled(name),
+            CrashPoint::AfterOutputs(_) => NoEffect::TooFewOutputs(name),
+            CrashPoint::AtMessage { message: AwaitedMessage { kind, to }, .. } => match to {
+                Some(to) => NoEffect::NotSentTo(name, kind.clone(), *to),
+                None => NoEffect::NotSent(name, kind.clone()),
+            },
         };
-        UnusedFault { line: self.line, text: format!("`crash` did nothing: {reason}") }
+        UnusedFault::new(self.line, "crash", reason)
     }
 }

@@ -31,7 +31,7 @@ pub use hosts::{
 pub use hosts::{
     Confinement, Processes, Removal, SAVED_FILES, TimeMode, WallLimit, fix_environment, keep_to_processor, last_lines,
 };
-pub use protocol_error::{NodeFailure, ProtocolError, Quoted, Transport, log_in_words};
+pub use protocol_error::{NodeFailure, ProtocolError, Quoted, Transport};
 pub use replay::{
     RecordingEnd, RecordingReplay, ReplayDifference, ReplayStop, Replayed, TraceReplay, replay, under_matching_revision,
 };

@@ -3,8 +3,10 @@
 use std::fmt;
 
 use crate::base::{NodeName, beginning, limits};
+use crate::trace::StopReason;
 use crate::wire::control::Part;
 use crate::wire::envelope::GiveUp;
+use crate::wording::log_in_words;
 
 /// Returns the line that a node was about to take when it died. A program with a network of its own takes no lines.
 fn what_it_had(line: &Quoted) -> String {
@@ -337,14 +339,32 @@ pub struct NodeFailure {
     pub stderr: Vec<String>,
 }
 
-/// Returns the last lines of a node's log, as they follow a message that they explain.
-#[must_use]
-pub fn log_in_words(lines: &[String]) -> String {
-    if lines.is_empty() {
-        return "\n  its log is empty".to_owned();
+impl NodeFailure {
+    /// Returns why the run stops.
+    #[must_use]
+    pub fn stop_reason(&self) -> StopReason {
+        let node = self.node;
+        let error = match &self.error {
+            ProtocolError::WithOtherListener { error, .. } => error,
+            other => other,
+        };
+        match error {
+            ProtocolError::Died { .. } => StopReason::NodeDied { node },
+            other => StopReason::ProtocolViolation { node, died: other.includes_death() },
+        }
     }
-    let lines: String = lines.iter().map(|line| format!("\n  | {line}")).collect();
-    format!("\n  the last lines of its log:{lines}")
+}
+
+impl ProtocolError {
+    fn includes_death(&self) -> bool {
+        match self {
+            Self::Died { .. } | Self::DiedAtTheEnd { .. } => true,
+            Self::WithListener { error, .. }
+            | Self::WithOtherListener { error, .. }
+            | Self::Line { problem: LineProblem::Incomplete(error), .. } => error.includes_death(),
+            _ => false,
+        }
+    }
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use crate::base::{NodeName, SystemError, Verdict, limits};
 use crate::cluster::protocol_error::NodeFailure;
+use crate::trace::StopReason;
 
 /// The reason why a run stops before the end of its script.
 #[derive(Debug, thiserror::Error)]
@@ -30,6 +31,17 @@ impl From<NodeFailure> for RunError {
 }
 
 impl RunError {
+    /// Returns why the run stops, as data.
+    #[must_use]
+    pub fn stop_reason(&self) -> StopReason {
+        match self {
+            Self::Node(failure) => failure.stop_reason(),
+            Self::System(_) => StopReason::Environment,
+            Self::Limit(_) => StopReason::Limit,
+            Self::Interrupted | Self::Cancelled => StopReason::Interrupted,
+        }
+    }
+
     /// Returns the verdict on the run.
     #[must_use]
     pub fn verdict(&self) -> Verdict {

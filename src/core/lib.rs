@@ -17,3 +17,5 @@ pub mod store;
 #[doc(hidden)]
 pub mod trace;
 pub mod wire;
+#[doc(hidden)]
+pub mod wording;

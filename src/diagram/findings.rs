@@ -63,16 +63,15 @@ impl DrawnFinding {
                 let count = counted((lost.len() + more) as u64, "element");
                 format!("{count} missing in the end, first {} at {}", lost[0].element, lacking.join(", "))
             }
-            (Some(Exhibit::Cycle { steps }), _) => {
-                let (anomaly, count) = (first.split(':').next().unwrap_or(first), steps.len());
+            (Some(Exhibit::Cycle { steps, anomaly, .. }), _) => {
+                let count = steps.len();
                 format!("{anomaly}: a cycle of {count} transactions, each of which must come before the next")
             }
             // The script's own words for an expectation say what should be, and would read as its opposite behind `✗`.
-            (Some(Exhibit::Expectation { expected, found }), _) => {
-                let claim = format!("expected {expected}; found {found}");
-                let words = first.strip_suffix(&claim).and_then(|words| words.strip_suffix(": "));
-                words.map_or_else(|| first.to_owned(), |words| format!("{claim} ({words})"))
+            (Some(Exhibit::Expectation { expected, found, message: Some(message) }), _) => {
+                format!("expected {expected}; found {found} ({message})")
             }
+            (Some(Exhibit::Expectation { .. }), _) => first.to_owned(),
             _ if problem.wrong.len() > 1 => first.trim_end_matches(':').to_owned(),
             // A line that ends with a colon only announces the next one.
             _ if first.ends_with(':') => format!("{first} {}", lines.next().unwrap_or_default()),

@@ -38,10 +38,13 @@ pub use findings::{DrawnFinding, Judgement};
 pub use html::{PAGE_MARK, document, escaped};
 pub use page::page;
 pub use picture::{MOST_PICTURE_HEIGHT, PICTURE_MARK, is_far_too_high, picture};
-pub use reading::read_diagram;
+pub use reading::{NO_ANSWER, read_diagram};
 pub use states::read_states;
 pub use timeline::{TimedOutcome, Timeline};
 pub use words::visible;
+
+/// The word before the program in [`StepKind::Started`] if the node has run before.
+const RESTARTED: &str = "again";
 
 use serde::Serialize;
 
@@ -128,7 +131,7 @@ pub struct Step {
 /// The kinds of events of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StepKind {
-    /// The node was started. The text names its protocol or program, after `again` if this was not the first start.
+    /// The node was started. The text names its protocol or program, after `RESTARTED` if this was not the first start.
     Started(String),
     /// The node died: `killed`, `crashed`, or `refused` if it exited by itself because of its disk.
     Died(String),

@@ -36,7 +36,9 @@ use crate::diagram::causes::{lost_effects, past};
 use crate::diagram::columns::{View, message_types};
 use crate::diagram::html::{document, escaped};
 use crate::diagram::words::BOOKKEEPING;
-use crate::diagram::{Cause, Diagram, DrawnFinding, Fate, NoteKind, StepKind, TimePoint, TimedOutcome, Timeline};
+use crate::diagram::{
+    Cause, Diagram, DrawnFinding, Fate, NoteKind, RESTARTED, StepKind, TimePoint, TimedOutcome, Timeline,
+};
 use crate::trace::Exhibit;
 use crate::wire::{ServerRole, StateChange};
 
@@ -165,6 +167,7 @@ fn data(diagram: &Diagram, view: &View) -> String {
     let mut head = explanations(diagram, view, &sent);
     (head["end"], head["missing"], head["types"]) = (json!(diagram.end), json!(diagram.missing), json!(types));
     (head["term"], head["bookkeeping"]) = (json!(diagram.word_for_term()), json!(BOOKKEEPING));
+    head["restarted"] = json!(RESTARTED);
     // The tables are written as text, and follow within the same object.
     let mut data = head.to_string();
     data.pop();

@@ -16,19 +16,19 @@ use crate::diagram::faults::LinkFaultReader;
 use crate::diagram::packets::{WITHOUT_DATA, shown_body};
 use crate::diagram::unnumbered::UnnumberedMessages;
 use crate::diagram::{
-    Cause, Diagram, DrawnFinding, DrawnMessage, DrawnOperation, Fate, Judgement, Note, NoteKind, Step, StepKind,
-    TimePoint, TimedOutcome,
+    Cause, Diagram, DrawnFinding, DrawnMessage, DrawnOperation, Fate, Judgement, Note, NoteKind, RESTARTED, Step,
+    StepKind, TimePoint, TimedOutcome,
 };
 use crate::history::error_code;
 use crate::protocol::multi_paxos;
 use crate::store;
-use crate::trace::{Exhibit, FaultChange, Problem, SavedTrace, TraceError};
+use crate::trace::{Exhibit, FailureKind, FaultChange, Problem, SavedTrace, TraceError, upgrade_finding};
 use crate::wire::control::InvokeOk;
 use crate::wire::envelope::{CLOCK, Done, LineFromNode, LineToNode, MASTER, SetTimer, kind_of};
 use crate::wire::{Completion, ErrorBody, ErrorCode, StateChange, printed};
 
 /// The result of an operation that was not answered.
-const NO_ANSWER: &str = "no answer";
+pub const NO_ANSWER: &str = "no answer";
 
 /// Reads the diagram of a run from its trace.
 ///
@@ -59,6 +59,9 @@ struct Line<'a> {
     at: Time,
     kind: &'a str,
     text: Option<String>,
+    /// The message of a warning for people. Older traces have only the `text`.
+    display: Option<String>,
+    failure: Option<FailureKind>,
     node: Option<NodeName>,
     from: Option<Cow<'a, str>>,
     to: Option<Cow<'a, str>>,
@@ -142,7 +145,7 @@ impl Reader {
             ("started", Some(node)) => {
                 self.diagram.has_own_program |= line.run.is_some();
                 self.diagram.has_ballots |= line.protocol.as_deref() == Some(multi_paxos::PROTOCOL.name);
-                let again = line.incarnation.filter(|incarnation| *incarnation > 0).map(|_| "again".to_owned());
+                let again = line.incarnation.filter(|incarnation| *incarnation > 0).map(|_| RESTARTED.to_owned());
                 let program = line.run.as_ref().map(|words| words.join(" ")).or_else(|| line.protocol.clone());
                 let text = again.into_iter().chain(program).collect::<Vec<_>>().join(" ");
                 self.add_step(moment, node, StepKind::Started(text), None);
@@ -230,7 +233,7 @@ impl Reader {
     }
 
     fn note(&mut self, moment: TimePoint, kind: NoteKind, line: &Line<'_>) {
-        let text = line.text.clone().unwrap_or_default();
+        let text = line.display.as_ref().or(line.text.as_ref()).cloned().unwrap_or_default();
         let text = line.name.as_ref().map_or(text.clone(), |name| format!("{name}: {text}"));
         self.diagram.notes.push(Note { moment, kind, text });
     }
@@ -257,8 +260,8 @@ impl Reader {
         self.begun_by_command.clear();
     }
 
-    /// Returns the last operation of the current command that a text names. Others may be those of a `when`. If several
-    /// nodes have such an operation, nothing shows which one the text is about.
+    /// Returns the last operation of the current command that a line of a script names. Others may be those of a `when`.
+    /// If several nodes have such an operation, nothing shows which one is meant.
     fn operation_named_in(&self, text: &str) -> Option<usize> {
         let words =
             |text: &str| text.replace(['"', '\'', '`', '\\'], "").split(' ').map(str::to_owned).collect::<Vec<_>>();
@@ -285,10 +288,12 @@ impl Reader {
         self.note(moment, NoteKind::Finding, line);
         let text = line.text.clone().unwrap_or_default();
         let mut problems = if line.problems.is_empty() { vec![text.clone().into()] } else { line.problems.clone() };
+        let kind = line.failure.clone().unwrap_or_else(|| upgrade_finding(&text, &mut problems));
         // Checks of answers name their calls themselves. Any other finding is about the command that reports it.
         let is_expectation = matches!(problems[0].exhibit, Some(Exhibit::Expectation { .. }));
         if line.kind == "finding" && (line.problems.is_empty() || is_expectation) {
-            let named = self.operation_named_in(self.expectation.as_deref().unwrap_or(&text));
+            let probe = if let FailureKind::FailedProbe { operation, .. } = &kind { Some(operation) } else { None };
+            let named = self.expectation.as_ref().or(probe).and_then(|command| self.operation_named_in(command));
             // `verify` may name an operation that has succeeded, as evidence for something else.
             let is_wrong = |operation: &&DrawnOperation| {
                 self.expectation.is_some() || operation.outcome != TimedOutcome::Succeeded

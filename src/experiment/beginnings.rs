@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use crate::base::{NodeName, Span, Time, limits};
-use crate::cluster::{ReadinessSigns, RunError, log_in_words};
+use crate::cluster::{ReadinessSigns, RunError};
 use crate::experiment::execution::advance;
 use crate::experiment::state::Experiment;
+use crate::wording::CommandFailure;
 
 /// Lets time pass until newly started servers are ready, if `run` says how they show it: with `port` they listen at
 /// this port, with `ready` they have written this text.
@@ -55,7 +56,7 @@ pub fn await_beginnings(experiment: &mut Experiment, limit: Option<Span>) -> Res
             experiment.cluster.refuse_listeners()?;
             let silent: Vec<_> = experiment.cluster.unready_nodes().iter().map(ToString::to_string).collect();
             let silent = silent.join(" ");
-            return experiment.report_finding(&format!("no answer to `init` within {limit} from {silent}"));
+            return experiment.report_finding(&CommandFailure::InitUnanswered(limit, silent));
         }
         let late = format!(" within {limit}");
         experiment.servers().into_iter().try_for_each(|server| report_missing_signs(experiment, server, &late))?;
@@ -88,8 +89,8 @@ fn report_missing_signs(experiment: &mut Experiment, server: NodeName, late: &st
     if readiness.is_ready() {
         return Ok(());
     }
-    let missing = format!("{server} {}{late}; {}", readiness.awaited, readiness.advice());
+    let (missing, advice) = (format!("{}{late}", readiness.awaited), readiness.advice());
     readiness.awaited = ReadinessSigns::default();
-    let log = log_in_words(&experiment.cluster.log_since_start(server));
-    experiment.report_finding(&format!("{missing}{log}"))
+    let log = experiment.cluster.log_since_start(server);
+    experiment.report_finding(&CommandFailure::NotReady(server, missing, advice, log))
 }

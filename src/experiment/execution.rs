@@ -7,6 +7,7 @@ use crate::experiment::state::{Experiment, WorkloadRun};
 use crate::protocol::Consistency;
 use crate::script::WhenCondition;
 use crate::trace::ScriptEvent;
+use crate::wording::RunWarning;
 
 /// Executes a command, and warns of network faults that the command lifted before they had an effect.
 pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
@@ -166,15 +167,15 @@ pub fn handle_node_exits(experiment: &mut Experiment) -> Result<(), RunError> {
             let clients = experiment.client_links.remove_server(node);
             experiment.client_links.lost_servers.extend(clients.into_iter().map(|client| (client, node)));
         }
-        if let Some(DiskExit { cause: FaultSource { line, text }, stderr_line, .. }) = disk_exit {
-            let text = format!("{} ended by itself, {text}", node.in_words());
+        if let Some(DiskExit { cause: FaultSource { line, effect }, stderr_line, .. }) = disk_exit {
+            let warning = RunWarning::DiskExit(node, effect);
             if experiment.expects_failure_now() {
-                experiment.fail_as_expected(&text)?;
+                experiment.fail_as_expected(&warning.frozen())?;
             } else {
                 // Only standard error shows the line number. Transcripts have none, so that a comment added to a script
                 // does not change its golden file.
                 let colon = if stderr_line.is_empty() { "" } else { ": " };
-                experiment.warn_with_details(&text, &format!("by line {line}{colon}{stderr_line}"))?;
+                experiment.warn_with_details(&warning, &format!("caused by line {line}{colon}{stderr_line}"))?;
             }
         }
         if let Some(surprise) = surprise {
@@ -182,7 +183,7 @@ pub fn handle_node_exits(experiment: &mut Experiment) -> Result<(), RunError> {
             experiment.report_finding(&surprise)?;
         }
         for what in unreported_writes {
-            experiment.warn(&format!("{} had written {what}, and never told its disk: lost", node.in_words()))?;
+            experiment.warn(&RunWarning::WriteLost(node, what))?;
         }
         experiment.warn_of_unused(unused_faults)?;
     }

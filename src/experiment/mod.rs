@@ -52,6 +52,6 @@ pub use run::{
     CommandProgress, OnFinding, OutputForm, RunOptions, Runner, ScriptOutcome, run_script, run_script_in_revision,
     run_script_with_promises,
 };
-pub use state::{ScriptFinding, UnansweredOperations, names_a_cause};
+pub use state::{ScriptFinding, UnansweredOperations};
 pub use summary::{CommandSummary, LinkFaults};
 pub use transcript::Transcript;

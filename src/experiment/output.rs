@@ -65,11 +65,11 @@ impl Warnings {
 impl Observer for Warnings {
     fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         match event {
-            Event::Script(ScriptEvent::Warning { line, text, details: "", .. }) => {
-                self.sink.line(format_args!("warning: {}:{line}: {text}", self.script))
+            Event::Script(ScriptEvent::Warning { line, warning, details: "", .. }) => {
+                self.sink.line(format_args!("warning: {}:{line}: {warning}", self.script))
             }
-            Event::Script(ScriptEvent::Warning { line, text, details, .. }) => {
-                self.sink.line(format_args!("warning: {}:{line}: {text}: {details}", self.script))
+            Event::Script(ScriptEvent::Warning { line, warning, details, .. }) => {
+                self.sink.line(format_args!("warning: {}:{line}: {warning}; {details}", self.script))
             }
             Event::Script(ScriptEvent::Finding { line, text, .. }) => {
                 self.sink.line(format_args!("failed: {}:{line}: {text}", self.script))

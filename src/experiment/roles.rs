@@ -15,6 +15,7 @@ use crate::experiment::command::Statement;
 use crate::experiment::state::Experiment;
 use crate::script::{Role, Target};
 use crate::trace::ScriptEvent;
+use crate::wording::RunWarning;
 
 /// The nodes that each role of a command stands for.
 #[derive(Debug, Default)]
@@ -60,7 +61,7 @@ pub fn resolve_roles(
         } else {
             experiment.cluster.record(ScriptEvent::RoleResolved { role: word, servers: &servers })?;
             if found < wanted {
-                experiment.warn(&format!("`{word}` is {wanted} servers, and only {found} can be taken here"))?;
+                experiment.warn(&RunWarning::IncompleteRole(word, wanted, found))?;
             }
         }
         resolved.0.insert(role, servers);
@@ -97,12 +98,12 @@ fn draw_order(experiment: &mut Experiment, command: String) -> Vec<NodeName> {
 }
 
 /// Returns the warning that no server has a role.
-fn no_server(role: Role, leader: Option<NodeName>) -> String {
+fn no_server(role: Role, leader: Option<NodeName>) -> RunWarning {
     let word = role.word();
     if role.needs_a_leader() && leader.is_none() {
-        format!("`{word}` names no server: nobody leads now; `wait 1s` or an operation first lets one be elected")
+        RunWarning::RoleWithoutLeader(word)
     } else {
-        format!("`{word}` names no server here")
+        RunWarning::EmptyRole(word)
     }
 }
 

@@ -25,8 +25,9 @@ use crate::experiment::transcript::Transcript;
 use crate::fault::UnusedFault;
 use crate::protocol::{Consistency, Protocol};
 use crate::script::{Diagnostic, Nested, Phase, WhenCondition};
-use crate::trace::{Event, Observer, ScriptEvent, Sink, Trace};
+use crate::trace::{Event, Observer, ScriptEvent, Sink, StopReason, Trace};
 use crate::wire::control::Revision;
+use crate::wording::{NoEffect, RunWarning};
 use crate::workload::Service;
 
 /// The most nodes that are started together if each joins by a command of its own.
@@ -94,6 +95,8 @@ pub struct ScriptOutcome {
     /// Why the run stopped before its end, or `None` if it did not. The text may have several lines; all but the first
     /// begin with two blanks.
     pub stopped: Option<String>,
+    /// Why the run stopped before its end, as data.
+    pub stop_reason: Option<StopReason>,
     /// The operations that were not answered, and that the script did not expect to fail. `None` if there are none, or
     /// if the run stopped before its end. They do not change the verdict.
     pub unanswered: Option<UnansweredOperations>,
@@ -258,7 +261,7 @@ impl Runner {
         experiment.set_current(Some((statement.place.line, statement.canonical())));
         settle(experiment)?;
         let now = experiment.cluster.now();
-        experiment.warn(&format!("ended by Ctrl-C at {now} s; the cluster stays"))?;
+        experiment.warn(&RunWarning::Cancelled(now))?;
         experiment.cluster.record(ScriptEvent::Settled)?;
         Ok(CommandProgress::Cancelled { after: now - begin })
     }
@@ -370,9 +373,7 @@ impl Runner {
         }
         let later: Vec<_> = members.iter().filter(|member| !joined.contains(member)).copied().collect();
         let (later, count) = (names(&later), members.len());
-        self.experiment.warn(&format!(
-            "of {count} members these join only later: {later}; nothing is decided before a majority is there"
-        ))
+        self.experiment.warn(&RunWarning::MajorityJoinsLater(count, later))
     }
 
     /// Waits for all operations and the workload, warns of faults without effect, and ends all nodes and the trace.
@@ -421,6 +422,7 @@ impl Runner {
             verdict: self.verdict(),
             findings: self.experiment.reports.findings.clone(),
             stopped: None,
+            stop_reason: result.as_ref().err().map(RunError::stop_reason),
             unanswered: None,
             unjudged_promise: None,
             storm: self.cluster().conduct().storm().cloned(),
@@ -465,7 +467,7 @@ impl Runner {
             RunError::Node(_) | RunError::Limit(_) | RunError::Interrupted | RunError::Cancelled => error.to_string(),
         };
         let text = reason.lines().next().unwrap_or_default();
-        self.experiment.cluster.record(Event::Stopped { text })
+        self.experiment.cluster.record(Event::Stopped { text, reason: error.stop_reason() })
     }
 
     /// Returns why the run cannot continue, in words for the user, with the command that was being executed.
@@ -593,8 +595,7 @@ fn takes_time(statement: &Statement) -> bool {
 /// Returns a warning for each `when` command whose condition was never true.
 fn unused_conditions(experiment: &Experiment) -> Vec<UnusedFault> {
     let unused = |(condition, when): &(WhenCondition, Statement)| {
-        let text = format!("`when` did nothing: `{condition}` was never true");
-        UnusedFault { line: when.place.line, text }
+        UnusedFault::new(when.place.line, "when", NoEffect::NeverTrue(condition.to_string()))
     };
     experiment.conditions.values().map(unused).collect()
 }

@@ -19,10 +19,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use client_links::ClientLinks;
 pub use evidence::Evidence;
-pub use hints::{Hints, names_a_cause};
+pub use hints::Hints;
 pub use node_commands::{CommandEnd, CommandOrder, CommandTicket, EndedCommand, NodeCommands, StartedCommands};
 pub use operations::{NamedOperation, OperationCommand, OperationTicket, PendingOperations};
-pub use reports::{BufferedOutput, CommandOutput, ExpectedFailure, ScriptFinding};
+pub use reports::{BufferedOutput, CommandOutput, ExpectedFailure, FailureReport, ScriptFinding};
 pub use settings::{DEFAULT_SEED, Settings};
 pub use unanswered::UnansweredOperations;
 pub use workload::{FinishedWorkload, Pace, WorkloadClient, WorkloadRun, Workloads};
@@ -36,6 +36,7 @@ use crate::protocol::{Consistency, Protocol};
 use crate::script::WhenCondition;
 use crate::trace::{Event, ScriptEvent};
 use crate::wire::control::{Control, Timeouts};
+use crate::wording::RunWarning;
 
 /// A run in progress.
 pub struct Experiment {
@@ -187,9 +188,7 @@ impl Experiment {
         let is_networked = matches!(program, ServerProgram::Networked(_));
         // A program with a network of its own never runs in virtual time, so the user expects no other clock there.
         if was_virtual && !is_networked && self.cluster.goes_by_wall_clock() {
-            self.warn(&format!(
-                "the program of {node} does not accept `lockstep`: from here on the run goes by the wall clock"
-            ))?;
+            self.warn(&RunWarning::SwitchToRealTime(node))?;
         }
         self.learn_agreement()
     }

@@ -48,7 +48,7 @@ impl Transcript {
             ScriptEvent::Snapshot { text, .. } if self.snapshots == SnapshotOutput::Printed => {
                 text.lines().try_for_each(|line| self.detail('|', line))
             }
-            ScriptEvent::Warning { text, .. } => self.detail('!', text),
+            ScriptEvent::Warning { warning, .. } => self.detail('!', warning.frozen()),
             ScriptEvent::Finding { text, .. } => text.lines().try_for_each(|line| self.detail('!', line)),
             // Another observer keeps the snapshot. Roles and conditions are among the changes that `conclude` writes.
             ScriptEvent::Snapshot { .. } | ScriptEvent::RoleResolved { .. } | ScriptEvent::ConditionMet { .. } => {
@@ -88,7 +88,7 @@ impl Observer for Transcript {
         self.changes.observe(at, event);
         match event {
             Event::Script(event) => self.write_script(at, event),
-            Event::Stopped { text } => {
+            Event::Stopped { text, .. } => {
                 self.detail('!', format_args!("stopped: {text}"))?;
                 self.conclude()
             }

@@ -10,7 +10,7 @@ use crate::checker::{Budget, Explanation, ModelName, explanation};
 use crate::experiment::ScriptFinding;
 use crate::history::{Call, CallLog, CallOutcome, History, Request};
 use crate::store::Operation;
-use crate::trace::{Event, EventHeader, Measure, Observer, ScriptEvent};
+use crate::trace::{Event, EventHeader, FailureKind, Measure, Observer, ScriptEvent};
 
 /// How many bytes the search for the impossible answer may remember.
 const SEARCH_BYTES: usize = 64 * 1024 * 1024;
@@ -64,36 +64,35 @@ impl HeadlineRecorder {
 
     /// Returns the line for a finding, or `None` if the finding itself says as much.
     pub fn headline(&self, finding: &ScriptFinding) -> Option<String> {
-        let (_, reason) = finding.text.split_once("violated: ").unwrap_or(("", &finding.text));
-        let evidence = |line: usize| finding.evidence.get(line).map_or("", |line| line.trim());
+        use FailureKind::{
+            Divergence, DuplicateRequest, FailedProbe, ReorderedWrite, StaleRead, UnreadableLog, Violation,
+        };
         let mut at = Time(u64::MAX);
-        let seen = match finding.check.as_str() {
-            "linearizable" | "lin-kv" => {
+        let seen = match (finding.check.as_str(), &finding.kind) {
+            ("linearizable" | "lin-kv", _) => {
                 let (answered, text) = self.impossible_answer()?;
                 at = answered;
                 text
             }
-            "durable" if reason.contains("twice in its log") => format!("a request is carried out twice: {reason}"),
-            "durable" if reason.contains("could not begin again") => format!("a restart would fail: {reason}"),
-            "durable" => format!("an acknowledged write can be lost: {}", evidence(0)),
-            "progress" => format!("all faults are lifted, and clients still wait: {reason}"),
-            "available" => format!("a majority has no faults, and clients still wait: {reason}"),
-            "converged" | "stabilize" if reason.contains(" differ") => {
-                format!("servers stay different, so an answer depends on who is asked: {}", after_colon(reason))
+            (_, DuplicateRequest { reason }) => format!("a request is carried out twice: {reason}"),
+            (_, UnreadableLog { reason }) => format!("a restart would fail: {reason}"),
+            ("durable", _) => format!("an acknowledged write can be lost: {}", finding.evidence.first()?.trim()),
+            ("progress", Violation { reason } | FailedProbe { reason, .. }) => {
+                format!("all faults are lifted, and clients still wait: {reason}")
             }
-            "converged" => format!("an acknowledged write is lost: {reason}"),
-            "chains" => format!("servers disagree on what has happened: {reason}"),
-            "leaders" => return Some(format!("two servers lead at once: {reason}")),
-            "sessions" if !untimed(evidence(2)).starts_with("get ") => {
-                format!(
-                    "a write can be lost to an older one: `{}` after `{}`",
-                    untimed(evidence(2)),
-                    untimed(evidence(1))
-                )
+            ("available", FailedProbe { reason, .. }) => {
+                format!("a majority has no faults, and clients still wait: {reason}")
             }
-            "sessions" => {
-                format!("a client sees a key go back: `{}` after `{}`", untimed(evidence(2)), untimed(evidence(1)))
+            ("converged" | "stabilize", Divergence { difference }) => {
+                format!("servers stay different, so an answer depends on who is asked: {difference}")
             }
+            ("converged", Violation { reason }) => format!("an acknowledged write is lost: {reason}"),
+            ("chains", Violation { reason }) => format!("servers disagree on what has happened: {reason}"),
+            ("leaders", Violation { reason }) => return Some(format!("two servers lead at once: {reason}")),
+            (_, ReorderedWrite { earlier, later }) => {
+                format!("a write can be lost to an older one: `{later}` after `{earlier}`")
+            }
+            (_, StaleRead { earlier, later }) => format!("a client sees a key go back: `{later}` after `{earlier}`"),
             _ => return None,
         };
         Some(seen + &self.who_leads(at))
@@ -127,14 +126,6 @@ impl HeadlineRecorder {
         };
         all.chunk_by(|(one, _), (other, _)| one.operation().key() == other.operation().key()).filter_map(of_key).min()
     }
-}
-
-fn after_colon(text: &str) -> &str {
-    text.split_once(": ").map_or(text, |(_, rest)| rest)
-}
-
-fn untimed(line: &str) -> &str {
-    line.split_once("  ").map_or(line, |(_, rest)| rest)
 }
 
 /// Returns a call as its evidence names it: `` `get c2 x` `` or `` `write 1 2` of c3 at n0 ``.

@@ -8,7 +8,7 @@ use std::{fmt, io};
 use crate::base::{SystemError, Time, Verdict};
 use crate::cluster::{InMemory, Interruption, Spawner};
 use crate::experiment::{
-    OnFinding, OutputForm, RunOptions, Runner, ScriptFinding, ScriptOutcome, SnapshotOutput, run_script_with_promises,
+    OnFinding, OutputForm, RunOptions, Runner, ScriptOutcome, SnapshotOutput, run_script_with_promises,
 };
 use crate::explore::headline::HeadlineRecorder;
 use crate::explore::live::{LiveRun, RunEnd, SCRIPT_NAME, parse_schedule};
@@ -129,11 +129,13 @@ impl From<SystemError> for ScheduleOutcome {
     }
 }
 
+// These kinds are frozen: users keep them in file names and JSON reports.
+
 /// The kind of a flaw if a server in memory panics.
 pub(super) const KIND_PANIC: &str = "a server panics";
 /// The kind of a flaw if a server dies though the script did not end it, or breaks the node protocol.
 pub(super) const KIND_NODE_FAULT: &str = "a server fails";
-/// The kind of a flaw if a program that talks TCP ends by itself: what [`kind_of`] makes of `s1 ended by itself`.
+/// The kind of a flaw if a program that talks TCP ends by itself: the identifier of `s1 ended by itself`.
 const KIND_UNEXPECTED_EXIT: &str = "s ended by itself";
 /// The kind of a flaw if a run reaches a limit instead of its end.
 pub(super) const KIND_LIMIT_REACHED: &str = "the run has no end";
@@ -348,21 +350,13 @@ pub fn script_of_seed(protocol: &'static Protocol, seed: u64) -> String {
 fn flaw_of(ScriptOutcome { verdict, findings, stopped, .. }: &ScriptOutcome) -> Option<Flaw> {
     let stopped = |kind: &str| stopped.as_ref().map(|reason| Flaw { kind: kind.to_owned(), text: reason.clone() });
     match verdict {
-        Verdict::Failed => findings.first().map(|finding| Flaw { kind: kind_of(finding), text: finding.to_string() }),
+        Verdict::Failed => {
+            findings.first().map(|finding| Flaw { kind: finding.identifier.clone(), text: finding.to_string() })
+        }
         Verdict::NodeFault => stopped(KIND_NODE_FAULT),
         // `stopped` is empty if no limit was reached, but a check could not decide. That proves nothing.
         Verdict::Undecided => stopped(KIND_LIMIT_REACHED),
         Verdict::Mistake | Verdict::Environment => stopped(verdict.name()),
         Verdict::Passed | Verdict::Interrupted => None,
     }
-}
-
-/// Returns the kind of a finding. Two findings count as the same flaw while a script is shortened if their kinds are
-/// equal. Numbers are left out, because they change meanwhile. For `verify` the kind is the name of the check.
-fn kind_of(ScriptFinding { text, evidence, .. }: &ScriptFinding) -> String {
-    let words = text.split([':', ';']).next().unwrap_or(text);
-    // A workload names the problem only in its evidence.
-    let problem = evidence.first().filter(|_| text.ends_with(':')).and_then(|line| line.split(':').next());
-    let words = std::iter::once(words).chain(problem.map(str::trim)).collect::<Vec<_>>().join(": ");
-    words.chars().filter(|letter| !letter.is_ascii_digit()).collect()
 }

@@ -9,6 +9,7 @@ use std::path::Path;
 use crate::experiment::ScriptOutcome;
 use crate::golden::difference::{DiffSide, TextDiff};
 use crate::golden::outcome::{CaseOutcome, CaseStatus, Finding, UNANSWERED};
+use crate::trace::StopReason;
 
 /// The prefix of the lines of a node's log in a finding, and in the reason why a run stopped.
 const OF_LOG: &str = "  | ";
@@ -95,14 +96,14 @@ struct RunCause {
 /// Returns what stopped the run, or else its first finding, or else its unanswered operations. A script that was not
 /// executed has a mistake, which only standard error contains.
 fn cause_of_run(run: Option<&ScriptOutcome>, script: &Path, stderr: &str) -> Option<RunCause> {
-    let Some(ScriptOutcome { findings, stopped, unanswered, .. }) = run else {
+    let Some(ScriptOutcome { findings, stopped, stop_reason, unanswered, .. }) = run else {
         let mistake = stderr.lines().find(|line| line.starts_with("error: "))?;
         return Some(RunCause { text: mistake.to_owned(), lines: vec![mistake.to_owned()] });
     };
     match (stopped, findings.first(), unanswered) {
-        (Some(reason), _, _) => Some(cause_in_words("error: ", reason)),
+        (Some(reason), _, _) => Some(cause_in_words("error: ", reason, *stop_reason)),
         (None, Some(finding), _) => {
-            let mut cause = cause_in_words("", &format!("{}:{}: {finding}", script.display(), finding.line));
+            let mut cause = cause_in_words("", &format!("{}:{}: {finding}", script.display(), finding.line), None);
             // Standard error has this label before a finding.
             cause.lines[0].insert_str(0, "failed: ");
             Some(cause)
@@ -117,13 +118,14 @@ fn cause_of_run(run: Option<&ScriptOutcome>, script: &Path, stderr: &str) -> Opt
 
 /// Makes a cause from a reason, whose first line follows `label` on standard error. If the reason contains the log of a
 /// node, the line of the log that names an error comes first, because it explains more.
-fn cause_in_words(label: &str, reason: &str) -> RunCause {
+fn cause_in_words(label: &str, reason: &str, stop: Option<StopReason>) -> RunCause {
     let first = reason.lines().next().unwrap_or_default();
     let said = format!("{label}{first}");
     let log: Vec<_> = reason.lines().filter(|line| line.starts_with(OF_LOG)).collect();
     let texts: Vec<_> = log.iter().map(|line| line[OF_LOG.len()..].trim()).collect();
     // Without a line that names an error, the last line of the log of a node that died is the best one.
-    let last = || log.len().checked_sub(1).filter(|_| first.contains(" died: ")).map(|last| last..last + 1);
+    let last =
+        || log.len().checked_sub(1).filter(|_| stop.is_some_and(StopReason::is_death)).map(|last| last..last + 1);
     let Some(named) = cause_in_log(&texts).or_else(last) else {
         return RunCause { text: said.clone(), lines: vec![said] };
     };
@@ -153,8 +155,9 @@ fn names_error(line: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::Verdict;
+    use crate::base::{NodeName, Verdict};
     use crate::experiment::{ScriptFinding, UnansweredOperations};
+    use crate::trace::FailureKind;
 
     #[test]
     fn the_log_of_a_node_that_died_says_why_in_every_language() {
@@ -187,7 +190,8 @@ mod tests {
         ] {
             let log: String = log.lines().map(|line| format!("\n{OF_LOG}{line}")).collect();
             let reason = format!("s1: it died: exit status 1\n  the last lines of its log:{log}\n  while x");
-            let run = ScriptOutcome { stopped: Some(reason.clone()), ..outcome() };
+            let stop_reason = Some(StopReason::NodeDied { node: NodeName::server(1) });
+            let run = ScriptOutcome { stopped: Some(reason.clone()), stop_reason, ..outcome() };
             let stderr = format!("warning: a.txt:1: w\nerror: {reason}\n");
             let expected = format!("{cause} (s1: it died: exit status 1)");
             let cause = cause_of_run(Some(&run), Path::new("a.txt"), &stderr).expect("it says why");
@@ -207,6 +211,7 @@ mod tests {
             verdict: Verdict::Failed,
             findings,
             stopped,
+            stop_reason: None,
             unanswered,
             unjudged_promise: None,
             storm: None,
@@ -219,7 +224,15 @@ mod tests {
     #[test]
     fn what_stopped_a_run_comes_before_findings_and_these_before_unanswered_operations() {
         let evidence = vec!["state".to_owned()];
-        let finding = ScriptFinding { check: "expect".to_owned(), line: 4, text: "f".to_owned(), evidence };
+        let finding = ScriptFinding {
+            check: "expect".to_owned(),
+            kind: FailureKind::Command,
+            identifier: "f".to_owned(),
+            cause: None,
+            line: 4,
+            text: "f".to_owned(),
+            evidence,
+        };
         let unanswered = UnansweredOperations { count: 1, first: "a.txt:2".to_owned() };
         let unanswered = ScriptOutcome { unanswered: Some(unanswered), ..outcome() };
         let failed = ScriptOutcome { findings: vec![finding], ..unanswered.clone() };

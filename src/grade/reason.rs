@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 
 use crate::base::NodeName;
 use crate::base::traceback::exception_in;
-use crate::diagram::{Diagram, DrawnMessage, DrawnOperation, Fate, TimePoint, TimedOutcome};
-use crate::experiment::{ScriptOutcome, names_a_cause};
+use crate::diagram::{Diagram, DrawnMessage, DrawnOperation, Fate, NO_ANSWER, TimePoint, TimedOutcome};
+use crate::experiment::ScriptOutcome;
+use crate::trace::StopReason;
 
-/// What a failed start says, each with what the student has to do. Archives from Windows cause both.
+/// What the operating system says about a failed start, each with what the student has to do. Archives from Windows
+/// cause both.
 const REMEDIES: [(&str, &str); 2] = [
     ("to pass options in shebang lines", "the program's lines end with CRLF; save it with LF"),
     ("Permission denied (os error 13)", "make the program executable with `chmod +x`"),
@@ -25,17 +27,16 @@ pub(super) fn reason(outcome: &ScriptOutcome, diagram: &Diagram, exceptions: &BT
         // A program may print an exception that it has handled, so the line also says what came of it.
         let effect = match left_open_by(diagram, &raised) {
             Some(operation) => format!("did not answer `{}`", kind_of(operation)),
-            None if is_stop && headline.starts_with(&format!("{node}: it died")) => "ended".to_owned(),
+            None if is_stop && outcome.stop_reason == Some(StopReason::NodeDied { node }) => "ended".to_owned(),
             None => return format!("{headline}; {node} wrote {exception}"),
         };
         return format!("{node} wrote {exception}, and {effect}");
     }
     if is_stop {
-        return stop_in_words(outcome.stopped.as_deref().unwrap_or(&headline));
+        return stop_in_words(outcome.stopped.as_deref().unwrap_or(&headline), outcome.stop_reason);
     }
-    if let Some(hint) = finding.text.lines().map(str::trim).find(|line| names_a_cause(line)) {
-        // The body of the answer is left to the output of the run.
-        return hint.split_once(": {").map_or(hint, |(words, _)| words).to_owned();
+    if let Some(cause) = outcome.findings.first().and_then(|finding| finding.cause.clone()) {
+        return cause;
     }
     if let Some(loss) = finding.unrepaired_loss(diagram) {
         // No program can send anything across a cut that the script has left.
@@ -54,14 +55,14 @@ pub(super) fn reason(outcome: &ScriptOutcome, diagram: &Diagram, exceptions: &BT
 
 /// Returns the first line of the reason why a run was stopped. Of a node that died the last line of its log follows,
 /// which has what a shell or a runtime says.
-fn stop_in_words(reason: &str) -> String {
+fn stop_in_words(reason: &str, kind: Option<StopReason>) -> String {
     let first = reason.lines().next().unwrap_or_default().replacen(": it ", " ", 1);
     let remedy = REMEDIES.iter().find(|(symptom, _)| reason.contains(symptom));
     if let Some((_, remedy)) = remedy {
         return format!("{first}; {remedy}");
     }
     let last_words = reason.lines().filter_map(|line| line.strip_prefix("  | ")).rfind(|line| !line.trim().is_empty());
-    match last_words.filter(|words| first.contains(" died") && !first.contains(words.trim())) {
+    match last_words.filter(|words| kind.is_some_and(StopReason::is_death) && !first.contains(words.trim())) {
         Some(words) => format!("{first}; its last line: {}", words.trim()),
         None => first,
     }
@@ -86,7 +87,7 @@ fn first_exception<'e>(diagram: &Diagram, exceptions: &'e BTreeMap<NodeName, Str
 /// Returns the operations that got no answer, each with its first request.
 fn unanswered(diagram: &Diagram) -> impl Iterator<Item = (&DrawnOperation, &DrawnMessage)> {
     let is_silent = |operation: &&DrawnOperation| {
-        operation.outcome == TimedOutcome::Unknown && ["no answer", "ERR_TIMEOUT"].contains(&&*operation.answer)
+        operation.outcome == TimedOutcome::Unknown && [NO_ANSWER, "ERR_TIMEOUT"].contains(&&*operation.answer)
     };
     diagram.operations.iter().filter(is_silent).filter_map(|operation| {
         let later = &diagram.messages[diagram.messages.partition_point(|message| message.sent < operation.begun)..];

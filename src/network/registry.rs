@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use crate::base::{Draw, NodeName};
 use crate::fault::{LinkFault, UnusedFault};
 use crate::trace::FaultChange;
+use crate::wording::NoEffect;
 
 /// One execution of a command of the script. If the same command is executed again, it has another id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -169,10 +170,10 @@ impl FaultEffects {
         let Self { id: FaultId { line, command, .. }, kind, decided, .. } = self;
         let kind = kind.as_ref().map(|kind| format!("{kind} ")).unwrap_or_default();
         let reason = match decided {
-            0 => format!("no {kind}message came to it while it was in force"),
-            1 => format!("it did not take the one {kind}message that came to it"),
-            decided => format!("it took none of the {decided} {kind}messages that came to it"),
+            0 => NoEffect::NoMessage(kind),
+            1 => NoEffect::OneMessageSpared(kind),
+            decided => NoEffect::MessagesSpared(kind, *decided),
         };
-        (self.effects == 0).then(|| UnusedFault { line: *line, text: format!("`{command}` did nothing: {reason}") })
+        (self.effects == 0).then(|| UnusedFault::new(*line, command, reason))
     }
 }

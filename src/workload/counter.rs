@@ -99,6 +99,7 @@ impl Workload for Counter {
                 report.wrong_answer(
                     operation,
                     format!("{} has {value} in the end; the sum is {expected}", operation.asked()),
+                    format!("{} has {value} in the end; the sum is {expected}", operation.asked()),
                 );
             }
         }

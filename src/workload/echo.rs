@@ -38,7 +38,11 @@ impl Workload for Echo {
         for operation in operations {
             let (sent, answer) = (&operation.body()["echo"], operation.answer().map(|answer| &answer["echo"]));
             if let Some(echo) = answer.filter(|echo| *echo != sent) {
-                report.wrong_answer(operation, format!("{} was sent {sent}, and echoed {echo}", operation.asked()));
+                report.wrong_answer(
+                    operation,
+                    format!("{} was sent {sent}, and echoed {echo}", operation.asked()),
+                    format!("{} was sent {sent}, and echoed {echo}", operation.asked()),
+                );
             }
         }
         report

@@ -9,6 +9,7 @@ use serde_json::{Value as Json, json};
 use crate::base::{Dice, NodeName, Span};
 use crate::history::{Call, Moment, kind_of_body};
 use crate::trace::{Exhibit, LostElement, Problem};
+use crate::wording::RunWarning;
 use crate::workload::{
     Figure, Topology, Workload, WorkloadKind, WorkloadOptions, WorkloadReport, expect_field, note_silent_servers,
 };
@@ -146,7 +147,8 @@ impl Workload for Elements {
     fn check(&self, operations: &[Call]) -> WorkloadReport {
         let mut report = WorkloadReport::default();
         for (read, server, element) in self.strangers.iter().filter(|(.., element)| !self.others.contains(element)) {
-            report.problems.push(Problem::of([*read], format!("{server} has {element}, which nobody added")));
+            let problem = Problem::of([*read], format!("{server} has {element}, which nobody added"));
+            report.problems.push(problem.identified_as(format!("{server} has {element}, which nobody added")));
         }
         note_silent_servers(operations, &mut report);
         self.conclude(operations, &mut report);
@@ -230,7 +232,7 @@ impl Elements {
         }
         // Maelstrom takes the answer to a read for a set.
         report.warnings.extend(
-            repeated.iter().map(|(server, elements)| format!("{server} names more than once: {}", shortened(elements))),
+            repeated.iter().map(|(server, elements)| RunWarning::RepeatedElements(*server, shortened(elements))),
         );
         // One grid shows all servers, so only the first problem has it.
         let mut exhibit = (!lost.is_empty()).then(|| self.grid(operations));
@@ -238,7 +240,8 @@ impl Elements {
             let text =
                 format!("{server} lacks {} of {} in the end: {}", missing.len(), known.len(), shortened(missing));
             let wrong = self.lacking_reads.get(server).copied();
-            report.problems.push(Problem { exhibit: exhibit.take(), ..Problem::of(wrong, text) });
+            let frozen = format!("{server} lacks {} of {} in the end", missing.len(), known.len());
+            report.problems.push(Problem { exhibit: exhibit.take(), ..Problem::of(wrong, text).identified_as(frozen) });
         }
         let is_lost = |element: &Element| !element.missing_at.is_empty();
         // Returns the stable latency of an element: from when it was known to the last read that lacked it. A read that

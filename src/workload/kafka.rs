@@ -162,20 +162,23 @@ impl Workload for Logs {
             if !passed.is_empty() {
                 let offsets = offsets(&passed);
                 let text = format!("log {key} was read beyond these offsets, and nobody ever read them: {offsets}");
-                report.problems.push(Problem::from(text).against(log.first_send(&passed)));
+                let frozen = format!("log {key} was read beyond these offsets, and nobody ever read them");
+                report.problems.push(Problem::from(text).against(log.first_send(&passed)).identified_as(frozen));
             }
             if !gone.is_empty() {
                 let offsets = offsets(&gone);
                 let text =
                     format!("log {key} had messages at these offsets, and in the end nobody is given them: {offsets}");
-                report.problems.push(Problem::from(text).against(log.first_send(&gone)));
+                let frozen = format!("log {key} had messages at these offsets, and in the end nobody is given them");
+                report.problems.push(Problem::from(text).against(log.first_send(&gone)).identified_as(frozen));
             }
             let is_lost = |offset: &&u64| passed.contains(offset) || gone.contains(offset);
             lost += passed.len() + gone.len();
             unobserved += log.sent.difference(&log.read).filter(|offset| !is_lost(offset)).count();
         }
         if logs.values().any(|log| !log.sent.is_empty()) && logs.values().all(|log| log.read.is_empty()) {
-            report.problems.push("nobody was ever given a message".to_owned().into());
+            let problem = Problem::from("nobody was ever given a message".to_owned());
+            report.problems.push(problem.identified_as("nobody was ever given a message"));
         }
         report.figure("lost", Figure::count(lost));
         report.figure("unobserved", Figure::count(unobserved));
@@ -232,12 +235,16 @@ impl Log {
                 let known = log.messages.entry(offset).or_insert_with(|| message.clone());
                 if *known != message {
                     let text = format!("offset {offset} of log {key} has two messages: {known} and {message}");
-                    problems.push(Problem::of([operation.event], text).against([first_call]));
+                    let frozen = format!("offset {offset} of log {key} has two messages");
+                    problems.push(Problem::of([operation.event], text).against([first_call]).identified_as(frozen));
                 }
                 let first = *offsets.entry((key.to_owned(), message.clone())).or_insert(offset);
                 if first != offset {
                     let text = format!("message {message} of log {key} has two offsets: {first} and {offset}");
-                    problems.push(Problem::of([operation.event], text).against([log.named_by[&first]]));
+                    let frozen = format!("message {message} of log {key} has two offsets");
+                    problems.push(
+                        Problem::of([operation.event], text).against([log.named_by[&first]]).identified_as(frozen),
+                    );
                 }
             }
             if operation.is_last {
@@ -285,10 +292,13 @@ fn check_poll(poll: &Call, logs: &BTreeMap<String, Log>, problems: &mut Vec<Prob
         if offset < expected {
             let text =
                 format!("{client} at {at} is given offset {offset} of log {key}, and not one from {expected} on");
-            problems.push(Problem::of([poll.event], text));
+            let frozen =
+                format!("{client} at {at} is given offset {offset} of log {key}, and not one from {expected} on");
+            problems.push(Problem::of([poll.event], text).identified_as(frozen));
         } else if let Some((passed, _)) = logs[key].messages.range(expected..offset).next() {
             let text = format!("{client} at {at} is given offset {offset} of log {key}, and {passed} is passed over");
-            problems.push(Problem::of([poll.event], text).against([logs[key].named_by[passed]]));
+            let frozen = format!("{client} at {at} is given offset {offset} of log {key}, and {passed} is passed over");
+            problems.push(Problem::of([poll.event], text).against([logs[key].named_by[passed]]).identified_as(frozen));
         }
         next.insert(key, offset + 1);
     }

@@ -27,6 +27,7 @@ use crate::history::{Call, CallOutcome, Moment, Request, error_code, kind_of_bod
 use crate::store::Operation;
 use crate::trace::Problem;
 use crate::wire::ErrorCode;
+use crate::wording::RunWarning;
 
 pub use isolation::{ConsistencyModel, IsolationLevel};
 pub use saved::{MODELS, SavedWorkload, workload_of_request, workloads_of};
@@ -277,7 +278,8 @@ fn note_silent_servers(operations: &[Call], report: &mut WorkloadReport) {
         return report.unknown.push("no server was left to ask in the end".to_owned());
     }
     if answered.is_empty() {
-        return report.problems.push(Problem::of(last().take(1).map(|read| read.event), NOTHING_AT_THE_END.to_owned()));
+        let problem = Problem::of(last().take(1).map(|read| read.event), NOTHING_AT_THE_END.to_owned());
+        return report.problems.push(problem.identified_as("no server answered a read in the end"));
     }
     let silent: BTreeSet<_> = last().map(|read| read.asked()).filter(|server| !answered.contains(server)).collect();
     report
@@ -291,9 +293,9 @@ const MANY_REQUESTS: usize = 10;
 /// Returns which kinds of requests never succeeded, with the reasons. What never succeeds was not tested, so such a
 /// workload must not pass.
 #[must_use]
-pub fn what_never_succeeded(operations: &[Call]) -> Vec<String> {
+pub fn what_never_succeeded(operations: &[Call]) -> Vec<Problem> {
     if operations.is_empty() {
-        return vec!["no server was left to ask".to_owned()];
+        return vec![Problem::from("no server was left to ask".to_owned()).identified_as("no server was left to ask")];
     }
     let is_done = |operation: &&Call| match operation.outcome {
         CallOutcome::Answered(_) => true,
@@ -321,9 +323,13 @@ pub fn what_never_succeeded(operations: &[Call]) -> Vec<String> {
         match refused {
             Some((code, operation)) => {
                 let (server, request) = (operation.asked(), operation.body());
-                format!("no {what} succeeded; {server} answered {request} with error {} ({})", code.0, code.name())
+                let (number, name) = (code.0, code.name());
+                Problem::from(format!("no {what} succeeded; {server} answered {request} with error {number} ({name})"))
+                    .identified_as(format!(
+                        "no {what} succeeded; {server} answered {request} with error {number} ({name})"
+                    ))
             }
-            None => format!("no {what} was answered"),
+            None => Problem::from(format!("no {what} was answered")).identified_as(format!("no {what} was answered")),
         }
     };
     if !done.is_empty() { missing.map(|kind| why(Some(kind))).collect() } else { vec![why(None)] }
@@ -388,15 +394,15 @@ pub struct WorkloadReport {
     /// What could not be decided.
     pub unknown: Vec<String>,
     /// Unusual answers that the workload allows.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<RunWarning>,
     /// The figures, in the order in which they are shown.
     pub figures: Vec<(String, Figure)>,
 }
 
 impl WorkloadReport {
-    /// Adds a violation that consists in the answer to one call.
-    fn wrong_answer(&mut self, call: &Call, text: String) {
-        self.problems.push(Problem::of([call.event], text));
+    /// Adds a violation that consists in the answer to one call. `frozen` [identifies](Problem::identified_as) it.
+    fn wrong_answer(&mut self, call: &Call, text: String, frozen: String) {
+        self.problems.push(Problem::of([call.event], text).identified_as(frozen));
     }
 
     /// Returns the texts of the violations.

@@ -91,9 +91,8 @@ impl Workload for Registers {
                         .push(format!("key {key}: too many operations at once to tell whether it is linearizable"));
                 }
                 Explanation::NoneUpTo(_) => {
-                    report
-                        .problems
-                        .push(format!("key {key} is not linearizable: no order explains all of its answers").into());
+                    let text = format!("key {key} is not linearizable: no order explains all of its answers");
+                    report.problems.push(Problem::from(text).identified_as(format!("key {key} is not linearizable")));
                 }
                 Explanation::NoneFor(index) => {
                     let broken = operations.iter().find(|call| call.begun == registers[index].begun);
@@ -102,7 +101,9 @@ impl Workload for Registers {
                     let is_kept = report.problems.len() < Problem::MOST_SHOWN;
                     let problem =
                         if is_kept { impossible_answer(&registers, index, &budget) } else { Problem::default() };
-                    report.problems.push(Problem { text, ..problem });
+                    report
+                        .problems
+                        .push(Problem { text, ..problem }.identified_as(format!("key {key} is not linearizable")));
                 }
             }
         }

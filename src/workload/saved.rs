@@ -155,13 +155,13 @@ impl SavedWorkload {
         let mut report = workload.check(&self.operations);
         report.problems.splice(0..0, flaws.into_iter().map(Problem::from));
         if self.is_own && report.problems.is_empty() {
-            report.problems.extend(what_never_succeeded(&self.operations).into_iter().map(Problem::from));
+            report.problems.extend(what_never_succeeded(&self.operations));
         }
         if WriteEvidence::of(&*workload, &self.operations, &self.others) == WriteEvidence::NoneAcknowledged {
             report.unknown.push(NO_ACKNOWLEDGED_WRITE.to_owned());
         }
         let (verdict, lines) = match (report.problems.is_empty(), report.unknown.is_empty()) {
-            (true, true) => (Verdict::Passed, report.warnings),
+            (true, true) => (Verdict::Passed, report.warnings.iter().map(ToString::to_string).collect()),
             (true, false) => (Verdict::Undecided, report.unknown),
             (false, _) => (Verdict::Failed, report.problem_texts()),
         };

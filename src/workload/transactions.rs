@@ -205,14 +205,17 @@ impl Transactions {
             };
             cycle.iter().map(line).collect()
         };
-        let problem_of = |cycle: &Cycle, text: String| {
+        let problem_of = |cycle: &Cycle, anomaly: &str, text: String| {
             let step = |(index, relation): &(usize, Relation)| (operations[*index].event, relation.reason().to_owned());
             let steps: Vec<_> = cycle.iter().map(step).collect();
             let wrong = Problem::of(steps.iter().map(|(event, _)| *event), text);
-            Problem { exhibit: Some(Exhibit::Cycle { steps }), ..wrong }
+            let real_time = (0..cycle.len()).filter(|index| cycle[*index].1 == Relation::RealTime).collect();
+            Problem { exhibit: Some(Exhibit::Cycle { steps, real_time, anomaly: anomaly.to_owned() }), ..wrong }
         };
         if let Some((anomaly, cycle)) = dependencies.anomaly(level) {
-            report.problems.push(problem_of(&cycle, format!("{anomaly}: {CYCLE}{}", in_lines(&cycle))));
+            report.problems.push(
+                problem_of(&cycle, &anomaly, format!("{anomaly}: {CYCLE}{}", in_lines(&cycle))).identified_as(anomaly),
+            );
         }
         // With these anomalies there may be no version order at all, so a search for one would prove nothing new.
         if !report.problems.is_empty() {
@@ -225,7 +228,7 @@ impl Transactions {
             ),
             Search::Contradiction { key, cases } => {
                 let mut text =
-                    format!("no version order: of two writes to key {} neither can come first", observations.key(key));
+                    format!("{NO_ORDER}: of two writes to key {} neither can come first", observations.key(key));
                 for Case { first, cycle } in &cases {
                     let follows = match cycle {
                         Some(cycle) => format!("{CYCLE}{}", in_lines(cycle)),
@@ -233,15 +236,18 @@ impl Transactions {
                     };
                     text += &format!("\nif that of {} comes first, {follows}", name(*first));
                 }
-                report.problems.push(match cases.iter().find_map(|case| case.cycle.as_ref()) {
-                    Some(cycle) => problem_of(cycle, text),
+                let problem = match cases.iter().find_map(|case| case.cycle.as_ref()) {
+                    Some(cycle) => problem_of(cycle, NO_ORDER, text),
                     None => Problem::of(cases.iter().map(|case| operations[case.first].event), text),
-                });
+                };
+                report.problems.push(problem.identified_as("no version order"));
             }
         }
         report
     }
 }
 
+/// The name of the anomaly that no order of the writes to a key explains the reads.
+const NO_ORDER: &str = "no version order";
 /// What the lines of a cycle mean.
 const CYCLE: &str = "each of these must come before the next, and the last before the first";

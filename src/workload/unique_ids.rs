@@ -52,7 +52,8 @@ impl Workload for UniqueIds {
                 let (one, other) = (first.asked(), operation.asked());
                 let time = operation.begun.at;
                 let text = format!("the id {id} was given out by {one} and, asked at {time}, by {other}");
-                report.problems.push(Problem::of([operation.event], text).against([first.event]));
+                let frozen = format!("the id {id} was given out by {one} and, asked at {time}, by {other}");
+                report.problems.push(Problem::of([operation.event], text).against([first.event]).identified_as(frozen));
             } else {
                 first.insert(id, operation);
             }

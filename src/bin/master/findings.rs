@@ -6,6 +6,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use splitbrain::base::{ShellCommand, SystemError, Verdict, shell_word};
+use splitbrain::checker::SHOW_ANY_SCRIPT;
 use splitbrain::explore::{ReportedSchedule, SearchReport, ServersUnderTest};
 
 use crate::arguments::ReportFormat;
@@ -75,7 +76,7 @@ pub fn text_of_finding(label: &str, found: &ReportedSchedule, plant: Option<&str
     // `master` runs the correct servers, which pass the script of a planted bug.
     let repeat = plant.is_none().then(|| format!("repeat: {}\n", ShellCommand::new("master -v").script(path)));
     // The evidence of an impossible answer names the command that shows what led to it.
-    let text = text.replace(": master show SCRIPT --why ", &format!(": {show} --why "));
+    let text = text.replace(&format!("{SHOW_ANY_SCRIPT} --why "), &format!("{show} --why "));
     format!("{}saved: {}\n{}show: {show}\n\n", body(&text), shell_word(path), repeat.unwrap_or_default())
 }
 

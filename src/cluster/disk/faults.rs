@@ -5,6 +5,7 @@ use crate::cluster::disk::NodeDisk;
 use crate::cluster::disk::length::FileLength;
 use crate::fault::{DiskFault, TrackedFault, UnusedFault};
 use crate::wire::disk::{DiskSpace, FileName};
+use crate::wording::{DiskExitCause, NoEffect};
 
 /// The active faults of a disk.
 #[derive(Debug, Default)]
@@ -20,27 +21,27 @@ pub(super) struct DiskFaults {
 
 impl DiskFaults {
     /// Returns the faults that can be lifted, each with the warning for a fault that had no effect.
-    fn all(&self) -> [(Option<TrackedFault>, &'static str); 4] {
+    fn all(&self) -> [(Option<TrackedFault>, &'static str, NoEffect); 4] {
         [
-            (self.lie, "`lie` did nothing: no sync was left undone"),
-            (self.torn, "`torn` did nothing: the power did not fail"),
-            (self.full, "`full` did nothing: the server did not end by it"),
-            (self.slow.map(|(_, fault)| fault), "`slow` did nothing: no sync was slowed down"),
+            (self.lie, "lie", NoEffect::NoSyncSkipped),
+            (self.torn, "torn", NoEffect::NoPowerFailure),
+            (self.full, "full", NoEffect::NoExitOnFullDisk),
+            (self.slow.map(|(_, fault)| fault), "slow", NoEffect::NoSyncDelayed),
         ]
     }
 
     fn unused(&self) -> Vec<UnusedFault> {
-        self.all().into_iter().filter_map(|(fault, text)| fault?.unused(text)).collect()
+        self.all().into_iter().filter_map(|(fault, command, reason)| fault?.unused(command, reason)).collect()
     }
 }
 
 /// A fault that may have made a node exit by itself.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FaultSource {
     /// The line of the script with the fault.
     pub line: usize,
-    /// The effect of the fault, as the end of a sentence.
-    pub text: &'static str,
+    /// The effect of the fault.
+    pub effect: DiskExitCause,
 }
 
 /// Whether a node has started.
@@ -67,8 +68,7 @@ impl NodeDisk {
             DiskFault::Full => replaced.full = self.faults.full.replace(new),
             DiskFault::Slow { by } => replaced.slow = self.faults.slow.replace((by, new)),
             DiskFault::Heal if !self.has_fault() => {
-                let text = "`heal` did nothing: the disk has no fault that it lifts";
-                return Ok(Vec::from_iter(new.unused(text)));
+                return Ok(Vec::from_iter(new.unused("heal", NoEffect::NoDiskFault)));
             }
             DiskFault::Heal => {
                 // `heal` does not undo changes of the content, which may still make the next start fail.
@@ -87,7 +87,7 @@ impl NodeDisk {
         // The file may be shorter than the node has reported. That error is found when the node dies.
         let found = self.files.length(file.as_str())?.unwrap_or(0);
         if offset >= reported.min(found) {
-            return Ok(Vec::from_iter(flip.unused("`flip` did nothing: the file `log` has no byte there")));
+            return Ok(Vec::from_iter(flip.unused("flip", NoEffect::NoSuchByte)));
         }
         self.files.flip(file.as_str(), offset)?;
         (self.is_damaged, self.has_gaps) = (true, true);
@@ -104,14 +104,14 @@ impl NodeDisk {
         // An empty disk is not a gap: the server knows that it has lost everything.
         self.is_damaged |= !was_empty;
         self.faults.changed = Some(wipe.line);
-        let unused = wipe.unused("`wipe` did nothing: there was nothing on the disk");
+        let unused = wipe.unused("wipe", NoEffect::EmptyDisk);
         Ok(Vec::from_iter(unused.filter(|_| was_empty)))
     }
 
     /// Returns whether a fault is active that `heal` lifts.
     #[must_use]
     pub fn has_fault(&self) -> bool {
-        self.faults.all().iter().any(|(fault, _)| fault.is_some())
+        self.faults.all().iter().any(|(fault, ..)| fault.is_some())
     }
 
     /// Returns whether the disk has space left.
@@ -125,10 +125,10 @@ impl NodeDisk {
     pub fn exit_cause(&mut self, state: NodeState) -> Option<FaultSource> {
         if let Some(full) = &mut self.faults.full {
             full.has_effect = true;
-            return Some(FaultSource { line: full.line, text: "because its disk is full" });
+            return Some(FaultSource { line: full.line, effect: DiskExitCause::Full });
         }
         let changed = self.faults.changed.filter(|_| state == NodeState::Starting)?;
-        Some(FaultSource { line: changed, text: "because of what is on its disk" })
+        Some(FaultSource { line: changed, effect: DiskExitCause::Contents })
     }
 
     /// Records that the node has read the content of the disk and runs. A later exit has another reason.

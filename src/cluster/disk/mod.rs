@@ -28,6 +28,7 @@ use crate::node::NodeOutput;
 use crate::node::log::MemoryFolder;
 use crate::trace::{Death, FileLoss};
 use crate::wire::disk::{DiskOutput, FileName};
+use crate::wording::{NoEffect, UnreportedWrite};
 
 /// The disk of a node, with its faults.
 #[derive(Debug)]
@@ -68,7 +69,7 @@ pub struct DiskAfterCrash {
     /// The lengths of all files.
     pub files: Vec<(FileName, u64)>,
     /// Descriptions of data that the node had written and never reported. It is lost.
-    pub unreported_writes: Vec<String>,
+    pub unreported_writes: Vec<UnreportedWrite>,
     /// The fault `torn`, if no append could be torn.
     pub unused_fault: Option<UnusedFault>,
 }
@@ -281,16 +282,16 @@ impl NodeDisk {
     }
 
     /// Describes the data in the folder that was never reported.
-    fn unreported_writes(&self) -> Result<Vec<String>, SystemError> {
+    fn unreported_writes(&self) -> Result<Vec<UnreportedWrite>, SystemError> {
         let mut unreported = Vec::new();
         for name in self.files.names()? {
             let state = self.lengths.iter().find(|(file, _)| file.as_str() == name).map(|(_, state)| state.length());
             let found = self.files.length(&name)?.unwrap_or(0);
             match state {
                 Some(reported) if found > reported => {
-                    unreported.push(format!("{} bytes at the end of its file `{name}`", found - reported));
+                    unreported.push(UnreportedWrite::Tail(found - reported, name));
                 }
-                None if found > 0 => unreported.push(format!("the file `{}`", name.escape_debug())),
+                None if found > 0 => unreported.push(UnreportedWrite::File(name)),
                 Some(_) | None => {}
             }
         }
@@ -318,8 +319,7 @@ impl NodeDisk {
             losses.push(FileLoss { file: file.clone(), appends, torn });
         }
         let nothing_torn = torn.filter(|_| losses.is_empty());
-        let unused_fault = nothing_torn
-            .and_then(|torn| torn.unused("`torn` did nothing: everything was synced when the power failed"));
+        let unused_fault = nothing_torn.and_then(|torn| torn.unused("torn", NoEffect::AllSynced));
         DiskAfterCrash { losses, unused_fault, ..DiskAfterCrash::default() }
     }
 }

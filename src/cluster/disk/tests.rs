@@ -61,7 +61,7 @@ impl Bench {
 
     /// Sets a fault, and returns the warnings about faults without effect: those that it replaces or lifts, or itself.
     fn unused_after(&mut self, fault: DiskFault) -> Vec<String> {
-        self.disk.set_fault(fault, 9).unwrap().into_iter().map(|unused| unused.text).collect()
+        self.disk.set_fault(fault, 9).unwrap().into_iter().map(|unused| unused.warning.frozen()).collect()
     }
 
     fn die(&mut self, death: Death) -> DiskAfterCrash {
@@ -228,7 +228,7 @@ fn a_tear_that_found_nothing_says_so_and_is_over() {
     bench.set_fault(DiskFault::Torn).append("log", 8).sync("log");
     let unused = bench.die(Death::Crashed).unused_fault;
     let text = "`torn` did nothing: everything was synced when the power failed".to_owned();
-    assert_eq!(unused, Some(UnusedFault { line: LINE, text }));
+    assert_eq!(unused.map(|unused| (unused.line, unused.warning.frozen())), Some((LINE, text)));
     assert_eq!(bench.disk.unused_faults(), []);
     bench.append("log", 8);
     assert_eq!(bench.left_by(Death::Crashed), (log(8), vec!["log 1".to_owned()]));
@@ -346,9 +346,12 @@ fn each_fault_that_did_nothing_is_told_when_it_is_lifted_or_replaced_and_at_the_
         (slow, "`slow` did nothing: no sync was slowed down"),
     ] {
         bench.set_fault(fault);
-        let told = UnusedFault { line: LINE, text: text.into() };
-        assert_eq!(bench.disk.unused_faults(), std::slice::from_ref(&told));
-        assert_eq!(bench.disk.set_fault(fault, 8).unwrap(), [told], "another one takes its place");
+        let told = bench.disk.unused_faults();
+        assert_eq!(
+            Vec::from_iter(told.iter().map(|told| (told.line, told.warning.frozen()))),
+            [(LINE, text.to_owned())]
+        );
+        assert_eq!(bench.disk.set_fault(fault, 8).unwrap(), told, "another one takes its place");
         assert_eq!(bench.unused_after(DiskFault::Heal), [text]);
         assert_eq!(bench.disk.unused_faults(), []);
         assert_eq!(bench.unused_after(DiskFault::Heal), ["`heal` did nothing: the disk has no fault that it lifts"]);

@@ -31,7 +31,7 @@ pub struct Conduct {
     programs: BTreeMap<NodeName, ProgramConduct>,
     callers: BTreeMap<NodeName, CallerRequests>,
     /// The first answer that matched no request, while a request stayed unanswered.
-    unmatched_answer: Option<String>,
+    unmatched_answer: Option<UnmatchedAnswer>,
     /// When the present window for counting messages began, and the requests of clients since.
     window_start: Time,
     window_requests: u64,
@@ -65,6 +65,9 @@ impl fmt::Display for MessageStorm {
     }
 }
 
+/// What is wrong with an answer that its client could not match with a request, and the body of that answer.
+type UnmatchedAnswer = (String, Quoted);
+
 #[derive(Default)]
 struct ProgramConduct {
     log: Option<PathBuf>,
@@ -82,7 +85,7 @@ struct CallerRequests {
     unanswered: BTreeMap<u64, String>,
     last_id: u64,
     /// An answer that matched no request. It is forgiven if the last request gets its answer: servers may answer twice.
-    suspect: Option<String>,
+    suspect: Option<UnmatchedAnswer>,
 }
 
 /// What the cluster tells.
@@ -159,10 +162,10 @@ impl Conduct {
             Some(id) => format!("with `in_reply_to` {}", quoted(id)),
             None => "without `in_reply_to`".to_owned(),
         };
-        let body = quoted(body);
-        *suspect = Some(format!(
-            "{server} answered `{request}` of {caller} {mistake}, which must be the request's `msg_id` {last_id}: {body}"
-        ));
+        let text = format!(
+            "{server} answered `{request}` of {caller} {mistake}, which must be the request's `msg_id` {last_id}"
+        );
+        *suspect = Some((text, quoted(body)));
     }
 }
 
@@ -174,10 +177,10 @@ impl Conduct {
         self.storm.as_ref()
     }
 
-    /// Returns a sentence about the first answer that its client could not match with a request.
+    /// Returns a sentence about the first answer that its client could not match with a request, and its body.
     #[must_use]
-    pub fn unmatched_answer(&self) -> Option<&str> {
-        self.unmatched_answer.as_deref().or_else(|| self.callers.values().find_map(|caller| caller.suspect.as_deref()))
+    pub fn unmatched_answer(&self) -> Option<&UnmatchedAnswer> {
+        self.unmatched_answer.as_ref().or_else(|| self.callers.values().find_map(|caller| caller.suspect.as_ref()))
     }
 
     /// Returns the first exception in the log of each server that has one. This is slow, because it reads the logs.

@@ -21,6 +21,7 @@ use crate::protocol::Consistency;
 use crate::protocol::replicated::ReportedStatus;
 use crate::trace::{Death, Event, Measure, NodeEvent};
 use crate::wire::control::{Init, LOCKSTEP, ProtocolOptions, Timeouts};
+use crate::wording::NoEffect;
 
 /// What `init` tells a node about its cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -302,8 +303,7 @@ impl SimulatedCluster {
     /// script. Returns the warning about an earlier order that had not led to a crash yet, which this one replaces.
     pub fn schedule_crash(&mut self, name: NodeName, point: CrashPoint, line: usize) -> Option<UnusedFault> {
         let replaced = self.node(name).pending_crash.replace(PendingCrash { point, line, is_called_off: false })?;
-        let text = "`crash` did nothing: another order took its place before it came".to_owned();
-        Some(UnusedFault { line: replaced.line, text }.of(name))
+        Some(UnusedFault::new(replaced.line, "crash", NoEffect::CrashReplaced).of(name))
     }
 
     /// Returns the kind and the time of a node's last death.

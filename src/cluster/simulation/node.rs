@@ -15,6 +15,7 @@ use crate::protocol::replicated::ReportedStatus;
 use crate::trace::Death;
 use crate::wire::disk::DiskSpace;
 use crate::wire::{Digest, StateChange};
+use crate::wording::{CommandFailure, NoEffect, UnreportedWrite};
 
 /// A node that was started at least once. Its clock, disk and pending crash stay when it dies.
 pub(super) struct SimulatedNode {
@@ -59,11 +60,11 @@ pub struct NodeExit {
     /// The faults that ended with the node's death and had no effect: `torn` of its disk, and a pause.
     pub unused_faults: Vec<UnusedFault>,
     /// Descriptions of the data that the node had written and never reported to the master. It is lost.
-    pub unreported_writes: Vec<String>,
+    pub unreported_writes: Vec<UnreportedWrite>,
     /// The reason why the node exited by itself, if it did.
     pub disk_exit: Option<DiskExit>,
     /// How a program has ended by itself whose machine lives on, if nobody has expected that.
-    pub surprise: Option<String>,
+    pub surprise: Option<CommandFailure>,
 }
 
 impl NodeExit {
@@ -184,5 +185,5 @@ impl SimulatedNode {
 
 /// Returns the warning about a pause, unless something was due for the node meanwhile.
 pub(super) fn unused_pause(pause: TrackedFault, name: NodeName) -> Option<UnusedFault> {
-    pause.unused(format!("`pause` did nothing: nobody wanted anything of {}", name.in_words()))
+    pause.unused("pause", NoEffect::IdleWhilePaused(name))
 }

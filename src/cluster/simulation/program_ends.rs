@@ -6,12 +6,12 @@ use serde_json::json;
 
 use crate::base::NodeName;
 use crate::cluster::hosts::{ProgramEnd, ReadinessSigns};
-use crate::cluster::protocol_error::log_in_words;
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::node::{NodeExit, SimulatedNode};
 use crate::cluster::simulation::state::SimulatedCluster;
 use crate::protocol::replicated::ReportedStatus;
 use crate::trace::{Death, Event, NodeEvent};
+use crate::wording::CommandFailure;
 
 impl SimulatedCluster {
     /// Returns whether a node is alive, and its program has not ended.
@@ -67,11 +67,12 @@ impl SimulatedCluster {
         node.status = ReportedStatus::default();
         node.last_death = Some((Death::Ended, now));
         let is_expected = end.is_expected || node.end_is_expected;
-        let log = log_in_words(&self.log_since_start(name));
+        let log = self.log_since_start(name);
         let event = NodeEvent::Died { death: Death::Ended, losses: &[], files: &[], received: None, unsent: &[] };
         self.record(Event::Node(name, event))?;
         let is_awaited = self.watches.note_death(name);
-        let surprise = (!is_expected && !is_awaited).then(|| format!("{name} ended by itself: {}{log}", end.how));
+        let surprise =
+            (!is_expected && !is_awaited).then(|| CommandFailure::UnexpectedExit(name, end.how.clone(), log));
         self.exits.push(NodeExit { surprise, ..NodeExit::of(name) });
         Ok(())
     }

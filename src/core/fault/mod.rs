@@ -24,6 +24,7 @@ pub use delay::{Delay, DeliveryOrder, Distribution};
 use std::fmt;
 
 use crate::base::{ClockRate, NodeName, Offset, Span};
+use crate::wording::{NoEffect, RunWarning};
 
 /// A fault of one direction of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -286,14 +287,20 @@ pub struct UnusedFault {
     /// The line of the script that ordered the fault.
     pub line: usize,
     /// The warning: what the fault was for, and did not do.
-    pub text: String,
+    pub warning: RunWarning,
 }
 
 impl UnusedFault {
+    /// Returns the warning that the `command` in this line had no effect.
+    #[must_use]
+    pub fn new(line: usize, command: &str, reason: NoEffect) -> Self {
+        Self { line, warning: RunWarning::Unused(command.to_owned(), reason) }
+    }
+
     /// Adds the name of the node to the warning, since one command may order faults of several nodes.
     #[must_use]
     pub fn of(self, node: NodeName) -> Self {
-        Self { text: format!("{} ({})", self.text, node.in_words()), ..self }
+        Self { warning: RunWarning::AtNode(Box::new(self.warning), node), ..self }
     }
 }
 
@@ -312,8 +319,8 @@ impl TrackedFault {
         Self { line, has_effect: false }
     }
 
-    /// Returns the warning with this text if the fault had no effect.
-    pub fn unused(self, text: impl Into<String>) -> Option<UnusedFault> {
-        (!self.has_effect).then(|| UnusedFault { line: self.line, text: text.into() })
+    /// Returns the warning about `command` if the fault had no effect.
+    pub fn unused(self, command: &str, reason: NoEffect) -> Option<UnusedFault> {
+        (!self.has_effect).then(|| UnusedFault::new(self.line, command, reason))
     }
 }

@@ -16,10 +16,13 @@ use serde::{Deserialize, Serialize};
 use crate::base::{Incarnation, NodeName, Span, Time};
 use crate::fault::{ClockFault, DiskFault};
 use crate::store::Operation;
-use crate::trace::{ConnectionEvent, ConnectionName, LossReason, MessageCounts, MessageName, Problem};
+use crate::trace::{
+    ConnectionEvent, ConnectionName, FailureKind, LossReason, MessageCounts, MessageName, Problem, StopReason,
+};
 use crate::wire::control::Revision;
 use crate::wire::disk::FileName;
 use crate::wire::{Completion, StateChange};
+use crate::wording::RunWarning;
 
 /// Identifies the workload that a request belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,6 +79,8 @@ pub enum Event<'a> {
     Stopped {
         /// The reason, in one line.
         text: &'a str,
+        /// The reason, as data.
+        reason: StopReason,
     },
     /// The run is over. `Stopped` may follow, because a node may fail when it is ended.
     End {
@@ -116,7 +121,7 @@ impl Event<'_> {
                 }
             }
             Self::Partitioned { text } => visitor.kind(27, "partitioned").text("text", text),
-            Self::Stopped { text } => visitor.kind(12, "stopped").text("text", text),
+            Self::Stopped { text, reason } => visitor.kind(12, "stopped").text("text", text).saved("stop", reason),
             Self::End { counts } => visitor
                 .kind(11, "end")
                 .hashed(counts)
@@ -184,8 +189,8 @@ pub enum ScriptEvent<'a> {
     Warning {
         /// The number of the line in the script that the warning is about.
         line: usize,
-        /// The text of the warning.
-        text: &'a str,
+        /// The warning, with its frozen text and its message.
+        warning: &'a RunWarning,
         /// More for people to read, such as the last line of a node's log, or an empty text. It may differ between runs
         /// that are otherwise equal, so it is in no trace, hash or golden file.
         details: &'a str,
@@ -199,6 +204,8 @@ pub enum ScriptEvent<'a> {
         /// The finding in one line, followed by the state that shows it. The lines of that state are indented by two
         /// spaces.
         text: &'a str,
+        /// The kind of the finding.
+        kind: &'a FailureKind,
         /// The problems that the text describes, as far as the check has them as data.
         problems: &'a [Problem],
     },
@@ -220,12 +227,14 @@ impl ScriptEvent<'_> {
             Self::Snapshot { line, name, text } => {
                 visitor.kind(33, "snapshot").saved("script_line", line).text("name", name).text("text", text)
             }
-            Self::Warning { line, text, details: _, is_undecided } => {
-                let visitor = visitor.kind(3, "warning").saved("script_line", line).text("text", text);
+            Self::Warning { line, warning, details: _, is_undecided } => {
+                let visitor = visitor.kind(3, "warning").saved("script_line", line).text("text", warning.frozen());
+                let visitor = visitor.saved("display", format_args!("{warning}"));
                 visitor.saved_if_any("undecided", is_undecided.then_some(true))
             }
-            Self::Finding { line, text, problems } => {
+            Self::Finding { line, text, kind, problems } => {
                 let visitor = visitor.kind(4, "finding").saved("script_line", line).text("text", text);
+                let visitor = visitor.saved("failure", kind);
                 visitor.saved_if_any("problems", (!problems.is_empty()).then_some(problems))
             }
         }

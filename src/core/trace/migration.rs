@@ -1,7 +1,9 @@
-//! Converts a recording of format 1 to the lines of a trace, while it is read.
+//! Converts what older releases saved, while it is read: recordings of format 1, and findings without a kind.
 //!
-//! One line becomes one line, so that errors name the place in the user's file. Format 1 has a line for each output:
-//! its `flushed` has no `outputs`, and events `output` follow it.
+//! The sentences here are frozen: they are those of the releases, whatever the messages are now.
+//!
+//! One line of a recording becomes one line of a trace, so that errors name the place in the user's file. Format 1 has
+//! a line for each output: its `flushed` has no `outputs`, and events `output` follow it.
 
 use serde::Deserialize;
 use serde::de::Error as _;
@@ -11,6 +13,7 @@ use crate::base::{NodeName, Span, Time};
 use crate::machine::{Output, Setup};
 use crate::trace::event::FieldVisitor as _;
 use crate::trace::recording::{MachineStart, RecordingLines, write_output};
+use crate::trace::{Exhibit, FailureKind, Problem};
 use crate::wire::control::Revision;
 use crate::wire::envelope::{CLOCK, MASTER, Timer, write_early_message, write_line, write_step};
 use crate::wire::json::write_json;
@@ -103,5 +106,52 @@ impl Migration {
             OldLine::Complete { body } => write_line(&mut output, node, MASTER, copy(body)),
         }
         Ok(lines.begin("output").line("line", &output).end())
+    }
+}
+
+/// Returns the kind of a finding that was saved without one, as far as diagrams need it, and completes its exhibits.
+pub fn upgrade_finding(text: &str, problems: &mut [Problem]) -> FailureKind {
+    for Problem { text, exhibit, .. } in problems {
+        let first = text.lines().next().unwrap_or_default().trim();
+        match exhibit {
+            Some(Exhibit::Cycle { steps, real_time, anomaly }) => {
+                let is_of_time = |index: &usize| steps[*index].1 == "the next one begins after its end";
+                *real_time = (0..steps.len()).filter(is_of_time).collect();
+                first.split(':').next().unwrap_or(first).clone_into(anomaly);
+            }
+            Some(Exhibit::Expectation { expected, found, message }) => {
+                *message = first.strip_suffix(&format!(": expected {expected}; found {found}")).map(str::to_owned);
+            }
+            Some(Exhibit::Register { .. } | Exhibit::Elements { .. } | Exhibit::Unknown) | None => {}
+        }
+    }
+    let first = text.lines().next().unwrap_or_default();
+    let reason = ["progress: violated: ", "available: violated: "].iter().find_map(|label| first.strip_prefix(label));
+    let probe = reason.and_then(|reason| Some((reason, reason.strip_prefix('`')?.split_once("` of ")?.0)));
+    probe.map_or(FailureKind::Command, |(reason, operation)| FailureKind::FailedProbe {
+        reason: reason.to_owned(),
+        operation: operation.to_owned(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_released_cycle_gets_its_anomaly_and_its_steps_in_real_time() {
+        let saved = r#"[{"text":"G1c-realtime: each of these must come before the next, and the last before the first",
+            "exhibit":{"kind":"cycle","steps":[[4,"the next one reads its write"],[9,"the next one begins after its end"]]}}]"#;
+        let mut problems: Vec<Problem> = serde_json::from_str(saved).unwrap();
+        upgrade_finding("txn-list-append is not valid:", &mut problems);
+        let Some(Exhibit::Cycle { real_time, anomaly, .. }) = &problems[0].exhibit else { panic!("{problems:?}") };
+        assert_eq!((&real_time[..], &anomaly[..]), (&[1][..], "G1c-realtime"));
+    }
+
+    #[test]
+    fn a_released_probe_gets_its_operation() {
+        let reason = "`put verify/c1 1` of c1: no answer, within 6s".to_owned();
+        let found = upgrade_finding(&format!("progress: violated: {reason}"), &mut []);
+        assert_eq!(found, FailureKind::FailedProbe { reason, operation: "put verify/c1 1".to_owned() });
     }
 }

@@ -2,12 +2,13 @@
 //!
 //! Standard output, transcript, saved trace, history, trace hash and statistics are all [`Observer`]s of this one stream.
 //! `event.rs` describes every event, and says how one is added. `recording.rs` writes the trace of a node by hand, and
-//! `migration.rs` converts recordings of format 1.
+//! `migration.rs` converts what older releases saved.
 //!
 //! Deliberately missing: files and terminals. Observers write to [`Sink`]s, and do not know what these are.
 
 mod connections;
 mod event;
+mod failure;
 mod hash;
 mod json_line;
 mod link_faults;
@@ -29,10 +30,12 @@ pub use event::{
     Death, Event, FileLoss, MessageEnd, MessageEvent, NodeEvent, NodeProgram, OperationEvent, Requests, ScriptEvent,
     StepForm, StepMessages, WorkloadTag,
 };
+pub use failure::{FailureKind, StopReason};
 pub use hash::TraceHash;
 pub use json_line::JsonLine;
 pub use link_faults::{FaultChange, LinkGroups};
 pub use message::{LossReason, MessageCounts, MessageName, is_heartbeat};
+pub use migration::upgrade_finding;
 pub use observer::{EventHeader, Leader, Measure, Observer, ServerActivity, ServerMachine, Trace};
 pub use packet::{Segment, ip_packet, is_packet, packet_in_body};
 pub use packet_capture::{PacketCapture, WRITTEN_BY};

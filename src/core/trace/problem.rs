@@ -6,6 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::base::{NodeName, Time};
+use crate::trace::FailureKind;
 
 /// One thing that a check has found wrong.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,6 +26,12 @@ pub struct Problem {
     /// What can be drawn of the problem.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub exhibit: Option<Exhibit>,
+    /// The kind of the finding that begins with this problem, if the check tells kinds apart.
+    #[serde(skip)]
+    pub kind: Option<FailureKind>,
+    /// The frozen words that identify the problem of a workload. See [`Problem::identified_as`].
+    #[serde(skip)]
+    pub frozen: Option<String>,
 }
 
 impl Problem {
@@ -34,6 +41,13 @@ impl Problem {
     /// Returns a problem that consists in the answers to these calls.
     pub fn of(wrong: impl IntoIterator<Item = u64>, text: String) -> Self {
         Self { text, wrong: wrong.into_iter().collect(), ..Self::default() }
+    }
+
+    /// Sets the words from which the identifier of the finding is derived. Users keep identifiers in file names and JSON
+    /// reports, so these words never change, whatever becomes of `text`.
+    #[must_use]
+    pub fn identified_as(self, frozen: impl Into<String>) -> Self {
+        Self { frozen: Some(frozen.into()), ..self }
     }
 
     /// Adds calls that the wrong answers contradict.
@@ -78,6 +92,12 @@ pub enum Exhibit {
     Cycle {
         /// Each call, with the reason why it comes before the next.
         steps: Vec<(u64, String)>,
+        /// The indices of the steps whose only reason is that the next call began after their end.
+        #[serde(default)]
+        real_time: Vec<usize>,
+        /// The name of the anomaly, such as `G1c`.
+        #[serde(default)]
+        anomaly: String,
     },
     /// A claim of the script that does not hold.
     Expectation {
@@ -85,6 +105,9 @@ pub enum Exhibit {
         expected: String,
         /// What was there instead.
         found: String,
+        /// The script's own words for the failure, if it has any.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        message: Option<String>,
     },
     /// An exhibit of a later release.
     #[serde(other)]

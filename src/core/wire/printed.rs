@@ -51,11 +51,6 @@ pub fn explain_look_alike(operation: &Operation, code: ErrorCode, written: &Writ
     }
 }
 
-/// Returns the effect of a `put` or `cas` that ended with this code.
-pub fn write_outcome(code: ErrorCode) -> &'static str {
-    if code == ErrorCode::TIMEOUT { "it may or may not have been taken" } else { "it was not taken" }
-}
-
 /// Returns the lines of a store, each `key:value`, sorted by the printed key in byte order.
 pub fn store<'s>(store: impl IntoIterator<Item = (&'s Value, &'s Value)>) -> Vec<String> {
     let mut lines: Vec<_> = store.into_iter().map(|(key, value)| (key.to_string(), value.to_string())).collect();
@@ -117,8 +112,6 @@ mod tests {
         assert_eq!(answer(&get, &ok(None)), "KEY_DOES_NOT_EXIST");
         assert_eq!(answer(&get, &error(ErrorCode::TIMEOUT)), "TIMEOUT");
         assert_eq!(answer(&put, &error(ErrorCode(13))), "ERROR_13");
-        assert_eq!(write_outcome(ErrorCode::TIMEOUT), "it may or may not have been taken");
-        assert_eq!(write_outcome(ErrorCode::NO_SERVER), "it was not taken");
     }
 
     #[test]

@@ -387,7 +387,7 @@ function drawLifeEvents(first, last) {
   for (const place of run.lifeEvents) {
     const [event, , node, what, text] = run.steps[place];
     const lane = area.lanes[node];
-    if (event < first || event > last || Number.isNaN(lane) || (what === "started" && !text.startsWith("again"))) continue;
+    if (event < first || event > last || Number.isNaN(lane) || (what === "started" && !text.startsWith(run.restarted))) continue;
     const time = alongEvent(event), colour = what === "died" ? colours.loss : colours.wait;
     context.fillStyle = colour;
     context.fillRect(time - 1.5, lane - 9, 3, 18);

@@ -29,7 +29,7 @@ function readHistories() {
     const history = run.histories[step[NODE]];
     const parts = run.states[state]?.[0] === event ? run.states[state++][2] : nothing;
     if (LIFE.has(what)) add(history.life, event, { what, text: step[TEXT] });
-    const isRestarted = what === "init" && latest(history.life, event)?.value.text.startsWith("again");
+    const isRestarted = what === "init" && latest(history.life, event)?.value.text.startsWith(run.restarted);
     if (isRestarted) noteRecovery(history, event, changes, parts);
     if (changes === nothing && parts === nothing) continue;
     run.changes.push(event);

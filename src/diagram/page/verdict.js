@@ -74,13 +74,13 @@ function elementsFigure({ servers, lost, more }) {
 }
 
 // Each transaction with the reason why it comes before the next. A reason that points back in time is where to look.
-function cycleFigure({ steps }) {
+function cycleFigure({ steps, real_time: realTime }) {
   const keysOf = (place) => new Set([...run.operations[place][OPERATION].matchAll(/\["\w+",("[^"]*"|[^,]+),/g)].map(([, key]) => key));
   const row = ([event, reason], rank) => {
     const [place, next] = [event, steps[(rank + 1) % steps.length][0]].map(operationOf);
     const why = make("p", { class: "faint text" }, `${rank === steps.length - 1 ? "↰" : "↓"} ${reason}`);
     if (place === undefined) return make("li", {}, "not in the record", why);
-    const isOfTime = next !== undefined && run.done[place] >= 0 && run.done[place] < run.begun[next] && reason.includes("after its end");
+    const isOfTime = next !== undefined && run.done[place] >= 0 && run.done[place] < run.begun[next] && realTime.includes(rank);
     const keys = next === undefined || isOfTime ? [] : [...keysOf(place)].filter((key) => keysOf(next).has(key));
     if (keys.length > 0) why.append(visibleText(` (key ${keys.join(" or ")})`));
     const isBack = next !== undefined && run.done[next] >= 0 && run.done[next] < run.begun[place];

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::base::{NodeName, Time};
 use crate::diagram::columns::View;
 use crate::diagram::words::changes_in_words;
-use crate::diagram::{Cause, Diagram, DrawnFault, DrawnMessage, Fate, Judgement, NoteKind, Past, StepKind, TimePoint};
+use crate::diagram::{
+    Cause, Diagram, DrawnFault, DrawnMessage, Fate, Judgement, NoteKind, Past, RESTARTED, StepKind, TimePoint,
+};
 
 /// The height of a row of a node, which has space for two labels. This and the next length are in pixels.
 pub const ROW: usize = 32;
@@ -84,7 +86,7 @@ impl<'d> Layout<'d> {
                 StepKind::Died(text) | StepKind::Fault(text) => Some((text.clone(), "warning")),
                 StepKind::Paused => Some(("paused".to_owned(), "warning")),
                 StepKind::Resumed => Some(("resumed".to_owned(), "state")),
-                StepKind::Started(program) if program.starts_with("again") => Some(("restarted".to_owned(), "state")),
+                StepKind::Started(program) if program.starts_with(RESTARTED) => Some(("restarted".to_owned(), "state")),
                 StepKind::Started(_)
                 | StepKind::Init
                 | StepKind::Message

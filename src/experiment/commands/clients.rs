@@ -6,6 +6,7 @@ use crate::experiment::command::{Command, ConsoleRequest, Statement};
 use crate::experiment::state::{Experiment, Settings};
 use crate::protocol::Consistency;
 use crate::script::{Client, CommandInfo, ConsoleForm, ConsoleShape, NewClient, Server, arguments};
+use crate::wording::RunWarning;
 
 arguments! {
     /// `joinClient CLIENT SERVER`
@@ -37,8 +38,7 @@ impl Command for JoinClient {
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         let Self { client, server } = *self;
         if experiment.cluster.is_caller(client) {
-            let name = client.in_words();
-            return experiment.refuse(&format!("{name} asks for a workload or `call` already; choose another number"));
+            return experiment.refuse(&RunWarning::ClientIdInUse(client));
         }
         if !experiment.cluster.is_alive(client) {
             experiment.start(client)?;
@@ -49,7 +49,7 @@ impl Command for JoinClient {
             return join_dead_server(experiment, client, server);
         }
         if !was_cut && experiment.client_links.servers_of(client) == [server] {
-            return experiment.refuse(&format!("{} is already joined to {}", client.in_words(), server.in_words()));
+            return experiment.refuse(&RunWarning::AlreadyJoined(client, server));
         }
         experiment.join(client, server)
     }
@@ -70,14 +70,11 @@ impl Command for JoinClient {
 /// Handles `joinClient` with a dead server. Under gossip the client would have no other server, so it is not joined.
 /// Under consensus it can use the others.
 fn join_dead_server(experiment: &mut Experiment, client: NodeName, server: NodeName) -> Result<(), RunError> {
-    let (client_name, server_name) = (client.in_words(), server.in_words());
+    experiment.client_links.note_server(client, server);
     match experiment.consistency() {
-        Consistency::Eventual => {
-            experiment.refuse(&format!("{server_name} is dead: {client_name} is not joined to it"))
-        }
+        Consistency::Eventual => experiment.refuse(&RunWarning::JoinOfDead(client, server)),
         Consistency::Consensus => {
-            experiment
-                .warn(&format!("{server_name} is dead: {client_name} goes on to the others when it does not answer"))?;
+            experiment.warn(&RunWarning::FirstChoiceDead(client, server))?;
             experiment.join(client, server)
         }
     }
@@ -108,7 +105,7 @@ impl Command for Leave {
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         if experiment.servers_of(self.client).is_empty() {
-            return experiment.refuse(&format!("{} has no server that it could leave", self.client.in_words()));
+            return experiment.refuse(&RunWarning::NothingToLeave(self.client));
         }
         // The client's process stays alive. If it ended, an operation in progress could not be told from one that is
         // never answered.

@@ -13,6 +13,7 @@ use crate::script::{BegunOperation, CommandInfo, Nested, NewOperation, Phase, Wh
 use crate::store::Operation;
 use crate::trace::ScriptEvent;
 use crate::wire::Completion;
+use crate::wording::RunWarning;
 
 arguments! {
     /// `async NAME = COMMAND`
@@ -73,7 +74,7 @@ impl Command for Await {
                 return report_commands(experiment, &started);
             }
             // The `async` command stands in a `when` command whose condition has not been true yet.
-            _ => return experiment.refuse(&format!("`{}` has not begun: there is nothing to wait for", self.name)),
+            _ => return experiment.refuse(&RunWarning::NotStarted(self.name.clone())),
         };
         let completion = await_answer(experiment, ticket)?;
         experiment.operations.named.insert(self.name.clone(), NamedOperation::Awaited(completion.clone()));
@@ -232,7 +233,7 @@ pub fn end_operations(experiment: &mut Experiment) -> Result<(), RunError> {
         }
         match (&command.operation, &completion) {
             (Operation::Get { .. }, _) => {
-                experiment.warn(&format!("nobody awaited `{name}`: its answer is not printed"))?;
+                experiment.warn(&RunWarning::ResultNotAwaited(name))?;
             }
             (_, Completion::Error(error)) => warn_of_error(experiment, &command, error)?,
             (_, Completion::Ok(_)) => {}
@@ -250,7 +251,7 @@ fn end_unawaited(experiment: &mut Experiment, name: &str, started: &StartedComma
     for &(node, ticket) in &started.tickets {
         let ended = await_end(experiment, ticket)?;
         if !ended.output.is_empty() {
-            experiment.warn(&format!("nobody awaited `{name}`: what it has printed at {node} is not shown"))?;
+            experiment.warn(&RunWarning::OutputNotAwaited(name.to_owned(), node))?;
         }
         report_failure(experiment, (node, &started.command), ended.end)?;
     }

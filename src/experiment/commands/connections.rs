@@ -7,6 +7,7 @@ use crate::experiment::state::Experiment;
 use crate::network::both_ways;
 use crate::protocol::Consistency;
 use crate::script::{CommandInfo, ConnectionEnd, arguments};
+use crate::wording::RunWarning;
 
 arguments! {
     /// `breakConnection A B`
@@ -47,8 +48,7 @@ impl Command for BreakConnection {
         if was_connected || has_dead_server {
             Ok(())
         } else {
-            let text = format!("{} and {} are not connected", one.in_words(), other.in_words());
-            experiment.refuse_fault(fault_id, &text)
+            experiment.refuse_fault(fault_id, &RunWarning::NotConnected(one, other))
         }
     }
 }
@@ -93,7 +93,7 @@ impl Command for CreateConnection {
         if has_dead_server || !was_connected || was_cut {
             Ok(())
         } else {
-            experiment.refuse(&format!("{} and {} are already connected", one.in_words(), other.in_words()))
+            experiment.refuse(&RunWarning::AlreadyConnected(one, other))
         }
     }
 }
@@ -122,7 +122,7 @@ fn warn_of_dead_server(experiment: &mut Experiment, link: &NamedLink) -> Result<
     let mut servers = [link.ends.0, link.ends.1].into_iter().filter(|node| node.is_server());
     let dead = servers.find(|&server| !experiment.cluster.is_alive(server));
     if let Some(server) = dead {
-        experiment.warn(&format!("{} is dead: only the link is changed", server.in_words()))?;
+        experiment.warn(&RunWarning::ConnectionOfDead(server))?;
     }
     Ok(dead.is_some())
 }

@@ -11,6 +11,7 @@ use crate::protocol::replicated::ReportedStatus;
 use crate::script::{CommandInfo, ConsoleForm, ConsoleShape, Servers, arguments};
 use crate::wire::control::Control;
 use crate::wire::{ServerRole, printed};
+use crate::wording::RunWarning;
 
 arguments! {
     /// `nominate SERVERS`
@@ -50,11 +51,10 @@ impl Command for Nominate {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         for server in resolve_targets(experiment, statement, &self.servers, SimulatedCluster::is_alive)? {
-            let name = server.in_words();
             if !experiment.cluster.is_alive(server) {
-                experiment.refuse(&format!("{name} is dead, and leads nobody"))?;
+                experiment.refuse(&RunWarning::NomineeDead(server))?;
             } else if experiment.cluster.reported_status(server).role == Some(ServerRole::Learner) {
-                experiment.refuse(&format!("{name} is a learner since it lost its disk, and never leads"))?;
+                experiment.refuse(&RunWarning::NomineeIsLearner(server))?;
             } else {
                 experiment.cluster.control(server, &Control::Nominate)?;
             }
@@ -137,14 +137,10 @@ impl Command for PrintRole {
                     let (term, queued) = (term.unwrap_or(0), queued.unwrap_or(0));
                     experiment.print(&format!("{margin}{}", printed::role(role, term, queued)))
                 }
-                ReportedStatus { role: None, .. } => {
-                    let what = if experiment.cluster.is_alive(server) {
-                        "tells no part that it plays"
-                    } else {
-                        "is dead, and plays no part"
-                    };
-                    experiment.refuse(&format!("{} {what}", server.in_words()))
-                }
+                ReportedStatus { role: None, .. } => experiment.refuse(&match experiment.cluster.is_alive(server) {
+                    true => RunWarning::RoleNotReported(server),
+                    false => RunWarning::RoleOfDead(server),
+                }),
             }
         })
     }

@@ -8,6 +8,7 @@ use crate::experiment::commands::messages::set_fault;
 use crate::experiment::state::{Experiment, Settings};
 use crate::fault::{Delay, DeliveryOrder, Distribution, FaultRule, LinkFault, MessageFilter};
 use crate::script::{Choice, Choices, CommandInfo, Duration, LinkSelector, MessageSelector, Rate, arguments};
+use crate::wording::UnchangedLink;
 
 arguments! {
     /// `delay [next [N]] [TYPE] A [->] B DELAY [jitter JITTER [dist DISTRIBUTION] [order ORDER]]`
@@ -70,7 +71,7 @@ impl Command for SetDelay {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        set_fault(experiment, (statement, &self.messages), "as it was", LinkFault::Delay(self.link_delay()))
+        set_fault(experiment, (statement, &self.messages), UnchangedLink::Same, LinkFault::Delay(self.link_delay()))
     }
 
     fn prepare(&self, settings: &mut Settings) {
@@ -100,7 +101,7 @@ impl Command for SetRate {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let id = experiment.fault_id(statement);
         let rule = FaultRule { fault: LinkFault::Rate(self.rate), filter: MessageFilter::everything() };
-        change_links(experiment, (statement, &self.links), "without a rate", |cluster, links| {
+        change_links(experiment, (statement, &self.links), UnchangedLink::WithoutRate, |cluster, links| {
             cluster.set_link_fault(links, id, &rule)
         })
     }

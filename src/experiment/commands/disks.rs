@@ -1,12 +1,12 @@
 //! `disk`: gives a server's disk a fault, or lifts its faults.
 
-use crate::base::NodeName;
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::{Experiment, Settings};
 use crate::fault::DiskFault;
 use crate::script::{Choice, Choices, CommandInfo, Duration, Number, Servers, arguments};
+use crate::wording::{CommandFailure, RunWarning};
 
 arguments! {
     /// `disk SERVERS FAULT`
@@ -59,9 +59,9 @@ impl Command for Disk {
         let may = |cluster: &SimulatedCluster, server| fault != DiskFault::Wipe || !cluster.runs_program(server);
         for server in resolve_targets(experiment, statement, &self.servers, may)? {
             if fault == DiskFault::Wipe && experiment.cluster.runs_program(server) {
-                experiment.refuse(&format!("{} is alive; `kill` or `crash` it first", server.in_words()))?;
+                experiment.refuse(&RunWarning::StillAlive(server))?;
             } else if fault != DiskFault::Wipe && !experiment.cluster.reports_writes(server) {
-                experiment.report_finding(&without_disk(server))?;
+                experiment.report_finding(&CommandFailure::WritesNotReported(server))?;
             } else {
                 let unused = experiment.cluster.set_disk_fault(server, fault, statement.place.line)?;
                 experiment.warn_of_unused(unused)?;
@@ -75,12 +75,4 @@ impl Command for Disk {
             settings.largest_disk_delay = settings.largest_disk_delay.max(by);
         }
     }
-}
-
-/// Returns why a loss of power or a fault of the disk is refused for a server whose program does not report what it
-/// writes.
-pub(super) fn without_disk(server: NodeName) -> String {
-    format!(
-        "the program of {server} does not report what it writes, so nothing is known of its disk; `kill {server}` ends it"
-    )
 }

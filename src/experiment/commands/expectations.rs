@@ -21,6 +21,7 @@ use crate::script::{
 use crate::store::{Operation, Value};
 use crate::trace::{Exhibit, Problem};
 use crate::wire::{Completion, ErrorCode};
+use crate::wording::CommandFailure;
 
 arguments! {
     /// `expect [not] THAT [within TIME] ["MESSAGE"]`
@@ -143,7 +144,7 @@ impl Command for MustSucceed {
         execute(experiment, command)?;
         handle_node_exits(experiment)?;
         if std::mem::take(&mut experiment.reports.has_failed) {
-            experiment.report_finding(&format!("expected `{}` to succeed", quoted(&command.canonical())))?;
+            experiment.report_finding(&CommandFailure::DidNotSucceed(quoted(&command.canonical())))?;
         }
         Ok(())
     }
@@ -181,12 +182,14 @@ pub fn expect(
     if result.holds == Some(wanted) {
         return Ok(());
     }
-    let message = message.map_or_else(String::new, |message| format!("{message}: "));
+    let prefix = message.map_or_else(String::new, |message| format!("{message}: "));
     let within = within.map_or_else(String::new, |within| format!(" within {within}"));
     let state: String = result.state.iter().map(|line| format!("\n  {line}")).collect();
     let (expected, found) = (format!("{expectation}{within}"), result.found);
-    let text = format!("{message}expected {expected}; found {found}{state}");
-    experiment.report_problem(Problem { exhibit: Some(Exhibit::Expectation { expected, found }), ..text.into() })
+    let failure = CommandFailure::Unexpected(prefix, expected.clone(), found.clone());
+    let exhibit = Some(Exhibit::Expectation { expected, found, message: message.map(str::to_owned) });
+    let problem = Problem::from(format!("{failure}{state}")).identified_as(failure.frozen() + &state);
+    experiment.report_problem(Problem { exhibit, ..problem })
 }
 
 /// Executes a command that must fail. It has failed if it was refused, if a client got an `ERR_` or no answer, or if it
@@ -204,14 +207,14 @@ pub fn expect_failure(experiment: &mut Experiment, command: &Statement) -> Resul
 }
 
 /// Returns the finding that a command did not fail, with its output.
-fn describe_success(command: &Statement, ExpectedFailure { shown, lines, .. }: ExpectedFailure) -> String {
+fn describe_success(command: &Statement, ExpectedFailure { shown, lines, .. }: ExpectedFailure) -> CommandFailure {
     let shown: Vec<_> = shown.iter().map(|line| quoted(line)).collect();
     let output = match &*shown {
         [] => String::new(),
         [line] => format!(": {line}"),
         _ => format!(":\n  {}", first_lines(shown, lines, "line").join("\n  ")),
     };
-    format!("expected `{}` to fail; it succeeded{output}", quoted(&command.canonical()))
+    CommandFailure::DidNotFail(quoted(&command.canonical()), output)
 }
 
 /// Returns the servers that a claim about several servers names. Returns `None` if it names none.

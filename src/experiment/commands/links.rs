@@ -12,13 +12,14 @@ use crate::experiment::state::Experiment;
 use crate::network::{LinkEnds, both_ways, have_link};
 use crate::script::{CommandInfo, ConsoleForm, ConsoleShape, LinkSelector, Nodes, Server, ServerList, arguments};
 use crate::wire::printed::{self, CutDirection};
+use crate::wording::{RunWarning, UnchangedLink};
 
 /// Changes each direction of the `links` that a command names. `change` returns how many directions it has changed. If
 /// it has changed none, warns that the links were already in the state `unchanged`, or that there are none.
 pub(super) fn change_links(
     experiment: &mut Experiment,
     (statement, links): (&Statement, &LinkSelector),
-    unchanged: &str,
+    unchanged: UnchangedLink,
     change: impl FnOnce(&mut SimulatedCluster, &[LinkEnds]) -> Result<usize, RunError>,
 ) -> Result<(), RunError> {
     let roles = resolve_roles(experiment, statement, |_, _| true)?;
@@ -27,16 +28,13 @@ pub(super) fn change_links(
     }
     let directed = links.directed(&experiment.cluster.linked_names(), |role| roles.of(role));
     if directed.is_empty() {
-        return experiment.refuse("there is no such link: nothing is done");
+        return experiment.refuse(&RunWarning::NoSuchLink);
     }
     let changed = change(&mut experiment.cluster, &directed)?;
     match links.single() {
         _ if changed > 0 => Ok(()),
-        Some((one, other)) => {
-            let (one, other) = (one.in_words(), other.in_words());
-            experiment.refuse(&format!("the link between {one} and {other} is {unchanged}"))
-        }
-        None => experiment.refuse(&format!("every link that is named is {unchanged}")),
+        Some((one, other)) => experiment.refuse(&RunWarning::LinkUnchanged(one, other, unchanged)),
+        None => experiment.refuse(&RunWarning::LinksUnchanged(unchanged)),
     }
 }
 
@@ -45,8 +43,7 @@ fn warn_of_dead_server(experiment: &mut Experiment, server: NodeName) -> Result<
     if experiment.cluster.is_alive(server) {
         return Ok(());
     }
-    let who = server.in_words();
-    experiment.warn(&format!("{who} is dead, and only its links are changed; `restart {server}` brings it back"))
+    experiment.warn(&RunWarning::LinksOfDead(server))
 }
 
 arguments! {
@@ -78,7 +75,9 @@ impl Command for Cut {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let fault_id = experiment.fault_id(statement);
-        change_links(experiment, (statement, &self.links), "already cut", |cluster, links| cluster.cut(links, fault_id))
+        change_links(experiment, (statement, &self.links), UnchangedLink::Cut, |cluster, links| {
+            cluster.cut(links, fault_id)
+        })
     }
 
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
@@ -112,7 +111,7 @@ impl Command for Mend {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        change_links(experiment, (statement, &self.links), "not cut", |cluster, links| {
+        change_links(experiment, (statement, &self.links), UnchangedLink::NotCut, |cluster, links| {
             Ok(links.iter().filter(|ends| cluster.switch().mend(**ends)).count())
         })
     }
@@ -188,7 +187,7 @@ impl Command for Isolate {
         let links: BTreeSet<_> = nodes.iter().flat_map(links_of).collect();
         if experiment.cluster.cut(&links.into_iter().collect::<Vec<_>>(), fault_id)? == 0 && !nodes.is_empty() {
             let nodes: Vec<_> = nodes.into_iter().map(NodeName::in_words).collect();
-            experiment.refuse(&format!("{} has no link that is open", nodes.join(", ")))?;
+            experiment.refuse(&RunWarning::AlreadyIsolated(nodes))?;
         }
         Ok(())
     }

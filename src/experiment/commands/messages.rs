@@ -6,13 +6,14 @@ use crate::experiment::commands::links::change_links;
 use crate::experiment::state::Experiment;
 use crate::fault::{Chance, FaultRule, FilterAction, LinkFault, MessageFilter};
 use crate::script::{AllMessages, CommandInfo, Duration, MessageSelector, Percent, arguments};
+use crate::wording::UnchangedLink;
 
 /// Sets a fault for the messages that a command names, or lifts it. Warns if their links were already in the state
 /// `unchanged`.
 pub(super) fn set_fault(
     experiment: &mut Experiment,
     (statement, messages): (&Statement, &MessageSelector),
-    unchanged: &str,
+    unchanged: UnchangedLink,
     fault: LinkFault,
 ) -> Result<(), RunError> {
     let MessageSelector { next, kind, links } = messages;
@@ -21,7 +22,7 @@ pub(super) fn set_fault(
     change_links(experiment, (statement, links), unchanged, |cluster, links| cluster.set_link_fault(links, id, &rule))
 }
 
-/// Sets a fault for a random part of the messages that a command names. `what` is the name of the fault in the warning.
+/// Sets a fault for a random part of the messages that a command names. `what` is the name of the fault in the warning, and is frozen.
 fn set_random_fault(
     experiment: &mut Experiment,
     (statement, messages): (&Statement, &MessageSelector),
@@ -29,7 +30,7 @@ fn set_random_fault(
     fault: LinkFault,
 ) -> Result<(), RunError> {
     let kind = messages.kind.as_ref().map_or_else(String::new, |kind| format!(" for {kind}"));
-    set_fault(experiment, (statement, messages), &format!("without {what}{kind}"), fault)
+    set_fault(experiment, (statement, messages), UnchangedLink::WithoutFault(what.to_owned(), kind), fault)
 }
 
 arguments! {
@@ -53,7 +54,7 @@ impl Command for Drop {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        set_fault(experiment, (statement, &self.messages), "as it was", LinkFault::Filter(FilterAction::Drop))
+        set_fault(experiment, (statement, &self.messages), UnchangedLink::Same, LinkFault::Filter(FilterAction::Drop))
     }
 }
 
@@ -76,7 +77,7 @@ impl Command for Hold {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        set_fault(experiment, (statement, &self.messages), "already held", LinkFault::Filter(FilterAction::Hold))
+        set_fault(experiment, (statement, &self.messages), UnchangedLink::Held, LinkFault::Filter(FilterAction::Hold))
     }
 }
 
@@ -103,8 +104,8 @@ impl Command for Release {
         let MessageSelector { kind, links, .. } = &self.messages;
         // While a whole link is held, one type cannot be released by itself.
         let unchanged = match kind {
-            Some(_) => "not held for these messages alone; `release` without a type lets go all",
-            None => "not held",
+            Some(_) => UnchangedLink::NotHeldByType,
+            None => UnchangedLink::NotHeld,
         };
         change_links(experiment, (statement, links), unchanged, |cluster, links| {
             let release = |&ends| cluster.release(ends, kind.as_deref()).map(usize::from);
@@ -132,7 +133,12 @@ impl Command for Deliver {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        set_fault(experiment, (statement, &self.messages), "as it was", LinkFault::Filter(FilterAction::Deliver))
+        set_fault(
+            experiment,
+            (statement, &self.messages),
+            UnchangedLink::Same,
+            LinkFault::Filter(FilterAction::Deliver),
+        )
     }
 }
 

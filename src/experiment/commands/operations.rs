@@ -10,6 +10,7 @@ use crate::script::{Client, CommandInfo, ConsoleForm, ConsoleShape, Datum, Phase
 use crate::store::Operation;
 use crate::wire::control::InvokeOk;
 use crate::wire::{Completion, ErrorBody, ErrorCode, printed};
+use crate::wording::RunWarning;
 
 arguments! {
     /// `put CLIENT KEY VALUE`
@@ -219,7 +220,7 @@ pub fn report_answer(
     }
     match completion {
         Completion::Error(error) if !command.is_get() => warn_of_error(experiment, command, error),
-        Completion::Error(_) => Ok(()),
+        Completion::Error(error) => hint_at_reconnection(experiment, command, error.code),
         Completion::Ok(_) => {
             experiment.operations.written.note(&command.operation);
             Ok(())
@@ -245,15 +246,42 @@ pub fn warn_of_error(
     if experiment.expects_failure() {
         return Ok(());
     }
+    let quoted_command = quoted(&command.text);
     // The text may come from a user's own server, which may leave it out.
-    let reason = match error.text.as_str() {
-        "" => format!("the server answered {}", error.code.name()),
-        text => quoted(text),
+    let warning = match (error.code == ErrorCode::TIMEOUT, error.text.as_str()) {
+        (true, "") => RunWarning::WriteTimedOutWithCode(quoted_command, error.code.name()),
+        (true, text) => RunWarning::WriteTimedOut(quoted_command, quoted(text)),
+        (false, "") => RunWarning::WriteFailedWithCode(quoted_command, error.code.name()),
+        (false, text) => RunWarning::WriteFailed(quoted_command, quoted(text)),
     };
-    let without_server =
-        || (error.code == ErrorCode::NO_SERVER).then(|| format!("`joinClient {} SERVER` gives it one", command.client));
     let details = printed::explain_look_alike(&command.operation, error.code, &experiment.operations.written);
-    let details = details.or_else(without_server);
-    let text = format!("{}: {reason}; {}", quoted(&command.text), printed::write_outcome(error.code));
-    experiment.warn_with_details(&text, &details.unwrap_or_default())
+    let details = details.or_else(|| how_to_reconnect(experiment, command.client, error.code));
+    experiment.warn_with_details(&warning, &details.unwrap_or_default())
+}
+
+/// Warns of a `get` whose client has no server, unless the command must fail. Only standard error has this warning,
+/// because golden files have none for a `get`.
+fn hint_at_reconnection(experiment: &Experiment, command: &OperationCommand, code: ErrorCode) -> Result<(), RunError> {
+    let advice = how_to_reconnect(experiment, command.client, code).filter(|_| !experiment.expects_failure());
+    let Some(advice) = advice else { return Ok(()) };
+    experiment
+        .hints
+        .warn_at(experiment.current_line(), &format!("{}: the client has no server; {advice}", quoted(&command.text)))
+}
+
+/// Returns the commands that give a client a server again, if `code` says that it had none, and it still has none.
+fn how_to_reconnect(experiment: &Experiment, client: NodeName, code: ErrorCode) -> Option<String> {
+    if code != ErrorCode::NO_SERVER || !experiment.servers_of(client).is_empty() {
+        return None;
+    }
+    // Under gossip another server may lack what the client has written.
+    let server = experiment.client_links.last_server_of(client)?;
+    let first = if !experiment.cluster.is_alive(server) {
+        format!("`restart {server}`, then ")
+    } else if experiment.cluster.is_paused(server) {
+        format!("`resume {server}`, then ")
+    } else {
+        String::new()
+    };
+    Some(format!("to reconnect it, use {first}`joinClient {client} {server}`"))
 }

@@ -7,6 +7,7 @@ use crate::experiment::roles::resolve_roles;
 use crate::experiment::state::Experiment;
 use crate::network::Partition;
 use crate::script::{Choice, Choices, CommandInfo, Grouping, Groups, Target, arguments};
+use crate::wording::RunWarning;
 
 arguments! {
     /// `partition NODES | NODES ...`, or `halves`, `one`, `bridge`, `majorities-ring`
@@ -55,7 +56,7 @@ impl Command for PartitionNodes {
         let fault_id = experiment.fault_id(statement);
         let servers: Vec<_> = experiment.cluster.node_names().into_iter().filter(|node| node.is_server()).collect();
         if servers.is_empty() {
-            return experiment.refuse("there is no server: nothing is done");
+            return experiment.refuse(&RunWarning::PartitionWithoutServers);
         }
         let partition = match &self.groups {
             Grouping::Named(groups) => partition_into_groups(experiment, statement, groups)?,
@@ -64,7 +65,7 @@ impl Command for PartitionNodes {
         // The partition is in force even if it cuts no link yet: it isolates servers that join later.
         experiment.cluster.partition(&partition, fault_id)?;
         if partition.cuts.is_empty() {
-            return experiment.refuse_fault(fault_id, "no link is cut: there is nobody to part");
+            return experiment.refuse_fault(fault_id, &RunWarning::PartitionCutsNothing);
         }
         Ok(())
     }
@@ -84,11 +85,7 @@ fn partition_into_groups(
     let unnamed: Vec<_> = names.iter().filter(|node| node.is_server() && !is_named(node)).collect();
     if !unnamed.is_empty() {
         let unnamed: Vec<_> = unnamed.into_iter().map(ToString::to_string).collect();
-        experiment.warn(&format!(
-            "{} in no group, and so alone: {}",
-            if unnamed.len() == 1 { "a server is" } else { "servers are" },
-            unnamed.join(", ")
-        ))?;
+        experiment.warn(&RunWarning::InNoGroup(unnamed))?;
     }
     Ok(Partition::into_groups(&groups, &names))
 }

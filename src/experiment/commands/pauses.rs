@@ -5,6 +5,7 @@ use crate::experiment::command::{Command, Statement};
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::Experiment;
 use crate::script::{CommandInfo, Servers, arguments};
+use crate::wording::RunWarning;
 
 arguments! {
     /// `pause SERVERS`
@@ -30,9 +31,9 @@ impl Command for Pause {
         let runs = |cluster: &SimulatedCluster, server| cluster.is_alive(server) && !cluster.is_paused(server);
         for server in resolve_targets(experiment, statement, &self.servers, runs)? {
             if !experiment.cluster.is_alive(server) {
-                experiment.refuse(&format!("{} is dead: it cannot be paused", server.in_words()))?;
+                experiment.refuse(&RunWarning::PauseOfDead(server))?;
             } else if experiment.cluster.is_paused(server) {
-                experiment.refuse(&format!("{} is already paused", server.in_words()))?;
+                experiment.refuse(&RunWarning::AlreadyPaused(server))?;
             } else {
                 experiment.cluster.pause(server, statement.place.line)?;
             }
@@ -65,7 +66,7 @@ impl Command for Resume {
                 let unused = experiment.cluster.resume(server)?;
                 experiment.warn_of_unused(unused)?;
             } else {
-                experiment.refuse(&format!("{} is not paused", server.in_words()))?;
+                experiment.refuse(&RunWarning::NotPaused(server))?;
             }
         }
         Ok(())

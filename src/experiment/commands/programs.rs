@@ -13,6 +13,7 @@ use crate::script::{
     CommandInfo, CommandLine, Diagnostic, Duration, Nodes, Phase, Role, SourceSpan, Target, arguments,
 };
 use crate::wire::ServerRole;
+use crate::wording::{CommandFailure, RunWarning};
 
 arguments! {
     /// `exec NODES "COMMAND" [within TIME]`
@@ -95,14 +96,15 @@ pub fn report_failure(
 ) -> Result<(), RunError> {
     // The command is judged at its end, which may be long after the line that has started it.
     experiment.reports.judgments += 1;
-    let how = match end {
+    let command = quoted(command);
+    let failure = match end {
         CommandEnd::Exited(0) => return Ok(()),
-        CommandEnd::Exited(code) => format!("ended with the exit code {code}"),
-        CommandEnd::TimedOut(limit) => format!("did not end within {limit}"),
-        CommandEnd::NodeDied => format!("ended when {node} died"),
+        CommandEnd::Exited(code) => CommandFailure::ExecFailed(command, node, code),
+        CommandEnd::TimedOut(limit) => CommandFailure::ExecTimedOut(command, node, limit),
+        CommandEnd::NodeDied => CommandFailure::ExecNodeDied(command, node),
     };
     experiment.note_failure();
-    experiment.report_finding(&format!("`{}` at {node} {how}", quoted(command)))
+    experiment.report_finding(&failure)
 }
 
 arguments! {
@@ -132,7 +134,7 @@ impl Command for PrintLog {
         };
         for &node in &nodes {
             if !experiment.cluster.is_alive(node) {
-                experiment.refuse(&format!("{} is dead", node.in_words()))?;
+                experiment.refuse(&RunWarning::Dead(node))?;
                 continue;
             }
             let prefix = if nodes.len() > 1 { format!("{node}: ") } else { String::new() };
@@ -218,13 +220,12 @@ fn start_at(
 ) -> Result<Option<CommandTicket>, RunError> {
     if !experiment.cluster.is_alive(node) {
         experiment.note_failure();
-        experiment.report_finding(&format!("{} is dead: nothing runs there", node.in_words()))?;
+        experiment.report_finding(&CommandFailure::ExecAtDead(node))?;
         return Ok(None);
     }
     let started = experiment.node_commands.start(&mut experiment.cluster, node, order)?;
     if started.is_none() {
-        let hint = "write `run \"…\" network=ip` before it starts";
-        experiment.refuse(&format!("{} has no network of its own; {hint}", node.in_words()))?;
+        experiment.refuse(&RunWarning::ExecWithoutNetwork(node))?;
     }
     Ok(started)
 }

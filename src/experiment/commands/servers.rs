@@ -4,7 +4,6 @@ use crate::base::{NodeKind, NodeName};
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::beginnings::await_signs;
 use crate::experiment::command::{Command, ConsoleRequest, ShownState, Statement};
-use crate::experiment::commands::disks::without_disk;
 use crate::experiment::commands::workloads::introduce_again;
 use crate::experiment::execution::handle_node_exits;
 use crate::experiment::inspection::{Inspected, inspect};
@@ -19,6 +18,7 @@ use crate::script::{
 use crate::trace::Death;
 use crate::wire::control::{Control, Part};
 use crate::wire::printed;
+use crate::wording::{CommandFailure, RunWarning};
 
 arguments! {
     /// `joinServer ID [within TIME]`
@@ -41,19 +41,19 @@ impl Command for JoinServer {
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         let server = self.id;
         if experiment.cluster.runs_program(server) {
-            return experiment.refuse(&format!("{} is already there", server.in_words()));
+            return experiment.refuse(&RunWarning::AlreadyRunning(server));
         }
         // Unlike `restart`, this command also connects a dead server to the others again.
         experiment.cluster.switch().mend_links_of(server);
         let is_new = experiment.servers.insert(server);
         if is_new && experiment.cluster.isolate_new_server(server)? {
-            experiment.warn(&format!("{server} joins during a partition, and is alone"))?;
+            experiment.warn(&RunWarning::JoinsPartition(server))?;
         }
         experiment.start(server)?;
         // Faults outlive a server's program, and the new program may be one that they cannot reach.
         let cluster = &experiment.cluster;
         if !cluster.reports_writes(server) && (cluster.has_disk_fault(server) || cluster.has_pending_crash(server)) {
-            experiment.report_finding(&without_disk(server))?;
+            experiment.report_finding(&CommandFailure::WritesNotReported(server))?;
         }
         introduce_again(experiment, server)?;
         await_signs(experiment, self.time)?;
@@ -128,7 +128,7 @@ impl Command for Kill {
                 experiment.cluster.die(server, Death::Killed)?;
                 handle_node_exits(experiment)?;
             } else {
-                experiment.refuse(&format!("{} is already dead", server.in_words()))?;
+                experiment.refuse(&RunWarning::AlreadyDead(server))?;
             }
         }
         Ok(())
@@ -197,9 +197,9 @@ impl Command for Crash {
         }
         for server in resolve_targets(experiment, statement, &self.servers, SimulatedCluster::is_alive)? {
             if self.point.is_none() && !experiment.cluster.is_alive(server) {
-                experiment.refuse(&format!("{} is already dead", server.in_words()))?;
+                experiment.refuse(&RunWarning::AlreadyDead(server))?;
             } else if !experiment.cluster.reports_writes(server) {
-                experiment.report_finding(&without_disk(server))?;
+                experiment.report_finding(&CommandFailure::WritesNotReported(server))?;
             } else if let Some(CrashOrder::At(point)) = &self.point {
                 let replaced = experiment.cluster.schedule_crash(server, point.clone(), line);
                 experiment.warn_of_unused(replaced)?;
@@ -215,7 +215,7 @@ impl Command for Crash {
 fn call_off_crashes(experiment: &mut Experiment, statement: &Statement, servers: &[Target]) -> Result<(), RunError> {
     for server in resolve_targets(experiment, statement, servers, SimulatedCluster::has_pending_crash)? {
         if !experiment.cluster.cancel_crash(server) {
-            experiment.refuse(&format!("no crash of {} is pending", server.in_words()))?;
+            experiment.refuse(&RunWarning::NoPendingCrash(server))?;
         }
     }
     Ok(())
@@ -245,7 +245,7 @@ impl Command for Restart {
         let is_dead = |cluster: &SimulatedCluster, server| !cluster.runs_program(server);
         for server in resolve_targets(experiment, statement, &self.servers, is_dead)? {
             if experiment.cluster.runs_program(server) {
-                experiment.refuse(&format!("{} is alive; `kill` or `crash` it first", server.in_words()))?;
+                experiment.refuse(&RunWarning::StillAlive(server))?;
             } else {
                 experiment.restart(server)?;
                 introduce_again(experiment, server)?;
@@ -386,10 +386,10 @@ pub(super) fn inspect_or_refuse<T>(
 ) -> Result<Option<T>, RunError> {
     let why = match inspect(experiment, server, read)? {
         Inspected::Shown(shown) => return Ok(Some(shown)),
-        Inspected::NotShown => format!("shows no {part}"),
-        Inspected::Paused => "is paused, and prints nothing".to_owned(),
-        Inspected::Dead => "is dead, and prints nothing".to_owned(),
+        Inspected::NotShown => RunWarning::StateNotShown(server, part.to_owned()),
+        Inspected::Paused => RunWarning::StateOfPaused(server),
+        Inspected::Dead => RunWarning::StateOfDead(server),
     };
-    experiment.refuse(&format!("{} {why}", server.in_words()))?;
+    experiment.refuse(&why)?;
     Ok(None)
 }

@@ -28,6 +28,7 @@ use crate::experiment::state::{CommandOutput, Experiment};
 use crate::ledger::BlockRecord;
 use crate::script::{Choice, Choices, CommandInfo, NewSnapshot, Servers, arguments};
 use crate::wire::printed;
+use crate::wording::{CommandFailure, RunWarning};
 
 arguments! {
     /// `snapshot NAME [of=SERVERS] [parts=PARTS]`
@@ -81,7 +82,7 @@ impl Command for Snapshot {
         }
         let text = snapshot_of(experiment, &servers, parts)?;
         if text.is_empty() {
-            experiment.warn("there is no server: the snapshot is empty")?;
+            experiment.warn(&RunWarning::EmptySnapshot)?;
         }
         // Golden files are compared only after the run: what a run does must not depend on files beside it.
         experiment.output(CommandOutput::Snapshot { line: statement.place.line, name: self.name.clone(), text })
@@ -132,9 +133,7 @@ pub fn snapshot_of(
                 let without: Vec<_> = without.map(|(server, _)| *server).collect();
                 if !without.is_empty() {
                     let servers = names(&without);
-                    experiment.report_finding(&format!(
-                        "`parts=hashes` needs a blockchain, and there is none on {servers}"
-                    ))?;
+                    experiment.report_finding(&CommandFailure::NoBlockchain(servers))?;
                 }
                 let line = if has_hashes { block_with_hashes } else { block_in_words };
                 let blocks = |chain: &Vec<BlockRecord>| chain.iter().map(line).collect();

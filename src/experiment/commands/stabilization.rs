@@ -18,6 +18,7 @@ use crate::protocol::Consistency;
 use crate::script::{CommandInfo, Phase, arguments};
 use crate::wire::ServerRole;
 use crate::wire::control::{Control, StabilizeRound};
+use crate::wording::{CommandFailure, Disagreement};
 
 arguments! {
     /// `stabilize`
@@ -58,12 +59,13 @@ pub fn stabilize(experiment: &mut Experiment) -> Result<(), RunError> {
     let limit = limits::stabilize_limit(experiment.settings.largest_delay());
     let Stabilized { components, difference } = let_servers_agree(experiment, limit)?;
     if let Some(difference) = difference {
-        let mut text = format!("stabilize did not converge within {limit}: {difference}");
         let mut servers = components.iter().flat_map(Component::servers);
-        if experiment.settings.has_own_machine() && servers.any(|server| experiment.cluster.digest(server).is_none()) {
-            text.push_str(&format!("\n  a server tells what it holds {}", how_to_report_digest(experiment)));
-        }
-        experiment.report_finding(&text)?;
+        let lacks_digest =
+            experiment.settings.has_own_machine() && servers.any(|server| experiment.cluster.digest(server).is_none());
+        experiment.report_finding(&match lacks_digest {
+            true => CommandFailure::NotConvergedWithoutDigest(limit, difference),
+            false => CommandFailure::NotConverged(limit, difference),
+        })?;
     } else if components.is_empty() {
         // Not an event, so that the transcripts of such scripts stay as they are.
         experiment.hints.warn("`stabilize` had nothing to compare: no server runs")?;
@@ -83,8 +85,8 @@ pub fn how_to_report_digest(experiment: &Experiment) -> &'static str {
 pub struct Stabilized {
     /// The groups of connected servers. Under consensus only groups with a majority.
     pub components: Vec<Component>,
-    /// Why the servers do not agree at the time limit, in words. `None` if they agree.
-    pub difference: Option<String>,
+    /// Why the servers do not agree at the time limit. `None` if they agree.
+    pub difference: Option<Disagreement>,
 }
 
 /// Lets time pass until connected servers have the same state, at most `limit`. The caller then calls [`end_rounds`].
@@ -138,7 +140,7 @@ fn spread_stores(experiment: &mut Experiment, limit: Span) -> Result<Stabilized,
         }
         if experiment.cluster.now() >= deadline {
             let difference = match agree(&experiment.cluster) {
-                true => "what was under way between servers has not arrived".to_owned(),
+                true => Disagreement::InFlight,
                 false => describe_difference(&components, &experiment.cluster),
             };
             return Ok(Stabilized { components, difference: Some(difference) });
@@ -217,14 +219,12 @@ fn send_place(experiment: &mut Experiment, server: NodeName, place: StabilizeRou
 }
 
 /// Returns why no component has a majority.
-fn describe_minorities(servers: &[NodeName], cluster: &SimulatedCluster) -> String {
-    let learners = servers.iter().filter(|server| is_learner(**server, cluster)).map(ToString::to_string);
-    let learners: Vec<_> = learners.collect();
-    let sentence = "no servers that are connected are a majority".to_owned();
-    match &*learners {
-        [] => sentence,
-        [learner] => format!("{sentence}; {learner} is a learner since it lost its disk, and does not count"),
-        _ => format!("{sentence}; {} are learners since they lost their disks, and do not count", learners.join(", ")),
+fn describe_minorities(servers: &[NodeName], cluster: &SimulatedCluster) -> Disagreement {
+    let learners: Vec<_> = servers.iter().copied().filter(|server| is_learner(*server, cluster)).collect();
+    match learners[..] {
+        [] => Disagreement::NoMajority,
+        [learner] => Disagreement::NoMajorityWithLearner(learner),
+        _ => Disagreement::NoMajorityWithLearners(learners),
     }
 }
 
@@ -238,15 +238,12 @@ fn has_queue(server: NodeName, cluster: &SimulatedCluster) -> bool {
 }
 
 /// Returns which servers differ, or still have something to decide.
-fn describe_unsettled(components: &[Component], cluster: &SimulatedCluster) -> String {
-    let difference = describe_difference(components, cluster);
-    if !difference.is_empty() {
-        return difference;
+fn describe_unsettled(components: &[Component], cluster: &SimulatedCluster) -> Disagreement {
+    if !components.iter().all(|component| component.agrees(cluster)) {
+        return describe_difference(components, cluster);
     }
     let servers = components.iter().flat_map(|component| &component.servers).map(|place| place.server);
-    let waiting = servers.filter(|server| has_queue(*server, cluster));
-    let waiting: Vec<_> = waiting.map(|server| server.to_string()).collect();
-    format!("something waits to be decided at {}", waiting.join(", "))
+    Disagreement::Uncommitted(servers.filter(|server| has_queue(*server, cluster)).collect())
 }
 
 /// Servers that can reach each other, as a tree.
@@ -327,22 +324,18 @@ fn component_from(
 }
 
 /// Returns which servers differ, grouped by their digests.
-fn describe_difference(components: &[Component], cluster: &SimulatedCluster) -> String {
-    let mut sentences = Vec::new();
+fn describe_difference(components: &[Component], cluster: &SimulatedCluster) -> Disagreement {
+    let mut differing = Vec::new();
     for component in components.iter().filter(|component| !component.agrees(cluster)) {
         let mut groups: BTreeMap<_, Vec<String>> = BTreeMap::new();
         for place in &component.servers {
             groups.entry(cluster.digest(place.server)).or_default().push(place.server.to_string());
         }
-        let describe = |(digest, names): (Option<_>, Vec<String>)| match digest {
-            Some(_) => names.join(" = "),
-            None => format!("{} without a digest", names.join(", ")),
-        };
-        let mut groups: Vec<_> = groups.into_iter().collect();
-        groups.sort_by(|one, other| one.1.cmp(&other.1));
-        sentences.push(groups.into_iter().map(describe).collect::<Vec<_>>().join(" differs from "));
+        let mut groups: Vec<_> = groups.into_iter().map(|(digest, names)| (names, digest.is_some())).collect();
+        groups.sort();
+        differing.push(groups);
     }
-    sentences.join("; ")
+    Disagreement::Digests(differing)
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use crate::experiment::execution::{advance, handle_node_exits};
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::Experiment;
 use crate::script::{Choice, Choices, CommandInfo, Duration, Phase, Servers, arguments};
+use crate::wording::{CommandFailure, RunWarning};
 
 arguments! {
     /// `stop SERVERS [within TIME] [signal=SIGNAL]`
@@ -56,11 +57,11 @@ impl Command for Stop {
         let mut stopping = Vec::new();
         for server in resolve_targets(experiment, statement, &self.servers, SimulatedCluster::runs_program)? {
             if let Some(obstacle) = obstacle(&experiment.cluster, server) {
-                experiment.refuse(&format!("{} {obstacle}", server.in_words()))?;
+                experiment.refuse(&obstacle)?;
             } else if experiment.cluster.signal_program(server, signal)? {
                 stopping.push(server);
             } else {
-                experiment.refuse(&format!("{} has no network of its own: `kill` ends it", server.in_words()))?;
+                experiment.refuse(&RunWarning::StopWithoutNetwork(server))?;
             }
         }
         let deadline = experiment.cluster.present() + limit;
@@ -68,7 +69,7 @@ impl Command for Stop {
             experiment.cluster.signal_program(server, Signal::SIGKILL)?;
             experiment.note_failure();
             let signal = signal.as_str();
-            experiment.report_finding(&format!("{server} did not end within {limit} of {signal}, and was killed"))?;
+            experiment.report_finding(&CommandFailure::StopTimedOut(server, limit, signal.to_string()))?;
             let deadline = experiment.cluster.present() + limits::STOPPING;
             await_ends(experiment, &[server], deadline)?;
         }
@@ -77,13 +78,13 @@ impl Command for Stop {
 }
 
 /// Returns why a server cannot be asked to end now.
-fn obstacle(cluster: &SimulatedCluster, server: NodeName) -> Option<&'static str> {
+fn obstacle(cluster: &SimulatedCluster, server: NodeName) -> Option<RunWarning> {
     if !cluster.is_alive(server) {
-        Some("is already dead")
+        Some(RunWarning::AlreadyDead(server))
     } else if !cluster.runs_program(server) {
-        Some("has already ended")
+        Some(RunWarning::AlreadyExited(server))
     } else if cluster.is_paused(server) {
-        Some("is paused, and cannot end; `resume` it first")
+        Some(RunWarning::StopOfPaused(server))
     } else {
         None
     }

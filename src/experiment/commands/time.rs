@@ -7,6 +7,7 @@ use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::Experiment;
 use crate::fault::ClockFault;
 use crate::script::{Choice, Choices, CommandInfo, Duration, Factor, Jump, Nodes, Phase, arguments};
+use crate::wording::RunWarning;
 
 arguments! {
     /// `clock NODES CHANGE`
@@ -44,9 +45,7 @@ impl Command for SetClock {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         for node in resolve_targets(experiment, statement, &self.nodes, |_, _| true)? {
             if experiment.cluster.reads_host_clock(node) {
-                experiment.refuse(&format!(
-                    "`clock` did nothing: {node} runs in real time, and reads the clock of the host"
-                ))?;
+                experiment.refuse(&RunWarning::ClockInRealTime(node))?;
                 continue;
             }
             let unused = experiment.cluster.set_clock_fault(node, self.change, statement.place.line)?;

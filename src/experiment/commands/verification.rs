@@ -13,10 +13,11 @@ use crate::base::{Verdict, counted};
 use crate::checker::{Guarantee, verdict_word};
 use crate::cluster::{RunError, ServerProgram};
 use crate::experiment::command::{Command, Statement};
-use crate::experiment::state::{Evidence, Experiment, Settings};
+use crate::experiment::state::{Evidence, Experiment, FailureReport, Settings};
 use crate::protocol::Consistency;
 use crate::script::{Choice, Choices, CommandInfo, Phase, arguments};
-use crate::trace::Problem;
+use crate::trace::{FailureKind, Problem};
+use crate::wording::RunWarning;
 
 pub use recovery::has_late_messages;
 
@@ -40,6 +41,8 @@ struct RunVerdict {
     text: String,
     /// The violations that the text describes, as far as they name calls.
     problems: Vec<Problem>,
+    /// The kind of the violation, if the check tells kinds apart.
+    kind: Option<FailureKind>,
 }
 
 impl RunVerdict {
@@ -51,8 +54,13 @@ impl RunVerdict {
         Self { verdict: Some(Verdict::Failed), ..Self::nothing(text) }
     }
 
+    /// Returns a violation of one line. `kind` makes its kind from that line.
+    fn violated_as(text: String, kind: impl FnOnce(String) -> FailureKind) -> Self {
+        Self { kind: Some(kind(first_line(&text))), ..Self::violated(text) }
+    }
+
     fn violated_by(problem: Problem) -> Self {
-        Self { verdict: Some(Verdict::Failed), text: problem.text.clone(), problems: vec![problem] }
+        Self { verdict: Some(Verdict::Failed), text: problem.text.clone(), problems: vec![problem], kind: None }
     }
 
     fn undecided(text: impl Into<String>) -> Self {
@@ -61,8 +69,12 @@ impl RunVerdict {
 
     /// Returns a result without a verdict. `why` says what was missing to judge.
     fn nothing(why: impl Into<String>) -> Self {
-        Self { verdict: None, text: why.into(), problems: Vec::new() }
+        Self { verdict: None, text: why.into(), problems: Vec::new(), kind: None }
     }
+}
+
+fn first_line(text: &str) -> String {
+    text.lines().next().unwrap_or_default().to_owned()
 }
 
 fn by_consensus(program: &ServerProgram) -> bool {
@@ -284,10 +296,7 @@ fn judge_promises(experiment: &mut Experiment, evidence: &Evidence) -> Result<()
         Some(_) => {}
     }
     match program {
-        ServerProgram::Command(_, None) => experiment.warn(
-            "all: your servers do not say how they agree, so they are not asked for what takes consensus, such as \
-             `verify linearizable`; `run \"…\" agreement consensus` says so",
-        ),
+        ServerProgram::Command(_, None) => experiment.warn(&RunWarning::AgreementUnknown),
         ServerProgram::Command(_, Some(_)) | ServerProgram::Protocol(_) | ServerProgram::Networked(_) => Ok(()),
     }
 }
@@ -302,17 +311,20 @@ fn has_only_failures(evidence: &Evidence) -> bool {
 fn tell(
     experiment: &mut Experiment,
     name: &str,
-    RunVerdict { verdict, text, problems }: &RunVerdict,
+    RunVerdict { verdict, text: reason, problems, kind }: &RunVerdict,
 ) -> Result<(), RunError> {
     // Without evidence the verdict is `undecided`.
     let verdict = verdict.unwrap_or(Verdict::Undecided);
-    let text = format!("{name}: {}: {}", verdict_word(verdict), text.replace('\n', "\n  "));
+    let text = format!("{name}: {}: {}", verdict_word(verdict), reason.replace('\n', "\n  "));
     match verdict {
         Verdict::Passed => experiment.print(&text),
-        Verdict::Failed => experiment.report_finding_of(name, &text, problems),
+        Verdict::Failed => {
+            let kind = kind.clone().unwrap_or_else(|| FailureKind::Violation { reason: first_line(reason) });
+            experiment.report(FailureReport { check: name, kind, text, frozen: name.to_owned(), problems })
+        }
         other => {
             experiment.raise_verdict(other);
-            experiment.warn(&text)
+            experiment.warn(&RunWarning::Undecided(text))
         }
     }
 }

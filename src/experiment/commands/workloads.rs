@@ -7,11 +7,14 @@ use crate::cluster::{RunError, ServerProgram, SimulatedCluster};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::commands::verification::has_late_messages;
 use crate::experiment::execution::{advance, wait};
-use crate::experiment::state::{Evidence, Experiment, FinishedWorkload, Pace, Settings, WorkloadClient, WorkloadRun};
+use crate::experiment::state::{
+    Evidence, Experiment, FailureReport, FinishedWorkload, Pace, Settings, WorkloadClient, WorkloadRun,
+};
 use crate::fault::{FaultRule, FilterAction, LinkFault};
 use crate::history::{Call, CallOutcome, Moment};
 use crate::script::{Choice, Choices, CommandInfo, Count, Decimal, Duration, Object, Phase, Server, arguments};
-use crate::trace::{Problem, WorkloadTag};
+use crate::trace::{FailureKind, Problem, WorkloadTag};
+use crate::wording::{CommandFailure, RunWarning};
 use crate::workload::{
     ConsistencyModel, FIGURES, Figure, NO_ACKNOWLEDGED_WRITE, Topology, WORKLOADS, Workload, WorkloadKind,
     WorkloadOptions, WriteEvidence, common_figures, number_above, what_never_succeeded, workload_of_request,
@@ -106,10 +109,10 @@ impl Command for BeginWorkload {
         finish_workload(experiment)?;
         let servers = experiment.servers();
         if servers.is_empty() {
-            return experiment.report_finding("there are no servers to ask");
+            return experiment.report_finding(&CommandFailure::NoServers);
         }
         if !takes_requests(experiment) {
-            return experiment.report_finding(NO_REQUESTS);
+            return experiment.report_finding(&CommandFailure::RequestsInRealTime);
         }
         let clients = self.clients.map_or(servers.len(), |clients| usize::try_from(clients).unwrap_or(usize::MAX));
         let clients = clients.clamp(1, limits::CLUSTER_CLIENTS as usize);
@@ -145,7 +148,7 @@ impl Command for BeginWorkload {
             for &server in &options.servers {
                 if ask(experiment, server, &introduction)?.is_none() {
                     let what = introduction["type"].as_str().unwrap_or_default();
-                    experiment.warn(&format!("{server} does not answer `{what}`"))?;
+                    experiment.warn(&RunWarning::NoResponse(server, what.to_owned()))?;
                 }
             }
         }
@@ -188,9 +191,6 @@ pub fn introduce_again(experiment: &mut Experiment, server: NodeName) -> Result<
     body["msg_id"] = workloads.caller_messages.into();
     experiment.cluster.call(caller, server, &body, None)
 }
-
-/// Why nobody is asked if [`takes_requests`] says so.
-const NO_REQUESTS: &str = "requests reach servers that talk TCP in virtual time only, and this run goes by the wall clock; leave out `outside` and `--time wall`";
 
 /// Returns whether servers get requests. By the wall clock nobody takes them to a program that talks TCP.
 fn takes_requests(experiment: &Experiment) -> bool {
@@ -267,9 +267,10 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     let name = run.kind.name;
     // The first wrong answers were reported when they arrived.
     if run.wrong_count > 0 {
-        report
-            .problems
-            .insert(0, format!("{} wrong, the first as told above", counted_answers(run.wrong_count)).into());
+        let text = format!("{} wrong, the first as told above", counted_answers(run.wrong_count));
+        let answers = if run.wrong_count == 1 { "answer was" } else { "answers were" };
+        let frozen = format!("{} {answers} wrong, the first as told above", run.wrong_count);
+        report.problems.insert(0, Problem::from(text).identified_as(frozen));
     }
     let is_excused = |server: &NodeName| {
         is_hindered(experiment, &*run.workload, *server) || damaged_disk(experiment, &*run.workload, *server).is_some()
@@ -278,9 +279,9 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
         let never = what_never_succeeded(&run.operations);
         let are_excused = run.clients.iter().all(|client| is_excused(&client.server));
         if are_excused {
-            report.unknown.extend(never);
+            report.unknown.extend(never.into_iter().map(|problem| problem.text));
         } else {
-            report.problems.extend(never.into_iter().map(Problem::from));
+            report.problems.extend(never);
         }
     }
     if report.problems.is_empty() {
@@ -288,9 +289,11 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
         let silent = silent.filter(|server| !is_excused(server));
         report.problems.extend(silent.map(|server| {
             let last = run.operations.iter().filter(|call| call.asked() == server).filter_map(Call::succeeded).max();
+            let frozen_last = last.map(|last| format!("; its last answer came at {}", last.at)).unwrap_or_default();
             let last = last.map(|last| format!("; its last answer came at {}", last.at)).unwrap_or_default();
             let unanswered = run.operations.iter().rfind(|call| call.asked() == server).map(|call| call.event);
             Problem::of(unanswered, format!("{server} answers no more, and no fault is left that explains it{last}"))
+                .identified_as(format!("{server} answers no more, and no fault is left that explains it{frozen_last}"))
         }));
     }
     if !report.problems.is_empty() {
@@ -315,10 +318,10 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     experiment.workloads.finished = Some(finished);
     report.warnings.iter().try_for_each(|warning| experiment.warn(warning))?;
     if !report.problems.is_empty() {
-        experiment.report_finding_of(name, &in_lines(name, &report.problems), &report.problems)?;
+        report_problems(experiment, name, &report.problems)?;
     } else if !report.unknown.is_empty() {
         experiment.raise_verdict(Verdict::Undecided);
-        report.unknown.iter().try_for_each(|unknown| experiment.warn(unknown))?;
+        report.unknown.into_iter().try_for_each(|unknown| experiment.warn(&RunWarning::Undecided(unknown)))?;
     } else {
         experiment.reports.passed_checks.insert(name);
         experiment.reports.judgments += u64::from(writes == WriteEvidence::Acknowledged);
@@ -341,7 +344,7 @@ pub fn judge_so_far(experiment: &mut Experiment) -> Result<(), RunError> {
     run.workload.note_others(&others);
     let (name, problems) = (run.kind.name, run.workload.check(&run.operations).problems);
     if !problems.is_empty() {
-        return experiment.report_finding_of(name, &in_lines(name, &problems), &problems);
+        return report_problems(experiment, name, &problems);
     }
     if run.operations.iter().any(|call| call.succeeded().is_some()) {
         experiment.reports.passed_checks.insert(name);
@@ -409,6 +412,14 @@ fn can_answer(cluster: &SimulatedCluster, server: NodeName) -> bool {
 /// Returns `1 answer was`, `7 answers were` and so on.
 fn counted_answers(count: u64) -> String {
     format!("{} {}", counted(count, "answer"), if count == 1 { "was" } else { "were" })
+}
+
+/// Reports the finding of a workload, which has at least one problem.
+fn report_problems(experiment: &mut Experiment, name: &str, problems: &[Problem]) -> Result<(), RunError> {
+    // Frozen: the identifier of the finding is derived from these words.
+    let frozen = format!("{name} is not valid:\n{}", problems[0].frozen.as_ref().unwrap_or(&problems[0].text));
+    let (kind, text) = (FailureKind::InvalidWorkload, in_lines(name, problems));
+    experiment.report(FailureReport { check: name, kind, text, frozen, problems })
 }
 
 /// Returns the text of the finding for these problems, of which only the first are shown.
@@ -498,18 +509,19 @@ impl Command for Require {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         finish_workload(experiment)?;
         let Some(FinishedWorkload { name, figures }) = &experiment.workloads.finished else {
-            return experiment.report_finding("no workload has run that could have a figure");
+            return experiment.report_finding(&CommandFailure::NoWorkload);
         };
         let found = figures.iter().find(|(name, _)| *name == self.figure.0).map(|(_, figure)| *figure);
         let finding = match found {
             Some(figure) if (self.comparison.0)(&figure, &Figure(self.value)) => return Ok(()),
             Some(figure) => {
                 let required = statement.canonical();
-                format!("expected {}; found {figure}", required.strip_prefix("require ").unwrap_or(&required))
+                let expected = required.strip_prefix("require ").unwrap_or(&required).to_owned();
+                CommandFailure::Unexpected(String::new(), expected, figure.to_string())
             }
             None => {
-                let names: Vec<_> = figures.iter().map(|(name, _)| name.as_str()).collect();
-                format!("{name} has no figure `{}`; it has {}", self.figure.0, names.join(", "))
+                let names = figures.iter().map(|(name, _)| name.clone()).collect();
+                CommandFailure::UnknownMetric(name, self.figure.0.to_string(), names)
             }
         };
         experiment.report_finding(&finding)
@@ -544,7 +556,7 @@ impl Command for CallServer {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         if !takes_requests(experiment) {
-            return experiment.report_finding(NO_REQUESTS);
+            return experiment.report_finding(&CommandFailure::RequestsInRealTime);
         }
         experiment.reports.tested_workloads.extend(workload_of_request(&self.body));
         match ask(experiment, self.server, &self.body)? {

@@ -10,6 +10,8 @@ use crate::protocol::Consistency;
 #[derive(Debug, Default)]
 pub struct ClientLinks {
     joined: BTreeMap<NodeName, BTreeSet<NodeName>>,
+    /// The server that each client had last, or was last meant to join.
+    last_servers: BTreeMap<NodeName, NodeName>,
     /// Broken connections under consensus: a client and a member.
     broken: BTreeSet<(NodeName, NodeName)>,
     /// Clients that must be told that their server is dead, each with that server.
@@ -38,6 +40,7 @@ impl ClientLinks {
     /// first.
     pub fn join(&mut self, client: NodeName, server: NodeName) {
         self.joined.insert(client, BTreeSet::from([server]));
+        self.note_server(client, server);
         self.restore(client, server);
     }
 
@@ -48,6 +51,7 @@ impl ClientLinks {
         // Under consensus a client that is joined to any member may use all of them.
         if consistency == Consistency::Eventual || joined.is_empty() {
             joined.insert(server);
+            self.note_server(client, server);
         }
     }
 
@@ -69,6 +73,16 @@ impl ClientLinks {
         let had_it =
             |(client, servers): (&NodeName, &mut BTreeSet<NodeName>)| servers.remove(&server).then_some(*client);
         self.joined.iter_mut().filter_map(had_it).collect()
+    }
+
+    /// Returns the server that a client had last, or was last meant to join.
+    pub fn last_server_of(&self, client: NodeName) -> Option<NodeName> {
+        self.last_servers.get(&client).copied()
+    }
+
+    /// Notes the server that a client joins, or is meant to join.
+    pub fn note_server(&mut self, client: NodeName, server: NodeName) {
+        self.last_servers.insert(client, server);
     }
 
     /// Restores a broken connection.

@@ -14,13 +14,11 @@ const MOST_EXCEPTIONS: usize = 3;
 /// The most findings for which hints are looked for. Each look reads the logs of all servers.
 const MOST_LOOKS: usize = 10;
 
-/// The beginning of the hint about servers that have sent nothing.
-const SILENCE: &str = "no message came from";
-
-/// Tells whether a line of a finding is a hint that says why requests seem to have no answers.
-#[must_use]
-pub fn names_a_cause(line: &str) -> bool {
-    line.starts_with(SILENCE) || (line.contains(" answered `") && line.contains("`in_reply_to`"))
+/// A hint about a mistake of a program.
+struct Hint {
+    text: String,
+    /// The hint in brief, if it says why requests seem to have no answers.
+    cause: Option<String>,
 }
 
 /// The hints that were told, and where further ones go.
@@ -41,19 +39,21 @@ impl Hints {
         Self { warnings: Some((err, script_name.to_owned())), ..Self::default() }
     }
 
-    /// Returns the new hints as further lines of a finding.
-    pub fn for_finding(&mut self, cluster: &SimulatedCluster) -> String {
+    /// Returns the new hints as further lines of a finding, and why requests seem to have no answers if a hint says so.
+    pub fn for_finding(&mut self, cluster: &SimulatedCluster) -> (String, Option<String>) {
         self.looks += 1;
         if self.looks > MOST_LOOKS {
-            return String::new();
+            return (String::new(), None);
         }
-        let mistakes = self.take_mistakes(cluster);
-        mistakes.into_iter().chain(self.take_silence(cluster)).map(|hint| format!("\n  {hint}")).collect()
+        let mut hints = self.take_mistakes(cluster);
+        hints.extend(self.take_silence(cluster).map(|text| Hint { cause: Some(text.clone()), text }));
+        let lines = hints.iter().map(|hint| format!("\n  {}", hint.text)).collect();
+        (lines, hints.into_iter().find_map(|hint| hint.cause))
     }
 
     /// Warns of the mistakes that no finding has told.
     pub fn warn_of_rest(&mut self, cluster: &SimulatedCluster) -> Result<(), RunError> {
-        self.take_mistakes(cluster).iter().try_for_each(|hint| self.warn(hint))
+        self.take_mistakes(cluster).iter().try_for_each(|hint| self.warn(&hint.text))
     }
 
     /// Warns of a storm of messages as soon as there is one, because the run may never reach its end.
@@ -70,15 +70,22 @@ impl Hints {
         Ok(err.line(format_args!("warning: {script}: {hint}"))?)
     }
 
-    fn take_mistakes(&mut self, cluster: &SimulatedCluster) -> Vec<String> {
+    /// Writes a warning about a line of the script to standard error only.
+    pub fn warn_at(&self, line: usize, hint: &str) -> Result<(), RunError> {
+        let Some((err, script)) = &self.warnings else { return Ok(()) };
+        Ok(err.line(format_args!("warning: {script}:{line}: {hint}"))?)
+    }
+
+    fn take_mistakes(&mut self, cluster: &SimulatedCluster) -> Vec<Hint> {
         let mut hints = Vec::new();
         for (server, exception) in cluster.conduct().exceptions() {
             if self.told_exceptions.len() < MOST_EXCEPTIONS && self.told_exceptions.insert(exception.to_string()) {
-                hints.push(format!("{server} wrote to its log: {exception}"));
+                hints.push(Hint { text: format!("{server} wrote to its log: {exception}"), cause: None });
             }
         }
         let answer = cluster.conduct().unmatched_answer();
-        hints.extend(answer.filter(|_| !std::mem::replace(&mut self.has_told_answer, true)).map(str::to_owned));
+        let answer = answer.filter(|_| !std::mem::replace(&mut self.has_told_answer, true));
+        hints.extend(answer.map(|(text, body)| Hint { text: format!("{text}: {body}"), cause: Some(text.clone()) }));
         hints
     }
 
@@ -96,6 +103,7 @@ impl Hints {
         let silent: Vec<_> = silent.map(|(server, _)| server.to_string()).collect();
         self.has_told_silence = !silent.is_empty();
         let silent = silent.join(" ");
-        self.has_told_silence.then(|| format!("{SILENCE} {silent}; is standard output flushed after each line?"))
+        self.has_told_silence
+            .then(|| format!("no message came from {silent}; is standard output flushed after each line?"))
     }
 }

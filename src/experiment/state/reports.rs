@@ -16,8 +16,9 @@ use crate::ledger::BlockRecord;
 use crate::ledger::chain::verify;
 use crate::network::FaultId;
 use crate::script::Phase;
-use crate::trace::{Problem, ScriptEvent};
+use crate::trace::{FailureKind, Problem, ScriptEvent};
 use crate::wire::{Completion, printed};
+use crate::wording::{CommandFailure, RunWarning, identifier_of};
 
 /// A command, by its line number and its text.
 pub type CommandName = (usize, String);
@@ -81,12 +82,31 @@ impl CommandOutput {
 pub struct ScriptFinding {
     /// The name of the check: one of `verify`, a workload, or a command.
     pub check: String,
+    /// The kind of the finding.
+    pub kind: FailureKind,
+    /// The frozen name of what is broken, which a search reports as the kind of its flaw.
+    pub identifier: String,
+    /// Why requests seem to have no answers, if the programs have shown that.
+    pub cause: Option<String>,
     /// The line of the script.
     pub line: usize,
     /// What is wrong, in one line.
     pub text: String,
     /// What proves it, line by line: operations with their answers, what servers hold, or the end of a log.
     pub evidence: Vec<String>,
+}
+
+/// A failure that is about to be reported.
+pub struct FailureReport<'r> {
+    /// The name of the check: one of `verify`, a workload, or a command.
+    pub check: &'r str,
+    pub kind: FailureKind,
+    /// The message for people: one line, followed by indented evidence.
+    pub text: String,
+    /// The text that never changes. It gives the identifier, and after `!` it goes into the transcript.
+    pub frozen: String,
+    /// The problems that the message describes.
+    pub problems: &'r [Problem],
 }
 
 /// Writes the finding as on standard error, where each line of evidence begins with two blanks.
@@ -243,68 +263,84 @@ impl Experiment {
     }
 
     /// Warns the user. The run continues.
-    pub fn warn(&mut self, text: &str) -> Result<(), RunError> {
-        self.warn_with_details(text, "")
+    pub fn warn(&mut self, warning: &RunWarning) -> Result<(), RunError> {
+        self.warn_with_details(warning, "")
     }
 
     /// Warns the user. Only standard error shows `details`, such as a line number or a line of a node's log:
     /// transcripts must not depend on them.
-    pub fn warn_with_details(&mut self, text: &str, details: &str) -> Result<(), RunError> {
+    pub fn warn_with_details(&mut self, warning: &RunWarning, details: &str) -> Result<(), RunError> {
         let line = self.current_line();
         let is_undecided = self.reports.verdict == Verdict::Undecided;
-        self.cluster.record(ScriptEvent::Warning { line, text, details, is_undecided })
+        self.cluster.record(ScriptEvent::Warning { line, warning, details, is_undecided })
     }
 
     /// Warns of faults that had no effect, each at the line of the command that set it.
     pub fn warn_of_unused(&mut self, faults: impl IntoIterator<Item = UnusedFault>) -> Result<(), RunError> {
-        faults.into_iter().try_for_each(|UnusedFault { line, text }| {
-            self.cluster.record(ScriptEvent::Warning { line, text: &text, details: "", is_undecided: false })
+        faults.into_iter().try_for_each(|UnusedFault { line, warning }| {
+            self.cluster.record(ScriptEvent::Warning { line, warning: &warning, details: "", is_undecided: false })
         })
     }
 
     /// Warns that the current command is not executed. If it must fail, this counts as its failure instead.
-    pub fn refuse(&mut self, text: &str) -> Result<(), RunError> {
+    pub fn refuse(&mut self, warning: &RunWarning) -> Result<(), RunError> {
         self.note_failure();
-        if self.expects_failure() { self.fail_as_expected(text) } else { self.warn(text) }
+        if self.expects_failure() { self.fail_as_expected(&warning.frozen()) } else { self.warn(warning) }
     }
 
     /// [Refuses](Self::refuse) a command whose fault changes nothing, and suppresses the warning that the fault had no
     /// effect, which would say the same again.
-    pub fn refuse_fault(&mut self, fault: FaultId, text: &str) -> Result<(), RunError> {
+    pub fn refuse_fault(&mut self, fault: FaultId, warning: &RunWarning) -> Result<(), RunError> {
         self.cluster.switch().note_effect(fault);
-        self.refuse(text)
+        self.refuse(warning)
     }
 
     /// Reports a finding of the current command: the run continues, and fails at its end. If the command must fail,
     /// this counts as its failure instead.
-    pub fn report_finding(&mut self, text: &str) -> Result<(), RunError> {
-        self.report_finding_of(&self.current_name(), text, &[])
+    pub fn report_finding(&mut self, failure: &CommandFailure) -> Result<(), RunError> {
+        let kind = match failure {
+            CommandFailure::NotConverged(_, why) | CommandFailure::NotConvergedWithoutDigest(_, why)
+                if why.has_different_states() =>
+            {
+                FailureKind::Divergence { difference: why.to_string() }
+            }
+            _ => FailureKind::Command,
+        };
+        let (text, frozen) = (failure.to_string(), failure.frozen());
+        self.report(FailureReport { check: &self.current_name(), kind, text, frozen, problems: &[] })
     }
 
     /// [Reports](Self::report_finding) a finding that consists of one problem.
     pub fn report_problem(&mut self, problem: Problem) -> Result<(), RunError> {
-        self.report_finding_of(&self.current_name(), &problem.text.clone(), &[problem])
+        let (check, text) = (&self.current_name(), problem.text.clone());
+        let frozen = problem.frozen.clone().unwrap_or_else(|| text.clone());
+        self.report(FailureReport { check, kind: FailureKind::Command, text, frozen, problems: &[problem] })
     }
 
     fn current_name(&self) -> String {
         self.current().and_then(|(_, text)| text.split(' ').next()).unwrap_or_default().to_owned()
     }
 
-    /// [Reports](Self::report_finding) a finding under the name of a check, with the problems that its text describes.
-    pub fn report_finding_of(&mut self, check: &str, text: &str, problems: &[Problem]) -> Result<(), RunError> {
+    /// [Reports](Self::report_finding) a finding of any kind.
+    pub fn report(&mut self, report: FailureReport<'_>) -> Result<(), RunError> {
+        let FailureReport { check, kind, text, frozen, problems } = report;
         if self.expects_failure() {
-            return self.fail_as_expected(text);
+            return self.fail_as_expected(&frozen);
         }
         self.raise_verdict(Verdict::Failed);
-        let text = &format!("{text}{}", self.hints.for_finding(&self.cluster));
+        let (hints, cause) = self.hints.for_finding(&self.cluster);
+        let text = &(text + &hints);
         let line = self.current_line();
         let (first, evidence) = text.split_once('\n').unwrap_or((text, ""));
         let evidence = evidence.lines().map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned()).collect();
         let (check, first) = (check.to_owned(), first.to_owned());
-        self.reports.findings.push(ScriptFinding { check, line, text: first, evidence });
+        let identifier = identifier_of(&frozen);
+        let finding = ScriptFinding { check, kind: kind.clone(), identifier, cause, line, text: first, evidence };
+        self.reports.findings.push(finding);
         self.cluster.record(ScriptEvent::Finding {
             line,
             text,
+            kind: &kind,
             problems: &problems[..problems.len().min(Problem::MOST_SHOWN)],
         })
     }
@@ -313,11 +349,11 @@ impl Experiment {
     pub fn verify_chain(&mut self, server: NodeName, blocks: &[BlockRecord]) -> Result<(), RunError> {
         match verify(blocks) {
             Ok(()) => Ok(()),
-            Err(flaw) => self.report_finding(&format!("the blockchain of {} is broken: {flaw}", server.in_words())),
+            Err(flaw) => self.report_finding(&CommandFailure::BrokenChain(server, flaw.to_string())),
         }
     }
 
-    /// Notes that the current command failed, as it must. The transcript shows how.
+    /// Notes that the current command failed, as it must. The transcript shows how, so `text` must be frozen.
     pub fn fail_as_expected(&mut self, text: &str) -> Result<(), RunError> {
         self.note_failure();
         text.lines().try_for_each(|line| self.transcribe(line))

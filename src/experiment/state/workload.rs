@@ -202,7 +202,8 @@ impl WorkloadRun {
             self.wrong_count += 1;
             if self.wrong_count <= WRONG_ANSWERS_SHOWN {
                 let text = format!("{} answers {} wrongly: {reason}", call.asked(), call.body());
-                self.wrong_answers.push(Problem::of([call.event], text));
+                let frozen = format!("{} answers {} wrongly: {reason}", call.asked(), call.body());
+                self.wrong_answers.push(Problem::of([call.event], text).identified_as(frozen));
             }
             CallOutcome::Unknown
         });

@@ -194,7 +194,7 @@ fn what_is_under_way_at_a_stop_has_its_end_once() {
     bench.invoke(OTHER, &put());
     bench.invoke(CLIENT, &get());
     bench.observe(&Event::End { counts: Default::default() });
-    bench.observe(&Event::Stopped { text: "a node failed at the end" });
+    bench.observe(&Event::Stopped { text: "a node failed at the end", reason: crate::trace::StopReason::Limit });
     let ends = [
         r#"{"index":2,"event":3,"time":30000,"process":1,"client":"c7","type":"info","f":"get","key":"a","value":null,"error":{"text":"the run stopped"}}"#,
         r#"{"index":3,"event":3,"time":30000,"process":0,"client":"c8","type":"info","f":"put","key":"a","value":"1","error":{"text":"the run stopped"}}"#,

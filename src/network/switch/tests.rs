@@ -101,7 +101,7 @@ impl Bench {
     }
 
     fn idle(&mut self) -> Vec<String> {
-        self.switch.take_unused_faults().into_iter().map(|idle| idle.text).collect()
+        self.switch.take_unused_faults().into_iter().map(|idle| idle.warning.frozen()).collect()
     }
 }
 
@@ -432,7 +432,9 @@ fn each_fault_counts_what_it_touches() {
         bench.put(BA, all(), fault);
         let name = name_of(fault);
         let text = format!("`{name}` did nothing: no message came to it while it was in force");
-        let idle = |bench: &Bench| bench.switch.unused_faults().into_iter().map(|idle| idle.text).collect::<Vec<_>>();
+        let idle = |bench: &Bench| {
+            bench.switch.unused_faults().into_iter().map(|idle| idle.warning.frozen()).collect::<Vec<_>>()
+        };
         assert_eq!(idle(&bench), [text.clone(), text], "{name}");
         bench.send(AB, 0, kinds);
         assert_eq!(idle(&bench).len(), 1, "{name}");

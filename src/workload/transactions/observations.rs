@@ -227,9 +227,9 @@ impl<'o> Observations<'o> {
     fn check_reads(&self, reader: usize, reads: &mut Vec<ForeignRead>, problems: &mut Vec<Problem>) {
         let Transaction { steps, text, event, .. } = &self.transactions[reader];
         let mut told = BTreeSet::new();
-        let mut tell = |problem: String| {
+        let mut tell = |problem: String, frozen: &str| {
             if told.insert(problem.clone()) {
-                problems.push(Problem::of([*event], problem));
+                problems.push(Problem::of([*event], problem).identified_as(frozen));
             }
         };
         let mut known: BTreeMap<usize, KnownValue> = BTreeMap::new();
@@ -249,7 +249,7 @@ impl<'o> Observations<'o> {
             }
             let known = known.or_insert_with(KnownValue::default);
             if self.level.forbids_odd_views() && !known.allows(values) {
-                tell(format!("internal: {text} does not read of key {name} what it wrote or read before"));
+                tell(format!("internal: {text} does not read of key {name} what it wrote or read before"), "internal");
             }
             *known = KnownValue { is_whole: true, end: values.clone() };
             let is_own = !written.is_empty() && values.ends_with(written);
@@ -258,26 +258,32 @@ impl<'o> Observations<'o> {
             for value in values {
                 let found = self.found[*value].value;
                 if !seen.insert(value) {
-                    tell(format!("{text} reads {found} of key {name} twice"));
+                    tell(
+                        format!("{text} reads {found} of key {name} twice"),
+                        &format!("{text} reads {found} of key {name} twice"),
+                    );
                 }
                 let Some(write) = self.found[*value].write else {
-                    tell(format!("{text} reads {found} of key {name}, which nobody wrote"));
+                    tell(
+                        format!("{text} reads {found} of key {name}, which nobody wrote"),
+                        &format!("{text} reads {found} of key {name}, which nobody wrote"),
+                    );
                     continue;
                 };
                 if !self.level.forbids_dirty_reads() {
                     continue;
                 }
                 if self.transactions[write.writer].fate == Fate::Aborted {
-                    tell(format!("G1a: {text} reads {found} of key {name}, whose transaction failed"));
+                    tell(format!("G1a: {text} reads {found} of key {name}, whose transaction failed"), "G1a");
                 }
                 if write.writer == reader && write.step > place {
-                    tell(format!("G1c: {text} reads {found} of key {name} before it writes that"));
+                    tell(format!("G1c: {text} reads {found} of key {name} before it writes that"), "G1c");
                 }
             }
             let version = foreign.last().and_then(|value| self.found[*value].write);
             let is_intermediate = version.is_some_and(|write| write.writer != reader && !write.is_final);
             if is_intermediate && self.level.forbids_dirty_reads() {
-                tell(format!("G1b: {text} reads key {name} in the middle of another transaction"));
+                tell(format!("G1b: {text} reads key {name} in the middle of another transaction"), "G1b");
             }
             // A register that the transaction wrote shows nothing of the others.
             if self.values == Values::Lists || !is_own {
@@ -298,7 +304,8 @@ impl<'o> Observations<'o> {
                     let events = [failed, next].map(|index| self.transactions[index].event);
                     let (failed, next, key) = (self.text(failed), self.text(next), &self.keys[read.key]);
                     let text = format!("dirty update of key {key}: {next} follows on {failed}, which failed");
-                    problems.push(Problem::of(events, text));
+                    let frozen = format!("dirty update of key {key}");
+                    problems.push(Problem::of(events, text).identified_as(frozen));
                 }
             }
         }
@@ -319,7 +326,11 @@ impl<'o> Observations<'o> {
         for ((key, _), updates) in updates.into_iter().filter(|(_, updates)| updates.len() > 1) {
             let (one, other) = (self.text(updates[0]), self.text(updates[1]));
             let text = format!("lost update of key {key}: {one} and {other} both replace what they read");
-            problems.push(Problem::of(updates[..2].iter().map(|index| self.transactions[*index].event), text));
+            let frozen = format!("lost update of key {key}");
+            problems.push(
+                Problem::of(updates[..2].iter().map(|index| self.transactions[*index].event), text)
+                    .identified_as(frozen),
+            );
         }
     }
 
@@ -356,9 +367,12 @@ impl<'o> Observations<'o> {
                     |values: &[usize]| json!(values.iter().map(|value| self.found[*value].value).collect::<Vec<_>>());
                 let (one, other, key) = (list(&read.values), list(longest[read.key]), &self.keys[read.key]);
                 let text = format!("key {key} is read as {one} and as {other}, of which neither begins the other");
+                let frozen = format!("key {key} is read as {one} and as {other}, of which neither begins the other");
                 let is_longest = |other: &&ForeignRead| other.key == read.key && other.values == longest[read.key];
                 let readers = reads.iter().find(is_longest).into_iter().chain([read]);
-                problems.push(Problem::of(readers.map(|read| self.transactions[read.reader].event), text));
+                problems.push(
+                    Problem::of(readers.map(|read| self.transactions[read.reader].event), text).identified_as(frozen),
+                );
             }
         }
         let mut successions = Vec::new();
@@ -389,7 +403,8 @@ impl<'o> Observations<'o> {
                     let text = format!(
                         "internal: {text} appends {before} to key {key}, which is read without it before {value}"
                     );
-                    problems.push(Problem::of([transaction.event], text));
+                    let frozen = "internal";
+                    problems.push(Problem::of([transaction.event], text).identified_as(frozen));
                 }
             }
         }

@@ -47,14 +47,14 @@ fn assert_wipes_maelstrom_program(time: &str) {
     let output =
         run(&format!("{MAELSTROM}{PROBE}kill s1\nrestart s1\n{PROBE}kill s1\ndisk s1 wipe\nrestart s1\n{PROBE}"), time);
     let starts: String = output.split("\"starts\":").skip(1).map(|rest| &rest[..1]).collect();
-    assert!(starts == "121" && !output.contains("did nothing"), "{output}");
+    assert!(starts == "121" && !output.contains("had no effect"), "{output}");
 }
 
 fn assert_wipes_socket_program(time: &str) {
     let cycles = "kill s1\nrestart s1\nkill s1\ndisk s1 wipe\nrestart s1\nstop s1\ndisk s1 wipe\nrestart s1\nlog s1\n";
     let output = run(&format!("{SOCKETS}{cycles}"), time);
     let found: Vec<_> = output.split("found: ").skip(1).filter_map(|rest| rest.split('.').next()).collect();
-    assert!(found == ["", "kept", "", ""] && !output.contains("did nothing"), "{output}");
+    assert!(found == ["", "kept", "", ""] && !output.contains("had no effect"), "{output}");
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn nodes_with_the_node_protocol_take_every_fault_in_both_kinds_of_time() {
                   crash s1 after 0 outputs\nrestart s1\nexpect not alive s1\ndisk s1 wipe\ndisk s1 full\n! restart s1\n";
     for (program, time) in [("", "virtual"), ("", "wall"), (&own, "virtual"), (&own, "wall")] {
         let output = run(&format!("{program}cluster servers=1 clients=1\n{faults}"), time);
-        assert!(output.starts_with("exit code: 0\n") && !output.contains("did nothing"), "{program}{time}: {output}");
+        assert!(output.starts_with("exit code: 0\n") && !output.contains("had no effect"), "{program}{time}: {output}");
     }
 }
 

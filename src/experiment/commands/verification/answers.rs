@@ -1,7 +1,7 @@
 //! Checks whether the answers that clients got are possible.
 
 use crate::base::Verdict;
-use crate::checker::{Budget, Guarantee, HistoryVerdict, Question, judge, judge_sessions};
+use crate::checker::{Budget, Guarantee, HistoryVerdict, Question, SHOW_ANY_SCRIPT, WHY_LABEL, judge, judge_sessions};
 use crate::cluster::RunError;
 use crate::experiment::commands::verification::RunVerdict;
 use crate::experiment::state::{Evidence, Experiment};
@@ -28,13 +28,13 @@ pub(super) fn judge_history(experiment: &mut Experiment, evidence: &Evidence, gu
     if experiment.settings.has_own_machine() {
         problems.iter_mut().map(|problem| &mut problem.text).chain([&mut text]).for_each(offer_drawing);
     }
-    RunVerdict { verdict: Some(verdict), text, problems }
+    RunVerdict { verdict: Some(verdict), text, problems, kind: None }
 }
 
 /// Replaces the offer of `master show`, which would run the script on other servers.
 fn offer_drawing(text: &mut String) {
-    let replaced = |line: &str| match line.split_once("what led to it: master show") {
-        Some((margin, _)) if margin.trim().is_empty() => format!("{margin}what led to it: `.drawing().why()`"),
+    let replaced = |line: &str| match line.split_once(&format!("{WHY_LABEL}: {SHOW_ANY_SCRIPT}")) {
+        Some((margin, _)) if margin.trim().is_empty() => format!("{margin}{WHY_LABEL}: `.drawing().why()`"),
         Some(_) | None => line.to_owned(),
     };
     *text = text.lines().map(replaced).collect::<Vec<_>>().join("\n");
@@ -43,6 +43,7 @@ fn offer_drawing(text: &mut String) {
 pub(super) fn judge_clients(experiment: &mut Experiment, evidence: &Evidence) -> Result<RunVerdict, RunError> {
     experiment.reports.has_judged_answers = true;
     let HistoryVerdict { verdict, text, problems } = judge_sessions(&evidence.operations());
+    let kind = problems.first().and_then(|problem| problem.kind.clone());
     // Undecided means here that no answer could be judged, so there is no verdict.
-    Ok(RunVerdict { verdict: Some(verdict).filter(|verdict| *verdict != Verdict::Undecided), text, problems })
+    Ok(RunVerdict { verdict: Some(verdict).filter(|verdict| *verdict != Verdict::Undecided), text, problems, kind })
 }

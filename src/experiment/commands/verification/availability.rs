@@ -14,6 +14,7 @@ use crate::experiment::state::{Evidence, Experiment};
 use crate::fault::LinkFault;
 use crate::network::{LinkEnds, both_ways};
 use crate::protocol::Consistency;
+use crate::trace::FailureKind;
 
 /// The most servers among which the search for a majority is complete. Among more servers it takes a shortcut, and may
 /// miss one.
@@ -38,9 +39,9 @@ pub(super) fn judge_availability(experiment: &mut Experiment, _evidence: &Eviden
     let (begin, limit) = (experiment.cluster.now(), limit_of_elections(experiment));
     for (client, group) in &groups {
         let deadline = experiment.cluster.now() + limit;
-        if let Some(flaw) = ask_clients(experiment, &[*client], deadline)? {
+        if let Some((operation, flaw)) = ask_clients(experiment, &[*client], deadline)? {
             let text = format!("{flaw}, within {limit}, though {} have no faults", names(group));
-            return Ok(RunVerdict::violated(text));
+            return Ok(RunVerdict::violated_as(text, |reason| FailureKind::FailedProbe { reason, operation }));
         }
     }
     let (clients, took) = (counted(groups.len() as u64, "client"), Time(0) + (experiment.cluster.now() - begin));

@@ -9,7 +9,7 @@ use crate::experiment::inspection::{names, quoted};
 use crate::experiment::state::{Evidence, Experiment};
 use crate::history::Call;
 use crate::ledger::EntryRecord;
-use crate::trace::Problem;
+use crate::trace::{FailureKind, Problem};
 
 /// A write as clients and logs name it: its client, and the canonical text of the operation.
 type WriteName = (NodeName, String);
@@ -42,9 +42,8 @@ pub(super) fn judge_disks(experiment: &mut Experiment, evidence: &Evidence) -> R
             // A server may refuse a log that the script has damaged. The log then counts as empty.
             DurableLog::Refused(_) if is_damaged => Vec::new(),
             DurableLog::Refused(why) => {
-                return Ok(RunVerdict::violated(format!(
-                    "{server} could not begin again with what is on its disk: {why}"
-                )));
+                let text = format!("{server} could not begin again with what is on its disk: {why}");
+                return Ok(RunVerdict::violated_as(text, |reason| FailureKind::UnreadableLog { reason }));
             }
             DurableLog::NotKept => {
                 return Ok(RunVerdict::nothing(format!(
@@ -54,7 +53,8 @@ pub(super) fn judge_disks(experiment: &mut Experiment, evidence: &Evidence) -> R
             }
         };
         if let Some(twice) = executed_twice(&entries) {
-            return Ok(RunVerdict::violated(format!("{server} has one request twice in its log: {}", twice.request)));
+            let text = format!("{server} has one request twice in its log: {}", twice.request);
+            return Ok(RunVerdict::violated_as(text, |reason| FailureKind::DuplicateRequest { reason }));
         }
         disks.push(Disk { server, writes: count_writes(entries), is_damaged });
     }

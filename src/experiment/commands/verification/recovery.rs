@@ -17,7 +17,7 @@ use crate::fault::DiskFault;
 use crate::history::{Call, CallOutcome, Moment};
 use crate::protocol::Consistency;
 use crate::store::{Operation, Value};
-use crate::trace::Problem;
+use crate::trace::{FailureKind, Problem};
 use crate::wire::{Completion, ErrorCode, Stamp};
 
 /// The name of the check that servers come to hold the same.
@@ -38,10 +38,12 @@ pub(super) fn judge_convergence(experiment: &mut Experiment, evidence: &Evidence
     end_rounds(experiment, &components)?;
     match difference {
         // Under consensus, servers promise nothing if no connected group has a majority.
-        Some(difference) if components.is_empty() => return Ok(RunVerdict::nothing(difference)),
+        Some(difference) if components.is_empty() => return Ok(RunVerdict::nothing(difference.to_string())),
         // Only different states are a violation. Operations that still wait to be decided are none.
         Some(difference) if !components.iter().all(|component| component.agrees(&experiment.cluster)) => {
-            return Ok(unless_disturbed(experiment, evidence, begin, format!("not within {limit}: {difference}")));
+            let judged = unless_disturbed(experiment, evidence, begin, format!("not within {limit}: {difference}"));
+            let kind = FailureKind::Divergence { difference: difference.to_string() };
+            return Ok(RunVerdict { kind: difference.has_different_states().then_some(kind), ..judged });
         }
         Some(_) | None => {}
     }
@@ -178,8 +180,10 @@ pub(super) fn judge_progress(experiment: &mut Experiment, evidence: &Evidence) -
     if clients.is_empty() {
         return Ok(RunVerdict::nothing("there is no client that could ask for anything"));
     }
-    if let Some(flaw) = ask_clients(experiment, &clients, begin + limit)? {
-        return Ok(unless_disturbed(experiment, evidence, begin, format!("{flaw}, within {limit}")));
+    if let Some((operation, flaw)) = ask_clients(experiment, &clients, begin + limit)? {
+        let reason = format!("{flaw}, within {limit}");
+        let judged = unless_disturbed(experiment, evidence, begin, reason.clone());
+        return Ok(RunVerdict { kind: Some(FailureKind::FailedProbe { reason, operation }), ..judged });
     }
     let took = Time(0) + (experiment.cluster.now() - begin);
     let clients = counted(clients.len() as u64, "client");
@@ -236,13 +240,13 @@ fn unless_disturbed(experiment: &Experiment, evidence: &Evidence, begin: Time, t
     }
 }
 
-/// Lets each client put a new value, and get it again. Returns what is wrong with the first answer that is wrong, or
-/// that is missing at `deadline`.
+/// Lets each client put a new value, and get it again. Returns the first operation whose answer is wrong, or missing at
+/// `deadline`, and what is wrong with it.
 pub(super) fn ask_clients(
     experiment: &mut Experiment,
     clients: &[NodeName],
     deadline: Time,
-) -> Result<Option<String>, RunError> {
+) -> Result<Option<(String, String)>, RunError> {
     experiment.repetitions.progress_checks += 1;
     let value = Value::text(&experiment.repetitions.progress_checks.to_string());
     let key = |client: &NodeName| Value::text(&format!("verify/{client}"));
@@ -267,7 +271,9 @@ pub(super) fn ask_clients(
                 }
             };
             if let Some(flaw) = flaw {
-                return Ok(Some(format!("`{}` of {client}: {flaw}", operation(client))));
+                let operation = operation(client).to_string();
+                let text = format!("`{operation}` of {client}: {flaw}");
+                return Ok(Some((operation, text)));
             }
         }
     }

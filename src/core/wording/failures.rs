@@ -1,0 +1,186 @@
+//! The failures that commands report. Never change a `frozen` text: after `!` it goes into the transcript of a run that
+//! passes, and the identifier of a failure is derived from it.
+
+use crate::base::{NodeName, Span};
+use crate::wording::listed;
+
+two_texts! {
+    /// A failure of a command, other than a violation that `verify` or a workload finds.
+    CommandFailure {
+        NotConverged(limit: Span, why: Disagreement) =>
+            frozen("stabilize did not converge within {limit}: {}", why.frozen())
+            message("stabilize did not converge within {limit}: {why}")
+        NotConvergedWithoutDigest(limit: Span, why: Disagreement) =>
+            frozen(
+                "stabilize did not converge within {limit}: {}\n  a server tells what it holds by a `digest` in \
+                 `Machine::take_changes`, also when it starts (docs/library.md)",
+                why.frozen()
+            )
+            message(
+                "stabilize did not converge within {limit}: {why}\n  a server tells what it holds by a `digest` in \
+                 `Machine::take_changes`, also when it starts (docs/library.md)"
+            )
+        BrokenChain(server: NodeName, flaw: String) =>
+            frozen("the blockchain of {} is broken: {flaw}", server.in_words())
+            message("the blockchain of {} is broken: {flaw}", server.in_words())
+        NoBlockchain(servers: String) =>
+            frozen("`parts=hashes` needs a blockchain, and there is none on {servers}")
+            message("`parts=hashes` needs a blockchain, and there is none on {servers}")
+        WritesNotReported(server: NodeName) =>
+            frozen(
+                "the program of {server} does not report what it writes, so nothing is known of its disk; \
+                 `kill {server}` ends it"
+            )
+            message(
+                "the program of {server} does not report what it writes, so nothing is known of its disk; \
+                 `kill {server}` ends it"
+            )
+
+        // Programs.
+        InitUnanswered(limit: Span, nodes: String) =>
+            frozen("no answer to `init` within {limit} from {nodes}")
+            message("no answer to `init` within {limit} from {nodes}")
+        NotReady(server: NodeName, missing: String, advice: String, log: Vec<String>) =>
+            frozen("{server} {missing}; {advice}{}", frozen_log(log))
+            message("{server} {missing}; {advice}{}", log_in_words(log))
+        UnexpectedExit(server: NodeName, how: String, log: Vec<String>) =>
+            frozen("{server} ended by itself: {how}{}", frozen_log(log))
+            message("{server} ended by itself: {how}{}", log_in_words(log))
+        StopTimedOut(server: NodeName, limit: Span, signal: String) =>
+            frozen("{server} did not end within {limit} of {signal}, and was killed")
+            message("{server} did not end within {limit} of {signal}, and was killed")
+        ExecAtDead(node: NodeName) =>
+            frozen("{} is dead: nothing runs there", node.in_words())
+            message("{} is dead: nothing runs there", node.in_words())
+        ExecFailed(command: String, node: NodeName, code: i32) =>
+            frozen("`{command}` at {node} ended with the exit code {code}")
+            message("`{command}` at {node} ended with the exit code {code}")
+        ExecTimedOut(command: String, node: NodeName, limit: Span) =>
+            frozen("`{command}` at {node} did not end within {limit}")
+            message("`{command}` at {node} did not end within {limit}")
+        ExecNodeDied(command: String, node: NodeName) =>
+            frozen("`{command}` at {node} ended when {node} died")
+            message("`{command}` at {node} ended when {node} died")
+
+        // Workloads.
+        NoServers =>
+            frozen("there are no servers to ask")
+            message("there are no servers to ask")
+        RequestsInRealTime =>
+            frozen(
+                "requests reach servers that talk TCP in virtual time only, and this run goes by the wall clock; \
+                 leave out `outside` and `--time wall`"
+            )
+            message(
+                "requests reach servers that talk TCP in virtual time only, and this run goes by the wall clock; \
+                 leave out `outside` and `--time wall`"
+            )
+        NoWorkload =>
+            frozen("no workload has run that could have a figure")
+            message("no workload has run that could have a figure")
+        UnknownMetric(workload: &'static str, metric: String, known: Vec<String>) =>
+            frozen("{workload} has no figure `{metric}`; it has {}", listed(known))
+            message("{workload} has no figure `{metric}`; it has {}", listed(known))
+
+        // Expectations. `prefix` is empty, or the script's own message followed by `: `.
+        Unexpected(prefix: String, expected: String, found: String) =>
+            frozen("{prefix}expected {expected}; found {found}")
+            message("{prefix}expected {expected}; found {found}")
+        DidNotSucceed(command: String) =>
+            frozen("expected `{command}` to succeed")
+            message("expected `{command}` to succeed")
+        // `output` is empty, or a colon followed by what the command printed.
+        DidNotFail(command: String, output: String) =>
+            frozen("expected `{command}` to fail; it succeeded{output}")
+            message("expected `{command}` to fail; it succeeded{output}")
+    }
+}
+
+two_texts! {
+    /// Why connected servers have not reached the same state.
+    Disagreement {
+        NoMajority =>
+            frozen("no servers that are connected are a majority")
+            message("no servers that are connected are a majority")
+        NoMajorityWithLearner(learner: NodeName) =>
+            frozen(
+                "no servers that are connected are a majority; {learner} is a learner since it lost its disk, and \
+                 does not count"
+            )
+            message(
+                "no servers that are connected are a majority; {learner} is a learner since it lost its disk, and \
+                 does not count"
+            )
+        NoMajorityWithLearners(learners: Vec<NodeName>) =>
+            frozen(
+                "no servers that are connected are a majority; {} are learners since they lost their disks, and do \
+                 not count",
+                listed(learners)
+            )
+            message(
+                "no servers that are connected are a majority; {} are learners since they lost their disks, and do \
+                 not count",
+                listed(learners)
+            )
+        InFlight =>
+            frozen("what was under way between servers has not arrived")
+            message("what was under way between servers has not arrived")
+        Uncommitted(servers: Vec<NodeName>) =>
+            frozen("something waits to be decided at {}", listed(servers))
+            message("something waits to be decided at {}", listed(servers))
+        Digests(components: Vec<DigestGroups>) =>
+            frozen("{}", joined(components, " differs from ", " without a digest"))
+            message("{}", joined(components, " differs from ", " without a digest"))
+    }
+}
+
+/// The servers of one connected component, grouped by digest. Each group says whether it has one.
+type DigestGroups = Vec<(Vec<String>, bool)>;
+
+impl Disagreement {
+    /// Returns whether connected servers report different states.
+    #[must_use]
+    pub fn has_different_states(&self) -> bool {
+        matches!(self, Self::Digests(components) if components.iter().any(|groups| groups.len() > 1))
+    }
+}
+
+/// Returns `s1 = s2 differs from s3`. Frozen texts depend on this form.
+fn joined(components: &[DigestGroups], differs: &str, no_digest: &str) -> String {
+    let group = |(names, has_digest): &(Vec<String>, bool)| match has_digest {
+        true => names.join(" = "),
+        false => listed(names) + no_digest,
+    };
+    let component = |groups: &DigestGroups| groups.iter().map(group).collect::<Vec<_>>().join(differs);
+    components.iter().map(component).collect::<Vec<_>>().join("; ")
+}
+
+/// Returns the last lines of a node's log, as they follow a message that they explain.
+#[must_use]
+pub fn log_in_words(lines: &[String]) -> String {
+    log_below(lines, "the last lines of its log:", "its log is empty")
+}
+
+/// Returns the frozen form of [`log_in_words`].
+fn frozen_log(lines: &[String]) -> String {
+    log_below(lines, "the last lines of its log:", "its log is empty")
+}
+
+fn log_below(lines: &[String], heading: &str, if_empty: &str) -> String {
+    let first = format!("\n  {}", if lines.is_empty() { if_empty } else { heading });
+    lines.iter().fold(first, |text, line| text + "\n  | " + line)
+}
+
+/// Returns the identifier of a failure with this frozen text: its first words. If the first line ends with a colon, the
+/// first words of the second line follow. Digits are left out, because they change while a script is shrunk.
+///
+/// Users keep identifiers in file names and JSON reports, so this rule never changes.
+#[must_use]
+pub fn identifier_of(frozen: &str) -> String {
+    let mut lines = frozen.lines();
+    let first = lines.next().unwrap_or_default();
+    let words = first.split([':', ';']).next().unwrap_or(first);
+    let problem = lines.next().filter(|_| first.ends_with(':')).and_then(|line| line.split(':').next());
+    let words = std::iter::once(words).chain(problem.map(str::trim)).collect::<Vec<_>>().join(": ");
+    words.chars().filter(|letter| !letter.is_ascii_digit()).collect()
+}
