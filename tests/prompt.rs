@@ -458,6 +458,7 @@ fn a_run_that_stops_at_the_prompt_leaves_its_record() {
     assert_eq!(code, Some(3), "{err}");
     let folder = err.lines().last().and_then(|line| line.strip_prefix("show: master show ")).expect("it is named last");
     let trace = fs::read_to_string(format!("{folder}/trace.jsonl")).expect("a trace");
-    assert!(trace.ends_with("\"kind\":\"stopped\",\"text\":\"s0: it died: exit status 7\"}\n"), "{trace}");
+    let stopped = r#""kind":"stopped","text":"s0: it died: exit status 7","stop":{"kind":"node_died","node":"s0"}}"#;
+    assert!(trace.trim_end().ends_with(stopped), "{trace}");
     fs::remove_dir_all(folder).expect("it is ours");
 }
