@@ -14,7 +14,8 @@ pub const HELP_WIDTH: usize = 80;
 pub fn reference() -> String {
     commands_with_notes(
         "`master help commands NAME`",
-        "In YAML: `master help yaml`, `master help commands NAME`, and `master fmt --to yaml SCRIPT` for a script that is there.",
+        "For YAML, see `master help yaml` and `master help commands NAME`. To convert an existing script, run `master \
+         fmt --to yaml SCRIPT`.",
     )
 }
 
@@ -28,7 +29,7 @@ pub fn reference_at_prompt() -> String {
 /// Returns the list of all commands, with notes on the syntax that they share. `explains` names the command that
 /// explains a single one, and `in_yaml` is the note on YAML.
 fn commands_with_notes(explains: &str, in_yaml: &str) -> String {
-    let mut text = paragraph(&format!("Commands of a script, one a line. {explains} says more about one."), "");
+    let mut text = paragraph(&format!("Script commands, one per line. Use {explains} for details."), "");
     for command in TABLE.commands() {
         text.push_str(&format!("\n{}\n", wrapped(&format!("  {}", command.usage()), HELP_WIDTH)));
         text.push_str(&paragraph(command.summary, "      "));
@@ -38,7 +39,7 @@ fn commands_with_notes(explains: &str, in_yaml: &str) -> String {
     }
     text.push('\n');
     text.push_str(&paragraph(format!("{SYNTAX} {in_yaml}").trim_end(), ""));
-    text.push_str("\nTYPE is a message's:\n");
+    text.push_str("\nTYPE is a message type:\n");
     for (who, types) in message_types() {
         text.push_str(&wrapped_line(&format!("  {who}: {}", types.join(", ")), HELP_WIDTH, "      "));
         text.push('\n');
@@ -47,12 +48,13 @@ fn commands_with_notes(explains: &str, in_yaml: &str) -> String {
 }
 
 const SYNTAX: &str = "\
-    A number names the node that joined under it; s1 and c1 name server 1 and client 1. After `cluster` a number is the \
-    server or client that is asked for, and a server where it may be either. SERVERS and NODES, and the ends of links, \
-    may be several (s1,s3), or known only when the command comes: all, majority, minority, random, and where somebody \
-    leads leader, followers. `s1: printStore` is typed at the console of s1: `printStore s1`. There keys and values may \
-    be literals of Python: `c1: put 'a' {'x': 1}`. `name(a, b)` is `name a b`. `#` and `//` begin a comment. Durations: \
-    50ms, 2s, 1.5s, 10us, 1min.";
+    A number refers to the node that joined with that id; s1 is server 1 and c1 is client 1. After `cluster`, a \
+    number means a server or a client, whichever the command expects, and a server if it accepts both. SERVERS, NODES \
+    and the ends of a link may be a list (s1,s3) or a selector that is resolved when the command runs: all, majority, \
+    minority, random and, if the protocol has a leader, leader or followers. `s1: printStore` runs a command at the \
+    console of s1, and is the same as `printStore s1`. At a console, keys and values may be Python literals: `c1: put \
+    'a' {'x': 1}`. `name(a, b)` is the same as `name a b`. `#` and `//` start a comment. Durations are written as \
+    50ms, 2s, 1.5s, 10us or 1min.";
 
 /// Returns a text in lines that begin with `margin`, and end with a line break.
 fn paragraph(text: &str, margin: &str) -> String {
@@ -69,12 +71,12 @@ pub fn overview() -> String {
 }
 
 const OVERVIEW_END: &str = "\
-help TOPIC     explains the commands of one line above: `help network`
-help NAME      explains one command: `help put`; `help commands` lists all
-verbose on     shows all that each command does, until `verbose off`
-exit, Ctrl-D   leaves; Ctrl-C ends a command, or drops a line or a block
+help TOPIC     list the commands of a topic above: `help network`
+help NAME      describe one command: `help put`; `help commands` lists all
+verbose on     show everything that each command does, until `verbose off`
+exit, Ctrl-D   quit; Ctrl-C interrupts a command or discards a line or block
 
-To begin:      cluster servers=3 clients=1
+To start:      cluster servers=3 clients=1
                put c1 color blue";
 
 /// Returns the commands of a topic, each with a sentence. Returns `None` if there is no such topic.
@@ -107,32 +109,32 @@ pub fn reference_of_yaml() -> String {
 }
 
 const YAML_BEFORE: &str = "\
-A script in YAML is told by its first line, which is `---`, `{` or one of three
-keys, or by its name (.yaml):
+A script is read as YAML if its name ends in .yaml, or if it starts with `---`,
+`{` or one of the three top-level keys:
 ";
 
 const YAML_BEHIND: &str = "
-All keys may be left out. `protocol` and `seed` stand in `cluster`, or among the
-first steps. `network` has commands about links, carried out before the steps.
-A step is one command:
+All keys are optional. Set `protocol` and `seed` in `cluster` or in the first
+steps. `network` lists link commands that run before the steps.
+Each step is one command:
 
-- heal                                        the name alone
-- cut: s1 -> s3                               what follows it in a line
-- put: [c1, color, blue]                      as a list
+- heal                                        no arguments
+- cut: s1 -> s3                               arguments in line syntax
+- put: [c1, color, blue]                      arguments as a list
 - put: {client: c1, key: color, value: blue}  by name: `master help put`
 - crash: [s1, s2]                             several nodes (s1,s2 in lines)
 - partition: [[s1, s2], [s3]]                 groups of nodes (s1 s2 | s3)
 - cut: {from: s1, to: s3}                     one direction (s1 -> s3)
 - drop: {between: [s1, s3], type: write}      both directions (write s1 s3)
-- async: {name: a, do: {put: [c1, x, 1]}}     holds a command; so does `when`
+- async: {name: a, do: {put: [c1, x, 1]}}     nested command (also in `when`)
 - fails: {put: [c1, x, 1]}                    must fail (! put c1 x 1)
-- par: [{put: [c1, x, 1]}, {get: [c2, y]}]    steps that start at one instant
+- par: [{put: [c1, x, 1]}, {get: [c2, y]}]    steps that start together
 - at: {console: s1, line: print bc}           at a console (s1: print bc)
 
-A scalar is a text as it stands. `null`, and texts with brackets, quotes, `: `
-or ` #` in them, stand in quotes; a key or value may be any text.
-`master fmt --to yaml SCRIPT` writes lines in YAML, `--to lines` YAML
-in lines; docs/scripts.md says more.
+Scalars are read as literal strings. Quote `null` and any string that contains
+brackets, quotes, `: ` or ` #`. Keys and values may be any string.
+`master fmt --to yaml SCRIPT` converts line syntax to YAML, and `--to lines`
+converts it back. See docs/scripts.md.
 ";
 
 /// Returns the types of messages, grouped by their senders and recipients.
@@ -190,8 +192,8 @@ fn describe(command: &CommandInfo) -> String {
         text.push_str(&format!("{label} scripts/{script}.txt\n"));
     }
     text.push_str(match command.phase {
-        Phase::Setting => "\nIt stands before the first command that starts anything, and only once.\n",
-        Phase::ClusterSetup => "\nIt stands before the first node joins, and only once.\n",
+        Phase::Setting => "\nUse it at most once, before any command that starts a node.\n",
+        Phase::ClusterSetup => "\nUse it at most once, before any node joins.\n",
         Phase::Step | Phase::Operation | Phase::TakesTime | Phase::Block | Phase::BlockEnd | Phase::End => "",
     });
     for console in command.consoles {

@@ -23,12 +23,12 @@ impl Command for JoinClient {
                 names: &["reconnect", "joinClient"],
                 shape: ConsoleShape::Own,
                 example: "c1: reconnect s2",
-                summary: "Asks the server that is named first from now on, and the others when it does not answer.",
+                summary: "Send requests to SERVER first, and to the other servers if it does not respond.",
             }],
-            summary: "Starts a client of one server, or moves a client there.",
-            details: "Its session goes on. Under gossip a client that moves has no other server afterwards; if the \
-                      server is dead, only the cut of the link is lifted, with a warning. Under consensus a client \
-                      has all servers, and this one is the one that it asks first.",
+            summary: "Start a client on a server, or move an existing client there.",
+            details: "A client that moves keeps its session. Under gossip, SERVER becomes the client's only server; \
+                      if SERVER is dead, the command only restores the link and prints a warning. Under consensus, a \
+                      client can use every server and tries SERVER first.",
             example: "joinClient 3 0",
             scripts: &["consensus/a-client-that-joins-a-dead-server-goes-on-to-the-others"],
             ..CommandInfo::default()
@@ -94,10 +94,10 @@ impl Command for Leave {
                 names: &["exit", "quit", "e", "leave"],
                 shape: ConsoleShape::Own,
                 example: "c1: e",
-                summary: "Leaves.",
+                summary: "Exit the client.",
             }],
-            summary: "Lets a client leave: it has no server any more.",
-            details: "Until it is joined again; its session goes on then.",
+            summary: "Disconnect a client from all servers.",
+            details: "The client keeps its session, and continues it when it joins a server again.",
             example: "leave 2",
             ..CommandInfo::default()
         }

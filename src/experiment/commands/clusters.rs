@@ -41,15 +41,16 @@ impl Command for Cluster {
         CommandInfo {
             name: "cluster",
             phase: Phase::ClusterSetup,
-            summary: "Starts servers s1, s2, … and clients c1, c2, … at once, all servers linked to all.",
-            details: "Client i is joined to server i, and where there are fewer servers, from s1 on again. A number \
-                      is then the server or the client that a command asks for, and a server where it may be either; \
-                      s1 and c1 are always clear. `joinServer` and `joinClient` add more. `protocol` and `seed` are \
-                      the settings of these names. Under consensus `reads=index` answers gets from the store, without \
-                      a block for each, once a majority has confirmed the leader; without it a get is a block like a \
-                      put. Under raft `prevote=off` lets a server raise its term without asking first whether it \
-                      would be elected; multi-paxos has no such vote, and passes over it. \
-                      Programs of your own are waited for until they are ready, at most for TIME.",
+            summary: "Start fully connected servers s1, s2, … and clients c1, c2, …",
+            details: "Client i connects to server i, wrapping around to s1 if there are more clients than servers. \
+                      After `cluster`, a bare number means a server or a client, whichever the command expects, and a \
+                      server if it accepts both; names such as s1 and c1 are never ambiguous. Add more nodes with \
+                      `joinServer` and `joinClient`. The options `protocol` and `seed` work like the commands of the \
+                      same names. Under consensus, each get adds a block by default, like a put; with `reads=index`, \
+                      the leader reads from its store instead, once a majority has confirmed its leadership. Under \
+                      raft, `prevote=off` disables the pre-vote, so a server increments its term without first \
+                      checking that it could win; multi-paxos ignores this option. If the servers run your own \
+                      program, the command waits up to TIME for them to become ready.",
             example: "cluster servers=5 clients=2 seed=7",
             ..CommandInfo::default()
         }
@@ -97,7 +98,7 @@ impl Command for Cluster {
 
     fn mistake_without_leader(&self, protocol: &str) -> Option<String> {
         let chooses = self.reads.is_some() || self.prevote.is_some();
-        chooses.then(|| format!("neither `reads` nor `prevote` has a meaning under {protocol}"))
+        chooses.then(|| format!("`reads` and `prevote` do not apply to {protocol}, which has no leader"))
     }
 }
 
@@ -111,9 +112,9 @@ impl Command for StartNodes {
         CommandInfo {
             name: "nodes",
             phase: Phase::ClusterSetup,
-            summary: "Starts servers with the names of Maelstrom: n0, n1, …",
-            details: "`nodes n1..n5` begins with n1. It stands in place of `cluster`, for programs that expect these names. Clients come with \
-                      `workload`, `call` and `joinClient`.",
+            summary: "Start servers with Maelstrom-style names: n0, n1, …",
+            details: "Use it instead of `cluster` for programs that expect these names. `nodes n1..n5` starts the \
+                      numbering at n1. It starts no clients; `workload`, `call` and `joinClient` create them.",
             example: "nodes 5",
             ..CommandInfo::default()
         }

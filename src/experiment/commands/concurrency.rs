@@ -24,11 +24,10 @@ impl Command for Async {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "async",
-            summary: "Gives a client an operation, or runs a command at nodes, and does not wait for it; `await` does.",
-            details: "A client does one operation at a time, in the order in which it gets them; commands of `exec` run \
-                      at the same time. At the end of the \
-                      script every operation is waited for; the answer of a get that nobody awaited is not printed, \
-                      with a warning.",
+            summary: "Start a client operation or an `exec` in the background.",
+            details: "Use `await NAME` to wait for the result. Each client runs its operations one at a time, in \
+                      order; `exec` commands run concurrently. At the end of the script, the run waits for all \
+                      pending operations. If a get was never awaited, a warning is printed instead of its result.",
             example: "async a = put 2 x 1",
             scripts: &["concurrency/operations-of-several-clients-overlap"],
             nested: Some(Nested::Operation),
@@ -58,8 +57,8 @@ impl Command for Await {
         CommandInfo {
             name: "await",
             phase: Phase::TakesTime,
-            summary: "Waits for an operation or a command that `async` began, and prints its answer.",
-            details: "At once if it has ended already.",
+            summary: "Wait for a command started by `async`, and print its result.",
+            details: "Returns immediately if the command has already finished.",
             example: "await a",
             scripts: &["concurrency/operations-of-several-clients-overlap"],
             ..CommandInfo::default()
@@ -92,9 +91,10 @@ impl Command for Par {
         CommandInfo {
             name: "par",
             phase: Phase::Block,
-            summary: "The lines up to `end` start at one instant.",
-            details: "In their order. `end` waits until all of them have ended; what they print comes in the order of \
-                      the script. Operations of clients and `exec` may stand there, and commands that take no time.",
+            summary: "Start all commands up to `end` at the same instant.",
+            details: "The commands start in script order. `end` waits for all of them to finish, and their output is \
+                      printed in script order. The block may contain client operations, `exec`, and commands that \
+                      take no time.",
             example: "par",
             scripts: &["concurrency/par-starts-its-lines-at-one-instant-and-tells-them-in-order"],
             ..CommandInfo::default()
@@ -117,7 +117,7 @@ impl Command for End {
         CommandInfo {
             name: "end",
             phase: Phase::BlockEnd,
-            summary: "Ends the lines that `par` begins, and waits for them.",
+            summary: "Close a `par` block and wait for its commands to finish.",
             example: "end",
             scripts: &["concurrency/par-starts-its-lines-at-one-instant-and-tells-them-in-order"],
             ..CommandInfo::default()
@@ -175,12 +175,12 @@ impl Command for When {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "when",
-            summary: "Carries out a command once, when a node next sends such a message, or next dies.",
-            details: "When the step is over in which it does, at that instant and before anything else happens: the \
-                      message is under way then. B may be `*` for anybody; a node dies by whatever ends it. The \
-                      command is one that takes no time; `async` begins an operation, and another `when` waits for \
-                      the next message. To stop a server between two outputs, `crash S when sends TYPE to B`. A \
-                      condition that never comes true is a warning.",
+            summary: "Run COMMAND once, the next time node A sends a matching message or dies.",
+            details: "COMMAND runs right after the step in which the event occurs, before anything else happens, so \
+                      the message is already in flight. B may be `*` for any recipient. `dies` matches any cause of \
+                      death. COMMAND must take no time: use `async` to start an operation, or a nested `when` to wait \
+                      for another message. To crash a server in the middle of a step, use `crash S when sends TYPE to \
+                      B`. A condition that is never met causes a warning.",
             example: "when 0 sends write to 1: cut 0 1",
             scripts: &[
                 "process/a-command-comes-at-a-message-that-is-under-way",

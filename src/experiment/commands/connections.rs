@@ -18,10 +18,10 @@ impl Command for BreakConnection {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "breakConnection",
-            summary: "Breaks a connection between two servers, or between a client and a server.",
-            details: "Messages on the link are lost. A client is told that the server is its own no longer; servers \
-                      are told nothing. Under consensus a client has all servers: it goes on with the others, and has \
-                      none only when all of its connections are broken.",
+            summary: "Break the connection between two servers, or between a client and a server.",
+            details: "Messages on the link are lost. A client is notified and stops using the server; servers are not \
+                      notified. Under consensus, the client continues with the other servers until all of its \
+                      connections are broken.",
             example: "breakConnection 0 1",
             scripts: &["cs380d/partition", "consensus/a-client-has-all-servers-but-those-it-is-broken-off-from"],
             ..CommandInfo::default()
@@ -62,10 +62,10 @@ impl Command for CreateConnection {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "createConnection",
-            summary: "Creates or restores a connection between two servers, or between a client and a server.",
-            details: "A client of gossip may have several servers, and picks one for each operation; under consensus \
-                      it has all but those whose connection is broken. If a server is dead, only the cut of the link \
-                      is lifted, with a warning.",
+            summary: "Create or restore a connection between two servers, or between a client and a server.",
+            details: "Under gossip, a client may be connected to several servers, and picks one for each operation. \
+                      Under consensus, it uses every server whose connection is not broken. If a server is dead, the \
+                      command only restores the link and prints a warning.",
             example: "createConnection 0 1",
             scripts: &["cs380d/partition"],
             ..CommandInfo::default()

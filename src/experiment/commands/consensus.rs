@@ -28,22 +28,22 @@ impl Command for Nominate {
                     names: &["nominate"],
                     shape: ConsoleShape::OwnUnlessNamed,
                     example: "s1: nominate",
-                    summary: "Asks this server to lead, or the one that is named.",
+                    summary: "Ask this server, or the given one, to become leader.",
                 },
                 ConsoleForm {
                     of: NodeKind::Client,
                     names: &["nominate"],
                     shape: ConsoleShape::Whole,
                     example: "c1: nominate 2",
-                    summary: "Asks a server to lead.",
+                    summary: "Ask a server to become leader.",
                 },
             ],
-            summary: "Asks a server to lead.",
-            details: "Under multi-paxos it asks for promises, and leads as soon as a majority gives them. Under raft \
-                      the leader brings it up to date first, and then lets it begin an election; if that does not \
-                      come about in time, the leader goes on. If the leader is dead or cut off, the server begins \
-                      when it misses it, one or two election timeouts later. Servers elect a leader by themselves as \
-                      well; under gossip nobody leads.",
+            summary: "Ask a server to become leader.",
+            details: "Under multi-paxos, the server requests promises and becomes leader once a majority grants them. \
+                      Under raft, the current leader brings the server up to date and then tells it to start an \
+                      election; if this transfer times out, the current leader stays in office. If the leader is dead \
+                      or unreachable, the server starts the election when it notices, one or two election timeouts \
+                      later. Servers also elect a leader without this command. Gossip has no leader.",
             example: "nominate 1",
             ..CommandInfo::default()
         }
@@ -63,7 +63,7 @@ impl Command for Nominate {
     }
 
     fn mistake_without_leader(&self, protocol: &str) -> Option<String> {
-        Some(format!("`nominate` has no meaning under {protocol}"))
+        Some(format!("`nominate` does not apply to {protocol}, which has no leader"))
     }
 
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
@@ -80,9 +80,9 @@ impl Command for PrintLeader {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "printLeader",
-            summary: "Prints the server that says that it leads, or `none`.",
-            details: "Of several that say so, which are apart then, the one with the greatest ballot or term. One \
-                      that was cut off may not know that it leads no longer.",
+            summary: "Print the server that claims to be leader, or `none`.",
+            details: "If several servers claim to be leader, as in a partition, the one with the highest ballot or \
+                      term is printed. An isolated leader may not know that it has been replaced.",
             example: "printLeader",
             scripts: &["consensus/a-leader-that-crashes-is-replaced"],
             ..CommandInfo::default()
@@ -95,7 +95,7 @@ impl Command for PrintLeader {
     }
 
     fn mistake_without_leader(&self, protocol: &str) -> Option<String> {
-        Some(format!("`printLeader` has no meaning under {protocol}"))
+        Some(format!("`printLeader` does not apply to {protocol}, which has no leader"))
     }
 }
 
@@ -113,14 +113,13 @@ impl Command for PrintRole {
                 names: &["printRole"],
                 shape: ConsoleShape::Own,
                 example: "s1: printRole",
-                summary: "Prints which part this server plays, in which ballot or term, and how much waits.",
+                summary: "Print this server's role, ballot or term, and queue length.",
             }],
-            summary: "Prints which part a server says that it plays, in which ballot or term, and how much waits \
-                      there.",
-            details: "leader, candidate (under raft also a server that only asks whether it would be elected, and has \
-                      not raised its term), follower or learner: a server that began without the disk that it had, \
-                      and only copies what is decided from then on. What waits is requests, and blocks that are not \
-                      decided.",
+            summary: "Print a server's role, ballot or term, and queue length.",
+            details: "The server reports its role as leader, candidate, follower or learner. Under raft, a server in \
+                      the pre-vote phase, which has not yet incremented its term, is also a candidate. A learner is a \
+                      server that restarted after losing its disk; it only copies decided blocks. The queue length \
+                      counts pending requests and undecided blocks.",
             example: "printRole 1",
             scripts: &[
                 "consensus/a-leader-that-crashes-is-replaced",
@@ -146,7 +145,7 @@ impl Command for PrintRole {
     }
 
     fn mistake_without_leader(&self, protocol: &str) -> Option<String> {
-        Some(format!("`printRole` has no meaning under {protocol}"))
+        Some(format!("`printRole` does not apply to {protocol}, which has no leader"))
     }
 
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
@@ -168,12 +167,12 @@ impl Command for PrintLog {
                 names: &["printLog"],
                 shape: ConsoleShape::Own,
                 example: "s1: printLog",
-                summary: "Prints the blocks that this server has accepted, decided or not, one a line.",
+                summary: "Print the blocks that this server has accepted, decided or not, one per line.",
             }],
-            summary: "Prints all blocks that a server has accepted, decided or not, one a line.",
-            details: "HEIGHT OPERATION client=C request=N decided, or in place of `decided`: accepted ballot=B, or \
-                      term=T under raft. What is only accepted may still be replaced by a leader. A no-op makes no \
-                      block, and is not shown.",
+            summary: "Print the blocks that a server has accepted, decided or not, one per line.",
+            details: "Each line has the form `HEIGHT OPERATION client=C request=N decided`. An undecided block shows \
+                      `accepted ballot=B` (`accepted term=T` under raft) instead of `decided`, and a leader may still \
+                      replace it. No-ops create no block and are not shown.",
             example: "printLog 1",
             scripts: &["consensus/what-waits-is-shown-in-queue-and-log"],
             ..CommandInfo::default()
@@ -206,12 +205,12 @@ impl Command for PrintQueue {
                 names: &["printQueue", "print rq"],
                 shape: ConsoleShape::Own,
                 example: "s1: print rq",
-                summary: "Prints the requests that wait at this server to be decided, one a line.",
+                summary: "Print the undecided requests at this server, one per line.",
             }],
-            summary: "Prints the requests that wait at a server to be decided, one a line.",
-            details: "OPERATION client=C request=N: first those that stand in its log, then those that it keeps until \
-                      it leads, or knows who does. What waits behind another operation of its client is at no server \
-                      yet. Under gossip nothing waits, and no server shows a queue.",
+            summary: "Print the undecided requests at a server, one per line.",
+            details: "Each line has the form `OPERATION client=C request=N`. Requests in the server's log come first, \
+                      followed by those that it buffers until it becomes leader or learns who the leader is. An \
+                      operation that is still queued at its client is not shown. Under gossip, servers have no queue.",
             example: "printQueue 1",
             scripts: &["consensus/what-waits-is-shown-in-queue-and-log"],
             ..CommandInfo::default()

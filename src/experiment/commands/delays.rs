@@ -52,13 +52,13 @@ impl Command for SetDelay {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "delay",
-            summary: "Sets the latency of links; without it, 1ms.",
-            details: "Messages are named as with `drop`. With jitter, each message draws its delay, never less than \
-                      nothing: uniform, and if nothing is said, evenly from DELAY - JITTER to DELAY + JITTER; normal, \
-                      as a bell around DELAY with JITTER as its standard deviation, at most six of them away; \
-                      exponential, DELAY and something with the mean JITTER, at most 16 times that. Messages of one \
-                      link arrive in the order in which they were sent; with `order any` one that takes less time \
-                      overtakes others. What is in flight already is not delayed further.",
+            summary: "Set the latency of links (1ms by default).",
+            details: "Select messages as for `drop`. With `jitter`, each message gets a random delay, which is never \
+                      negative. `dist uniform` (the default): between DELAY - JITTER and DELAY + JITTER. `dist \
+                      normal`: mean DELAY and standard deviation JITTER, limited to six standard deviations. `dist \
+                      exponential`: DELAY plus an exponential delay with mean JITTER, limited to 16 times JITTER. \
+                      Messages on a link arrive in the order sent; with `order any`, a message with a shorter delay \
+                      overtakes earlier ones. Messages already in flight are not affected.",
             example: "delay 0 1 50ms jitter 10ms dist normal",
             scripts: &[
                 "network/delay-slows-every-message-of-a-link",
@@ -88,10 +88,9 @@ impl Command for SetRate {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "rate",
-            summary: "Links carry so many bits a second from now on: messages leave one after the other; `off` ends \
-                      it.",
-            details: "Links are named as with `cut`. A message takes the time of its body as JSON text, behind those \
-                      before it, and then its delay.",
+            summary: "Limit the bandwidth of links, in bits per second; `off` removes the limit.",
+            details: "Select links as for `cut`. Messages are transmitted one at a time. The transmission time \
+                      depends on the size of the message's JSON body, and the link's delay is added to it.",
             example: "rate 0 -> 1 64kbit",
             scripts: &["network/a-rate-lets-messages-leave-one-after-the-other"],
             ..CommandInfo::default()

@@ -31,14 +31,15 @@ impl Command for Disk {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "disk",
-            summary: "Gives a server's disk a fault, or lifts those that it has.",
-            details: "lie: syncs are not done, and what they should have saved is lost at the next crash. torn: at \
-                      the next crash the last append that was not synced is there by half. flip: a bit of the byte at \
-                      this offset of the file `log` is flipped. full: appends fail, and the server ends. slow: each \
-                      sync takes so long; what the server says after it waits. wipe: everything on it is gone, for a \
-                      dead server only; under consensus it is a learner from then on, which copies what is decided \
-                      and never again votes, counts or leads. heal: lifts lie, torn, full and slow; they last over \
-                      restarts until then, torn until the next crash. docs/faults.md says more.",
+            summary: "Inject a fault into a server's disk, or clear its disk faults.",
+            details: "`lie`: syncs report success but save nothing, so the data is lost at the next crash. `torn`: \
+                      the next crash leaves only half of the last unsynced append. `flip`: flip one bit of the byte \
+                      at OFFSET in the file `log`. `full`: appends fail, and the server exits. `slow`: each sync \
+                      takes TIME, which delays the server's output after the sync. `wipe`: erase the disk of a dead \
+                      server; under consensus, the server becomes a learner, which copies decided blocks but never \
+                      again votes, counts toward a quorum or leads. `heal`: clear `lie`, `torn`, `full` and `slow`. \
+                      Until then these faults persist across restarts, except that `torn` ends at the next crash. See \
+                      docs/faults.md.",
             example: "disk 1 slow 50ms",
             scripts: &[
                 "disk/a-lie-loses-what-was-acknowledged",

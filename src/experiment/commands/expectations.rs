@@ -50,18 +50,18 @@ impl Command for Expect {
         CommandInfo {
             name: "expect",
             phase: Phase::TakesTime,
-            summary: "Fails the run (exit code 1) if something does not hold; prints nothing.",
-            details: "THAT is one of: `get C KEY == VALUE`: a get of this client prints that value, or ERR_KEY and \
-                      the like. `leader count == N`: so many servers say that they lead. `leader == S`. `stores \
-                      equal`, `chains equal`: of all live servers, or of those that are named behind it. `chain S \
-                      prefix-of S`: the blocks of the first are the first ones of the second. `alive S`. `answered \
-                      NAME`: an operation that `async` began has its answer, which may be an ERR_ one. `exec NODES \
-                      \"COMMAND\" == TEXT`, `contains TEXT` or `matches REGEX`: what a command prints to its standard \
-                      output, as with `exec`, at each of the nodes. It must hold \
-                      now, or with `within` at some instant up to TIME from now; a get is asked again 100 ms after a \
-                      wrong answer, and a last time as it can still be answered. `not` turns it round. What was found \
-                      instead stands on standard error and in the transcript, behind MESSAGE; the run goes on unless \
-                      --fail-fast is given.",
+            summary: "Assert a condition; fail the run (exit code 1) if it does not hold.",
+            details: "Prints nothing on success. THAT is one of the following. `get C KEY == VALUE`: a get by client \
+                      C returns VALUE, which may be an error such as ERR_KEY. `leader count == N`: exactly N servers \
+                      claim to be leader. `leader == S`: S is the leader. `stores equal`, `chains equal`: all live \
+                      servers, or the servers listed after `equal`, have the same store or chain. `chain S prefix-of \
+                      S`: the first server's chain is a prefix of the second's. `alive S`: S is alive. `answered \
+                      NAME`: the `async` operation NAME has a result, which may be an error. `exec NODES \"COMMAND\" \
+                      == TEXT` (or `contains TEXT`, `matches REGEX`): the command's standard output matches on each \
+                      of the nodes. `not` negates the condition. The condition must hold now or, with `within`, at \
+                      some point in the next TIME. A get that returns another value is retried every 100 ms, and one \
+                      last time just before the deadline. On failure, MESSAGE and the actual value are written to \
+                      standard error and the transcript, and the run continues unless --fail-fast is given.",
             example: "expect stores equal within 5s \"replicas converge\"",
             scripts: &[
                 "expectations/what-holds-leaves-only-its-line",
@@ -83,7 +83,7 @@ impl Command for Expect {
 
     fn mistake_without_leader(&self, protocol: &str) -> Option<String> {
         let is_about_leaders = self.that.claim.is_about_leaders();
-        is_about_leaders.then(|| format!("nobody leads under {protocol}: `leader` is nothing to expect"))
+        is_about_leaders.then(|| format!("cannot check `leader`: {protocol} has no leader"))
     }
 }
 
@@ -97,12 +97,11 @@ impl Command for MustFail {
         CommandInfo {
             name: "!",
             phase: Phase::TakesTime,
-            summary: "Carries out a command that must fail, and fails the run (exit code 1) if it does not; prints \
-                      nothing.",
-            details: "It fails if it is answered with an ERR_, if it is not answered in time, if it is refused with a \
-                      warning (a server is dead already, a link is cut already; of several servers one is enough), \
-                      and if a stabilize does not converge. None of that is a warning then: a transcript shows what \
-                      was answered.",
+            summary: "Run a command that is expected to fail; fail the run (exit code 1) if it succeeds.",
+            details: "A command fails if it returns an ERR_ result, times out, or is refused with a warning (for \
+                      example, the server is already dead or the link is already cut; with several servers, one \
+                      refusal is enough). `stabilize` fails if the servers do not converge. The expected failure \
+                      prints no output and no warning; the transcript shows the result.",
             example: "! put 2 x 1",
             scripts: &["expectations/a-command-must-fail-each-in-its-way"],
             nested: Some(Nested::Fallible),
@@ -126,9 +125,9 @@ impl Command for MustSucceed {
         CommandInfo {
             name: "must",
             phase: Phase::TakesTime,
-            summary: "Carries out a command that must succeed, and fails the run (exit code 1) if it does not.",
-            details: "What counts as a failure is what `!` wants: an ERR_ as the answer, no answer in time, a refusal with \
-                      a warning. It prints what the command prints.",
+            summary: "Run a command that is expected to succeed; fail the run (exit code 1) if it fails.",
+            details: "Failure means the same as for `!`: an ERR_ result, a timeout, or a refusal with a warning. The \
+                      command's output is printed as usual.",
             example: "must put 2 x 1",
             scripts: &["expectations/a-command-must-succeed"],
             nested: Some(Nested::Fallible),

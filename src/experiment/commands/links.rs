@@ -61,12 +61,12 @@ impl Command for Cut {
                 names: &["failLink", "cut"],
                 shape: ConsoleShape::Link,
                 example: "s1: failLink(1, 3)",
-                summary: "Cuts the link to another server, both ways: by its id or its port.",
+                summary: "Cut the link to another server, given by id or port, in both directions.",
             }],
-            summary: "Cuts links: messages on them are lost, those in flight and those held too.",
-            details: "Both ways between two nodes; with `->` from the first to the second only. An end may be several \
-                      nodes with commas between them, or `*` for all that have joined. Nobody is told: a client goes \
-                      on asking a server that it is cut from, until its operation's limit.",
+            summary: "Cut links, dropping all their messages, including those in flight or held.",
+            details: "`cut A B` cuts both directions; `cut A -> B` cuts only the direction from A to B. A and B may \
+                      each be a comma-separated list of nodes, or `*` for all nodes that have joined. Nodes are not \
+                      notified: a client keeps trying an unreachable server until its operation times out.",
             example: "cut 0 -> 1",
             scripts: &["network/a-one-way-cut-lets-the-other-way-pass"],
             ..CommandInfo::default()
@@ -100,10 +100,10 @@ impl Command for Mend {
                 names: &["fixLink", "mend"],
                 shape: ConsoleShape::Link,
                 example: "s1: fixLink(1, 3)",
-                summary: "Mends the link to another server, both ways.",
+                summary: "Restore the link to another server, in both directions.",
             }],
-            summary: "Lifts the cut of links, also one by a partition.",
-            details: "Links are named as with `cut`. What was lost stays lost.",
+            summary: "Restore cut links, including links cut by a partition.",
+            details: "Select links as for `cut`. Messages that were lost are not delivered.",
             example: "mend 0 1",
             scripts: &["network/a-one-way-cut-lets-the-other-way-pass"],
             ..CommandInfo::default()
@@ -135,10 +135,10 @@ impl Command for Connect {
                 names: &["reconnect", "c", "connect"],
                 shape: ConsoleShape::Own,
                 example: "s1: reconnect 3",
-                summary: "Mends the links to all other servers, but for those that are named.",
+                summary: "Restore the links to all other servers, except those listed.",
             }],
-            summary: "Mends the links of a server to all others, but for those that are named.",
-            details: "What is connected already stays so, and so does what is named, as it is.",
+            summary: "Restore a server's links to all other servers, except those listed.",
+            details: "Links to the listed servers, and links that are not cut, are left unchanged.",
             example: "connect 0",
             ..CommandInfo::default()
         }
@@ -169,8 +169,8 @@ impl Command for Isolate {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "isolate",
-            summary: "Cuts all links of a node, both ways.",
-            details: "To those that have joined so far; `heal` lifts it.",
+            summary: "Cut all links of a node, in both directions.",
+            details: "Only links to nodes that have already joined are cut. `heal` restores them.",
             example: "isolate 1",
             scripts: &["network/network-reset-lifts-delays-too"],
             ..CommandInfo::default()
@@ -207,10 +207,10 @@ impl Command for PrintBrokenLinks {
                 names: &["printBrokenLinks", "print brokenLinks"],
                 shape: ConsoleShape::Own,
                 example: "s1: print brokenLinks",
-                summary: "Prints which links of this server are cut, one a line.",
+                summary: "Print this server's cut links, one per line.",
             }],
-            summary: "Prints which links of a node are cut, by a cut or a partition, one a line.",
-            details: "`s1 s2` is cut both ways, `s1 -> s2` one way.",
+            summary: "Print a node's links that are cut or partitioned, one per line.",
+            details: "`s1 s2` means that both directions are cut; `s1 -> s2` means only the direction from s1 to s2.",
             example: "printBrokenLinks 1",
             scripts: &["network/printBrokenLinks-shows-what-is-cut-at-a-node"],
             ..CommandInfo::default()

@@ -42,11 +42,12 @@ impl Command for Drop {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "drop",
-            summary: "Messages on links are lost: all from now on, those of a type, or the next N.",
-            details: "Links are named as with `cut`, and each direction counts for itself; `next` alone is `next 1`. \
-                      Nothing in flight is lost. Of several filters that are for a message the newest decides, before \
-                      the faults of the whole link: `drop`, `hold` and `deliver` are one kind of filter, losses, \
-                      duplicates, reordering and delays each another. `heal` lifts what is left.",
+            summary: "Drop future messages on links: all of them, those of one type, or the next N.",
+            details: "Select links as for `cut`. Each direction is counted separately, and `next` alone means `next \
+                      1`. Messages already in flight are not dropped. If several filters of the same kind match a \
+                      message, the newest one applies, and it takes precedence over a fault on the whole link. \
+                      `drop`, `hold` and `deliver` are one kind of filter; `loss`, `duplicate`, `reorder` and `delay` \
+                      are each a separate kind. `heal` clears what remains of a `drop`.",
             example: "drop next 2 write 0 -> 1",
             scripts: &["network/drop-loses-the-next-few-of-a-type"],
             ..CommandInfo::default()
@@ -67,9 +68,9 @@ impl Command for Hold {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "hold",
-            summary: "Lets messages on links wait, those in flight too, until `release`.",
-            details: "Messages are named as with `drop`; the next N are those that are sent from now on, none in \
-                      flight. A cut loses what is held.",
+            summary: "Hold messages on links, including those in flight, until `release`.",
+            details: "Select messages as for `drop`. `next N` counts only messages sent from now on, not those in \
+                      flight. Cutting a link drops its held messages.",
             example: "hold 0 -> 1",
             scripts: &["network/what-is-held-is-released-in-order"],
             ..CommandInfo::default()
@@ -90,10 +91,10 @@ impl Command for Release {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "release",
-            summary: "Lets messages that `hold` made wait go on, in their order, and holds no more of them.",
-            details: "Links are named as with `cut`. What was in flight when it was held arrives at once; what was \
-                      sent since takes the delay of its link, as if it were sent now. With a type only what is held \
-                      of that type goes on, unless the whole link is held.",
+            summary: "Deliver held messages in order, and stop holding new ones.",
+            details: "Select links as for `cut`. Messages that were in flight when they were held arrive immediately; \
+                      messages sent later get the link's delay, as if sent now. With TYPE, only messages of that type \
+                      are released, unless the whole link is held.",
             example: "release 0 1",
             scripts: &["network/what-is-held-is-released-in-order"],
             ..CommandInfo::default()
@@ -123,9 +124,9 @@ impl Command for Deliver {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "deliver",
-            summary: "Messages pass where others are held, dropped or lost; those that are held go on first.",
-            details: "Messages are named as with `drop`. Of the next N those that are held count first, in their \
-                      order, then those that are sent. No cut lets any pass. Without `next` it holds until `heal`.",
+            summary: "Let messages bypass `hold`, `drop` and `loss`, starting with those already held.",
+            details: "Select messages as for `drop`. `next N` counts held messages first, in order, and then newly \
+                      sent ones. Messages never cross a cut link. Without `next`, the filter lasts until `heal`.",
             example: "deliver next 1 write 0 -> 1",
             scripts: &["network/deliver-lets-messages-pass-a-hold"],
             ..CommandInfo::default()
@@ -151,9 +152,10 @@ impl Command for SetLoss {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "loss",
-            summary: "Links lose this part of their messages from now on, drawn for each; 0% ends it.",
-            details: "Messages are named as with `drop`. Draws are keyed: a message more on one link changes none on \
-                      another. 0% with a type ends what is for that type, and for the next N spares them.",
+            summary: "Drop a percentage of the messages on links at random; 0% turns this off.",
+            details: "Select messages as for `drop`. Random choices are independent per link: an extra message on one \
+                      link does not change which messages another link loses. 0% with TYPE clears the loss for that \
+                      type; 0% with `next N` exempts the next N messages.",
             example: "loss 0 1 5%",
             scripts: &["network/a-link-loses-all-or-nothing-or-a-part"],
             ..CommandInfo::default()
@@ -175,10 +177,10 @@ impl Command for Duplicate {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "duplicate",
-            summary: "This part of the messages on links arrives twice from now on, drawn for each; 0% ends it.",
-            details: "Messages are named as with `drop`. The copy is sent right behind the message, with a delay of \
-                      its own. With `after` it arrives so much later than the message, behind those that were sent \
-                      meanwhile.",
+            summary: "Duplicate a percentage of the messages on links at random; 0% turns this off.",
+            details: "Select messages as for `drop`. The copy is sent right after the original and gets its own \
+                      delay. With `after`, the copy arrives TIME later than the original, following any messages sent \
+                      in between.",
             example: "duplicate 0 -> 1 10%",
             scripts: &["network/duplicates-arrive-twice", "network/a-late-duplicate-arrives-behind-later-messages"],
             ..CommandInfo::default()
@@ -201,9 +203,9 @@ impl Command for Reorder {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "reorder",
-            summary: "This share of the messages on links overtakes those under way, drawn for each; 0% ends it.",
-            details: "Messages are named as with `drop`. They take no delay, and overtake what is under way; all \
-                      others stay in their order.",
+            summary: "Reorder a percentage of the messages on links at random; 0% turns this off.",
+            details: "Select messages as for `drop`. A reordered message skips the link's delay and overtakes the \
+                      messages in flight. All other messages keep their order.",
             example: "reorder 0 1 25%",
             scripts: &["network/reorder-lets-messages-overtake"],
             ..CommandInfo::default()

@@ -20,9 +20,9 @@ impl Command for Heal {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "heal",
-            summary: "Lifts every fault of the network but delays and rates.",
-            details: "Cuts, partitions, holds, losses, duplicates, reordering, and all filters of these that are \
-                      left. What is held goes on. Clients stay with the servers that they have. It always succeeds.",
+            summary: "Clear all network faults except delays and rate limits.",
+            details: "This clears cuts, partitions, holds, loss, duplication, reordering and their remaining filters. \
+                      Held messages are released. Clients keep their current servers. The command always succeeds.",
             example: "heal",
             scripts: &["network/a-partition-has-groups-and-heal-joins-them"],
             ..CommandInfo::default()
@@ -56,8 +56,8 @@ impl Command for ChangeNetwork {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "network",
-            summary: "`network reset` lifts every fault of the network, delays and rates too.",
-            details: "What is in flight already arrives when it was to arrive.",
+            summary: "`network reset`: clear all network faults, including delays and rate limits.",
+            details: "Messages already in flight keep their arrival times.",
             example: "network reset",
             scripts: &["network/network-reset-lifts-delays-too"],
             ..CommandInfo::default()
@@ -81,9 +81,10 @@ impl Command for PrintNetwork {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "printNetwork",
-            summary: "Prints the faults of every link, and what is in flight and held on it.",
-            details: "One line a direction, of those on which there is anything, and what all others are. `cut` is by \
-                      two nodes, `apart` by a partition. What is for the next few messages says how many are left.",
+            summary: "Print each link's faults and its in-flight and held messages.",
+            details: "Prints one line for each link direction that has faults or messages, and one line for all other \
+                      links. `cut` marks a link that was cut directly, and `apart` a link cut by a partition. A `next \
+                      N` filter shows how many messages it has left.",
             example: "printNetwork",
             scripts: &["network/printNetwork-shows-every-fault"],
             ..CommandInfo::default()

@@ -27,12 +27,12 @@ impl Command for Put {
                 names: &["put", "Operation put"],
                 shape: ConsoleShape::Own,
                 example: "c1: put 'color' {'name': 'blue'}",
-                summary: "Maps a key to a value, and prints `success` when that is decided.",
+                summary: "Set KEY to VALUE, and print `success` once the write is decided.",
             }],
-            summary: "Lets a client map a key to a value, and waits for the answer.",
-            details: "Under gossip it is answered when one server has taken it, under consensus when it is decided. \
-                      Prints nothing; at a console `success`. A put without a server, and one that is not answered in \
-                      time, is a warning: nothing is lost silently.",
+            summary: "Set KEY to VALUE through a client, and wait for the response.",
+            details: "Under gossip, a put completes when one server has accepted it; under consensus, when it is \
+                      decided. It prints nothing in a script, and `success` at a console. If the client has no server \
+                      or the put times out, a warning is printed.",
             example: "put 2 color blue",
             scripts: &[
                 "gossip/put-goes-to-the-neighbours-at-once",
@@ -66,13 +66,14 @@ impl Command for Get {
                 names: &["get", "Operation get"],
                 shape: ConsoleShape::Own,
                 example: "c1: get 'color'",
-                summary: "Prints what a key maps to, or KEY_DOES_NOT_EXIST.",
+                summary: "Print the value of KEY, or KEY_DOES_NOT_EXIST.",
             }],
-            summary: "Lets a client ask what a key maps to, and prints `key:value`.",
-            details: "Under consensus it is decided like a put, and answered as of its place in the chain, unless the \
-                      cluster has reads=index. Instead of a value it prints `key:ERR_KEY`: no value. `key:ERR_DEP`: \
-                      the server has not seen what the client wrote or read before. `key:ERR_NO_SERVER`: the client \
-                      has no server. `key:ERR_TIMEOUT`: no answer in time.",
+            summary: "Read KEY through a client, and print `key:value`.",
+            details: "Under consensus, a get is decided like a put and returns the value at its position in the \
+                      chain, unless the cluster uses `reads=index`. An error is printed in place of the value. \
+                      `key:ERR_KEY`: the key does not exist. `key:ERR_DEP`: the server has not yet seen the client's \
+                      earlier writes or reads. `key:ERR_NO_SERVER`: the client has no server. `key:ERR_TIMEOUT`: the \
+                      request timed out.",
             example: "get 2 color",
             scripts: &["gossip/read-your-writes", "consensus/every-operation-is-a-block-of-one-chain"],
             ..CommandInfo::default()
@@ -103,12 +104,13 @@ impl Command for CompareAndSwap {
                 names: &["cas", "Operation cas"],
                 shape: ConsoleShape::Own,
                 example: "c1: cas 'color' 'blue' 'green'",
-                summary: "Maps a key to TO if it maps to FROM now.",
+                summary: "Compare-and-set: set KEY to TO if its value is FROM.",
             }],
-            summary: "Lets a client map a key to a value if it maps to another one now.",
-            details: "It needs consensus, and is decided like a put. Prints nothing; where the key has another value, \
-                      or none, it is a warning. In a transcript `ERR_PRECONDITION` is another value, and `ERR_KEY` \
-                      none; at a console `PRECONDITION_FAILED` and `KEY_DOES_NOT_EXIST`.",
+            summary: "Compare-and-set: set KEY to TO if its value is FROM.",
+            details: "Requires a consensus protocol, and is decided like a put. It prints nothing on success, and a \
+                      warning if the key has a different value or does not exist. The transcript shows these two \
+                      cases as `ERR_PRECONDITION` and `ERR_KEY`; a console shows them as `PRECONDITION_FAILED` and \
+                      `KEY_DOES_NOT_EXIST`.",
             example: "cas 2 color blue green",
             scripts: &["consensus/cas-is-decided-at-its-place"],
             ..CommandInfo::default()

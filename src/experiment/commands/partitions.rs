@@ -33,13 +33,14 @@ impl Command for PartitionNodes {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "partition",
-            summary: "Cuts all links between servers of different groups, and mends those within them.",
-            details: "Groups stand between `|`. Servers that are not named are alone, with a warning; clients keep \
-                      their links, unless they are named: under consensus they reach all sides, so name them too, \
-                      `partition s1 c1 | s2 s3 c2`. halves: the first half of the servers and the rest. one: a server \
-                      that is drawn, and the rest. bridge: two halves, and one server that hears both. \
-                      majorities-ring: each server sees a majority, and no two the same. It is in force until `heal` \
-                      or the next one: a server that joins meanwhile is alone.",
+            summary: "Partition the network: cut the links between groups, and restore the links within each group.",
+            details: "Separate groups with `|`. A server that is in no group is isolated, with a warning. A client \
+                      that is in no group keeps its links, so under consensus it reaches every side; to prevent that, \
+                      list the clients too: `partition s1 c1 | s2 s3 c2`. Instead of groups, you can give a shape. \
+                      `halves`: the first half of the servers and the rest. `one`: one random server and the rest. \
+                      `bridge`: two halves, plus one server connected to both. `majorities-ring`: each server sees a \
+                      different majority. The partition lasts until `heal` or the next `partition`; a server that \
+                      joins in the meantime is isolated.",
             example: "partition 0 | 1",
             scripts: &[
                 "network/a-partition-has-groups-and-heal-joins-them",

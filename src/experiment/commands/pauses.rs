@@ -16,11 +16,12 @@ impl Command for Pause {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "pause",
-            summary: "Lets a server take no steps until it is resumed.",
-            details: "It is alive and silent: messages, timers and orders that are due for it wait, and come in that \
-                      order at `resume`. What it has sent arrives, and its disk goes on. `stabilize` leaves it out, \
-                      and it prints nothing. `kill` and `crash` end it; what waited for it is lost. A pause in which \
-                      nobody wanted anything of it is a warning.",
+            summary: "Suspend a server until `resume`.",
+            details: "A paused server is alive but does nothing. Its messages, timers and control commands are \
+                      queued, and delivered in order at `resume`. Messages that it has already sent still arrive, and \
+                      its disk keeps working. `stabilize` ignores it, and print commands show nothing for it. `kill` \
+                      and `crash` still work, and discard its queue. A pause that has no effect on the run causes a \
+                      warning.",
             example: "pause 1",
             scripts: &["process/what-a-paused-server-is-sent-waits-until-it-is-resumed"],
             ..CommandInfo::default()
@@ -51,9 +52,9 @@ impl Command for Resume {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "resume",
-            summary: "Lets a paused server take steps again.",
-            details: "What has waited for it comes at this instant, in the order in which it became due; messages \
-                      whose link was cut since they were sent are lost.",
+            summary: "Resume a paused server.",
+            details: "Queued events are delivered immediately, in the order in which they became due. A message is \
+                      lost if its link was cut after it was sent.",
             example: "resume 1",
             scripts: &["process/what-a-paused-server-is-sent-waits-until-it-is-resumed"],
             ..CommandInfo::default()

@@ -29,13 +29,13 @@ impl Command for Exec {
         CommandInfo {
             name: "exec",
             phase: Phase::Operation,
-            summary: "Runs a command at a node, in its network, and prints what it prints.",
-            details: "The node is one of a cluster with `run \"…\" network=ip`; a client is a place for such commands. \
-                      At several nodes it runs at the same time, and each line that it prints begins with its node. \
-                      The text is split into words as a shell splits them; no shell is started. `{name}`, `{data}` \
-                      and the like are those of the node, as in `run`. An exit code other than 0 fails the run, and \
-                      so does a command that takes longer than TIME, which is 10s if none is given: it is ended then. \
-                      `async` and `par` let it run while the script goes on.",
+            summary: "Run a command in a node's network, and print its output.",
+            details: "Requires a cluster with `run \"…\" network=ip`, in which clients serve as hosts for such \
+                      commands. With several nodes, the command runs on all of them concurrently, and each output \
+                      line is prefixed with the node's name. COMMAND is split into words by shell rules, but no shell \
+                      is started. Placeholders such as `{name}` and `{data}` refer to the node, as in `run`. The run \
+                      fails if the command exits with a nonzero code, or takes longer than TIME (10s by default), in \
+                      which case it is killed. Use `async` or `par` to run it concurrently with other commands.",
             example: "exec c2 \"redis-cli -h s1 get color\" within 2s",
             ..CommandInfo::default()
         }
@@ -116,9 +116,9 @@ impl Command for PrintLog {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "log",
-            summary: "Prints the last lines that the program of a node has written to its standard error.",
-            details: "Of a program with a network of its own, also those to its standard output. Of several nodes, each \
-                      line begins with its node; `all` stands for clients, too.",
+            summary: "Print the last lines of a node's standard error.",
+            details: "For a `network=ip` program, standard output is included. With several nodes, each line is \
+                      prefixed with the node's name. `all` includes clients.",
             example: "log 0",
             ..CommandInfo::default()
         }
@@ -154,10 +154,10 @@ impl Command for FindLeader {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "role",
-            summary: "Says how to find out which server leads, of programs with a network of their own.",
-            details: "Where a command names the leader, this one is run at each server that runs; it has to end with the \
-                      exit code 0 where that server leads, and with another one elsewhere. `{name}`, `{address}` and the \
-                      like are those of the server, as in `run`.",
+            summary: "Set the command that detects the leader among `network=ip` servers.",
+            details: "Whenever the script refers to the leader, COMMAND runs on each running server. It must exit \
+                      with code 0 on the leader and with a nonzero code on the others. Placeholders such as `{name}` \
+                      and `{address}` refer to the server, as in `run`.",
             example: "role \"sh -c 'redis-cli role | grep -q master'\"",
             ..CommandInfo::default()
         }

@@ -29,10 +29,10 @@ impl Command for JoinServer {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "joinServer",
-            summary: "Starts a server and links it to all others.",
-            details: "A server that is dead is started again with what is on its disk, and the cuts of its own links \
-                      are lifted; `restart` leaves them. After another `run` it runs the new program. A program of your own is \
-                      waited for until it is ready, at most for TIME.",
+            summary: "Start a server and connect it to all other servers.",
+            details: "A dead server restarts from its disk, and its cut links are restored (`restart` leaves them \
+                      cut). If `run` has selected another program in the meantime, the server runs the new program. \
+                      If the server runs your own program, the command waits up to TIME for it to become ready.",
             example: "joinServer 1",
             ..CommandInfo::default()
         }
@@ -101,21 +101,21 @@ impl Command for Kill {
                     names: &["failProcess", "kill", "killServer"],
                     shape: ConsoleShape::Own,
                     example: "s1: failProcess",
-                    summary: "Crashes this server at once.",
+                    summary: "Crash this server immediately.",
                 },
                 ConsoleForm {
                     of: NodeKind::Server,
                     names: LEAVES,
                     shape: ConsoleShape::Own,
                     example: "s1: e",
-                    summary: "Leaves.",
+                    summary: "Exit the server.",
                 },
             ],
-            summary: "Kills a server at once; it is dead when the next command begins.",
-            details: "What it had sent is still delivered, and what it had written is still there when it is started \
-                      again; `crash` takes what it had not synced. Under gossip its clients do not have it until they \
-                      are joined or connected again; under consensus they have all servers, and go on to another \
-                      one.",
+            summary: "Kill a server immediately, before the next command starts.",
+            details: "Messages that the server has already sent are still delivered, and everything that it has \
+                      written survives; use `crash` to lose unsynced writes. Under gossip, its clients stop using it \
+                      until `joinClient` or `createConnection` reconnects them. Under consensus, they fail over to \
+                      another server.",
             example: "killServer 1",
             scripts: &["process/a-kill-keeps-and-a-crash-keeps-what-was-synced"],
             ..CommandInfo::default()
@@ -172,13 +172,14 @@ impl Command for Crash {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "crash",
-            summary: "Kills a server as a loss of power does: what it has not synced is lost.",
-            details: "With `after N outputs` it happens later, when the server has put out so many more lines: \
-                      messages, timers, appends, syncs. They have happened; what follows them in the same step has \
-                      not, and with 0 nothing of its next step has. With `when sends TYPE to B` it happens at the \
-                      next such message (B may be `*`), which is the last that the server sends; with `before` it is \
-                      not sent. A crash waits for the server's next life if there is none now, and one that never \
-                      comes is a warning. `off` calls it off. docs/faults.md says which output is which.",
+            summary: "Crash a server as in a power failure: unsynced writes are lost.",
+            details: "By default the crash is immediate. With `after N outputs`, the server crashes after N more \
+                      outputs (messages, timers, appends and syncs). Those outputs take effect, and the rest of the \
+                      step does not; with 0, none of the next step takes effect. With `when sends TYPE to B`, the \
+                      server crashes right after it next sends such a message or, with `before`, just before sending \
+                      it. B may be `*`. If the server is dead, a scheduled crash applies after it restarts. A \
+                      scheduled crash that never happens causes a warning, and `off` cancels it. See docs/faults.md \
+                      for how outputs are counted.",
             example: "crash 1 after 3 outputs",
             scripts: &[
                 "process/a-kill-keeps-and-a-crash-keeps-what-was-synced",
@@ -230,11 +231,12 @@ impl Command for Restart {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "restart",
-            summary: "Starts a server again that is dead or has ended, with what is on its disk.",
-            details: "It runs the program that it ran before. Its links are as they were: a cut stays until it is \
-                      mended. Under gossip its clients have it again when they are joined or connected again. Under \
-                      consensus it shows what its disk says is decided, and the rest when it hears of that from a \
-                      leader. A program of your own is waited for until it is ready, at most for TIME.",
+            summary: "Restart a dead or exited server from its disk.",
+            details: "The server runs the same program as before. Its links are unchanged: a cut link stays cut. \
+                      Under gossip, its clients use it again only after `joinClient` or `createConnection`. Under \
+                      consensus, it starts with the blocks that its disk records as decided, and learns the rest from \
+                      a leader. If the server runs your own program, the command waits up to TIME for it to become \
+                      ready.",
             example: "restart 1",
             scripts: &["process/restart-lifts-nothing-and-joinServer-lifts-cuts"],
             ..CommandInfo::default()
@@ -270,10 +272,10 @@ impl Command for PrintStore {
                 names: &["printKVStore", "printStore", "print kv"],
                 shape: ConsoleShape::Own,
                 example: "s1: printKVStore",
-                summary: "Prints this server's store, one `key:value` a line, sorted by key in byte order.",
+                summary: "Print this server's store, one `key:value` per line, sorted by key in byte order.",
             }],
-            summary: "Prints a server's store, one `key:value` a line, sorted by key in byte order.",
-            details: "A dead server and a paused one print nothing, with a warning.",
+            summary: "Print a server's store, one `key:value` per line, sorted by key in byte order.",
+            details: "For a dead or paused server, only a warning is printed.",
             example: "printStore 1",
             ..CommandInfo::default()
         }
@@ -308,12 +310,12 @@ impl Command for PrintBlockchain {
                 names: &["printBlockchain", "print blockchain", "print bc"],
                 shape: ConsoleShape::Own,
                 example: "s1: print bc",
-                summary: "Prints the blocks that are decided, one a line.",
+                summary: "Print the decided blocks, one per line.",
             }],
-            summary: "Prints a server's blockchain, one block a line.",
-            details: "HEIGHT OPERATION client=C request=N nonce=K previous=HASH hash=HASH. The chain is verified; a \
-                      flaw fails the run. Under gossip each server's chain is its own: the writes that won there, in \
-                      the order applied.",
+            summary: "Print a server's blockchain, one block per line.",
+            details: "Each line has the form `HEIGHT OPERATION client=C request=N nonce=K previous=HASH hash=HASH`. \
+                      The chain is verified, and an invalid chain fails the run. Under gossip, each server has its \
+                      own chain, which lists the writes that won on that server in the order applied.",
             example: "printBlockchain 1",
             ..CommandInfo::default()
         }
@@ -349,10 +351,10 @@ impl Command for PrintDepth {
                 names: &["printDepth", "print depth"],
                 shape: ConsoleShape::Own,
                 example: "s1: print depth",
-                summary: "Prints how many blocks are decided.",
+                summary: "Print the number of decided blocks.",
             }],
-            summary: "Prints how many blocks a server's blockchain has.",
-            details: "Those that are decided.",
+            summary: "Print the number of blocks in a server's blockchain.",
+            details: "Only decided blocks are counted.",
             example: "printDepth 1",
             scripts: &["consensus/what-waits-is-shown-in-queue-and-log"],
             ..CommandInfo::default()

@@ -30,10 +30,10 @@ impl Command for AllowServices {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "services",
-            summary: "Sets which built-in services the servers may use from here on.",
-            details: "NAME is lin-kv, seq-kv, lww-kv or lin-tso, or else `all` or `none`. By default all are allowed. A \
-                      message to any other service ends the run with exit code 3, so a solution cannot pass its work on \
-                      to a service.",
+            summary: "Set which built-in services the servers may use from now on.",
+            details: "NAME is lin-kv, seq-kv, lww-kv, lin-tso, `all` or `none`. By default, all services are allowed. \
+                      A message to a service that is not allowed ends the run with exit code 3, so a solution cannot \
+                      delegate its work to that service.",
             example: "services seq-kv",
             ..CommandInfo::default()
         }

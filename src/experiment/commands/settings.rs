@@ -28,11 +28,10 @@ impl Command for ChooseProtocols {
         CommandInfo {
             name: "protocol",
             phase: Phase::Setting,
-            summary: "Says which protocols the script is for, of those that come with splitbrain; servers run the \
-                      first one.",
-            details: "Without it, gossip. A script for several protocols must make sense under each of them, and \
-                      `master test` runs it with each, and holds each against a golden of its own. --protocol on the \
-                      command line wins over it, and may be any protocol.",
+            summary: "List the built-in protocols that the script supports; servers run the first one.",
+            details: "The default is gossip. If several protocols are listed, the script must be valid for each: \
+                      `master test` runs it once per protocol and compares each run with its own golden file. \
+                      --protocol on the command line overrides this setting, and may name any protocol.",
             glossary: PROTOCOLS.iter().map(|protocol| (protocol.name, protocol.summary)).collect(),
             example: "protocol raft multi-paxos",
             ..CommandInfo::default()
@@ -59,10 +58,9 @@ impl Command for SetSeed {
         CommandInfo {
             name: "seed",
             phase: Phase::Setting,
-            summary: "Chooses the seed of everything that is drawn: losses, delays, `random`, which server a client \
-                      asks.",
-            details: "Without it, 1. The same script with the same seed gives the same bytes. --seed on the command \
-                      line wins over it.",
+            summary: "Set the seed for all random choices: loss, delays, `random` and a client's choice of server.",
+            details: "The default is 1. The same script with the same seed produces byte-identical output. --seed on \
+                      the command line overrides this setting.",
             example: "seed 7",
             ..CommandInfo::default()
         }
@@ -144,23 +142,24 @@ impl Command for RunProgram {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "run",
-            summary: "Servers that are started from here on run a program of your own.",
-            details: "The program speaks the node protocol on its standard input and output (docs/node-protocol.md), \
-                      and accepts lockstep. The text is split into words as a shell splits them; no shell is \
-                      started. `{id}` and `{name}` in them are the number and the name of the server: `0`, `s0`. With \
-                      `agreement consensus` a client may use all servers: it goes on to the next one where one does \
-                      not answer, or says error 11, as a server does that does not lead. A program may also say \
-                      `\"agreement\":\"consensus\"` in `init_ok`. With `network=ip` the program talks TCP or UDP: each \
-                      server and client has an address and a name of its own, such as s1, and `exec` runs commands \
-                      there. With `network=dual` names stand for addresses of IPv6, too. With `port`, which implies `network=ip`, `cluster` waits until servers listen at \
-                      this TCP port; with `ready` until they have written this text to their standard output or error. They \
-                      begin in `folder`, and have the variables of `env`. In both and in the command {address} is the \
-                      server's address, {data} a folder that it keeps, and {servers:PATTERN} the pattern for each server, \
-                      in which NAME, ADDRESS and ID stand for those of that server. Nodes reach nothing outside of the run \
-                      but the services of `outside`, by their names. `names` are further ones of these servers, such as `db`. \
-                      GATEWAY is how the requests of `workload lin-kv` \
-                      and `call` reach servers that have a protocol of their own. `read` and `write` do so by any \
-                      commands, in which {key} and {value} are those of a request.",
+            summary: "Run your own program on all servers started after this command.",
+            details: "By default, the program must speak the node protocol on standard input and output, and support \
+                      lockstep mode (docs/node-protocol.md). COMMAND is split into words by shell rules, but no shell \
+                      is started. `{id}` and `{name}` expand to the server's number and name, such as `0` and `s0`. \
+                      With `agreement consensus`, a client may use every server: it tries the next one if a server \
+                      does not respond or returns error 11, as a non-leader does. The program can also declare \
+                      `\"agreement\":\"consensus\"` in `init_ok`. With `network=ip`, the program uses TCP or UDP \
+                      instead: each server and client gets its own address and hostname, such as s1, and `exec` runs \
+                      commands on them. `network=dual` adds IPv6 addresses. `port` implies `network=ip`, and makes \
+                      `cluster` wait until the servers listen on that TCP port. `ready` makes it wait until they \
+                      write TEXT to standard output or standard error. `folder` sets the working directory, and `env` \
+                      sets environment variables. In these two options and in COMMAND, `{address}` expands to the \
+                      server's address, `{data}` to its persistent data directory, and `{servers:PATTERN}` to one \
+                      copy of PATTERN per server, with NAME, ADDRESS and ID replaced. Nodes cannot reach anything \
+                      outside the run, except the services listed in `outside`, by name. `names` gives these servers \
+                      additional hostnames, such as `db`. `gateway` translates the requests of `workload lin-kv` and \
+                      `call` into the servers' own protocol. Alternatively, `read` and `write` give commands that \
+                      perform the requests, with `{key}` and `{value}` as placeholders.",
             glossary: GATEWAYS.iter().map(|gateway| (gateway.name, gateway.summary)).collect(),
             example: "run \"python3 examples/register.py\"",
             ..CommandInfo::default()
@@ -214,45 +213,45 @@ impl Command for RunProgram {
                 self.outside.iter().flatten().find(|service| Some(service.port) == self.listening_port())
             {
                 let OutsideService { name, port, host, host_port } = taken;
-                let text = format!("`outside` has the port {port}, at which the servers listen");
+                let text = format!("`outside` uses port {port}, which the servers already listen on");
                 // The help proposes any other port. The greatest one is 65,535.
                 let other = if *port < 60_000 { port + 1_000 } else { port - 1_000 };
                 return Some(
                     Diagnostic::new(text, place)
-                        .label("nodes need another port for that service")
+                        .label("this service needs a different port inside the cluster")
                         .help(format!("write {name}:{other}={host}:{host_port}")),
                 );
             }
             let values = self.environment.iter().flatten().map(|(_, value)| value);
             if self.read.is_some() != self.write.is_some() || self.read.is_some() && self.gateway.is_some() {
-                let text = "`read` and `write` belong together, and stand in place of `gateway`";
-                return Some(Diagnostic::new(text, place).label("workloads read and write by these"));
+                let text = "`read` and `write` must be given together, and cannot be combined with `gateway`";
+                return Some(Diagnostic::new(text, place).label("give either both `read` and `write`, or `gateway`"));
             }
             let is_host = |name: &String| {
                 let is_letter = |letter: char| letter.is_ascii_alphanumeric() || ['-', '.'].contains(&letter);
                 name.chars().all(is_letter) && name != "localhost" && name.parse::<NodeName>().is_err()
             };
             if let Some(name) = self.names().iter().find(|name| !is_host(name)) {
-                let text = format!("`{name}` cannot be a further name of a server");
-                let help = "it has letters, digits, `-` and `.`, and is not that of a node, such as s1";
-                return Some(Diagnostic::new(text, place).label("others find servers by `names`").help(help));
+                let text = format!("invalid hostname `{name}` in `names`");
+                let help = "use only letters, digits, `-` and `.`; `localhost` and node names such as s1 are reserved";
+                return Some(Diagnostic::new(text, place).label("not allowed as a server's hostname").help(help));
             }
             let lacks = |command: &Option<Vec<String>>, place: &str| {
                 command.as_ref().is_some_and(|words| !words.iter().any(|word| word.contains(place)))
             };
             if lacks(&self.read, "{key}") || lacks(&self.write, "{key}") || lacks(&self.write, "{value}") {
-                let text = "`read` needs `{key}`, and `write` both `{key}` and `{value}`";
-                return Some(Diagnostic::new(text, place).label("these stand for what a request names"));
+                let text = "`read` must contain `{key}`, and `write` must contain both `{key}` and `{value}`";
+                return Some(Diagnostic::new(text, place).label("a placeholder is missing"));
             }
             let clients = self.read.iter().chain(&self.write).flatten();
             return misspelt(self.command.iter().chain(&self.folder).chain(values).chain(clients), place);
         }
         let (key, _) = given.into_iter().find(|(_, is_given)| *is_given)?;
-        let mistake = Diagnostic::new(format!("`{key}` is for programs that talk TCP or UDP"), place);
+        let mistake = Diagnostic::new(format!("`{key}` applies only to programs that use TCP or UDP"), place);
         Some(
             mistake
-                .label("this one speaks the node protocol")
-                .help("write `network=ip` behind the command if it does not"),
+                .label("without `network=ip`, this program must speak the node protocol")
+                .help("if the program uses TCP or UDP, add `network=ip` after the command"),
         )
     }
 }
@@ -268,7 +267,7 @@ impl Command for Exit {
             name: "exit",
             aliases: &["quit", "done"],
             phase: Phase::End,
-            summary: "Ends the script; what follows is not read.",
+            summary: "End the script and ignore the remaining lines.",
             example: "exit",
             ..CommandInfo::default()
         }

@@ -49,12 +49,12 @@ impl Command for Snapshot {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "snapshot",
-            summary: "Shows the blockchains and stores of servers, to be kept and compared.",
-            details: "Of all servers that have joined, unless some are named; servers that hold the same are said \
-                      once. PARTS is chain, store, or both with a comma between them. The part hashes is the chain with \
-                      each block's nonce, previous hash and hash. Without --snapshots it is \
-                      printed; with --snapshots DIR it is compared with DIR/NAME.txt, or written there with --accept. \
-                      Each NAME is there once in a script.",
+            summary: "Capture the servers' blockchains and stores for comparison with a golden file.",
+            details: "By default, the snapshot covers all servers that have joined; `of` selects some of them. \
+                      Servers with identical state are listed together. PARTS is a comma-separated list of `chain`, \
+                      `store` and `hashes`; `hashes` is the chain with each block's nonce, previous hash and hash. By \
+                      default, the snapshot is printed. With --snapshots DIR, it is compared with DIR/NAME.txt, or \
+                      written to that file with --accept. NAME must be unique within the script.",
             example: "snapshot healed of=0,1 parts=store",
             scripts: &["snapshots/servers-that-hold-the-same-are-said-once"],
             is_check: true,

@@ -35,11 +35,11 @@ impl Command for Stabilize {
             name: "stabilize",
             phase: Phase::TakesTime,
             must_succeed: true,
-            summary: "Lets time pass until all servers that are connected hold the same.",
-            details: "At most max(5 s, 20 times the largest delay) of virtual time; servers that still differ then \
-                      fail the run (exit code 1). Under consensus servers make their chains equal by themselves: it \
-                      waits until all that are connected to a majority hold one chain, and nothing waits there to be \
-                      decided. The others are left out; where nobody is a majority, it fails.",
+            summary: "Wait until all connected servers have the same state.",
+            details: "The time limit is 5 s of virtual time or 20 times the largest delay, whichever is longer. If \
+                      the servers still differ then, the run fails (exit code 1). Under consensus, the command waits \
+                      until all servers that are connected to a majority have the same chain and no undecided \
+                      requests. It ignores the other servers, and fails if there is no majority.",
             example: "stabilize",
             scripts: &["gossip/stabilize-reaches-everyone-in-a-row", "consensus/a-server-that-was-cut-off-catches-up"],
             ..CommandInfo::default()
@@ -68,7 +68,7 @@ pub fn stabilize(experiment: &mut Experiment) -> Result<(), RunError> {
         })?;
     } else if components.is_empty() {
         // Not an event, so that the transcripts of such scripts stay as they are.
-        experiment.hints.warn("`stabilize` had nothing to compare: no server runs")?;
+        experiment.hints.warn("`stabilize` had nothing to compare: no server is running")?;
     }
     end_rounds(experiment, &components)
 }

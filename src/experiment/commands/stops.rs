@@ -41,11 +41,12 @@ impl Command for Stop {
         CommandInfo {
             name: "stop",
             phase: Phase::TakesTime,
-            summary: "Asks the programs of servers to end, by SIGTERM, and waits until they have.",
-            details: "Each is a server with `run \"…\" network=ip`. The signal goes to all processes of the program's group. \
-                      A program that has not ended after TIME, which is 10s if none is given, fails the run and is killed. \
-                      `signal=KILL` ends it at once. Its machine lives on: its connections are closed, and new ones \
-                      refused, while `kill` lets the machine fall silent. `restart` starts the program again.",
+            summary: "Send SIGTERM to server processes, and wait for them to exit.",
+            details: "Requires servers with `run \"…\" network=ip`. The signal is sent to the program's whole process \
+                      group. If a program has not exited after TIME (10s by default), it is killed and the run fails. \
+                      `signal=KILL` kills it immediately. The server's host stays up, so open connections are closed \
+                      and new ones are refused; after `kill`, by contrast, the host does not respond at all. Use \
+                      `restart` to start the program again.",
             example: "stop s1 within 5s",
             ..CommandInfo::default()
         }

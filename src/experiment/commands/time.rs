@@ -27,12 +27,12 @@ impl Command for SetClock {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "clock",
-            summary: "Lets a node's clock run fast or slow, or jump.",
-            details: "The node's time and its timers go by its own clock from now on, also in its later lives; \
-                      everything else, and the times of transcripts, by a true one. rate: how fast, from 0.001 to \
-                      1000; with 1 it runs right, and keeps what it has gained or lost. jump: +5s is ahead, and \
-                      timers whose time has passed come at once; -200ms is back, not beyond 0, and timers come later. \
-                      A change that no step and no timer shows is a warning.",
+            summary: "Make a node's clock run fast or slow, or jump.",
+            details: "The change affects the node's time and timers, and persists across restarts. Everything else, \
+                      including transcript timestamps, uses the true time. `rate` sets the clock's speed, from 0.001 \
+                      to 1000; `rate 1` restores normal speed but keeps the accumulated offset. `jump +5s` moves the \
+                      clock forward, and overdue timers fire immediately. `jump -200ms` moves it back, though never \
+                      below 0, and timers fire later. A change that affects no step or timer causes a warning.",
             example: "clock 1 rate 1.5",
             scripts: &[
                 "process/a-fast-clock-asks-again-sooner-and-gives-up-sooner",
@@ -66,8 +66,8 @@ impl Command for Wait {
             name: "wait",
             aliases: &["sleep"],
             phase: Phase::TakesTime,
-            summary: "Lets virtual time pass.",
-            details: "It costs no more real time than what happens in it.",
+            summary: "Advance virtual time by TIME.",
+            details: "Idle time is skipped, so the command takes only the real time needed to process events.",
             example: "wait 2s",
             ..CommandInfo::default()
         }
