@@ -75,7 +75,7 @@ impl Diagnostic {
     pub(super) fn name_disguised(self, line: &str) -> Self {
         let Some((at, letter)) = first_disguised(line) else { return self };
         let column = line[..at].chars().count() + 1;
-        self.more_help(&format!("at column {column} of the line stands {}", name_of_disguised(letter)))
+        self.more_help(&format!("column {column} of the line contains {}", name_of_disguised(letter)))
     }
 
     /// Adds another place with an explanation.
@@ -235,9 +235,9 @@ impl fmt::Display for DiagnosticReport {
         writeln!(formatter, "{}", self.reports())?;
         let hidden = self.count - self.shown.len();
         if hidden > 0 {
-            writeln!(formatter, "{hidden} more are not shown")?;
+            writeln!(formatter, "further errors not shown: {hidden}")?;
         }
-        write!(formatter, "{}; nothing was started", counted(self.count as u64, "mistake"))
+        write!(formatter, "{}; nothing was started", counted(self.count as u64, "error"))
     }
 }
 

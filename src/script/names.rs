@@ -219,8 +219,8 @@ impl JoinedNodes {
     /// Returns the message about the unknown number of a node; `what` is the kind that was needed.
     pub(super) fn report_unknown(&self, what: &str, number: u32) -> String {
         match self.membership {
-            Membership::Join => format!("no {what} {number} has joined"),
-            Membership::Given => format!("no {what} {number} is in the cluster"),
+            Membership::Join => format!("{what} {number} has not joined the cluster"),
+            Membership::Given => format!("{what} {number} is not in the cluster"),
         }
     }
 
@@ -248,7 +248,7 @@ impl JoinedNodes {
         };
         match (listed.as_slice(), more) {
             ([], _) if self.joined.is_empty() => {
-                format!("no {what} {none}; `cluster servers=3 clients=2` starts some")
+                format!("no {what} {none}; start nodes with `cluster servers=3 clients=2`")
             }
             ([], _) => format!("no {what} {none}"),
             ([only], _) => format!("the only {what} {one} is {only}"),

@@ -296,8 +296,8 @@ impl<A> LineParser<A> {
         };
         self.diagnostics.replace_since(before, || {
             let next = in_backquotes(line.text[second.range.start..].trim_end());
-            Diagnostic::new("two commands stand on one line", line.place(mark.clone()))
-                .label("a line holds one command")
+            Diagnostic::new("two commands on one line", line.place(mark.clone()))
+                .label("only one command per line is allowed")
                 .help(format!("write {next} on the next line"))
         });
         // Later lines may name the nodes that any of the commands joins.
@@ -393,9 +393,9 @@ impl<A> LineParser<A> {
         let depth = outer.map_or(1, |outer| outer.depth + 1);
         if depth > NESTING_DEPTH {
             self.diagnostics.add(|| {
-                Diagnostic::new("commands are held too deep within each other", line.place(name.range.clone()))
-                    .label("one too many")
-                    .help(format!("at most {NESTING_DEPTH}"))
+                Diagnostic::new("commands are nested too deeply", line.place(name.range.clone()))
+                    .label("exceeds the nesting limit")
+                    .help(format!("the maximum nesting depth is {NESTING_DEPTH}"))
             });
             return None;
         }
@@ -495,20 +495,20 @@ impl<A> LineParser<A> {
         let name = typed.name.text;
         if let Some(node) = meant_console(name) {
             let example = if node.is_server() { "printStore" } else { "get 'a'" };
-            return format!("a line for a console begins `{node}:`\nexample: {node}: {example}");
+            return format!("to send a command to a node's console, start the line with `{node}:`\nexample: {node}: {example}");
         }
         if name == "-" || name.strip_suffix(':').is_some_and(|name| !name.is_empty()) {
-            return "this looks like YAML: such a script begins with `cluster:`, `network:` or `steps:`, or its name ends in \
-                    .yaml, or it is read with --format yaml"
+            return "this looks like YAML; start the script with `cluster:`, `network:` or `steps:`, give it the \
+                extension .yaml, or pass --format yaml"
                 .to_owned();
         }
         if name == "fails" {
-            return "in lines it is written `!`\nexample: ! put 2 x 1".to_owned();
+            return "in the line format, write `!` instead of `fails`\nexample: ! put 2 x 1".to_owned();
         }
         match console::named(&self.table.console_names, name) {
             Some(known) => {
                 let example = console::example_of(known.form, name);
-                format!("it is typed at the console of a {}\nexample: {example}", known.form.of)
+                format!("this is a {} console command\nexample: {example}", known.form.of)
             }
             None if typed.line.is_at_prompt() => "`help` lists the commands".to_owned(),
             None => "`master help commands` lists the commands".to_owned(),
@@ -521,7 +521,7 @@ impl<A> LineParser<A> {
         else {
             return;
         };
-        mistake.help = Some(format!("it joins later, on line {}; a node joins before it is used", joined.place.line));
+        mistake.help = Some(format!("the node joins later, on line {}; a node must join before it is used", joined.place.line));
         mistake.also = Some((
             joined.place,
             format!("{} joins as a {} here", self.known.nodes.text(joined.name), joined.name.kind),
@@ -563,7 +563,7 @@ fn is_readable(line: SourceLine<'_>, diagnostics: &mut Diagnostics) -> bool {
             let start = boundary_before(text, limit);
             Diagnostic::new(format!("the line is longer than {limit} bytes"), line.place(start..text.len()))
                 .label("the limit is reached here")
-                .help(format!("it has {} bytes", text.len()))
+                .help(format!("the line has {} bytes", text.len()))
         });
         return false;
     }
@@ -578,9 +578,9 @@ fn is_readable(line: SourceLine<'_>, diagnostics: &mut Diagnostics) -> bool {
             '\u{1b}' => format!("an escape character ({code})"),
             _ => format!("the control character {code}"),
         };
-        Diagnostic::new(format!("{name} stands in the line"), line.place(at..at + letter.len_utf8()))
+        Diagnostic::new(format!("the line contains {name}"), line.place(at..at + letter.len_utf8()))
             .label(code)
-            .help("a line is text without control characters; remove it")
+            .help("control characters are not allowed in a script; remove it")
     });
     false
 }

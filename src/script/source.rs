@@ -33,7 +33,7 @@ impl Source {
     pub fn from_bytes(name: impl Into<String>, bytes: Vec<u8>) -> Result<Self, DiagnosticReport> {
         let name = name.into();
         if is_binary(&bytes) {
-            let what = "this is a binary file, or text in another encoding; a script is text in UTF-8";
+            let what = "the file is binary or uses another encoding; a script must be UTF-8 text";
             return Err(no_script(name, Diagnostic::new(what, FIRST_LINE)));
         }
         if bytes.len() > limits::SCRIPT_BYTES {
@@ -42,7 +42,7 @@ impl Source {
         match decode(bytes) {
             Ok(text) => {
                 if let Some((what, help)) = recorded_as(&text) {
-                    let what = format!("this is {what}, and no script");
+                    let what = format!("this file is {what}, not a script");
                     return Err(no_script(name, Diagnostic::new(what, FIRST_LINE).help(help)));
                 }
                 let notation = Notation::of_file(&name, &text);
@@ -124,9 +124,9 @@ fn recorded_as(text: &str) -> Option<(&'static str, &'static str)> {
     let first = text.lines().next()?;
     let has_format = |format: &str| first.starts_with(&format!("{{\"format\":\"splitbrain {format}\""));
     if has_format("history") {
-        Some(("the history of a run", "`master check FILE` judges its answers"))
+        Some(("the history of a run", "use `master check FILE` to check it for consistency"))
     } else if has_format("trace") {
-        Some(("the trace of a run", "`master show FILE` draws what happened"))
+        Some(("the trace of a run", "use `master show FILE` to view the run"))
     } else {
         None
     }
@@ -164,7 +164,7 @@ fn not_utf8(name: String, bytes: &[u8]) -> DiagnosticReport {
 
 fn wrong_byte(number: usize, line: &[u8], start: usize) -> Diagnostic {
     let place = SourceSpan { line: number, start, end: start + char::REPLACEMENT_CHARACTER.len_utf8() };
-    Diagnostic::new(format!("the byte 0x{:02X} is not UTF-8", line[start]), place)
-        .label("this is no character")
-        .help("scripts are text in UTF-8; save the file in that encoding")
+    Diagnostic::new(format!("the byte 0x{:02X} is not valid UTF-8", line[start]), place)
+        .label("invalid byte")
+        .help("scripts must be UTF-8 text; save the file in that encoding")
 }

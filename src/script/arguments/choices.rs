@@ -129,7 +129,7 @@ impl<'r> ArgumentReader<'r> {
         for word in words {
             match choices.iter().find(|choice| choice.word == word.text) {
                 Some(choice) if found.iter().any(|(known, _)| *known == choice.word) => {
-                    self.refuse::<()>(word, "is there twice", "the second time");
+                    self.refuse::<()>(word, "is listed twice", "repeated here");
                 }
                 Some(choice) => found.extend((choice.read)(self, word).map(|(value, _)| (choice.word, value))),
                 None => self.report_no_choice(name, &words_of(&choices), word),
@@ -142,10 +142,10 @@ impl<'r> ArgumentReader<'r> {
     pub(super) fn report_no_choice(&mut self, name: &str, choices: &[&'static str], word: &Word<'_>) {
         self.report(word.range.clone(), |reader, place| {
             let meant = nearest_choice(word.text, choices.iter().copied());
-            let listed = format!("{name} is one of {}", choices.join(", "));
+            let listed = format!("{name} must be one of {}", choices.join(", "));
             let help = meant.map_or(listed.clone(), |near| format!("did you mean `{near}`? {listed}"));
-            Diagnostic::new(format!("`{}` does not know {}", reader.typed, in_backquotes(word.text)), place)
-                .label("not one of the choices")
+            Diagnostic::new(format!("`{}` does not accept {}", reader.typed, in_backquotes(word.text)), place)
+                .label("invalid value")
                 .help(help)
         });
     }

@@ -200,7 +200,7 @@ impl<'r> ArgumentReader<'r> {
             "leader" => self.leader_claim(subject),
             "stores" => self.equal_servers(subject).map(Claim::StoresEqual),
             "chain" if self.peek().is_some_and(|word| word.text == "equal") => {
-                self.refuse(subject, "is about one chain", "did you mean `chains`?")
+                self.refuse(subject, "refers to a single chain", "did you mean `chains`?")
             }
             "chains" => self.equal_servers(subject).map(Claim::ChainsEqual),
             "chain" => self.prefix_claim(subject),
@@ -213,7 +213,7 @@ impl<'r> ArgumentReader<'r> {
             _ if self.lacks_blanks(subject) => None,
             _ => {
                 self.report(subject.range.clone(), |_, place| {
-                    Diagnostic::new(format!("{} is nothing to expect", in_backquotes(subject.text)), place)
+                    Diagnostic::new(format!("unknown assertion {}", in_backquotes(subject.text)), place)
                         .label(format!("expected one of {}", SUBJECTS.join(", ")))
                         .did_you_mean(nearest_choice(subject.text, SUBJECTS))
                 });
@@ -255,7 +255,7 @@ impl<'r> ArgumentReader<'r> {
         let relation = self.word_behind(&command, "== TEXT")?;
         if !["==", "contains", "matches"].contains(&relation.text) {
             let expected = "expected `== TEXT`, `contains TEXT` or `matches REGEX`";
-            return self.refuse(&relation, "stands in the wrong place", expected);
+            return self.refuse(&relation, "is not valid here", expected);
         }
         let is_quoted = self.peek().is_some_and(|word| word.text.starts_with('"'));
         let Some(word) = self.next(if is_quoted { Syntax::Text } else { Syntax::Word }) else {
@@ -272,7 +272,7 @@ impl<'r> ArgumentReader<'r> {
     }
 
     fn output_pattern(&mut self, word: &Word<'_>, text: &str) -> Option<OutputPattern> {
-        OutputPattern::new(text).map_or_else(|reason| self.refuse(word, "is no regular expression", &reason), Some)
+        OutputPattern::new(text).map_or_else(|reason| self.refuse(word, "is not a valid regular expression", &reason), Some)
     }
 
     /// Parses `leader count == N` or `leader == S`.
@@ -317,8 +317,8 @@ impl<'r> ArgumentReader<'r> {
         }
         let (whole, word) = self.server_behind(&prefix)?;
         if of.name == whole.name {
-            let expected = "every chain is the beginning of itself; expected another one";
-            return self.refuse(&word, "is the same server again", expected);
+            let expected = "a chain is always a prefix of itself; expected a different server";
+            return self.refuse(&word, "names the same server twice", expected);
         }
         Some(Claim::Prefix { of, whole })
     }
@@ -350,7 +350,7 @@ impl<'r> ArgumentReader<'r> {
     fn lacks_blanks(&mut self, word: &Word<'_>) -> bool {
         let Some((one, other)) = word.text.split_once("==") else { return false };
         let written = format!("{one} == {other}");
-        self.refuse::<()>(word, "has no blanks around `==`", format!("expected `{}`", written.trim()));
+        self.refuse::<()>(word, "needs spaces around `==`", format!("expected `{}`", written.trim()));
         true
     }
 }

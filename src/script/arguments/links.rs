@@ -156,8 +156,8 @@ parameter_kinds! {
     /// All messages of a [`MessageSelector`], which must not have `next`.
     AllMessages: MessageSelector, Messages, |_| "[TYPE] A [->] B".to_owned() => |reader, _, word| {
         if word.text == NEXT {
-            let expected = "it is about all of them; `deliver next` lets some pass that are held";
-            reader.refuse::<()>(word, "stands in the wrong place", expected);
+            let expected = "this command applies to all matching messages; use `deliver next` to release some held ones";
+            reader.refuse::<()>(word, "is not valid here", expected);
         }
         reader.messages(word).map(with_text)
     };
@@ -232,8 +232,8 @@ impl<'r> ArgumentReader<'r> {
     /// Parses one end of links: a node, several separated by commas, or `*`.
     fn link_end(&mut self, word: &Word<'r>) -> Option<LinkEnd> {
         if let Some((one, other)) = word.text.split_once(ARROW).filter(|_| word.text != ARROW) {
-            let expected = format!("expected blanks around the arrow: `{one} {ARROW} {other}`");
-            self.refuse::<()>(word, "is not the end of a link", expected);
+            let expected = format!("expected spaces around the arrow: `{one} {ARROW} {other}`");
+            self.refuse::<()>(word, "is not a valid link endpoint", expected);
             self.skip_rest();
             return None;
         }
@@ -255,7 +255,7 @@ impl<'r> ArgumentReader<'r> {
             if parse_number(word.text).is_some() && self.peek().is_none_or(|behind| behind.text != ARROW) {
                 next = parse_number(word.text).filter(|count| *count > 0).map(u64::from);
                 if next.is_none() {
-                    self.refuse::<()>(&word, "is not how many", "expected 1 or more");
+                    self.refuse::<()>(&word, "is not a valid message count", "expected 1 or more");
                 }
                 word = self.word_behind(&word, MISSING)?;
             }
@@ -288,7 +288,7 @@ impl<'r> ArgumentReader<'r> {
                 return None;
             } else if let Some(target) = self.target("", None, next) {
                 if groups.iter().flatten().any(|other| *other == target) {
-                    self.refuse::<()>(next, "is named twice", "a node is in one group");
+                    self.refuse::<()>(next, "is named twice", "a node can be in only one group");
                     is_whole = false;
                 }
                 groups.last_mut().expect("there is one from the start").push(target);
@@ -297,8 +297,8 @@ impl<'r> ArgumentReader<'r> {
             }
         }
         if is_whole && groups.iter().any(Vec::is_empty) {
-            let expected = "each group has a node at least, and `|` stands between groups";
-            return self.refuse(first, "begins groups of which one is empty", expected);
+            let expected = "each group needs at least one node; separate groups with `|`";
+            return self.refuse(first, "starts a partition that has an empty group", expected);
         }
         is_whole.then_some(groups)
     }

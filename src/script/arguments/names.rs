@@ -28,7 +28,7 @@ impl ArgumentReader<'_> {
             && name.text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-');
         if !is_name {
             let expected = "expected a letter, then letters, digits, _ or -";
-            return self.refuse(&name, "is not a name for an operation", expected);
+            return self.refuse(&name, "is not a valid operation name", expected);
         }
         self.new_name(NameUse::Begins, &name, |mistake| mistake)
     }
@@ -39,10 +39,10 @@ impl ArgumentReader<'_> {
         {
             let place = self.line.place(word.range.clone());
             self.diagnostics.add(|| {
-                Diagnostic::new(format!("{} was waited for already", in_backquotes(word.text)), place)
-                    .label("the second time")
-                    .help("an operation has one answer, which is told once")
-                    .also(first, "the first time")
+                Diagnostic::new(format!("operation {} was already awaited", in_backquotes(word.text)), place)
+                    .label("repeated here")
+                    .help("an operation has one response, so it can be awaited only once")
+                    .also(first, "first used here")
             });
         }
         self.parsed.new_names.others.push((NameUse::Awaits, word.text.to_owned()));
@@ -54,17 +54,17 @@ impl ArgumentReader<'_> {
         // A file whose name begins with a dot is hidden, and is never taken for a golden file.
         if !word.text.bytes().all(is_name) || word.text.starts_with('.') {
             let expected = "expected ASCII letters, digits, `-`, `_` and `.`, with no `.` at the start";
-            return self.refuse(word, "is not a name for a snapshot", expected);
+            return self.refuse(word, "is not a valid snapshot name", expected);
         }
         if word.text.len() > limits::SNAPSHOT_NAME_BYTES {
-            let most = format!("at most {} letters", limits::SNAPSHOT_NAME_BYTES);
-            return self.refuse(word, "is too long for the name of a snapshot", most);
+            let most = format!("at most {} characters", limits::SNAPSHOT_NAME_BYTES);
+            return self.refuse(word, "is too long for a snapshot name", most);
         }
         if word.text.eq_ignore_ascii_case(TRANSCRIPT) {
-            return self.refuse(word, "is the name of the transcript itself", "choose another one");
+            return self.refuse(word, "is reserved for the transcript", "choose another name");
         }
         self.new_name(NameUse::Snapshot, word, |mistake| {
-            mistake.help("each is a file of its own, and some file systems ignore case")
+            mistake.help("each snapshot is saved in its own file, and some file systems ignore case")
         })
     }
 
@@ -80,9 +80,9 @@ impl ArgumentReader<'_> {
         if let Some(first) = self.known.first_use(way, &key) {
             let things = if way == NameUse::Snapshot { "snapshots" } else { "operations" };
             self.report(name.range.clone(), |_, place| {
-                explain(Diagnostic::new(format!("{} names two {things}", in_backquotes(name.text)), place))
-                    .label("the second one")
-                    .also(first, "the first one")
+                explain(Diagnostic::new(format!("two {things} are named {}", in_backquotes(name.text)), place))
+                    .label("used again here")
+                    .also(first, "first used here")
             });
         }
         self.parsed.new_names.others.push((way, key));
@@ -96,10 +96,10 @@ impl ArgumentReader<'_> {
             self.report(word.range.clone(), |reader, place| {
                 let near = nearest(word.text, reader.known.operations());
                 let help = near.map_or_else(
-                    || "`async NAME = put C KEY VALUE` begins one".to_owned(),
+                    || "start an operation with `async NAME = put C KEY VALUE`".to_owned(),
                     |near| format!("did you mean `{near}`?"),
                 );
-                Diagnostic::new(format!("no operation {} was begun", in_backquotes(word.text)), place)
+                Diagnostic::new(format!("no operation named {} has been started", in_backquotes(word.text)), place)
                     .label("not known here")
                     .help(help)
             });

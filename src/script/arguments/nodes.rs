@@ -86,15 +86,15 @@ impl<'r> ArgumentReader<'r> {
         let misnamed = id.kind.filter(|typed| *typed != kind);
         if let Some(typed) = misnamed {
             self.report(word.range.clone(), |reader, place| {
-                let message = format!("`{}` names a {typed}, and `{}` joins a {kind}", word.text, reader.typed);
+                let message = format!("`{}` names a {typed}, but `{}` adds a {kind}", word.text, reader.typed);
                 Diagnostic::new(message, place).label(format!("expected {} or {name}", id.number))
             });
         } else if let Some(first) = self.known.nodes.conflicting_node(name) {
             self.report(word.range.clone(), |_, place| {
-                let message = format!("{} is a {} already, and cannot join as a {kind}", id.number, first.name.kind);
+                let message = format!("{} is already a {} and cannot join as a {kind}", id.number, first.name.kind);
                 Diagnostic::new(message, place)
-                    .label(format!("not free for a {kind}"))
-                    .help("a number is a server or a client, never both; choose another")
+                    .label(format!("not available for a {kind}"))
+                    .help("a server and a client cannot share a number; choose another number")
                     .also(first.place, format!("{} joined as a {} here", id.number, first.name.kind))
             });
         }
@@ -106,8 +106,8 @@ impl<'r> ArgumentReader<'r> {
     /// Parses the number of nodes that this line joins.
     fn new_nodes(&mut self, kind: NodeKind, bounds: RangeInclusive<u32>, word: &Word<'_>) -> ReadValue<u32> {
         let Some(number) = parse_number(word.text).filter(|number| bounds.contains(number)) else {
-            let expected = format!("expected a whole number from {} to {}", bounds.start(), bounds.end());
-            return self.refuse(word, &format!("is not a number of {kind}s"), expected);
+            let expected = format!("expected an integer from {} to {}", bounds.start(), bounds.end());
+            return self.refuse(word, &format!("is not a valid number of {kind}s"), expected);
         };
         let first = u32::from(kind != NodeKind::Node);
         self.parsed.new_names.numbers.insert(kind, first..first + number);
@@ -195,12 +195,12 @@ impl<'r> ArgumentReader<'r> {
         let next = self.peek().map_or("", |next| next.text);
         if let Some(node) = spelled_out(word.text).or_else(|| spelled_out(&format!("{}{next}", word.text))) {
             self.skip_rest();
-            return self.refuse(word, "is no node", format!("{} is written {node}", node.in_words()));
+            return self.refuse(word, "is not a valid node name", format!("write {} as {node}", node.in_words()));
         }
         self.report(word.range.clone(), |_, place| {
             let words = Role::EVERY.map(Role::word);
-            Diagnostic::new(format!("{} is no node, and no part that servers play", in_backquotes(word.text)), place)
-                .label(format!("expected a number, s or c and a number, or one of {}", words.join(", ")))
+            Diagnostic::new(format!("{} is not a node or a server role", in_backquotes(word.text)), place)
+                .label(format!("expected a node such as 1, s1 or c1, or one of {}", words.join(", ")))
                 .did_you_mean(nearest_choice(word.text, words))
         });
         None
@@ -210,7 +210,7 @@ impl<'r> ArgumentReader<'r> {
     fn id(&mut self, word: &Word<'_>) -> Option<NodeId> {
         match NodeId::of(word.text) {
             Some(id) => Some(id),
-            None => self.refuse(word, "is not a node's id", what_an_id_is(word.text)),
+            None => self.refuse(word, "is not a valid node ID", what_an_id_is(word.text)),
         }
     }
 }
@@ -230,13 +230,13 @@ fn what_an_id_is(word: &str) -> String {
     if let Some((last, _)) = word.char_indices().next_back().filter(|(last, _)| NodeId::of(&word[..*last]).is_some())
         && word.ends_with([',', ';', ':', '.'])
     {
-        return format!("remove the `{}`: blanks separate words", &word[last..]);
+        return format!("remove the `{}`: arguments are separated by spaces", &word[last..]);
     }
     if let Some(node) = spelled_out(word) {
-        return format!("{} is written {node}", node.in_words());
+        return format!("write {} as {node}", node.in_words());
     }
     if word.is_empty() {
-        return "a node is missing; several are written `s1,s2`".to_owned();
+        return "a node is missing; write a list of nodes as `s1,s2`".to_owned();
     }
     // Several nodes, with the separator of another command.
     for (mark, between) in [(',', " "), ('|', " | ")] {
@@ -247,10 +247,10 @@ fn what_an_id_is(word: &str) -> String {
     }
     let digits = word.strip_prefix(['s', 'n', 'c']).unwrap_or(word);
     if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
-        "expected a number, or s or c and a number".to_owned()
+        "expected a node ID such as 1, s1 or c1".to_owned()
     } else if digits.starts_with('0') {
         "expected a number without leading zeros".to_owned()
     } else {
-        format!("the greatest number of a node is {}", u32::MAX)
+        format!("the highest node number is {}", u32::MAX)
     }
 }

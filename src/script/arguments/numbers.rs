@@ -13,7 +13,7 @@ parameter_kinds! {
     Duration: Span, Word => |reader, _, word| reader.scalar(word, word.text.parse::<Span>(), "is not a duration");
     /// A number with at most three decimal places, in thousandths.
     Decimal: u64, Word => |reader, _, word| {
-        let expected = || "expected a number with at most three places behind the point, such as 30 or 0.99";
+        let expected = || "expected a number with at most three decimal places, such as 30 or 0.99";
         let number = parse_decimal(word.text, DECIMAL_PLACES).ok_or_else(expected);
         let (number, _) = reader.scalar(word, number, "is not a number")?;
         Some((number, decimal(number, DECIMAL_PLACES)))
@@ -23,15 +23,15 @@ parameter_kinds! {
     /// A whole number from 1 to [`limits::GREATEST_COUNT`].
     Count: u64, Word => |reader, _, word| {
         let count = whole_number(word.text).filter(|count| (1..=limits::GREATEST_COUNT).contains(count));
-        let expected = || format!("expected a whole number from 1 to {}", limits::GREATEST_COUNT);
-        reader.scalar(word, count.ok_or_else(expected), "is not a count")
+        let expected = || format!("expected an integer from 1 to {}", limits::GREATEST_COUNT);
+        reader.scalar(word, count.ok_or_else(expected), "is not a valid count")
     };
     /// A whole number from 0 to [`limits::GREATEST_SEED`].
     Seed: u64, Word => |reader, _, word| reader.seed(word);
     /// A port of TCP or UDP.
     Port: u16, Word => |reader, _, word| {
         let port = word.text.parse::<u16>().ok().filter(|port| *port > 0);
-        reader.scalar(word, port.ok_or("expected a whole number from 1 to 65535"), "is not a port")
+        reader.scalar(word, port.ok_or("expected an integer from 1 to 65535"), "is not a port")
     };
     /// A number of lines that a server writes: `3 outputs`, `1 output`.
     Outputs: u64, Phrase, |name| format!("{name} {OUTPUTS}") => |reader, _, word| reader.outputs(word);
@@ -48,7 +48,7 @@ parameter_kinds! {
     Rate: u64, Word => |reader, _, word| match Rate::parse(word.text) {
         Some(rate) => Some((rate, Rate::text(rate))),
         None => {
-            let expected = "expected a whole number of bit, kbit, mbit or gbit a second, such as 64kbit, or off";
+            let expected = "expected an integer with the unit bit, kbit, mbit or gbit (per second), such as 64kbit, or off";
             reader.refuse(word, "is not a rate", expected)
         }
     };
@@ -73,14 +73,14 @@ impl ArgumentReader<'_> {
     }
 
     pub(super) fn number(&mut self, word: &Word<'_>) -> ReadValue<u64> {
-        let expected = || format!("expected a whole number from 0 to {}", u64::MAX);
+        let expected = || format!("expected an integer from 0 to {}", u64::MAX);
         self.scalar(word, whole_number(word.text).ok_or_else(expected), "is not a number")
     }
 
     fn seed(&mut self, word: &Word<'_>) -> ReadValue<u64> {
         let seed = whole_number(word.text).filter(|seed| *seed <= limits::GREATEST_SEED);
-        let expected = || format!("a seed is a whole number from 0 to {}", limits::GREATEST_SEED);
-        self.scalar(word, seed.ok_or_else(expected), "is not a seed")
+        let expected = || format!("expected an integer from 0 to {}", limits::GREATEST_SEED);
+        self.scalar(word, seed.ok_or_else(expected), "is not a valid seed")
     }
 
     fn outputs(&mut self, word: &Word<'_>) -> ReadValue<u64> {
@@ -97,7 +97,7 @@ impl ArgumentReader<'_> {
         let text = word.text;
         match text.parse::<Offset>() {
             Err(NotAnOffset::NoSign) if text.parse::<Span>().is_ok() => {
-                self.refuse(word, "has no sign", format!("expected +{text} to go ahead, or -{text} to go back"))
+                self.refuse(word, "has no sign", format!("expected +{text} to go forward, or -{text} to go back"))
             }
             offset => self.scalar(word, offset, "is not an offset"),
         }

@@ -283,7 +283,7 @@ impl<'r> ArgumentReader<'r> {
         }
         let (at, name) = (self.behind_name + behind.len() - first.len(), node.called());
         let place = self.line.place(at..at);
-        let mistake = Diagnostic::new(format!("`{}` lacks {name}", self.typed), place)
+        let mistake = Diagnostic::new(format!("`{}` is missing {name}", self.typed), place)
             .label(format!("{name} expected before this"))
             .help(self.line.hint(self.command, None));
         self.diagnostics.replace_since(self.earlier, || mistake);

@@ -43,7 +43,7 @@ impl ArgumentReader<'_> {
 
     /// Reports a word at a place where only `wanted` is valid.
     pub(super) fn refuse_in_place_of<T>(&mut self, wanted: &str, word: &Word<'_>) -> Option<T> {
-        self.refuse(word, "stands in the wrong place", format!("expected `{wanted}`"))
+        self.refuse(word, "is not valid here", format!("expected `{wanted}`"))
     }
 
     /// Reports a word at a place where only `wanted` is valid, and skips all words after it.
@@ -69,8 +69,8 @@ impl ArgumentReader<'_> {
     pub(super) fn report_misnamed(&mut self, typed: NodeKind, joined: &JoinedNode, word: &Word<'_>) {
         let (kind, number) = (joined.name.kind, joined.name.number);
         self.report(word.range.clone(), |_, place| {
-            Diagnostic::new(format!("{} names a {typed}, and {number} is a {kind}", in_backquotes(word.text)), place)
-                .label(format!("the {kind} is {number} or {}{number}", kind.letter()))
+            Diagnostic::new(format!("{} names a {typed}, but node {number} is a {kind}", in_backquotes(word.text)), place)
+                .label(format!("write this {kind} as {number} or {}{number}", kind.letter()))
                 .also(joined.place, format!("{number} joined as a {kind} here"))
         });
     }
@@ -80,7 +80,7 @@ impl ArgumentReader<'_> {
         self.report(word.range.clone(), |reader, place| {
             let nodes = &reader.known.nodes;
             let (is, node) = (joined.name.kind, nodes.text(joined.name));
-            let message = format!("{name} of `{}` must be a {wanted}, and {node} is a {is}", reader.typed);
+            let message = format!("{name} of `{}` must be a {wanted}, but {node} is a {is}", reader.typed);
             Diagnostic::new(message, place)
                 .label(format!("a {is}"))
                 .help(nodes.suggest(joined.name.number, Some(wanted)))
@@ -94,14 +94,14 @@ impl ArgumentReader<'_> {
             self.report(other.1.clone(), |_, place| {
                 Diagnostic::new(format!("{} has no link with itself", one.0), place)
                     .label("the same node again")
-                    .help("a link has two ends: two servers, or a client and a server")
+                    .help("a link connects two servers, or a client and a server")
             });
         } else if !one.0.is_server() && !other.0.is_server() {
             let both = one.1.start.min(other.1.start)..one.1.end.max(other.1.end);
             self.report(both, |_, place| {
-                Diagnostic::new(format!("{} and {} are clients, and have no link", one.0, other.0), place)
+                Diagnostic::new(format!("there is no link between {} and {}: both are clients", one.0, other.0), place)
                     .label("two clients")
-                    .help("a link has a server at one end at least")
+                    .help("at least one end of a link must be a server")
             });
         }
     }
@@ -121,7 +121,7 @@ impl ArgumentReader<'_> {
         let missing = left.into_iter().filter(|parameter| !parameter.is_optional);
         let missing = missing.map(Parameter::called).collect::<Vec<_>>().join(" ");
         if !missing.is_empty() {
-            self.report_at_end(&missing, |reader| format!("`{}` lacks {missing}", reader.typed));
+            self.report_at_end(&missing, |reader| format!("`{}` is missing {missing}", reader.typed));
         }
     }
 
@@ -134,8 +134,8 @@ impl ArgumentReader<'_> {
     pub(super) fn report_repeated_keyword(&mut self, keyword: &Word<'_>, first: Range<usize>) {
         self.report(keyword.range.clone(), |reader, place| {
             Diagnostic::new(format!("`{}` is given twice", keyword.text), place)
-                .label("the second time")
-                .also(reader.line.place(first), "the first time")
+                .label("repeated here")
+                .also(reader.line.place(first), "first used here")
         });
     }
 
@@ -148,7 +148,7 @@ impl ArgumentReader<'_> {
             };
             if missing.contains(&needs) {
                 self.report(range, |_, place| {
-                    Diagnostic::new(format!("`{keyword}` says nothing without `{needs}`"), place)
+                    Diagnostic::new(format!("`{keyword}` requires `{needs}`"), place)
                         .label(format!("`{needs}` is missing"))
                 });
             }
@@ -159,8 +159,8 @@ impl ArgumentReader<'_> {
     pub(super) fn report_nested_in_parentheses(&mut self) {
         let end = self.words.end;
         self.report(end..end, |reader, place| {
-            Diagnostic::new(format!("`{}` is written without parentheses", reader.typed), place)
-                .label("the command that it holds may have some")
+            Diagnostic::new(format!("`{}` must be written without parentheses", reader.typed), place)
+                .label("only the nested command may use parentheses")
         });
     }
 
@@ -173,14 +173,14 @@ impl ArgumentReader<'_> {
                 format!("a key is missing before {}", in_backquotes(word.text))
             } else if key.len() == word.text.len() {
                 let example = reader.command.parameters.iter().find_map(Parameter::key).unwrap_or_default();
-                format!("{} has no key, such as `{example}=`", in_backquotes(key))
+                format!("{} needs a key, such as `{example}=`", in_backquotes(key))
             } else {
-                format!("`{}` takes no {}", reader.typed, in_backquotes(key))
+                format!("`{}` has no parameter {}", reader.typed, in_backquotes(key))
             };
             let left = || reader.not_given().filter(|left| left.key().is_some());
             let shown: Vec<_> = left().map(Parameter::called).collect();
             let label =
-                if shown.is_empty() { "too much".to_owned() } else { format!("expected {}", shown.join(" or ")) };
+                if shown.is_empty() { "not expected here".to_owned() } else { format!("expected {}", shown.join(" or ")) };
             Diagnostic::new(message, place).label(label).did_you_mean(nearest(key, left().filter_map(Parameter::key)))
         });
     }
@@ -189,7 +189,7 @@ impl ArgumentReader<'_> {
     pub(super) fn report_missing_value(&mut self, word: &Word<'_>, parameter: &Parameter) {
         self.report(word.range.clone(), |_, place| {
             let key = word.text.trim_end_matches('=');
-            Diagnostic::new(format!("`{key}` must be followed by = and its value, without blanks"), place)
+            Diagnostic::new(format!("`{key}` must be followed by `=` and a value, without spaces"), place)
                 .label(format!("expected {}", parameter.called()))
         });
     }
@@ -208,8 +208,8 @@ impl ArgumentReader<'_> {
         let range = if keywords.is_empty() { first.range.start..self.words.end } else { first.range.clone() };
         self.report(range, |reader, place| {
             let mistake = if keywords.is_empty() {
-                let label = if count == 1 { "1 word too many".to_owned() } else { format!("{count} words too many") };
-                Diagnostic::new(format!("too many words for `{}`", reader.typed), place).label(label)
+                let label = if count == 1 { "1 extra argument".to_owned() } else { format!("{count} extra arguments") };
+                Diagnostic::new(format!("too many arguments for `{}`", reader.typed), place).label(label)
             } else {
                 let message = format!("{} is not a keyword of `{}`", in_backquotes(first.text), reader.typed);
                 // Only the key of a key with its value can be mistyped: `prot=80`.
@@ -221,16 +221,16 @@ impl ArgumentReader<'_> {
             let typed = reader.line.text[reader.behind_name..].trim_start_matches([' ', '\t', '(']);
             let typed = typed.split([' ', '\t', ',']).next().unwrap_or_default();
             if reader.console.is_some() && typed.parse::<NodeName>().is_ok() {
-                return mistake.more_help(&format!("leave `{typed}` out: this is the console of one node already"));
+                return mistake.more_help(&format!("omit `{typed}`: commands in this console always apply to its own node"));
             }
             let last = reader.command.parameters.last().map(Parameter::called);
             let takes_several = last.is_some_and(|last| last == "SERVERS" || last == "NODES");
             if takes_several && reader.console.is_none() && NodeId::of(first.text).is_some() {
-                return mistake.more_help("several are one word, with commas and without blanks: `s1,s2`");
+                return mistake.more_help("separate several nodes with commas and no spaces: `s1,s2`");
             }
             // A key or value in quotes with blanks in it probably caused the additional words.
             match reader.words.saw_ordinary_quote && reader.command.takes_datum() {
-                true => mistake.more_help("a key or value with spaces is one JSON string: \"a b\""),
+                true => mistake.more_help("write a key or value that contains spaces as a JSON string: \"a b\""),
                 false => mistake,
             }
         });
@@ -243,16 +243,16 @@ impl ArgumentReader<'_> {
             let mistake =
                 |message: &str, label| Diagnostic::new(message.replace('_', &mark.to_string()), place).label(label);
             if !SEPARATORS.contains(&mark) {
-                return mistake("a text with `_` in it stands in quotes", "not in a word without quotes");
+                return mistake("a string that contains `_` must be quoted", "not allowed without quotes");
             }
-            let mistake = mistake("blanks separate words, and no `_`", "remove this");
+            let mistake = mistake("arguments are separated by spaces, not by `_`", "remove this");
             if mark != ',' {
-                return mistake.help("in quotes it belongs to a text");
+                return mistake.help("to use this character in a string, quote the string");
             }
             let (name, second) = reader.typed.split_once(' ').unwrap_or((reader.typed, ""));
             let parameters = typed_parameters(reader.command, reader.console).iter().map(Parameter::called);
             let words: Vec<_> = std::iter::once(second.to_owned()).chain(parameters).collect();
-            mistake.help(format!("with commas it is `{name}({})`", words.join(", ").trim_start_matches(", ")))
+            mistake.help(format!("to use commas, write `{name}({})`", words.join(", ").trim_start_matches(", ")))
         });
     }
 
@@ -260,18 +260,18 @@ impl ArgumentReader<'_> {
     pub(super) fn report_word_error(&mut self, error: &WordError, range: Range<usize>) {
         let (message, label) = match error {
             WordError::BlankBeforeParenthesis => {
-                ("a parenthesis must follow the name at once", "no blank before this one")
+                ("the opening parenthesis must directly follow the command name", "remove the space before this")
             }
             WordError::MissingParenthesis => ("the closing parenthesis is missing", "`)` expected here"),
             WordError::SurplusAfterParenthesis => {
-                ("only a comment, after a blank, may follow the closing parenthesis", "too much")
+                ("only a space and a comment may follow the closing parenthesis", "not expected here")
             }
-            WordError::MissingWord => ("a word is missing between the parentheses", "a word is expected before this"),
+            WordError::MissingWord => ("an argument is missing between the parentheses", "expected an argument before this"),
             WordError::MissingComma => {
-                ("a comma is missing between the parentheses", "a comma is expected before this")
+                ("a comma is missing between the parentheses", "expected a comma before this")
             }
-            WordError::MissingQuote => ("the closing quote is missing", "the text begins here"),
-            WordError::MissingBlank => ("a blank must follow the closing quote", "this touches the text"),
+            WordError::MissingQuote => ("the closing quote is missing", "the string starts here"),
+            WordError::MissingBlank => ("a space must follow the closing quote", "add a space before this"),
             WordError::UnknownEscape => {
                 ("only \\\" and \\\\ may follow a backslash in quotes", "write \\\\ for a backslash")
             }
@@ -290,7 +290,7 @@ impl ArgumentReader<'_> {
             let mistake = Diagnostic::new(message, place).label(label);
             match may_be_datum {
                 true => mistake.more_help(
-                    "a key or value with a comma or parenthesis in it is written in the form without parentheses",
+                    "if a key or value contains a comma or parenthesis, write the command without parentheses",
                 ),
                 false => mistake,
             }

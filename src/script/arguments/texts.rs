@@ -61,7 +61,7 @@ impl ArgumentReader<'_> {
         // Without quotes, the rest of the line was probably meant as the text.
         self.skip_rest();
         self.report(word.range.start..self.words.end, |reader, place| {
-            let message = format!("{} of `{}` must stand in double quotes", in_quotes(name), reader.typed);
+            let message = format!("{} of `{}` must be in double quotes", in_quotes(name), reader.typed);
             Diagnostic::new(message, place).label("put this in quotes")
         });
         None
@@ -80,13 +80,13 @@ impl ArgumentReader<'_> {
                 return Some((object, rest[..length].to_owned()));
             }
             Some(Err(error)) => format!("{}", error).replace(" at line 1", ""),
-            Some(Ok(_)) | None => "it needs a `type`, which is a text".to_owned(),
+            Some(Ok(_)) | None => "expected a `type` field with a string value".to_owned(),
         };
         self.skip_rest();
         self.report(start..self.words.end.max(word.range.end), |_, place| {
-            Diagnostic::new("this is no request", place)
+            Diagnostic::new("invalid request", place)
                 .label(expected)
-                .help("a request is an object of JSON, such as {\"type\":\"echo\",\"echo\":1}")
+                .help("a request is a JSON object, such as {\"type\":\"echo\",\"echo\":1}")
         });
         None
     }
@@ -94,9 +94,9 @@ impl ArgumentReader<'_> {
     pub(super) fn command_line(&mut self, name: &str, word: &Word<'_>) -> ReadValue<Vec<String>> {
         let (text, _) = self.text(name, word)?;
         match shlex::split(&text) {
-            None => self.refuse(word, "cannot be split into words", "a quote in it is not closed"),
+            None => self.refuse(word, "cannot be split into words", "contains an unclosed quote"),
             Some(words) if words.is_empty() => {
-                self.refuse(word, "names no program", "expected a program and its arguments")
+                self.refuse(word, "does not name a program", "expected a program and its arguments")
             }
             Some(words) => Some((words, text)),
         }
@@ -105,13 +105,13 @@ impl ArgumentReader<'_> {
     fn outside_services(&mut self, name: &str, word: &Word<'_>) -> ReadValue<Vec<OutsideService>> {
         let (text, _) = self.text(name, word)?;
         match text.split_whitespace().map(str::parse).collect::<Result<Vec<_>, OutsideServiceError>>() {
-            Err(error) => self.refuse(word, "names no services", error.to_string()),
+            Err(error) => self.refuse(word, "is not a valid list of services", error.to_string()),
             Ok(services) => {
                 let place = |service: &OutsideService| format!("{}:{}", service.name, service.port);
                 let places: Vec<_> = services.iter().map(place).collect();
                 match places.iter().enumerate().find(|(index, place)| places[..*index].contains(place)) {
                     Some((_, twice)) => {
-                        self.refuse(word, "names a service twice", format!("nodes would find two at {twice}"))
+                        self.refuse(word, "names a service twice", format!("nodes would see two services at {twice}"))
                     }
                     None => Some((services, text)),
                 }
@@ -128,8 +128,8 @@ impl ArgumentReader<'_> {
         match words.iter().find(|word| pair(word).is_none()) {
             Some(other) => {
                 let expected =
-                    format!("{} is no NAME=VALUE; quotes hold a value with blanks together", in_backquotes(other));
-                self.refuse(word, "sets no variables", expected)
+                    format!("expected NAME=VALUE, found {}; quote a value that contains spaces", in_backquotes(other));
+                self.refuse(word, "is not a valid list of environment variables", expected)
             }
             None => Some((words.iter().filter_map(pair).collect(), text)),
         }
@@ -138,7 +138,7 @@ impl ArgumentReader<'_> {
 
 /// The beginning of the help for every invalid literal.
 pub(super) const LITERALS_HELP: &str =
-    "keys and values are words or literals of Python: a, 'a b', 1, 2.5, None, [1, 'a'], {'a': 1}";
+    "keys and values are plain words or Python literals: a, 'a b', 1, 2.5, None, [1, 'a'], {'a': 1}";
 
 /// Returns the literal to write in place of a name without quotes.
 fn in_place_of_name(name: &str) -> String {
@@ -146,7 +146,7 @@ fn in_place_of_name(name: &str) -> String {
         "true" | "TRUE" => "write True".to_owned(),
         "false" | "FALSE" => "write False".to_owned(),
         "null" | "none" | "nil" | "NULL" => "write None".to_owned(),
-        _ => format!("write {} for the text", Value::text(name).repr()),
+        _ => format!("write {} if you mean a string", Value::text(name).repr()),
     }
 }
 
@@ -156,26 +156,26 @@ pub(super) fn correct_literal(flaw: &LiteralError) -> String {
         LiteralError::BareName(name) => return in_place_of_name(name),
         LiteralError::Missing => "a literal is expected here",
         LiteralError::UnexpectedCharacter(',' | ')' | ']' | '}' | ':') => "a literal is expected before this",
-        LiteralError::UnexpectedCharacter('+' | '-') => "a number is expected behind this, at once",
-        LiteralError::UnexpectedCharacter(_) => "a text stands in quotes",
-        LiteralError::UnclosedString => "the text begins here",
-        LiteralError::UnclosedBracket(_) => "it begins here",
-        LiteralError::MissingComma => "a comma is expected before this, or in a dict a colon",
+        LiteralError::UnexpectedCharacter('+' | '-') => "expected a number directly after this sign",
+        LiteralError::UnexpectedCharacter(_) => "a string must be quoted",
+        LiteralError::UnclosedString => "the string starts here",
+        LiteralError::UnclosedBracket(_) => "opened here",
+        LiteralError::MissingComma => "expected a comma (or, in a dict, a colon) before this",
         LiteralError::MissingColon => "write KEY: VALUE",
-        LiteralError::SetMemberWithValue => "remove the value, or give each key one",
-        LiteralError::TrailingText => "put a blank before this, or all of it in quotes for a text",
+        LiteralError::SetMemberWithValue => "remove the value, or give every key a value",
+        LiteralError::TrailingText => "add a space before this, or quote the whole string",
         LiteralError::IncompleteEscape => "write \\\\ for a backslash",
-        LiteralError::NamedLetter => "write the letter itself",
-        LiteralError::Surrogate => "write the letter itself, or \\U and eight digits",
-        LiteralError::Bytes => "remove this for a text",
+        LiteralError::NamedLetter => "write the character itself",
+        LiteralError::Surrogate => "write the character itself, or \\U and eight hex digits",
+        LiteralError::Bytes => "remove this to get a string",
         LiteralError::FormattedString => "remove this",
-        LiteralError::InvalidNumber => "put it in quotes for a text",
-        LiteralError::LeadingZero => "remove the zeros, or put it in quotes for a text",
-        LiteralError::Complex => "remove the letter, or put it in quotes for a text",
+        LiteralError::InvalidNumber => "quote it if you mean a string",
+        LiteralError::LeadingZero => "remove the leading zeros, or quote it if you mean a string",
+        LiteralError::Complex => "remove the letter, or quote it if you mean a string",
         LiteralError::TooManyDigits => "too many digits",
         LiteralError::FloatTooLarge => "at most about 1.8e308",
-        LiteralError::TooDeeplyNested => "one too many",
-        LiteralError::Unhashable => "a list, a set or a dict; a tuple would do",
+        LiteralError::TooDeeplyNested => "exceeds the nesting limit",
+        LiteralError::Unhashable => "a list, set or dict is not allowed here; use a tuple",
     };
     correction.to_owned()
 }

@@ -19,7 +19,7 @@ use crate::script::words::{SeparateParenthesis, TypedCommand, Word, WordForm, Wo
 /// The place at which the nodes of a cluster by hand joined. No line joins them, so that this place is never shown.
 const NOWHERE: SourceSpan = SourceSpan { line: 0, start: 0, end: 0 };
 /// The help for an unknown name at a console by hand.
-const HELP_LISTS: &str = "`help` lists what can be typed here";
+const HELP_LISTS: &str = "`help` lists the commands of this console";
 
 /// Parses the lines of the console of a server or client by hand.
 ///
@@ -107,8 +107,8 @@ pub(super) fn take_console<'l>(
     if behind.is_none() {
         diagnostics.add(|| {
             Diagnostic::new(format!("`{id}:` must be followed by a command"), line.place(name.range))
-                .label("a command is expected behind this")
-                .help("what follows is typed at the console of that node: `s1: printStore`")
+                .label("expected a command after this")
+                .help("the rest of the line is sent to that node's console, as in `s1: printStore`")
         });
     }
     Some(TypedCommand { line, node: Some(node), name: behind? })
@@ -211,18 +211,18 @@ impl<A> LineParser<A> {
         let is = kind.unwrap_or(NodeKind::Server);
         if let Some(other) = self.named_elsewhere(name, kind) {
             let of = other.form.of;
-            let message = format!("`{name}` is typed at the console of a {of}, and {} is a {is}", node.text);
+            let message = format!("`{name}` is a {of} console command, but {} is a {is}", node.text);
             let hint = line.hint(&self.table.entries[other.command].info, Some(other.form));
             return Diagnostic::new(message, line.place(node.range.clone())).label(format!("a {is}")).help(hint);
         }
         if let Some(command) = self.table.find(name) {
             let place = line.place(node.range.start..node.range.end + 1);
-            let mistake = Diagnostic::new(format!("`{name}` cannot be typed at the console of a node"), place);
+            let mistake = Diagnostic::new(format!("`{name}` is not available in a node's console"), place);
             let hint = line.hint(command, None);
             return match command.parameters.first().is_some_and(|first| first.syntax.may_be_one_node()) {
                 true => mistake
-                    .label("it is a line of a script")
-                    .help(format!("`{name} {}` names the node\n{hint}", node.text)),
+                    .label("this is a script command")
+                    .help(format!("pass the node as an argument: `{name} {}`\n{hint}", node.text)),
                 false => mistake.label("remove this").help(hint),
             };
         }
@@ -231,7 +231,7 @@ impl<A> LineParser<A> {
             Some(near) => format!("did you mean `{near}`?"),
             None => {
                 let names: Vec<_> = self.names_at(kind).map(|known| known.name).collect();
-                format!("at the console of a {is} one types {}", names.join(", "))
+                format!("the {is} console commands are {}", names.join(", "))
             }
         };
         no_command(typed, help)
@@ -244,19 +244,19 @@ impl<A> LineParser<A> {
             let rest = line.text[typed.name.range.end..].trim();
             let help = match other.to_string() == node {
                 true if rest.is_empty() => HELP_LISTS.to_owned(),
-                true => format!("leave it out: {}", in_backquotes(rest)),
-                false => format!("what is typed at the console of {other} is typed there"),
+                true => format!("omit the node name: {}", in_backquotes(rest)),
+                false => format!("enter commands for {other} in its own console"),
             };
-            let message = format!("{} names a node, and this console is that of {node}", in_backquotes(name));
-            (message, "a line begins with a command", help)
+            let message = format!("{} is a node name, but this console only controls {node}", in_backquotes(name));
+            (message, "expected a command", help)
         } else if let Some(other) = self.named_elsewhere(name, kind) {
             let message =
-                format!("`{name}` is typed at the console of a {}, and this is that of {node}", other.form.of);
+                format!("`{name}` is a {} console command, but this is the console of {node}", other.form.of);
             let of = other.form.of;
-            (message, "not known here", format!("start a {of} in another terminal, unless one runs: `{of} 1`"))
+            (message, "not known here", format!("use the console of a {of}; to start one, run `{of} 1` in another terminal"))
         } else if let Some(command) = self.table.find(name) {
-            let help = if command.phase == Phase::End { "`exit` leaves" } else { HELP_LISTS };
-            (format!("`{name}` is a line of a script, and typed at no console"), "not known here", help.to_owned())
+            let help = if command.phase == Phase::End { "use `exit` to quit" } else { HELP_LISTS };
+            (format!("`{name}` is a script command and is not available in a console"), "not known here", help.to_owned())
         } else {
             let near = written_apart(typed, self.names_at(kind).map(|known| known.name));
             let near = near.or_else(|| nearest_name(name, self.names_at(kind)));
@@ -269,7 +269,7 @@ impl<A> LineParser<A> {
 
 /// Returns the mistake for a name without a command.
 pub(super) fn no_command(TypedCommand { line, name, .. }: &TypedCommand<'_>, help: String) -> Diagnostic {
-    Diagnostic::new(format!("there is no command {}", in_backquotes(name.text)), line.place(name.range.clone()))
+    Diagnostic::new(format!("unknown command {}", in_backquotes(name.text)), line.place(name.range.clone()))
         .label("not a command")
         .help(help)
 }
@@ -324,15 +324,15 @@ fn report_second_word(
         let listed = known.join(", ");
         let Some(word) = word else {
             let end = typed.name.range.end;
-            return Diagnostic::new(format!("`{name}` must be followed by another word"), line.place(end..end))
+            return Diagnostic::new(format!("`{name}` requires a subcommand"), line.place(end..end))
                 .label(format!("expected one of {listed}"));
         };
         // `print queue` may be meant as `printQueue`.
         let one_word = || nearest(&format!("{name}{}", word.text), names.iter().copied()).map(str::to_owned);
         let meant = nearest(word.text, known.iter().copied()).map(|near| format!("{name} {near}")).or_else(one_word);
         let meant = meant.map_or_else(String::new, |meant| format!("did you mean `{meant}`? "));
-        Diagnostic::new(format!("`{name}` knows no {}", in_backquotes(word.text)), line.place(word.range.clone()))
-            .label("not one of the choices")
-            .help(format!("{meant}behind `{name}` stands one of {listed}"))
+        Diagnostic::new(format!("`{name}` has no subcommand {}", in_backquotes(word.text)), line.place(word.range.clone()))
+            .label("invalid value")
+            .help(format!("{meant}`{name}` must be followed by one of {listed}"))
     });
 }

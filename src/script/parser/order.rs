@@ -55,18 +55,18 @@ impl ScriptOrder {
         let name = command.name;
         if let Some(step) = self.first_step {
             diagnostics.add(|| {
-                Diagnostic::new(format!("`{name}` is a setting, and comes too late"), place)
+                Diagnostic::new(format!("the setting `{name}` must come before other commands"), place)
                     .label("move it to the top")
-                    .help("settings stand before the first command that is not one")
+                    .help("put all settings at the start of the script")
                     .also(step, "the first command that is not a setting")
                     .too_late_at(line)
             });
         } else if let Some(first) = self.settings.get(name) {
             diagnostics.add(|| {
                 Diagnostic::new(format!("`{name}` is set twice"), place)
-                    .label("the second time")
-                    .help("a setting holds for the whole script; keep one of them")
-                    .also(*first, "the first time")
+                    .label("repeated here")
+                    .help("a setting applies to the whole script; keep only one")
+                    .also(*first, "first used here")
                     .too_late_at(line)
             });
         }
@@ -84,17 +84,17 @@ impl ScriptOrder {
         let hint = || line.hint(command, None);
         if let Some(first) = self.founding {
             diagnostics.add(|| {
-                Diagnostic::new(format!("`{name}` stands here a second time"), place)
-                    .label("the second time")
-                    .help(format!("one line says all; single nodes may join later\n{}", hint()))
-                    .also(first, "the first time")
+                Diagnostic::new(format!("`{name}` appears more than once"), place)
+                    .label("repeated here")
+                    .help(format!("describe the cluster in one line; individual nodes can join later\n{}", hint()))
+                    .also(first, "first used here")
                     .too_late_at(line)
             });
         } else if let Some(joined) = first_node {
             diagnostics.add(|| {
-                Diagnostic::new(format!("`{name}` comes too late"), place)
+                Diagnostic::new(format!("`{name}` must come before any node joins"), place)
                     .label("move it before the first node that joins")
-                    .help(format!("it numbers servers and clients from 1, and so comes first\n{}", hint()))
+                    .help(format!("this command numbers servers and clients from 1, so it must come first\n{}", hint()))
                     .also(joined, "the first node joins here")
                     .too_late_at(line)
             });
@@ -106,9 +106,9 @@ impl ScriptOrder {
     pub(super) fn note_end(&mut self, diagnostics: &mut Diagnostics) {
         if let Some((name, place)) = self.block.take() {
             diagnostics.add(|| {
-                Diagnostic::new(format!("`{name}` has no `end`"), place)
-                    .label("the lines that start at one instant begin here")
-                    .help("`end` on a line of its own ends them")
+                Diagnostic::new(format!("`{name}` has no matching `end`"), place)
+                    .label("the block starts here")
+                    .help("close the block with `end` on its own line")
             });
         }
     }
@@ -119,18 +119,19 @@ impl ScriptOrder {
         match (self.block, command.phase) {
             (None, Phase::BlockEnd) => diagnostics.add(|| {
                 let hint = line.hint(command, None);
-                Diagnostic::new(format!("`{name}` ends nothing"), place)
+                Diagnostic::new(format!("`{name}` has no matching `par`"), place)
                     .label("no block is open here")
-                    .help(format!("`par` begins lines that start at one instant\n{hint}"))
+                    .help(format!("`par` opens a block of commands that start at the same time\n{hint}"))
             }),
             (
                 Some((block, begin)),
                 Phase::Setting | Phase::ClusterSetup | Phase::TakesTime | Phase::Block | Phase::End,
             ) => {
                 diagnostics.add(|| {
-                    Diagnostic::new(format!("`{name}` cannot stand within `{block}`"), place)
-                        .label("the lines there start at one instant")
-                        .help("operations of clients and `exec` may stand there, and commands that take no time; `end` ends them")
+                    Diagnostic::new(format!("`{name}` is not allowed inside `{block}`"), place)
+                        .label("all commands in the block start at the same time")
+                        .help("the block can contain client operations, `exec` and commands that take no time; close \
+                            it with `end`")
                         .also(begin, format!("`{block}` begins here"))
                 });
             }
@@ -145,7 +146,7 @@ impl Diagnostic {
     fn too_late_at(self, line: SourceLine<'_>) -> Self {
         match line.is_at_prompt() {
             true => {
-                self.label("too late in this run").help("to begin anew, leave with `exit` and start `master` again")
+                self.label("too late in this run").help("to start over, quit with `exit` and run `master` again")
             }
             false => self,
         }
@@ -170,18 +171,18 @@ impl OuterCommand {
         diagnostics.add(|| {
             let takes = match (kind, command.phase) {
                 (Nested::Instant, Phase::Operation) => {
-                    format!("commands that take no time; `async NAME = {} ...` begins this one", command.name)
+                    format!("commands that take no time; use `async NAME = {} ...` to start this one without waiting", command.name)
                 }
                 (Nested::Instant, _) => "commands that take no time".to_owned(),
                 (Nested::Fallible, _) => {
-                    "a command that can fail: an operation, a fault, `stabilize`; `expect not ...` \
-                                          says what must not hold"
+                    "a command that can fail: an operation, a fault or `stabilize`; to negate an assertion, use \
+                        `expect not ...`"
                         .to_owned()
                 }
-                (Nested::Operation, _) => "an operation of a client, such as put or get, or `exec`".to_owned(),
+                (Nested::Operation, _) => "a client operation, such as put or get, or `exec`".to_owned(),
             };
-            Diagnostic::new(format!("`{}` cannot stand within `{name}`", command.name), place)
-                .label("not here")
+            Diagnostic::new(format!("`{}` is not allowed inside `{name}`", command.name), place)
+                .label("not allowed here")
                 .help(format!("`{name}` takes {takes}"))
         });
     }
@@ -197,9 +198,9 @@ impl OuterCommand {
         for (node, _) in new.joined.iter().filter(|(node, _)| !known.nodes.iter().any(|name| name == node.name)) {
             diagnostics.add(|| {
                 let kind = node.name.kind;
-                Diagnostic::new(format!("`{}` cannot join a new {kind}", self.name), place)
+                Diagnostic::new(format!("`{}` cannot add a new {kind}", self.name), place)
                     .label(format!("{node} has not joined before"))
-                    .help(format!("whether it ever joins would not be known; join {node} on an earlier line"))
+                    .help(format!("later lines could not rely on the node having joined; add {node} on an earlier line"))
             });
         }
     }

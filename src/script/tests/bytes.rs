@@ -8,86 +8,86 @@ use crate::script::{Diagnostic, DiagnosticReport, LineParser, Source};
 fn control_characters() {
     insta::assert_snapshot!(reading("joinServer 0\nput\0 2 a 1\n\
         joinServer 1\x07\nkillServer 1\n#\u{85}\njoin\rServer 2\n\x1b[31mstabilize"), @r#"
-    error: a NUL byte (U+0000) stands in the line
+    error: the line contains a NUL byte (U+0000)
      --> a.txt:2:4
       |
     2 | put␀ 2 a 1
       |    ^ U+0000
       |
-      = help: a line is text without control characters; remove it
+      = help: control characters are not allowed in a script; remove it
 
-    error: the control character U+0007 stands in the line
+    error: the line contains the control character U+0007
      --> a.txt:3:13
       |
     3 | joinServer 1␇
       |             ^ U+0007
       |
-      = help: a line is text without control characters; remove it
+      = help: control characters are not allowed in a script; remove it
 
-    error: the control character U+0085 stands in the line
+    error: the line contains the control character U+0085
      --> a.txt:5:2
       |
     5 | #�
       |  ^ U+0085
       |
-      = help: a line is text without control characters; remove it
+      = help: control characters are not allowed in a script; remove it
 
-    error: a carriage return (U+000D) stands in the line
+    error: the line contains a carriage return (U+000D)
      --> a.txt:6:5
       |
     6 | join␍Server 2
       |     ^ U+000D
       |
-      = help: a line is text without control characters; remove it
+      = help: control characters are not allowed in a script; remove it
 
-    error: an escape character (U+001B) stands in the line
+    error: the line contains an escape character (U+001B)
      --> a.txt:7:1
       |
     7 | ␛[31mstabilize
       | ^ U+001B
       |
-      = help: a line is text without control characters; remove it
+      = help: control characters are not allowed in a script; remove it
 
-    5 mistakes; nothing was started
+    5 errors; nothing was started
     "#);
 }
 
 #[test]
 fn tabs_and_wide_characters() {
     insta::assert_snapshot!(reading(format!("{NODES}\tput 2\ta\u{e9}\u{65e5}\u{672c}\t1 \u{65e5} \u{672c}")), @r#"
-    error: too many words for `put`
+    error: too many arguments for `put`
      --> a.txt:5:15
       |
     5 |     put 2    aé日本    1 日 本
-      |                          ^^^^^ 2 words too many
+      |                          ^^^^^ 2 extra arguments
       |
       = help: usage: put CLIENT KEY VALUE
               example: put 2 a 1
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
 #[test]
 fn bytes_that_are_not_utf_8() {
     insta::assert_snapshot!(reading(b"\xef\xbb\xbfjoinServer 0\nput 2 caf\xc3\xa9 \xe9\xff\nok\n\xc0"), @r#"
-    error: the byte 0xE9 is not UTF-8
+    error: the byte 0xE9 is not valid UTF-8
      --> a.txt:2:12
       |
     2 | put 2 café ��
-      |            ^ this is no character
+      |            ^ invalid byte
       |
-      = help: scripts are text in UTF-8; save the file in that encoding
+      = help: scripts must be UTF-8 text; save the file in that encoding
 
-    error: the byte 0xC0 is not UTF-8
+    error: the byte 0xC0 is not valid UTF-8
      --> a.txt:4:1
       |
     4 | �
-      | ^ this is no character
+      | ^ invalid byte
       |
-      = help: scripts are text in UTF-8; save the file in that encoding
+      = help: scripts must be UTF-8 text; save the file in that encoding
 
-    2 mistakes; nothing was started
+    2 errors; nothing was started
     "#);
 }
 
@@ -111,9 +111,9 @@ fn characters_in_disguise_are_read_as_typed_or_named() {
     assert_eq!(line("killServer\u{a0}0\n\u{feff}put\u{2003}2 a\u{200b} 1\n"), "killServer 0\nput 2 a 1");
     // The mistake is found on another line than the one with the character.
     assert_eq!(line("async a\u{200b} = put 2 a 1\nawait a"), "async a = put 2 a 1\nawait a");
-    assert!(line("put 9 a\u{a0}b 1").ends_with("\n1 mistake; nothing was started"), "the blank is none of them");
+    assert!(line("put 9 a\u{a0}b 1").ends_with("\n1 error; nothing was started"), "the blank is none of them");
     insta::assert_snapshot!(reading(format!("{NODES}put\u{a0}2 a\nkillServer 7\n")), @r"
-    error: `put` lacks VALUE
+    error: `put` is missing VALUE
      --> a.txt:5:8
       |
     5 | put 2 a
@@ -121,9 +121,9 @@ fn characters_in_disguise_are_read_as_typed_or_named() {
       |
       = help: usage: put CLIENT KEY VALUE
               example: put 2 a 1
-              at column 4 of the line stands a no-break space (U+00A0)
+              column 4 of the line contains a no-break space (U+00A0)
 
-    error: no server 7 has joined
+    error: server 7 has not joined the cluster
      --> a.txt:6:12
       |
     6 | killServer 7
@@ -133,7 +133,7 @@ fn characters_in_disguise_are_read_as_typed_or_named() {
               usage: killServer ID
               example: killServer 0
 
-    2 mistakes; nothing was started
+    2 errors; nothing was started
     ");
     let mut parser = LineParser::new(&TABLE);
     assert!(parser.parse_line(1, "joinServer\u{a0}0").unwrap().is_some());
@@ -153,16 +153,16 @@ fn a_line_that_is_too_long() {
 fn a_long_line_is_shortened_around_its_mistake() {
     let text = format!("{NODES}\nput 2 {} v surplus {}", "k".repeat(500), "x".repeat(500));
     insta::assert_snapshot!(reading(text), @r#"
-    error: too many words for `put`
+    error: too many arguments for `put`
      --> a.txt:6:510
       |
     6 | …kkkkkkkkkkkkkkkkkkkkkkkkkkk v surplus xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx…
-      |                                ^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^ 2 words too many
+      |                                ^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^ 2 extra arguments
       |
       = help: usage: put CLIENT KEY VALUE
               example: put 2 a 1
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
@@ -180,7 +180,7 @@ fn a_script_that_is_too_long() {
         |
         = help: split it into scripts of at most 67108864 bytes
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
@@ -188,27 +188,27 @@ fn a_script_that_is_too_long() {
 fn mistakes_beyond_those_shown_are_counted() {
     let shown = reading("frobnicate\n".repeat(100_000));
     assert_eq!(shown.matches("error:").count(), limits::MISTAKES_SHOWN);
-    assert!(shown.ends_with("\n99900 more are not shown\n100000 mistakes; nothing was started"), "{shown}");
+    assert!(shown.ends_with("\nfurther errors not shown: 99900\n100000 errors; nothing was started"), "{shown}");
 }
 
 #[test]
 fn a_note_on_a_line_with_a_longer_number_is_aligned() {
     let text = format!("{}killServer 0\n\njoinServer 0", "\n".repeat(8));
     insta::assert_snapshot!(reading(text), @r#"
-    error: no server 0 has joined
+    error: server 0 has not joined the cluster
       --> a.txt:9:12
        |
      9 | killServer 0
        |            ^ not known here
        |
-       = help: it joins later, on line 11; a node joins before it is used
+       = help: the node joins later, on line 11; a node must join before it is used
     note: 0 joins as a server here
       --> a.txt:11:1
        |
     11 | joinServer 0
        | ^^^^^^^^^^
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
@@ -221,7 +221,7 @@ fn a_mistake_on_a_line_that_is_not_kept_is_reported_without_it() {
     let mistakes = parser.parse_line(2, "put 0 a").unwrap_err();
     assert_eq!(mistakes.len(), 2);
     insta::assert_snapshot!(DiagnosticReport::gather(&source, mistakes[..1].to_vec()).reports(), @r#"
-    error: CLIENT of `put` must be a client, and 0 is a server
+    error: CLIENT of `put` must be a client, but 0 is a server
      --> prompt:2:5
      = help: no client has joined before this line
              usage: put CLIENT KEY VALUE

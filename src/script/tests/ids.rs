@@ -5,16 +5,16 @@ use crate::script::tests::{NODES, reading};
 #[test]
 fn an_id_that_is_no_id() {
     insta::assert_snapshot!(reading("joinServer a\njoinServer 01\npause m1\njoinClient -1 s0x"), @r#"
-    error: `a` is not a node's id
+    error: `a` is not a valid node ID
      --> a.txt:1:12
       |
     1 | joinServer a
-      |            ^ expected a number, or s or c and a number
+      |            ^ expected a node ID such as 1, s1 or c1
       |
       = help: usage: joinServer ID
               example: joinServer 0
 
-    error: `01` is not a node's id
+    error: `01` is not a valid node ID
      --> a.txt:2:12
       |
     2 | joinServer 01
@@ -23,34 +23,34 @@ fn an_id_that_is_no_id() {
       = help: usage: joinServer ID
               example: joinServer 0
 
-    error: `m1` is not a node's id
+    error: `m1` is not a valid node ID
      --> a.txt:3:7
       |
     3 | pause m1
-      |       ^^ expected a number, or s or c and a number
+      |       ^^ expected a node ID such as 1, s1 or c1
       |
       = help: usage: pause NODE
               example: pause 0
 
-    error: `-1` is not a node's id
+    error: `-1` is not a valid node ID
      --> a.txt:4:12
       |
     4 | joinClient -1 s0x
-      |            ^^ expected a number, or s or c and a number
+      |            ^^ expected a node ID such as 1, s1 or c1
       |
       = help: usage: joinClient CLIENT SERVER
               example: joinClient 2 0
 
-    error: `s0x` is not a node's id
+    error: `s0x` is not a valid node ID
      --> a.txt:4:15
       |
     4 | joinClient -1 s0x
-      |               ^^^ expected a number, or s or c and a number
+      |               ^^^ expected a node ID such as 1, s1 or c1
       |
       = help: usage: joinClient CLIENT SERVER
               example: joinClient 2 0
 
-    5 mistakes; nothing was started
+    5 errors; nothing was started
     "#);
 }
 
@@ -58,17 +58,17 @@ fn an_id_that_is_no_id() {
 fn an_id_that_never_joined() {
     insta::assert_snapshot!(reading("killServer 5\njoinServer 8002\n\
         killServer 8020\nkillServer 7\nbreakConnection c4 8002"), @r#"
-    error: no server 5 has joined
+    error: server 5 has not joined the cluster
      --> a.txt:1:12
       |
     1 | killServer 5
       |            ^ not known here
       |
-      = help: no server has joined before this line; `cluster servers=3 clients=2` starts some
+      = help: no server has joined before this line; start nodes with `cluster servers=3 clients=2`
               usage: killServer ID
               example: killServer 0
 
-    error: no server 8020 has joined
+    error: server 8020 has not joined the cluster
      --> a.txt:3:12
       |
     3 | killServer 8020
@@ -78,7 +78,7 @@ fn an_id_that_never_joined() {
               usage: killServer ID
               example: killServer 0
 
-    error: no server 7 has joined
+    error: server 7 has not joined the cluster
      --> a.txt:4:12
       |
     4 | killServer 7
@@ -88,7 +88,7 @@ fn an_id_that_never_joined() {
               usage: killServer ID
               example: killServer 0
 
-    error: no client 4 has joined
+    error: client 4 has not joined the cluster
      --> a.txt:5:17
       |
     5 | breakConnection c4 8002
@@ -98,34 +98,34 @@ fn an_id_that_never_joined() {
               usage: breakConnection A B
               example: breakConnection 0 1
 
-    4 mistakes; nothing was started
+    4 errors; nothing was started
     "#);
 }
 
 #[test]
 fn an_id_that_joins_later() {
     insta::assert_snapshot!(reading(format!("{NODES}put 2 a 1\nbreakConnection 0 8\n\njoinServer 8")), @r#"
-    error: no node 8 has joined
+    error: node 8 has not joined the cluster
      --> a.txt:6:19
       |
     6 | breakConnection 0 8
       |                   ^ not known here
       |
-      = help: it joins later, on line 8; a node joins before it is used
+      = help: the node joins later, on line 8; a node must join before it is used
     note: 8 joins as a server here
      --> a.txt:8:1
       |
     8 | joinServer 8
       | ^^^^^^^^^^
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
 #[test]
 fn a_node_of_the_wrong_kind() {
     insta::assert_snapshot!(reading(format!("{NODES}printStore 2\nput 1 a 1")), @r#"
-    error: ID of `printStore` must be a server, and 2 is a client
+    error: ID of `printStore` must be a server, but 2 is a client
      --> a.txt:5:12
       |
     5 | printStore 2
@@ -140,7 +140,7 @@ fn a_node_of_the_wrong_kind() {
     3 | joinClient 2 0
       | ^^^^^^^^^^
 
-    error: CLIENT of `put` must be a client, and 1 is a server
+    error: CLIENT of `put` must be a client, but 1 is a server
      --> a.txt:6:5
       |
     6 | put 1 a 1
@@ -155,18 +155,18 @@ fn a_node_of_the_wrong_kind() {
     2 | joinServer 1
       | ^^^^^^^^^^
 
-    2 mistakes; nothing was started
+    2 errors; nothing was started
     "#);
 }
 
 #[test]
 fn a_name_of_the_wrong_kind() {
     insta::assert_snapshot!(reading(format!("{NODES}killServer c1\njoinServer c7\nkillServer 7\nkillServer c7")), @r#"
-    error: `c1` names a client, and 1 is a server
+    error: `c1` names a client, but node 1 is a server
      --> a.txt:5:12
       |
     5 | killServer c1
-      |            ^^ the server is 1 or s1
+      |            ^^ write this server as 1 or s1
       |
       = help: usage: killServer ID
               example: killServer 0
@@ -176,7 +176,7 @@ fn a_name_of_the_wrong_kind() {
     2 | joinServer 1
       | ^^^^^^^^^^
 
-    error: `c7` names a client, and `joinServer` joins a server
+    error: `c7` names a client, but `joinServer` adds a server
      --> a.txt:6:12
       |
     6 | joinServer c7
@@ -185,20 +185,20 @@ fn a_name_of_the_wrong_kind() {
       = help: usage: joinServer ID
               example: joinServer 0
 
-    2 mistakes; nothing was started
+    2 errors; nothing was started
     "#);
 }
 
 #[test]
 fn one_id_for_a_server_and_a_client() {
     insta::assert_snapshot!(reading("joinServer 0\njoinServer 1\njoinClient 1 0\nput 1 a 1\nkillServer 1"), @r#"
-    error: 1 is a server already, and cannot join as a client
+    error: 1 is already a server and cannot join as a client
      --> a.txt:3:12
       |
     3 | joinClient 1 0
-      |            ^ not free for a client
+      |            ^ not available for a client
       |
-      = help: a number is a server or a client, never both; choose another
+      = help: a server and a client cannot share a number; choose another number
               usage: joinClient CLIENT SERVER
               example: joinClient 2 0
     note: 1 joined as a server here
@@ -207,40 +207,40 @@ fn one_id_for_a_server_and_a_client() {
     2 | joinServer 1
       | ^^^^^^^^^^
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
 #[test]
 fn a_link_of_two_clients() {
     insta::assert_snapshot!(reading(format!("{NODES}breakConnection 2 c3")), @r#"
-    error: c2 and c3 are clients, and have no link
+    error: there is no link between c2 and c3: both are clients
      --> a.txt:5:17
       |
     5 | breakConnection 2 c3
       |                 ^^^^ two clients
       |
-      = help: a link has a server at one end at least
+      = help: at least one end of a link must be a server
               usage: breakConnection A B
               example: breakConnection 0 1
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
 #[test]
 fn a_link_of_a_node_with_itself() {
     insta::assert_snapshot!(reading(format!("{NODES}failLink(0, s0)")), @r#"
-    error: s0 has no link with itself
+    error: s0 has no key link with itself
      --> a.txt:5:13
       |
     5 | failLink(0, s0)
       |             ^^ the same node again
       |
-      = help: a link has two ends: two servers, or a client and a server
+      = help: a link connects two servers, or a client and a server
               usage: breakConnection A B
               example: breakConnection 0 1
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }

@@ -8,7 +8,7 @@ use crate::script::tests::{NODES, reading};
 #[test]
 fn an_unknown_command_that_is_near_a_known_one() {
     insta::assert_snapshot!(reading("joinSever 0\nkillServer 0\nKILLSERVER 0"), @r#"
-    error: there is no command `joinSever`
+    error: unknown command `joinSever`
      --> a.txt:1:1
       |
     1 | joinSever 0
@@ -18,7 +18,7 @@ fn an_unknown_command_that_is_near_a_known_one() {
               usage: joinServer ID
               example: joinServer 0
 
-    error: there is no command `KILLSERVER`
+    error: unknown command `KILLSERVER`
      --> a.txt:3:1
       |
     3 | KILLSERVER 0
@@ -28,14 +28,14 @@ fn an_unknown_command_that_is_near_a_known_one() {
               usage: killServer ID
               example: killServer 0
 
-    2 mistakes; nothing was started
+    2 errors; nothing was started
     "#);
 }
 
 #[test]
 fn an_unknown_command_that_is_near_none() {
     insta::assert_snapshot!(reading("frobnicate 1 2 # why not"), @r#"
-    error: there is no command `frobnicate`
+    error: unknown command `frobnicate`
      --> a.txt:1:1
       |
     1 | frobnicate 1 2 # why not
@@ -43,14 +43,14 @@ fn an_unknown_command_that_is_near_none() {
       |
       = help: `master help commands` lists the commands
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
 #[test]
 fn too_few_words() {
     insta::assert_snapshot!(reading(format!("{NODES}put 2 a  # no value\nstabilize\nget")), @r#"
-    error: `put` lacks VALUE
+    error: `put` is missing VALUE
      --> a.txt:5:8
       |
     5 | put 2 a  # no value
@@ -59,7 +59,7 @@ fn too_few_words() {
       = help: usage: put CLIENT KEY VALUE
               example: put 2 a 1
 
-    error: `get` lacks CLIENT KEY
+    error: `get` is missing CLIENT KEY
      --> a.txt:7:4
       |
     7 | get
@@ -68,49 +68,49 @@ fn too_few_words() {
       = help: usage: get CLIENT KEY
               example: get 2 a
 
-    2 mistakes; nothing was started
+    2 errors; nothing was started
     "#);
 }
 
 #[test]
 fn too_many_words() {
     insta::assert_snapshot!(reading(format!("{NODES}killServer 0 1 2 # both\nstabilize now")), @r#"
-    error: too many words for `killServer`
+    error: too many arguments for `killServer`
      --> a.txt:5:14
       |
     5 | killServer 0 1 2 # both
-      |              ^^^ 2 words too many
+      |              ^^^ 2 extra arguments
       |
       = help: usage: killServer ID
               example: killServer 0
 
-    error: too many words for `stabilize`
+    error: too many arguments for `stabilize`
      --> a.txt:6:11
       |
     6 | stabilize now
-      |           ^^^ 1 word too many
+      |           ^^^ 1 extra argument
       |
       = help: usage: stabilize
               example: stabilize
 
-    2 mistakes; nothing was started
+    2 errors; nothing was started
     "#);
 }
 
 #[test]
 fn a_value_in_quotes_with_a_blank() {
     insta::assert_snapshot!(reading(format!("{NODES}put 2 a \"hello there\" b")), @r#"
-    error: too many words for `put`
+    error: too many arguments for `put`
      --> a.txt:5:16
       |
     5 | put 2 a "hello there" b
-      |                ^^^^^^^^ 2 words too many
+      |                ^^^^^^^^ 2 extra arguments
       |
-      = help: a key or value with spaces is one JSON string: "a b"
+      = help: write a key or value that contains spaces as a JSON string: "a b"
               usage: put CLIENT KEY VALUE
               example: put 2 a 1
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
@@ -144,101 +144,101 @@ fn a_bad_duration() {
       = help: usage: delay A B DELAY [jitter JITTER] [note "TEXT"]
               example: delay 0 1 50ms jitter 10ms
 
-    3 mistakes; nothing was started
+    3 errors; nothing was started
     "#);
 }
 
 #[test]
 fn a_bad_seed() {
     insta::assert_snapshot!(reading("seed -1"), @r#"
-    error: `-1` is not a seed
+    error: `-1` is not a valid seed
      --> a.txt:1:6
       |
     1 | seed -1
-      |      ^^ a seed is a whole number from 0 to 9007199254740991
+      |      ^^ expected an integer from 0 to 9007199254740991
       |
       = help: usage: seed SEED
               example: seed 7
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
 #[test]
 fn a_seed_that_is_too_great() {
     insta::assert_snapshot!(reading("seed 9007199254740992"), @r#"
-    error: `9007199254740992` is not a seed
+    error: `9007199254740992` is not a valid seed
      --> a.txt:1:6
       |
     1 | seed 9007199254740992
-      |      ^^^^^^^^^^^^^^^^ a seed is a whole number from 0 to 9007199254740991
+      |      ^^^^^^^^^^^^^^^^ expected an integer from 0 to 9007199254740991
       |
       = help: usage: seed SEED
               example: seed 7
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
 #[test]
 fn an_unknown_choice() {
     insta::assert_snapshot!(reading("protocol rft"), @r#"
-    error: `protocol` does not know `rft`
+    error: `protocol` does not accept `rft`
      --> a.txt:1:10
       |
     1 | protocol rft
-      |          ^^^ not one of the choices
+      |          ^^^ invalid value
       |
-      = help: did you mean `raft`? NAME is one of gossip, raft, multi_paxos
+      = help: did you mean `raft`? NAME must be one of gossip, raft, multi_paxos
               usage: protocol NAME...
               example: protocol raft
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
 #[test]
 fn a_list_with_a_word_twice() {
     insta::assert_snapshot!(reading("protocol raft gossip raft"), @r#"
-    error: `raft` is there twice
+    error: `raft` is listed twice
      --> a.txt:1:22
       |
     1 | protocol raft gossip raft
-      |                      ^^^^ the second time
+      |                      ^^^^ repeated here
       |
       = help: usage: protocol NAME...
               example: protocol raft
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
     insta::assert_snapshot!(reading("cluster servers=3 protocol=raft,gossip,raft"), @r#"
-    error: `raft` is there twice
+    error: `raft` is listed twice
      --> a.txt:1:40
       |
     1 | cluster servers=3 protocol=raft,gossip,raft
-      |                                        ^^^^ the second time
+      |                                        ^^^^ repeated here
       |
       = help: usage: cluster servers=N [clients=M] [protocol=NAME,...] [seed=NUMBER]
               example: cluster servers=5 clients=2
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
 #[test]
 fn a_choice_that_is_near_none() {
     insta::assert_snapshot!(reading("protocol zab"), @r#"
-    error: `protocol` does not know `zab`
+    error: `protocol` does not accept `zab`
      --> a.txt:1:10
       |
     1 | protocol zab
-      |          ^^^ not one of the choices
+      |          ^^^ invalid value
       |
-      = help: NAME is one of gossip, raft, multi_paxos
+      = help: NAME must be one of gossip, raft, multi_paxos
               usage: protocol NAME...
               example: protocol raft
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
@@ -249,12 +249,12 @@ fn a_command_line_that_is_no_words() {
      --> a.txt:1:5
       |
     1 | run "sh -c 'exit"
-      |     ^^^^^^^^^^^^^ a quote in it is not closed
+      |     ^^^^^^^^^^^^^ contains an unclosed quote
       |
       = help: usage: run "COMMAND"
               example: run "python3 server.py"
 
-    error: `"# mine"` names no program
+    error: `"# mine"` does not name a program
      --> a.txt:2:5
       |
     2 | run "# mine"
@@ -263,14 +263,14 @@ fn a_command_line_that_is_no_words() {
       = help: usage: run "COMMAND"
               example: run "python3 server.py"
 
-    2 mistakes; nothing was started
+    2 errors; nothing was started
     "##);
 }
 
 #[test]
 fn a_text_without_quotes() {
     insta::assert_snapshot!(reading("run python3 server.py # mine"), @r#"
-    error: "COMMAND" of `run` must stand in double quotes
+    error: "COMMAND" of `run` must be in double quotes
      --> a.txt:1:5
       |
     1 | run python3 server.py # mine
@@ -279,7 +279,7 @@ fn a_text_without_quotes() {
       = help: usage: run "COMMAND"
               example: run "python3 server.py"
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
@@ -290,12 +290,12 @@ fn a_text_without_its_last_quote() {
      --> a.txt:1:5
       |
     1 | run "python3 server.py # mine
-      |     ^^^^^^^^^^^^^^^^^^^^^^^^^ the text begins here
+      |     ^^^^^^^^^^^^^^^^^^^^^^^^^ the string starts here
       |
       = help: usage: run "COMMAND"
               example: run "python3 server.py"
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
@@ -311,23 +311,23 @@ fn a_text_with_a_wrong_escape() {
       = help: usage: run "COMMAND"
               example: run "python3 server.py"
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
 #[test]
 fn a_text_with_something_after_its_quote() {
     insta::assert_snapshot!(reading("run \"a\"b"), @r#"
-    error: a blank must follow the closing quote
+    error: a space must follow the closing quote
      --> a.txt:1:8
       |
     1 | run "a"b
-      |        ^ this touches the text
+      |        ^ add a space before this
       |
       = help: usage: run "COMMAND"
               example: run "python3 server.py"
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
@@ -353,7 +353,7 @@ fn an_unknown_keyword() {
       = help: usage: delay A B DELAY [jitter JITTER] [note "TEXT"]
               example: delay 0 1 50ms jitter 10ms
 
-    2 mistakes; nothing was started
+    2 errors; nothing was started
     "#);
 }
 
@@ -364,17 +364,17 @@ fn a_keyword_twice() {
      --> a.txt:5:28
       |
     5 | delay 0 1 50ms jitter 10ms jitter 20ms
-      |                            ^^^^^^ the second time
+      |                            ^^^^^^ repeated here
       |
       = help: usage: delay A B DELAY [jitter JITTER] [note "TEXT"]
               example: delay 0 1 50ms jitter 10ms
-    note: the first time
+    note: first used here
      --> a.txt:5:16
       |
     5 | delay 0 1 50ms jitter 10ms jitter 20ms
       |                ^^^^^^
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
@@ -399,40 +399,40 @@ fn a_keyword_without_its_value() {
       = help: usage: delay A B DELAY [jitter JITTER] [note "TEXT"]
               example: delay 0 1 50ms jitter 10ms
 
-    2 mistakes; nothing was started
+    2 errors; nothing was started
     "#);
 }
 
 #[test]
 fn a_setting_after_the_first_step() {
     insta::assert_snapshot!(reading("seed 1\n\njoinServer 0\nprotocol raft\nseed 1"), @r#"
-    error: `protocol` is a setting, and comes too late
+    error: the setting `protocol` must come before other commands
      --> a.txt:4:1
       |
     4 | protocol raft
       | ^^^^^^^^ move it to the top
       |
-      = help: settings stand before the first command that is not one
+      = help: put all settings at the start of the script
     note: the first command that is not a setting
      --> a.txt:3:1
       |
     3 | joinServer 0
       | ^^^^^^^^^^
 
-    error: `seed` is a setting, and comes too late
+    error: the setting `seed` must come before other commands
      --> a.txt:5:1
       |
     5 | seed 1
       | ^^^^ move it to the top
       |
-      = help: settings stand before the first command that is not one
+      = help: put all settings at the start of the script
     note: the first command that is not a setting
      --> a.txt:3:1
       |
     3 | joinServer 0
       | ^^^^^^^^^^
 
-    2 mistakes; nothing was started
+    2 errors; nothing was started
     "#);
 }
 
@@ -448,87 +448,87 @@ fn a_parenthesis_that_is_not_closed() {
       = help: usage: put CLIENT KEY VALUE
               example: put 2 a 1
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
 #[test]
 fn a_parenthesis_after_a_blank() {
     insta::assert_snapshot!(reading(format!("{NODES}breakConnection (0, 1)")), @r#"
-    error: a parenthesis must follow the name at once
+    error: the opening parenthesis must directly follow the command name
      --> a.txt:5:17
       |
     5 | breakConnection (0, 1)
-      |                 ^ no blank before this one
+      |                 ^ remove the space before this
       |
       = help: usage: breakConnection A B
               example: breakConnection 0 1
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
 #[test]
 fn something_after_the_parenthesis() {
     insta::assert_snapshot!(reading(format!("{NODES}put(2, a, 1); # one\nput(2, a, f(x))")), @r#"
-    error: only a comment, after a blank, may follow the closing parenthesis
+    error: only a space and a comment may follow the closing parenthesis
      --> a.txt:5:13
       |
     5 | put(2, a, 1); # one
-      |             ^^^^^^^ too much
+      |             ^^^^^^^ not expected here
       |
-      = help: a key or value with a comma or parenthesis in it is written in the form without parentheses
+      = help: write a key or value with a comma or parenthesis in it as in the form without parentheses
               usage: put CLIENT KEY VALUE
               example: put 2 a 1
 
-    error: only a comment, after a blank, may follow the closing parenthesis
+    error: only a space and a comment may follow the closing parenthesis
      --> a.txt:6:15
       |
     6 | put(2, a, f(x))
-      |               ^ too much
+      |               ^ not expected here
       |
-      = help: a key or value with a comma or parenthesis in it is written in the form without parentheses
+      = help: write a key or value with a comma or parenthesis in it as in the form without parentheses
               usage: put CLIENT KEY VALUE
               example: put 2 a 1
 
-    2 mistakes; nothing was started
+    2 errors; nothing was started
     "#);
 }
 
 #[test]
 fn a_word_missing_between_parentheses() {
     insta::assert_snapshot!(reading(format!("{NODES}put(2, , 1)\nget(2, a,)\nget(,)")), @r#"
-    error: a word is missing between the parentheses
+    error: an argument is missing between the parentheses
      --> a.txt:5:8
       |
     5 | put(2, , 1)
-      |        ^ a word is expected before this
+      |        ^ expected an argument before this
       |
-      = help: a key or value with a comma or parenthesis in it is written in the form without parentheses
+      = help: write a key or value with a comma or parenthesis in it as in the form without parentheses
               usage: put CLIENT KEY VALUE
               example: put 2 a 1
 
-    error: a word is missing between the parentheses
+    error: an argument is missing between the parentheses
      --> a.txt:6:10
       |
     6 | get(2, a,)
-      |          ^ a word is expected before this
+      |          ^ expected an argument before this
       |
-      = help: a key or value with a comma or parenthesis in it is written in the form without parentheses
+      = help: write a key or value with a comma or parenthesis in it as in the form without parentheses
               usage: get CLIENT KEY
               example: get 2 a
 
-    error: a word is missing between the parentheses
+    error: an argument is missing between the parentheses
      --> a.txt:7:5
       |
     7 | get(,)
-      |     ^ a word is expected before this
+      |     ^ expected an argument before this
       |
-      = help: a key or value with a comma or parenthesis in it is written in the form without parentheses
+      = help: write a key or value with a comma or parenthesis in it as in the form without parentheses
               usage: get CLIENT KEY
               example: get 2 a
 
-    3 mistakes; nothing was started
+    3 errors; nothing was started
     "#);
 }
 
@@ -539,54 +539,54 @@ fn a_comma_missing_between_parentheses() {
      --> a.txt:5:7
       |
     5 | put(2 a, 1)
-      |       ^ a comma is expected before this
+      |       ^ expected a comma before this
       |
       = help: usage: put CLIENT KEY VALUE
               example: put 2 a 1
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
 #[test]
 fn an_end_with_words() {
     insta::assert_snapshot!(reading("exit now\nnot read"), @r#"
-    error: too many words for `exit`
+    error: too many arguments for `exit`
      --> a.txt:1:6
       |
     1 | exit now
-      |      ^^^ 1 word too many
+      |      ^^^ 1 extra argument
       |
       = help: usage: exit
               example: exit
 
-    1 mistake; nothing was started
+    1 error; nothing was started
     "#);
 }
 
 #[test]
 fn a_partition_in_two_words() {
     insta::assert_snapshot!(reading(format!("{NODES}partition majorities ring")), @r"
-    error: `majorities` is no node, and no part that servers play
+    error: `majorities` is not a node or a server role
      --> a.txt:5:11
       |
     5 | partition majorities ring
-      |           ^^^^^^^^^^ expected a number, s or c and a number, or one of all, majority, minority, random, leader, followers
+      |           ^^^^^^^^^^ expected a node such as 1, s1 or c1, or one of all, majority, minority, random, leader, followers
       |
       = help: did you mean `majority`?
               usage: partition NODE... | NODE... or halves or one
               example: partition 0 | 1
 
-    error: `partition` does not know `ring`
+    error: `partition` does not accept `ring`
      --> a.txt:5:22
       |
     5 | partition majorities ring
-      |                      ^^^^ not one of the choices
+      |                      ^^^^ invalid value
       |
-      = help: GROUPS is one of halves, one
+      = help: GROUPS must be one of halves, one
               usage: partition NODE... | NODE... or halves or one
               example: partition 0 | 1
 
-    2 mistakes; nothing was started
+    2 errors; nothing was started
     ");
 }

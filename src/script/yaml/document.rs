@@ -81,8 +81,8 @@ impl Content {
     /// Returns the name of the content in mistakes.
     pub(super) fn called(&self) -> &'static str {
         match self {
-            Self::Null => "nothing",
-            Self::Text(_) => "a text",
+            Self::Null => "no value",
+            Self::Text(_) => "a string",
             Self::List(_) => "a list",
             Self::Map { .. } => "a mapping",
             Self::Refused => "an alias",
@@ -138,7 +138,7 @@ impl<'t> Reader<'_, 't> {
         while let Some((event, span)) = self.next_event()? {
             if let Event::DocumentStart(..) = event {
                 if root.is_some() {
-                    let label = "a script is one document; put it in a file of its own";
+                    let label = "a script must be a single YAML document; move this one to its own file";
                     self.refuse(self.lines.place(&span), "a second document begins here", label);
                     break;
                 }
@@ -165,8 +165,8 @@ impl<'t> Reader<'_, 't> {
                 Event::Anchor(_, name) => {
                     if !std::mem::replace(&mut self.had_anchor, true) {
                         let what =
-                            format!("the anchor {} has no place in a script", in_backquotes(&format!("&{name}")));
-                        let label = "remove it, and write out what an alias would repeat";
+                            format!("the YAML anchor {} is not allowed in a script", in_backquotes(&format!("&{name}")));
+                        let label = "remove it, and replace each alias with the full value";
                         self.refuse(self.lines.place(&span), &what, label);
                     }
                 }
@@ -198,7 +198,7 @@ impl<'t> Reader<'_, 't> {
             }
             Event::Alias(_) | Event::UnresolvedAlias(_) => {
                 if !std::mem::replace(&mut self.had_alias, true) {
-                    self.refuse(place, "an alias has no place in a script", "write out what it would repeat");
+                    self.refuse(place, "YAML aliases are not allowed in a script", "replace it with the full value");
                 }
                 Content::Refused
             }
@@ -235,13 +235,13 @@ impl<'t> Reader<'_, 't> {
         let key = match node.content {
             Content::Text(key) if key.text != "<<" => key,
             Content::Text(_) => {
-                self.refuse(place, "the merge key `<<` has no place in a script", "write out what it would merge");
+                self.refuse(place, "the YAML merge key `<<` is not allowed in a script", "write the merged keys explicitly");
                 return None;
             }
             Content::Refused => return None,
             other => {
-                let what = format!("a key is a text, and this is {}", other.called());
-                self.refuse(place, &what, "a key is the name of a command, or of a parameter");
+                let what = format!("expected a string as the key, found {}", other.called());
+                self.refuse(place, &what, "a key must be a command name or a parameter name");
                 return None;
             }
         };
@@ -250,10 +250,10 @@ impl<'t> Reader<'_, 't> {
             return Some(key);
         };
         self.diagnostics.add(|| {
-            Diagnostic::new(format!("the key {} stands here a second time", in_backquotes(&key.text)), place)
-                .label("the second time")
-                .help("a mapping has each key once; a command that is carried out twice is two steps of a list")
-                .also(first, "the first time")
+            Diagnostic::new(format!("duplicate key {}", in_backquotes(&key.text)), place)
+                .label("repeated here")
+                .help("keys in a mapping must be unique; to run a command twice, write two list items")
+                .also(first, "first used here")
         });
         None
     }
@@ -268,16 +268,16 @@ impl<'t> Reader<'_, 't> {
                 self.diagnostics.add(|| {
                     let step = format!("{} {text}", tag.trim_start_matches('!'));
                     Diagnostic::new(
-                        format!("{} begins a tag, which has no place in a script", in_backquotes(tag)),
+                        format!("{} starts a YAML tag, which is not allowed in a script", in_backquotes(tag)),
                         place,
                     )
-                    .label("in YAML a command that must fail is called `fails`")
+                    .label("in YAML, use `fails` for a command that must fail")
                     .help(format!("write `- fails: {}`", step.trim_start_matches([':', ' '])))
                 });
                 true
             }
             _ => {
-                self.refuse(place, &format!("the tag {} has no place in a script", in_backquotes(tag)), "remove it");
+                self.refuse(place, &format!("the YAML tag {} is not allowed in a script", in_backquotes(tag)), "remove it");
                 false
             }
         }

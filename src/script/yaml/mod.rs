@@ -54,10 +54,10 @@ pub(super) fn read<A>(table: &Table<A>, text: &str, diagnostics: &mut Diagnostic
 /// Returns the mistake of a document that is longer than the limit.
 fn too_long(text: &str) -> Diagnostic {
     let line = memchr::memchr_iter(b'\n', &text.as_bytes()[..limits::YAML_BYTES]).count() + 1;
-    let message = format!("the script is longer than {} bytes, and it is in YAML", limits::YAML_BYTES);
+    let message = format!("the script is longer than {} bytes, the limit for YAML", limits::YAML_BYTES);
     Diagnostic::new(message, SourceSpan { line, start: 0, end: 0 }).label("the limit is reached on this line").help(
         format!(
-            "it has {} bytes; split it, or write it in lines, of which there may be {} bytes",
+            "the script has {} bytes; split it, or use the line format, which allows {} bytes",
             text.len(),
             limits::SCRIPT_BYTES
         ),

@@ -29,7 +29,7 @@ pub(super) const AT: &str = "at";
 /// The keys of the step [`AT`]: the node of the console, and the line.
 pub(super) const AT_KEYS: [&str; 2] = ["console", "line"];
 const STEP_HELP: &str = "a step is `- heal`, `- crash: s3` or `- put: {client: c1, key: color, value: blue}`";
-const NULL_LABEL: &str = "null is no word; a text stands in quotes";
+const NULL_LABEL: &str = "YAML reads this as null; quote it if you mean a string";
 
 /// Converts the steps of a document to lines, in the order in which they are executed.
 pub(super) fn in_lines<A>(table: &Table<A>, root: &Node, diagnostics: &mut Diagnostics) -> Vec<MappedLine> {
@@ -56,7 +56,7 @@ impl<A> StepWriter<'_, A> {
             Content::Map { entries, .. } => entries,
             Content::Refused => return,
             other => {
-                let what = format!("a script in YAML is a mapping, and this is {}", other.called());
+                let what = format!("a YAML script must be a mapping, found {}", other.called());
                 return self.refuse(root.place, what, "expected cluster:, network: or steps:", help());
             }
         };
@@ -65,7 +65,7 @@ impl<A> StepWriter<'_, A> {
                 self.refuse_key("a script", key, &SECTIONS, &help());
                 continue;
             };
-            let what = format!("{} is a command, and stands within steps", in_backquotes(&key.text));
+            let what = format!("the command {} must be listed under `steps`", in_backquotes(&key.text));
             let help = format!("steps:\n  - {}: ...\n{}", command.name, self.hint(command));
             self.refuse(key.place, what, "expected cluster, network or steps", help);
         }
@@ -94,9 +94,9 @@ impl<A> StepWriter<'_, A> {
             if self.table.find(&name.text).is_some_and(|command| !is_about_the_network(command)) {
                 let names = self.table.commands().filter(|command| is_about_the_network(command));
                 let names: Vec<_> = names.map(|command| command.name).collect();
-                let what = format!("`{}` is not about the network", name.text);
-                let help = format!("move it to the steps; here may stand {}", names.join(", "));
-                self.refuse(name.place, what, "not here", help);
+                let what = format!("`{}` is not a network command", name.text);
+                let help = format!("move it to `steps`; this section allows {}", names.join(", "));
+                self.refuse(name.place, what, "not allowed here", help);
             }
         }
     }
@@ -116,7 +116,7 @@ impl<A> StepWriter<'_, A> {
             Content::Refused => {}
             other => {
                 let place = if let Content::Null = other { of.place } else { node.place };
-                let what = format!("{} is a list of steps, and this is {}", in_backquotes(&of.text), other.called());
+                let what = format!("{} must be a list of steps, found {}", in_backquotes(&of.text), other.called());
                 self.refuse(place, what, "a list is expected here", "each step begins with `- `, as in `- heal`");
             }
         }
@@ -131,17 +131,17 @@ impl<A> StepWriter<'_, A> {
             Content::Map { entries, .. } => match entries.as_slice() {
                 [Entry { key, value }] => return Some((key, Some(value))),
                 [] => {
-                    let what = "a step is one command, and this one is empty";
+                    let what = "a step must contain one command, but this step is empty";
                     self.refuse(node.place, what, "a command is missing", STEP_HELP);
                 }
                 [_, second, ..] => {
-                    let what = "a step is one command, and this one has another";
-                    let help = "begin another step with `- ` here, or indent what belongs to the first";
-                    self.refuse(second.key.place, what, "too much", format!("{help}\n{STEP_HELP}"));
+                    let what = "a step must contain one command, but this step has several";
+                    let help = "start a new step with `- `, or indent the parameters of the first command";
+                    self.refuse(second.key.place, what, "not expected here", format!("{help}\n{STEP_HELP}"));
                 }
             },
             other => {
-                let what = format!("a step is one command, and this is {}", other.called());
+                let what = format!("a step must be a single command, found {}", other.called());
                 self.refuse(node.place, what, "a command is expected here", STEP_HELP);
             }
         }
@@ -184,9 +184,9 @@ impl<A> StepWriter<'_, A> {
             return;
         }
         if let Some(command) = found.filter(|command| matches!(command.phase, Phase::Block | Phase::BlockEnd)) {
-            let what = format!("`{}` is no step here", command.name);
-            let help = format!("steps that start at one instant are a list behind `par`\nexample: - {PAR_EXAMPLE}");
-            return self.refuse(name.place, what, "a list says where it begins and ends", help);
+            let what = format!("`{}` cannot be used as a step in this form", command.name);
+            let help = format!("list steps that start at the same time under `par`\nexample: - {PAR_EXAMPLE}");
+            return self.refuse(name.place, what, "in YAML, a block is written as a list", help);
         }
         let Some(value) = value else { return };
         match (&value.content, found) {
@@ -248,14 +248,14 @@ impl<A> StepWriter<'_, A> {
             (None, Some(command)) => format!("write `- {first}: {rest}`\n{}", self.hint(command)),
             (None, None) if first.parse::<NodeName>().is_ok() => {
                 let rest = if rest.is_empty() { "..." } else { &rest };
-                format!("a line at a console is `- {AT}: {{console: {first}, line: {rest}}}`")
+                format!("write a console command as `- {AT}: {{console: {first}, line: {rest}}}`")
             }
             (None, None) => STEP_HELP.to_owned(),
         };
         let label = match must_fail {
-            _ if is_console => "the name of a node",
-            Some(_) => "in YAML a command that must fail is called `fails`",
-            None => "what follows the name stands behind a colon and a blank",
+            _ if is_console => "this is a node name",
+            Some(_) => "in YAML, use `fails` for a command that must fail",
+            None => "put a colon and a space between the command and its arguments",
         };
         self.refuse(name.place, format!("{} is not the name of a command", in_backquotes(&name.text)), label, help);
         false
@@ -276,7 +276,7 @@ impl<A> StepWriter<'_, A> {
             _ => None,
         });
         let [Some(console), Some(typed)] = texts else {
-            let what = "`at` needs a console and a line, each a text";
+            let what = "`at` requires `console` and `line`, both strings";
             return self.refuse(name.place, what, "one of them is missing", HELP);
         };
         if self.word(console) {
@@ -376,12 +376,12 @@ impl<A> StepWriter<'_, A> {
             }
             (Content::Refused, _) => self.line.is_refused = true,
             (Content::Null, _) => {
-                let what = format!("`{}` takes words, and this is nothing", command.name);
+                let what = format!("`{}` expects a value, found null", command.name);
                 self.refuse(node.place, what, NULL_LABEL, self.hint(command));
             }
             (other, _) => {
-                let what = format!("`{}` takes words here, and this is {}", command.name, other.called());
-                self.refuse(node.place, what, "a text is expected here", self.hint(command));
+                let what = format!("`{}` expects a string here, found {}", command.name, other.called());
+                self.refuse(node.place, what, "expected a string", self.hint(command));
             }
         }
     }
@@ -416,8 +416,8 @@ impl<A> StepWriter<'_, A> {
     fn glued(&mut self, nodes: &[Node]) {
         for (index, node) in nodes.iter().enumerate() {
             let Content::Text(text) = &node.content else {
-                let what = format!("a word is expected here, and this is {}", node.content.called());
-                self.refuse(node.place, what, "not expected here", "what belongs together is a list of words");
+                let what = format!("expected a string, found {}", node.content.called());
+                self.refuse(node.place, what, "not expected here", "write related arguments as a flat list of strings");
                 continue;
             };
             if self.is_word(text) {
@@ -438,7 +438,7 @@ impl<A> StepWriter<'_, A> {
             let group = if let Content::List(group) = &node.content { group } else { std::slice::from_ref(node) };
             for node in group {
                 let Content::Text(text) = &node.content else {
-                    let what = format!("a group is a list of nodes, and this is {}", node.content.called());
+                    let what = format!("a group must be a list of nodes, found {}", node.content.called());
                     self.refuse(node.place, what, "not expected here", "example: - partition: [[s1, s2], [s3]]");
                     continue;
                 };
@@ -459,18 +459,18 @@ impl<A> StepWriter<'_, A> {
     /// Returns whether a text is one word. If not, that is reported.
     fn is_word(&mut self, Text { text, place }: &Text) -> bool {
         let (what, label) = if text.is_empty() {
-            ("an empty text".to_owned(), "write a word")
+            ("an empty string".to_owned(), "expected a value")
         } else if text.contains(char::is_control) {
-            (in_backquotes(&text.escape_debug().to_string()), "it has a tab, a line end or another control character")
+            (in_backquotes(&text.escape_debug().to_string()), "contains a tab, a newline or another control character")
         } else if text.contains(' ') {
-            (in_backquotes(text), "it has a blank")
+            (in_backquotes(text), "contains a space")
         } else if begins_comment(text) {
-            (in_backquotes(text), "in lines this would begin a comment")
+            (in_backquotes(text), "this would start a comment in the line format")
         } else {
             return true;
         };
         let help = "only keys, values and messages can be empty, contain spaces, or begin with # or //";
-        self.refuse(*place, format!("{what} is no word"), label, help);
+        self.refuse(*place, format!("{what} is not a valid argument"), label, help);
         false
     }
 
@@ -513,7 +513,7 @@ impl<A> StepWriter<'_, A> {
 
     /// Reports that the value of `name` is absent or `null`.
     fn refuse_nothing(&mut self, name: &Text, value: &Node, command: Option<&CommandInfo>) {
-        let what = format!("behind `{}:` stands nothing", name.text);
+        let what = format!("missing value after `{}:`", name.text);
         let help = match command {
             Some(command) if command.parameters.is_empty() => format!("write `- {}`", name.text),
             Some(command) => self.hint(command),
@@ -521,7 +521,7 @@ impl<A> StepWriter<'_, A> {
         };
         // An absent value has no text to mark, so the name is marked instead.
         match value.place.range().is_empty() {
-            true => self.refuse(name.place, what, "what follows is missing", help),
+            true => self.refuse(name.place, what, "expected a value after this", help),
             false => self.refuse(value.place, what, NULL_LABEL, help),
         }
     }
@@ -530,8 +530,8 @@ impl<A> StepWriter<'_, A> {
     fn refuse_key(&mut self, of: &str, key: &Text, known: &[&str], help: &str) {
         let near = nearest(&key.text, known.iter().copied());
         let near = near.map_or_else(String::new, |near| format!("did you mean `{near}`?\n"));
-        let label = if known.is_empty() { "too much".to_owned() } else { format!("expected {}", known.join(" or ")) };
-        self.refuse(key.place, format!("{of} has no {}", in_backquotes(&key.text)), &label, near + help);
+        let label = if known.is_empty() { "not expected here".to_owned() } else { format!("expected {}", known.join(" or ")) };
+        self.refuse(key.place, format!("{of} has no key {}", in_backquotes(&key.text)), &label, near + help);
     }
 
     /// Returns the usage of a command for the help of a mistake. It is empty if the mistake will only be counted.

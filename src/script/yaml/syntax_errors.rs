@@ -17,11 +17,11 @@ pub(super) fn explain(kind: &ErrorKind, (line, place): (&str, SourceSpan), brack
         line.trim_start().strip_prefix('-').is_some_and(|behind| behind.starts_with(char::is_alphabetic));
     let mistake = Diagnostic::new(message, place).label(label);
     let mistake = match bracket {
-        Some(bracket) if help == ENDS && !is_glued_dash => mistake.also(bracket, "it begins here"),
+        Some(bracket) if help == ENDS && !is_glued_dash => mistake.also(bracket, "opened here"),
         _ => mistake,
     };
     match help {
-        _ if is_glued_dash => mistake.help("a blank stands behind the `-` of a list"),
+        _ if is_glued_dash => mistake.help("add a space after the `-` of a list item"),
         "" => mistake,
         help => mistake.help(help),
     }
@@ -30,15 +30,15 @@ pub(super) fn explain(kind: &ErrorKind, (line, place): (&str, SourceSpan), brack
 /// The label of a tab, by which `explain` recognizes errors about tabs.
 const TAB: &str = "a tab";
 
-const LISTS: &str = "a list is [a, b], or a line with `- ` for each of its elements";
-const MAPPINGS: &str = "a mapping is {key: value}, or a line `key: value` for each of its keys";
-const ENDS: &str = "a bracket before this is not closed; or a text that has brackets or commas in it lacks its quotes";
+const LISTS: &str = "write a list as [a, b], or as one line starting with `- ` per item";
+const MAPPINGS: &str = "write a mapping as {key: value}, or as one `key: value` line per key";
+const ENDS: &str = "an earlier bracket is not closed, or a string that contains brackets or commas is not quoted";
 const QUOTED: &str =
-    "a text with : # [ ] { } , & * ! | > ' \" % @ ` at its beginning, or with `: ` or ` #` in it, stands in quotes";
-const INDENTED: &str = "what belongs together begins in the same column, with blanks before it";
+    "quote a string that starts with one of : # [ ] { } , & * ! | > ' \" % @ ` or contains `: ` or ` #`";
+const INDENTED: &str = "indent items of the same level to the same column, using spaces";
 
-const MISPLACED: &str = "what belongs together begins in the same column, with blanks before it; or a bracket or quote that stands \
-                         before it is not closed";
+const MISPLACED: &str = "indent items of the same level to the same column, using spaces; also check for an unclosed \
+    bracket or quote before this";
 
 /// Returns the message, the label beside the caret, and the correction.
 fn in_words(kind: &ErrorKind) -> (String, &'static str, &'static str) {
@@ -49,12 +49,12 @@ fn in_words(kind: &ErrorKind) -> (String, &'static str, &'static str) {
         | Kind::TabInBlockIndentation
         | Kind::TabAtBlockScalarStart
         | Kind::TabInIndentation
-        | Kind::TabInPlainScalar => (said("a tab stands where YAML takes blanks only"), TAB, INDENTED),
+        | Kind::TabInPlainScalar => (said("found a tab where YAML allows only spaces"), TAB, INDENTED),
         Kind::RecursionLimitExceeded => {
-            (format!("nested deeper than {} levels", limits::YAML_DEPTH), "one too many", "no script needs so many")
+            (format!("nested deeper than {} levels", limits::YAML_DEPTH), "exceeds the nesting limit", "reduce the nesting of lists and mappings")
         }
         Kind::DirectiveDisallowed => {
-            (said("a directive has no place in a script"), "remove this line", "a line that begins with % is one")
+            (said("YAML directives are not allowed in a script"), "remove this line", "a line that starts with % is a directive")
         }
         Kind::UnexpectedEofFlowSequence | Kind::ExpectedFlowSequenceSeparator => {
             (said("a comma or ] is missing"), "one of them is expected here", ENDS)
@@ -62,12 +62,12 @@ fn in_words(kind: &ErrorKind) -> (String, &'static str, &'static str) {
         Kind::UnexpectedEofFlowMapping
         | Kind::UnexpectedEofImplicitFlowMapping
         | Kind::ExpectedFlowMappingSeparator => (said("a comma or } is missing"), "one of them is expected here", ENDS),
-        Kind::UnclosedFlowCollection { open } => (format!("`{open}` is not closed"), "it begins here", LISTS),
+        Kind::UnclosedFlowCollection { open } => (format!("`{open}` is not closed"), "opened here", LISTS),
         Kind::MismatchedFlowCollectionEnd { open, close } => {
-            (format!("`{open}` is closed by `{close}`"), "another bracket is expected here", LISTS)
+            (format!("`{open}` is closed by `{close}`"), "mismatched closing bracket", LISTS)
         }
-        Kind::MisplacedFlowCollectionEnd => (said("a bracket closes nothing"), "remove it", LISTS),
-        Kind::UnclosedQuotedScalar => (said("a quote is not closed"), "the text begins here", QUOTED),
+        Kind::MisplacedFlowCollectionEnd => (said("unmatched closing bracket"), "remove it", LISTS),
+        Kind::UnclosedQuotedScalar => (said("a quote is not closed"), "the string starts here", QUOTED),
         Kind::UnknownQuotedScalarEscape
         | Kind::InvalidQuotedScalarHexEscape
         | Kind::InvalidLowSurrogateHexEscape
@@ -75,12 +75,12 @@ fn in_words(kind: &ErrorKind) -> (String, &'static str, &'static str) {
         | Kind::MissingLowSurrogate
         | Kind::UnpairedLowSurrogate
         | Kind::InvalidUnicodeEscape => (
-            said("an escape is not known"),
-            "in this text",
-            "in double quotes a backslash begins an escape: \\\\ is one; in single quotes it is a letter as any other",
+            said("unknown escape sequence"),
+            "in this string",
+            "in double quotes, write \\\\ for a backslash; in single quotes, a backslash is an ordinary character",
         ),
         Kind::InvalidTrailingSingleQuotedScalar | Kind::InvalidTrailingDoubleQuotedScalar => {
-            (said("something stands behind a quoted text"), "remove this, or put all of it in quotes", QUOTED)
+            (said("unexpected text after a quoted string"), "remove this, or put all of it in quotes", QUOTED)
         }
         Kind::InvalidIndentation
         | Kind::ExpectedBlockMappingKey
@@ -91,7 +91,7 @@ fn in_words(kind: &ErrorKind) -> (String, &'static str, &'static str) {
         | Kind::InvalidFlowScalarIndent
         | Kind::InvalidBlockScalarIndent
         | Kind::UnexpectedEndOfPlainScalar => {
-            (said("this line does not belong to what stands before it"), "indented otherwise", MISPLACED)
+            (said("this line does not fit the structure of the preceding lines"), "unexpected indentation", MISPLACED)
         }
         Kind::SimpleKeyExpected | Kind::InvalidSimpleKey => {
             (said("a `:` is missing"), "`key: value` is expected here", MAPPINGS)
@@ -101,24 +101,24 @@ fn in_words(kind: &ErrorKind) -> (String, &'static str, &'static str) {
         | Kind::MappingKeyNotAllowed
         | Kind::InvalidMappingValueWhitespace
         | Kind::FlowMappingValueAdjacentCollection => {
-            (said("a `:` stands where no value can begin"), "a text with `: ` in it stands in quotes", MAPPINGS)
+            (said("unexpected `:`; a value cannot start here"), "quote a string that contains `: `", MAPPINGS)
         }
         Kind::BlockEntryInFlowCollection
         | Kind::BlockSequenceEntryNotAllowed
         | Kind::InvalidBlockEntryWhitespace
         | Kind::PlainScalarStartsWithDashFlowIndicator => (
-            said("`- ` stands where no element of a list can begin"),
+            said("unexpected `- `; a list item cannot start here"),
             "put it on a line of its own, or in quotes",
             LISTS,
         ),
         Kind::UnexpectedCharacter { character } => {
-            (format!("the character {character:?} cannot stand here"), "not expected here", QUOTED)
+            (format!("unexpected character {character:?}"), "not expected here", QUOTED)
         }
         Kind::CommentInterceptedScalar | Kind::CommentNotSeparated => {
-            (said("a comment stands where none can"), "a blank stands before #, or the text in quotes", QUOTED)
+            (said("a comment is not allowed here"), "add a space before #, or quote the string", QUOTED)
         }
-        Kind::ExpectedDocumentStart => (said("something stands behind the document"), "not expected here", INDENTED),
+        Kind::ExpectedDocumentStart => (said("unexpected content after the YAML document"), "not expected here", INDENTED),
         // The other kinds are rare in scripts, and the message of the YAML parser is sufficient.
-        other => (format!("this is no YAML: {other}"), "reading ends here", ""),
+        other => (format!("invalid YAML: {other}"), "parsing stopped here", ""),
     }
 }

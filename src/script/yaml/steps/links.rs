@@ -34,7 +34,7 @@ impl<A> StepWriter<'_, A> {
         let own_keys = command.parameters.iter().filter(|one| one.syntax == first.syntax).map(key_in_yaml);
         if let Some(other) = own_keys.filter_map(|key| given(&key)).next().or(from.or(to).and(between)) {
             let what = format!("`{}` cannot be combined with {}", any.key.text, in_backquotes(&other.key.text));
-            self.refuse(other.key.place, what, "this selects links too", self.hint(command));
+            self.refuse(other.key.place, what, "this also selects links", self.hint(command));
             return keys;
         }
         if let Some(Entry { key, value }) = taken(NEXT) {
@@ -51,7 +51,7 @@ impl<A> StepWriter<'_, A> {
                 }
                 _ => self.refuse(
                     value.place,
-                    "`between` takes a list of two ends",
+                    "`between` takes a list of two endpoints",
                     "expected [A, B]",
                     self.hint(command),
                 ),
