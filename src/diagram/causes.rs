@@ -125,7 +125,7 @@ impl DrawnFinding {
         with_element
             .iter()
             .all(is_lost)
-            .then(|| format!("the `{kind}` with it from {from} to {to} was lost ({reason}), and nobody sent it again"))
+            .then(|| format!("the `{kind}` message that carried it from {from} to {to} was lost ({reason}) and never resent"))
     }
 }
 

@@ -29,7 +29,7 @@ const TERMINAL_LINES: usize = 500;
 const EXCERPT_LINES: usize = 60;
 
 /// The option of `master show` for heartbeats, as the end of the line that counts them.
-pub(super) const HEARTBEAT_HINT: &str = ": --type heartbeat,heartbeat_ok";
+pub(super) const HEARTBEAT_HINT: &str = "; show them with --type heartbeat,heartbeat_ok";
 
 /// The part of a diagram that is shown.
 #[derive(Clone, Debug)]
@@ -126,7 +126,7 @@ pub fn columns(diagram: &Diagram, view: &View, length: DiagramLength, paint: &dy
         // Faults have begun long before, and are still in force.
         let faults: Vec<_> = lines.drain(..far).filter(|line| line.node.is_none()).collect();
         lines.splice(0..0, faults);
-        let text = format!("{} further back left out\n", counted(far as u64, "line"));
+        let text = format!("{} omitted before this point\n", counted(far as u64, "line"));
         out.push_str(&paint(Tone::Faint, &text));
     }
     let count = lines.len();
@@ -159,16 +159,16 @@ pub fn columns(diagram: &Diagram, view: &View, length: DiagramLength, paint: &dy
         out.push('\n');
     }
     if is_excerpt {
-        let text = format!("{EXCERPT_LINES} of {count} lines: `| less` shows all, --html FILE a page\n");
+        let text = format!("showing {EXCERPT_LINES} of {count} lines; use `| less` or --html FILE to see all\n");
         out.push_str(&paint(Tone::Faint, &text));
     }
     let hidden = diagram.messages.iter().filter(|message| is_heartbeat(&message.kind)).count() as u64;
     if hidden > 0 && view.types.is_empty() && view.past.is_none() {
         let count = counted(hidden, "heartbeat");
-        out.push_str(&paint(Tone::Faint, &format!("{count} left out{HEARTBEAT_HINT}\n")));
+        out.push_str(&paint(Tone::Faint, &format!("{count} omitted{HEARTBEAT_HINT}\n")));
     }
     if let Some(missing) = &diagram.missing {
-        out.push_str(&paint(Tone::Loss, &format!("not all is here: {missing}\n")));
+        out.push_str(&paint(Tone::Loss, &format!("incomplete: {missing}\n")));
     }
     out
 }
@@ -247,7 +247,7 @@ fn step_lines(diagram: &Diagram, view: &View) -> Vec<Line> {
         // A line about one that is left out would take as much room as that.
         let left_out = if log.len() > LOG_LINES + 1 { log.len() - LOG_LINES } else { 0 };
         let (left_out, shown) = log.split_at(left_out);
-        let left_out = (!left_out.is_empty()).then(|| format!("| {} before", counted(left_out.len() as u64, "line")));
+        let left_out = (!left_out.is_empty()).then(|| format!("| {} omitted", counted(left_out.len() as u64, "line")));
         let log = left_out.into_iter().chain(shown.iter().map(|line| format!("| {}", visible(line))));
         let changes =
             changes_in_words(&step.changes, diagram.word_for_term()).into_iter().map(|text| (text, Tone::Change));

@@ -58,7 +58,7 @@ pub fn side_by_side(runs: [(&Diagram, &str); 2], view: &View, paint: &dyn Fn(Ton
     if left.len().max(right.len()) > before.len() + AFTER {
         out.push_str(&paint(
             Tone::Faint,
-            &format!("at most {AFTER} lines of each run are shown: --from TIME shows later ones\n"),
+            &format!("at most {AFTER} lines of each run are shown; use --from TIME to see later ones\n"),
         ));
     }
     out + &verdicts

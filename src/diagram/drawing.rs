@@ -61,8 +61,8 @@ impl Drawing {
     pub fn picture(&self) -> Result<String, String> {
         picture(&self.diagram, &self.title, &self.view).map_err(|height| {
             format!(
-                "the picture would be {height} pixels high, and the limit is {MOST_PICTURE_HEIGHT}; `page` shows all, \
-                 and `why` a part"
+                "the SVG diagram would be {height} pixels high, but the limit is {MOST_PICTURE_HEIGHT}; use `page` to \
+                 see the whole run, or `why` to see a part"
             )
         })
     }
@@ -96,8 +96,8 @@ impl Drawing {
     /// Saves the page. Returns the last line for the message of a failed test.
     pub(crate) fn leave_page(&self) -> String {
         match self.save_page() {
-            Ok(file) => format!("the run as a page: {}", file.display()),
-            Err(error) => format!("there is no page of the run: {error}"),
+            Ok(file) => format!("HTML report of the run: {}", file.display()),
+            Err(error) => format!("no HTML report was written for the run: {error}"),
         }
     }
 
@@ -148,7 +148,7 @@ impl DrawingSource {
 /// The source of a run that cannot be executed again.
 impl Default for DrawingSource {
     fn default() -> Self {
-        let missing = || Some("nothing of the run was recorded".to_owned());
+        let missing = || Some("no events were recorded".to_owned());
         Self::new(move || Drawing::new("no run", Diagram { missing: missing(), ..Diagram::default() }))
     }
 }

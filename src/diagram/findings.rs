@@ -61,7 +61,7 @@ impl DrawnFinding {
             (Some(Exhibit::Elements { lost, more, .. }), _) if !lost.is_empty() => {
                 let lacking: Vec<_> = lost[0].lacking.iter().map(ToString::to_string).collect();
                 let count = counted((lost.len() + more) as u64, "element");
-                format!("{count} missing in the end, first {} at {}", lost[0].element, lacking.join(", "))
+                format!("{count} missing at the end; the first is {}, missing from {}", lost[0].element, lacking.join(", "))
             }
             (Some(Exhibit::Cycle { steps, anomaly, .. }), _) => {
                 let count = steps.len();
@@ -136,7 +136,7 @@ impl Diagram {
             (None, _, Some(reason)) => format!("? no verdict: {}", visible(reason)),
             (None, Some(reason), None) => format!("✗ {}", visible(reason)),
             (None, None, None) if self.is_whole => "✓ no check failed".to_owned(),
-            (None, None, None) => "? no check failed in the part of the run that was kept".to_owned(),
+            (None, None, None) => "? no check failed in the part of the run that was recorded".to_owned(),
         }
     }
 

@@ -150,7 +150,7 @@ impl Canvas<'_> {
             let (class, places, remark) = match (&message.fate, message.ended) {
                 (Fate::Arrived, Some(ended)) => ("message", self.arrow(message, ended), message.marks.first().copied()),
                 (Fate::Lost(reason), _) => ("message wrong", self.broken_arrow(message), Some(reason.as_str())),
-                _ => ("message wrong", self.broken_arrow(message), Some("under way")),
+                _ => ("message wrong", self.broken_arrow(message), Some("in flight")),
             };
             let remark = remark.map(|remark| format!(" ({remark})")).unwrap_or_default();
             let text = clipped(&body_in_words(&message.kind, &message.body), LETTERS) + &remark;

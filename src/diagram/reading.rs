@@ -185,7 +185,7 @@ impl Reader {
             ("omitted", _) => {
                 let count = line.lines.unwrap_or_default();
                 self.expectation = None;
-                self.diagram.missing = Some(format!("the record leaves out {count} events"));
+                self.diagram.missing = Some(format!("the record omits {count} events"));
             }
             ("end", _) => self.has_ended = true,
             _ => {}
@@ -201,7 +201,7 @@ impl Reader {
         let how = match line.code {
             Some(0) => None,
             Some(code) => Some(format!("exit code {code}")),
-            None => Some("ended without an exit code".to_owned()),
+            None => Some("terminated without an exit code".to_owned()),
         };
         operation.outcome = match line.code {
             Some(0) => TimedOutcome::Succeeded,
@@ -216,7 +216,7 @@ impl Reader {
 
     fn end(mut self) -> Diagram {
         if !self.has_ended {
-            self.diagram.missing.get_or_insert_with(|| "the record ends before the run".to_owned());
+            self.diagram.missing.get_or_insert_with(|| "the record stops before the end of the run".to_owned());
         }
         // Services take no steps, so only messages name them.
         for message in &mut self.diagram.messages {

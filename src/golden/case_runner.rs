@@ -151,7 +151,7 @@ impl CaseRunner<'_> {
         })?;
         if let Some(run) = matching {
             let accept = self.command(&outcome.case).literal("--accept");
-            outcome.add_notice(&current.notice(format_args!("update them: {accept}")));
+            outcome.add_notice(&current.notice(format_args!("to update them, run: {accept}")));
             (outcome.status, outcome.end, outcome.run) = (CaseStatus::Passed, Some(run.end), run.outcome);
             outcome.findings.clear();
             outcome.stderr.clear();
@@ -364,7 +364,7 @@ fn problem_of_end(script: &Path, end: ExitStatus) -> Option<Finding> {
     let how = end_in_words(end);
     match end.code().map(Verdict::of_exit_code) {
         None => Some(problem(script, format!("the run {how}"))),
-        Some(None) => Some(problem(script, format!("the run {how}, which is a bug of splitbrain"))),
+        Some(None) => Some(problem(script, format!("the run {how}, which is a bug in splitbrain"))),
         Some(Some(_)) => None,
     }
 }
@@ -404,10 +404,10 @@ fn findings(case: &Case, files: &GoldenFiles) -> Result<Vec<Finding>, SystemErro
 
 /// Returns the output as text, or the reason why it cannot be a golden file.
 pub(super) fn text(bytes: &Option<Vec<u8>>) -> Result<&str, &'static str> {
-    let bytes = bytes.as_ref().ok_or("the run printed more than a golden may hold, which is 64 MiB")?;
-    std::str::from_utf8(bytes).map_err(|_| "what the run printed is not UTF-8, and a golden is")
+    let bytes = bytes.as_ref().ok_or("the output of the run exceeds the 64 MiB limit for a golden file")?;
+    std::str::from_utf8(bytes).map_err(|_| "the output of the run is not valid UTF-8, which a golden file requires")
 }
 
 pub(super) fn read(path: &Path) -> Result<Option<Vec<u8>>, SystemError> {
-    comparison::read(path).map_err(SystemError::while_trying(|| format!("read the golden {}", path.display())))
+    comparison::read(path).map_err(SystemError::while_trying(|| format!("read the golden file {}", path.display())))
 }

@@ -22,7 +22,7 @@ const CONFLICT_MIDDLE: &str = "=======";
 /// If the file exists and cannot be read.
 pub(super) fn read(path: &Path) -> io::Result<Option<Vec<u8>>> {
     // Opening a named pipe blocks until somebody writes to it.
-    let read = || if fs::metadata(path)?.is_file() { fs::read(path) } else { Err(io::Error::other("it is no file")) };
+    let read = || if fs::metadata(path)?.is_file() { fs::read(path) } else { Err(io::Error::other("not a file")) };
     match read() {
         Ok(bytes) => Ok(Some(bytes)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -152,16 +152,16 @@ mod tests {
         assert_eq!(fault(b"a\n", "b\n"), "differs");
         assert_eq!(
             fault(b"a\n<<<<<<< ours\nb\n=======\nc\n>>>>>>> theirs\n", "a\n"),
-            "golden has conflict markers at line 2; resolve them, or accept anew"
+            "golden file has conflict markers at line 2; resolve them, or rerun with --accept"
         );
         assert_eq!(
             fault(b"a\nb\xff\n", "a\n"),
-            "golden is not UTF-8 at byte 3, in line 2; put the file right, or accept anew"
+            "golden file is not valid UTF-8 at byte 3 (line 2); fix the file, or rerun with --accept"
         );
-        assert!(fault(b"a\r\nb\r\n", "a\nb\n").starts_with("golden has CRLF line ends"));
+        assert!(fault(b"a\r\nb\r\n", "a\nb\n").starts_with("golden file differs only by its CRLF"));
         assert_eq!(fault(b"a\r\nb\n", "a\nb\n"), "differs");
         assert_eq!(fault(b"======= \n", "a\n"), "differs");
-        assert!(fault(b"# with holes\r\n*\r\n", "a\n").starts_with("golden has CRLF line ends"));
+        assert!(fault(b"# with holes\r\n*\r\n", "a\n").starts_with("golden file differs only by its CRLF"));
         assert_eq!(fault(b"=======\n", "=======\n"), "same");
     }
 
@@ -194,7 +194,7 @@ mod tests {
             assert_eq!(compare(Some(golden.as_bytes()), "x:1\n"), Some(FindingKind::Fault(slip.clone())), "{golden}");
             assert_eq!(accepted(TRANSCRIPT, Some(golden.as_bytes()), "x:1\n"), Err(slip), "{golden}");
         }
-        assert!(fault(b"# The first one\na\n", "a\n").starts_with("golden begins with a comment"));
+        assert!(fault(b"# The first one\na\n", "a\n").starts_with("golden file begins with a comment"));
     }
 
     #[test]

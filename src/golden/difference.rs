@@ -151,7 +151,7 @@ impl fmt::Display for TextDiff {
 pub(super) fn push(both: &mut Vec<DiffLine>, side: DiffSide, line: &str) {
     both.push(DiffLine { side, text: escaped(line) });
     if !line.ends_with('\n') {
-        both.push(DiffLine { side: DiffSide::Remark, text: " no line break at the end of the file".to_owned() });
+        both.push(DiffLine { side: DiffSide::Remark, text: " No newline at end of file".to_owned() });
     }
 }
 
@@ -362,7 +362,7 @@ mod tests {
     fn what_is_only_in_the_end_of_a_line_is_seen() {
         assert_eq!(difference("a\n", "a \n"), "@@ -1,1 +1,1 @@\n-a\n+a·\n");
         assert_eq!(difference("a\r\n", "a\n"), "@@ -1,1 +1,1 @@\n-a\\r\n+a\n");
-        assert_eq!(difference("a\n", "a"), "@@ -1,1 +1,1 @@\n-a\n+a\n\\ no line break at the end of the file\n");
+        assert_eq!(difference("a\n", "a"), "@@ -1,1 +1,1 @@\n-a\n+a\n\\ No newline at end of file\n");
         assert_eq!(difference("", "a\n"), "@@ -0,0 +1,1 @@\n+a\n");
     }
 

@@ -84,9 +84,9 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Disc
     let (all, left_out) = with_usual_names(found, &named, case);
     let no_script = |path: &Path| {
         let path = path.display();
-        let rule = "the name of a script ends in .txt, .yaml or .yml, and nothing hidden is one";
-        let other = left_out.first().map(|other| format!("; {} is run if it is named", other.display()));
-        DiscoveryError::Selection(format!("{path}: there is no script; {rule}{}", other.unwrap_or_default()))
+        let rule = "script names must end in .txt, .yaml or .yml, and hidden files are skipped";
+        let other = left_out.first().map(|other| format!("; to run {}, name it on the command line", other.display()));
+        DiscoveryError::Selection(format!("{path}: no scripts found; {rule}{}", other.unwrap_or_default()))
     };
     if all.is_empty() {
         return Err(no_script(scripts));
@@ -113,7 +113,7 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Disc
     refuse_shared_goldens(&selected, &script_cases)?;
     let mut cases: Vec<_> = selected.iter().flat_map(|script| script.cases(*protocol)).collect();
     if let (Some(protocol), []) = (protocol, cases.as_slice()) {
-        return Err(DiscoveryError::Selection(format!("no script that is meant is for {}", protocol.name)));
+        return Err(DiscoveryError::Selection(format!("none of the selected scripts lists the protocol `{}`", protocol.name)));
     }
     let mut position = 0..;
     cases.retain(|_| shard.is_none_or(|shard| position.next().is_some_and(|position| shard.holds(position))));
@@ -156,7 +156,7 @@ fn matches_filters(case: &Case, filters: &[String]) -> bool {
 fn relative_path(path: &Path, scripts: &Path) -> Result<PathBuf, DiscoveryError> {
     if fs::symlink_metadata(path).is_err() {
         return Err(DiscoveryError::Selection(format!(
-            "{}: there is no such file or folder; name scripts or folders below {}",
+            "{}: no such file or directory; expected a script or directory under {}",
             path.display(),
             scripts.display()
         )));
@@ -168,8 +168,8 @@ fn relative_path(path: &Path, scripts: &Path) -> Result<PathBuf, DiscoveryError>
     };
     let elsewhere = || {
         DiscoveryError::Selection(format!(
-            "{}: this is not below {}, and only what is has a place for its golden; name the folder of all scripts with \
-             --scripts, and that of all goldens with --snapshots",
+            "{} is outside the scripts directory ({}); set that directory with --scripts, and the directory of golden \
+             files with --snapshots",
             path.display(),
             scripts.display()
         ))
@@ -194,7 +194,8 @@ fn refuse_shared_goldens(selected: &[&ScriptCases], all: &[ScriptCases]) -> Resu
     for ScriptCases { base, .. } in all {
         if let Some(other) = by_golden.insert(&base.golden, base).filter(|other| is_selected(base, other)) {
             return Err(DiscoveryError::Selection(format!(
-                "{} and {} differ only in their ending, so that both would have the golden {}; rename one of them",
+                "{} and {} differ only in their extension, so they would share the golden directory {}; rename \
+                 one of them",
                 other.script.display(),
                 base.script.display(),
                 base.golden.display()
@@ -209,7 +210,8 @@ fn refuse_shared_goldens(selected: &[&ScriptCases], all: &[ScriptCases]) -> Resu
         let other = without_protocol.get(case.golden.as_path()).filter(|other| is_selected(case, other));
         if let (Some(protocol), Some(other)) = (case.protocol, other) {
             return Err(DiscoveryError::Selection(format!(
-                "{} is for several protocols, and under {} would have the golden {}, as {} has; rename one of them",
+                "{} lists several protocols, and its {} case would share the golden directory {} with {}; rename \
+                 one of them",
                 case.script.display(),
                 protocol.name,
                 case.golden.display(),
@@ -224,7 +226,7 @@ fn refuse_shared_goldens(selected: &[&ScriptCases], all: &[ScriptCases]) -> Resu
 fn all_scripts(folder: &Path, snapshots: &Path) -> Result<Vec<PathBuf>, DiscoveryError> {
     if !folder.exists() {
         return Err(DiscoveryError::Selection(format!(
-            "{}: there is no such folder; the folder of all scripts is named with --scripts",
+            "{}: no such directory; set the scripts directory with --scripts",
             folder.display()
         )));
     }
@@ -245,7 +247,7 @@ fn collect_scripts(
 ) -> Result<(), DiscoveryError> {
     let path = root.join(folder);
     let read = |what: io::Result<PathBuf>| {
-        what.map_err(SystemError::while_trying(|| format!("read the folder {}", path.display())))
+        what.map_err(SystemError::while_trying(|| format!("read the directory {}", path.display())))
     };
     let real = read(fs::canonicalize(&path))?;
     if excluded.contains(&real) {
@@ -264,8 +266,8 @@ fn collect_scripts(
             // Reports could not print a path that is not UTF-8. One with control characters could forge lines of a
             // report, or control the terminal.
             let flaw = match relative.to_str() {
-                None => "is not UTF-8",
-                Some(name) if name.contains(char::is_control) => "has a control character",
+                None => "is not valid UTF-8",
+                Some(name) if name.contains(char::is_control) => "contains a control character",
                 Some(_) => {
                     scripts.push(relative);
                     continue;

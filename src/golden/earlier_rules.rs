@@ -73,7 +73,7 @@ impl ComparedRun<'_> {
         match (self.verdict, self.outcome.findings.first()) {
             (Verdict::Passed, _) => format!("{MATCH}; {update}"),
             (_, Some(ScriptFinding { line, .. })) => {
-                format!("{MATCH}; the expectation in line {line} no longer holds: {EDIT}")
+                format!("{MATCH}; the expectation on line {line} no longer holds: {EDIT}")
             }
             (_, None) => format!("{MATCH}; the run is now undecided: {EDIT}"),
         }

@@ -55,10 +55,10 @@ pub type RunPage = Result<String, MissingPage>;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MissingPage {
     /// Too many earlier cases did not pass.
-    #[error("only the first {MOST_PAGES} runs get a page")]
+    #[error("only the first {MOST_PAGES} runs get an HTML report")]
     TooMany,
     /// The page does not fit beside those of earlier cases.
-    #[error("all pages together may have {} MB", MOST_PAGE_BYTES / 1_000_000)]
+    #[error("the HTML reports would exceed their total limit of {} MB", MOST_PAGE_BYTES / 1_000_000)]
     TooLarge,
     /// `master show` failed.
     #[error("`master show` {0}")]

@@ -43,7 +43,7 @@ pub(super) fn entries(folder: &Path) -> Result<Vec<PathBuf>, SystemError> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
         Err(error) => Err(error),
     };
-    read().map_err(SystemError::while_trying(|| format!("read the folder {}", folder.display())))
+    read().map_err(SystemError::while_trying(|| format!("read the directory {}", folder.display())))
 }
 
 fn name_of(path: &Path) -> String {
@@ -65,7 +65,7 @@ impl<'a> LockedGolden<'a> {
     /// interrupted.
     pub(super) fn acquire(folder: &'a Path, processes: &ChildProcesses) -> Result<Self, SystemError> {
         let lock = lock(folder, processes)
-            .map_err(SystemError::while_trying(|| format!("make and lock the folder {}", folder.display())))?;
+            .map_err(SystemError::while_trying(|| format!("create and lock the directory {}", folder.display())))?;
         for name in names(folder)?.iter().filter(|name| is_partial_golden(name)) {
             remove(&folder.join(name))?;
         }
@@ -106,7 +106,7 @@ fn lock(folder: &Path, processes: &ChildProcesses) -> io::Result<Flock<File>> {
         check_not_interrupted(processes)?;
         if waiting.elapsed() >= LOCK_TIMEOUT {
             let words = format!(
-                "another process has held a lock on it for {GOLDEN_LOCK_WALL_SECONDS} s; accept again when that has ended"
+                "another process has held a lock on it for {GOLDEN_LOCK_WALL_SECONDS} s; retry when it has finished"
             );
             return Err(io::Error::new(io::ErrorKind::TimedOut, words));
         }
@@ -124,7 +124,7 @@ fn check_not_interrupted(processes: &ChildProcesses) -> io::Result<()> {
 
 /// The error of an interrupted runner, which writes nothing.
 pub(super) fn interrupted() -> io::Error {
-    io::Error::new(io::ErrorKind::Interrupted, "the runner is interrupted")
+    io::Error::new(io::ErrorKind::Interrupted, "the test run was interrupted")
 }
 
 /// Returns whether a file has the name of a golden file that is being written: `.transcript.txt.XXXXXX.partial`.

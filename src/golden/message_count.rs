@@ -58,9 +58,9 @@ pub(super) fn explain_count(difference: &mut TextDiff, sent: &TypeCounts) -> Opt
     let messages = counted(found.abs_diff(golden), "message");
     let change = match gained {
         Some(0) => return None,
-        None => format!("{messages} fewer"),
-        Some(_) if new.is_empty() => format!("{messages} more, not all of one new type"),
-        Some(_) => format!("{messages} more, as many as there are of {}", in_words(&new)),
+        None => format!("{messages} fewer than in the golden file"),
+        Some(_) if new.is_empty() => format!("{messages} more than in the golden file; no single new message type explains the increase"),
+        Some(_) => format!("{messages} more than in the golden file; the increase equals the number of {} messages", in_words(&new)),
     };
     let mut counts: Vec<_> = sent.iter().map(|(kind, count)| (count, kind)).collect();
     // A long line is cut at its end, and the rare types say most.
@@ -95,10 +95,11 @@ mod tests {
             TypeCounts::from([("ack", 2), ("hello", 1), ("write", 2)].map(|(kind, count)| (kind.to_owned(), count)));
         let end = |count: u64| format!("0.5 end: {}, 0 lost, 0 in flight\n", counted(count, "message"));
         for (golden, remark) in [
-            (end(4), Some("1 message more, as many as there are of `hello`")),
-            (end(3), Some("2 messages more, as many as there are of `ack` or `write`")),
-            (end(1), Some("4 messages more, not all of one new type")),
-            (end(7), Some("2 messages fewer")),
+            (end(4), Some("1 message more than in the golden file; the increase equals the number of `hello` messages")),
+            (end(3), Some("2 messages more than in the golden file; the increase equals the number of `ack` or \
+                `write` messages")),
+            (end(1), Some("4 messages more than in the golden file; no single new message type explains the increase")),
+            (end(7), Some("2 messages fewer than in the golden file")),
             (end(5).replace("0 lost", "1 lost"), None),
             (format!("0.0 put c1 a 1\n{}", end(4)), None),
             ("0.5 end: * messages, 1 lost, 0 in flight\n".to_owned(), None),

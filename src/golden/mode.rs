@@ -19,8 +19,8 @@ pub struct Permission(());
 /// The error of accepting golden files in CI, where nobody reviews them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "no golden is written where the environment variable {0} is set; accept where somebody reads what changed, and only compare \
-     here"
+    "refusing to write golden files in CI (the environment variable {0} is set); run --accept locally and review \
+     the changes"
 )]
 pub struct InCi(&'static str);
 

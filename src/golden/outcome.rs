@@ -186,7 +186,7 @@ pub enum FindingKind {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum GoldenFault {
     /// The file has conflict markers of version control.
-    #[error("golden has conflict markers at line {line}; resolve them{}", or_accept(*has_comments))]
+    #[error("golden file has conflict markers at line {line}; resolve them{}", or_accept(*has_comments))]
     ConflictMarkers {
         /// The number of the first line with a marker.
         line: usize,
@@ -194,7 +194,7 @@ pub enum GoldenFault {
         has_comments: bool,
     },
     /// The file is not UTF-8.
-    #[error("golden is not UTF-8 at byte {byte}, in line {line}; put the file right{}", or_accept(*has_comments))]
+    #[error("golden file is not valid UTF-8 at byte {byte} (line {line}); fix the file{}", or_accept(*has_comments))]
     NotUtf8 {
         /// The position of the first invalid byte, from 0.
         byte: usize,
@@ -205,18 +205,18 @@ pub enum GoldenFault {
     },
     /// The file has CRLF line ends, and equals the output otherwise.
     #[error(
-        "golden has CRLF line ends, and is the same otherwise; accept anew, and keep git from changing them: \
-         `snapshots/** -text` in .gitattributes"
+        "golden file differs only by its CRLF line endings; rerun with --accept, and add `snapshots/** -text` to \
+         .gitattributes so that git does not convert them"
     )]
     LineEnds,
     /// The first line is a comment, but only golden files with holes have comments.
     #[error(
-        "golden begins with a comment, and only one with holes has comments; let its first line be `{WITH_HOLES}`, or remove \
-         the file"
+        "golden file begins with a comment, but comments are allowed only after the header `{WITH_HOLES}`; make that \
+         the first line, or remove the file"
     )]
     Comment,
     /// A header line is misspelled.
-    #[error("golden says at line {line} what is nearly `{meant}`; write exactly that")]
+    #[error("golden file has a misspelled directive at line {line}; expected exactly `{meant}`")]
     Slip {
         /// The number of the misspelled line.
         line: usize,
@@ -225,8 +225,8 @@ pub enum GoldenFault {
     },
     /// The golden file says that only the script's expectations decide, but the script has none.
     #[error(
-        "`# expectations only` checks nothing here, for the script expects nothing; add an `expect` to it, or hold more in the \
-         golden"
+        "`# expectations only` checks nothing here, because the script has no expectations; add an `expect`, or \
+         remove this header to compare the output"
     )]
     ChecksNothing,
     /// The golden file holds only printed lines, but the script neither prints nor expects anything.
@@ -236,10 +236,10 @@ pub enum GoldenFault {
     )]
     PrintsNothing,
     /// The file in the place of a golden file is not one, but a file of the user's.
-    #[error("this file is no golden, and is left as it is; move it to another folder")]
+    #[error("this file is not a golden file and was left unchanged; move it to another directory")]
     Foreign,
     /// The holes of the golden file are malformed.
-    #[error("golden with holes, {0}")]
+    #[error("golden file with wildcards, {0}")]
     Holes(#[from] HoleFault),
 }
 
@@ -274,7 +274,7 @@ impl GoldenFault {
 
 /// Returns the end of the advice for a golden file that cannot be read.
 fn or_accept(has_comments: bool) -> &'static str {
-    if has_comments { " by hand, for --accept would lose its holes and the lines with `#`" } else { ", or accept anew" }
+    if has_comments { " manually, because --accept would discard its wildcards and `#` lines" } else { ", or rerun with --accept" }
 }
 
 /// How two runs differ.
@@ -292,10 +292,10 @@ impl FindingKind {
     pub fn sentence(&self) -> String {
         match self {
             Self::Missing { lines } => {
-                format!("there is no golden yet; it would have {}", counted(*lines as u64, "line"))
+                format!("there is no golden file yet; it would have {}", counted(*lines as u64, "line"))
             }
-            Self::Differs(_) => "golden (-) and run (+) differ".to_owned(),
-            Self::NotMade => "the script makes no such snapshot any more".to_owned(),
+            Self::Differs(_) => "golden file (-) and actual output (+) differ".to_owned(),
+            Self::NotMade => "the script no longer takes this snapshot".to_owned(),
             Self::Fault(fault) => fault.to_string(),
             Self::Written => "written".to_owned(),
             Self::Removed => "removed".to_owned(),

@@ -80,7 +80,7 @@ impl RunStarter {
     /// The process cannot be started, or its output cannot be read.
     pub(super) fn run(&self, case: &Case, revision: Revision, temporary: &Path) -> Result<RunResult, SystemError> {
         let new_folder = || {
-            let attempt = || format!("make a folder for a run in {}", temporary.display());
+            let attempt = || format!("create a directory for a run in {}", temporary.display());
             tempfile::tempdir_in(temporary).map_err(SystemError::while_trying(attempt))
         };
         let (output, record) = (new_folder()?, new_folder()?);
@@ -125,7 +125,7 @@ impl RunStarter {
 pub fn end_in_words(end: ExitStatus) -> String {
     match end.signal() {
         Some(signal) => format!("was killed by signal {signal}"),
-        None => format!("ended with the exit code {}", end.code().unwrap_or_default()),
+        None => format!("exited with code {}", end.code().unwrap_or_default()),
     }
 }
 
@@ -231,7 +231,7 @@ impl Capture {
         let tail = String::from_utf8_lossy(&self.tail);
         match self.lost {
             0 => format!("{head}{tail}"),
-            lost => format!("{head}\n… {lost} bytes are not kept\n{tail}"),
+            lost => format!("{head}\n… {lost} bytes omitted\n{tail}"),
         }
     }
 }
@@ -287,7 +287,7 @@ impl ChildProcesses {
         let end =
             exited.and_then(|()| child.wait()).map_err(SystemError::while_trying(|| format!("wait for {name}")))?;
         let (stdout, stderr) =
-            captured.map_err(SystemError::while_trying(|| "start a thread that reads what a run prints".to_owned()))?;
+            captured.map_err(SystemError::while_trying(|| "start a thread to read the output of a run".to_owned()))?;
         Ok((end, stdout, stderr))
     }
 
@@ -358,7 +358,7 @@ mod tests {
         assert_eq!(Capture::of(&b"abc"[..], BOUND).whole(), Some(b"abc".to_vec()));
         assert_eq!(Capture::of(&b"abcdefg"[..], BOUND).whole(), Some(b"abcdefg".to_vec()));
         let long = Capture::of(&b"abcdefghij"[..], BOUND);
-        assert_eq!(long.text(), "abcd\n… 3 bytes are not kept\nhij");
+        assert_eq!(long.text(), "abcd\n… 3 bytes omitted\nhij");
         assert_eq!(long.whole(), None);
     }
 }

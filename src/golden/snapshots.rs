@@ -102,7 +102,7 @@ pub fn first_difference_from(
     let mut mismatches = of_output.map(|what| ("the output".to_owned(), path, what)).into_iter().chain(of_snapshots);
     let Some((name, path, what)) = mismatches.next() else { return Ok(None) };
     match what.difference().and_then(first_difference) {
-        Some(difference) => Ok(Some(format!("{name} differs from its golden file in {difference}"))),
+        Some(difference) => Ok(Some(format!("{name} differs from its golden file at {difference}"))),
         None => Err(SystemError {
             attempt: format!("compare with {}", path.display()),
             source: std::io::Error::other(what.sentence()),
@@ -135,7 +135,7 @@ impl fmt::Display for SnapshotMismatch {
         let path = path.display();
         match what {
             FindingKind::Missing { .. } => {
-                write!(formatter, "the snapshot `{name}` has no golden file: {path} is absent; --accept writes it")
+                write!(formatter, "the snapshot `{name}` has no golden file: {path} does not exist; use --accept to create it")
             }
             FindingKind::Differs(difference) => {
                 let difference = difference.to_string();
@@ -186,8 +186,8 @@ mod tests {
         assert_eq!(
             messages(&before, &goldens),
             [
-                "7: the snapshot `a` has no golden file: DIR/a.txt is absent; --accept writes it",
-                "8: the snapshot `b` has no golden file: DIR/b.txt is absent; --accept writes it"
+                "7: the snapshot `a` has no golden file: DIR/a.txt does not exist; use --accept to create it",
+                "8: the snapshot `b` has no golden file: DIR/b.txt does not exist; use --accept to create it"
             ]
         );
         assert_eq!(accept_snapshots(&before, &goldens).unwrap(), [goldens.join("a.txt"), goldens.join("b.txt")]);
@@ -196,7 +196,7 @@ mod tests {
         assert_eq!(
             messages(&after, &goldens),
             [
-                "8: the snapshot `b` differs from DIR/b.txt\n@@ -1,1 +1,2 @@\n s1: y\n+z\n\\ no line break at the end of the file"
+                "8: the snapshot `b` differs from DIR/b.txt\n@@ -1,1 +1,2 @@\n s1: y\n+z\n\\ No newline at end of file"
             ]
         );
         assert_eq!(accept_snapshots(&after, &goldens).unwrap(), [goldens.join("b.txt")]);

@@ -99,7 +99,7 @@ pub fn test(suite: &Suite, interruption: &Interruption, reports: &mut Reporters)
     let found = discover(&suite.selection)?;
     let temporary = tempfile::Builder::new().prefix("splitbrain-test-").tempdir();
     let temporary = temporary.map_err(SystemError::while_trying(|| {
-        format!("make a folder for snapshots in {}", std::env::temp_dir().display())
+        format!("create a directory for snapshots in {}", std::env::temp_dir().display())
     }))?;
     let _removal = interruption.remove_at_exit(temporary.path(), suite.program.clone());
     let kept = KeptRecords::of_user()?;
@@ -163,7 +163,7 @@ fn run_all(
             let started = std::thread::Builder::new().spawn_scoped(scope, run);
             // The first thread is required. If a further one cannot be started, the suite only takes longer.
             if worker == 0 {
-                started.map_err(SystemError::while_trying(|| "start a thread that runs scripts".to_owned()))?;
+                started.map_err(SystemError::while_trying(|| "start a thread to run scripts".to_owned()))?;
             }
         }
         // The receiver disconnects when the last sender is dropped. Without this, reporting would never end.

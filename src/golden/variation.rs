@@ -24,7 +24,7 @@ pub(super) fn variations(
     let varies = |path, how| Finding { path, what: FindingKind::Varies { run, how } };
     let mut findings = Vec::new();
     if first_end != end {
-        let words = format!("the one {}, the other {}", end_in_words(first_end), end_in_words(end));
+        let words = format!("the first {}, and the second {}", end_in_words(first_end), end_in_words(end));
         findings.push(varies(case.script.clone(), RunVariation::Words(words)));
     }
     for name in first.keys().chain(again.keys()).collect::<BTreeSet<_>>() {
@@ -34,10 +34,10 @@ pub(super) fn variations(
             (Some(one), Some(other)) => match (text(one), text(other)) {
                 (Ok(one), Ok(other)) => variation(read(&path)?.as_deref(), one, other),
                 (Err(_), _) | (_, Err(_)) => {
-                    Some(RunVariation::Words("what they print is no text to compare".to_owned()))
+                    Some(RunVariation::Words("their output cannot be shown because it is too large or not valid UTF-8".to_owned()))
                 }
             },
-            (None, _) | (_, None) => Some(RunVariation::Words("only one of them makes this snapshot".to_owned())),
+            (None, _) | (_, None) => Some(RunVariation::Words("only one of them takes this snapshot".to_owned())),
         };
         findings.extend(how.map(|how| varies(path, how)));
     }

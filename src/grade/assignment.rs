@@ -62,7 +62,7 @@ pub fn read_scripts(
     program: Option<&str>,
 ) -> Result<Vec<GradedScript>, GradeError> {
     let Ok(entries) = fs::read_dir(folder) else {
-        return mistake(format_args!("--scripts: there is no folder {}", folder.display()));
+        return mistake(format_args!("--scripts: no such directory: {}", folder.display()));
     };
     let mut paths: Vec<_> =
         entries.flatten().map(|entry| entry.path()).filter(|path| is_script(path) && path.is_file()).collect();
@@ -72,11 +72,11 @@ pub fn read_scripts(
         (name.split(|letter: char| !letter.is_ascii_digit()).next().and_then(|digits| digits.parse::<u64>().ok()), name)
     });
     if paths.is_empty() {
-        return mistake(format_args!("--scripts: {} has no file that ends in .txt, .yaml or .yml", folder.display()));
+        return mistake(format_args!("--scripts: {} contains no .txt, .yaml or .yml files", folder.display()));
     }
     if let Some([one, other]) = paths.windows(2).find(|pair| pair[0].file_stem() == pair[1].file_stem()) {
         return mistake(format_args!(
-            "{} and {} would have one name in the marks; rename one",
+            "{} and {} would have the same name in the results; rename one of them",
             one.display(),
             other.display()
         ));
@@ -89,7 +89,7 @@ fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Re
     // The name is that of a folder among the reports of each submission.
     let reports = submission_files(&SubmissionMarks { name: String::new(), scripts: Vec::new() });
     if reports.iter().map(|(file, _)| *file).chain([".", "..", "build.log"]).any(|taken| taken == name) {
-        return mistake(format_args!("{shown}: the name `{name}` is taken among the results; rename the script"));
+        return mistake(format_args!("{shown}: the name `{name}` is already used in the results; rename the script"));
     }
     let bytes = fs::read(path).map_err(SystemError::while_trying(|| format!("read the script {shown}")))?;
     let mut script = script::parse(&TABLE, &Source::from_bytes(&shown, bytes.clone())?)?;
@@ -100,7 +100,7 @@ fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Re
     let script = parse(&path.with_extension("txt").display().to_string(), &text)?;
     let Some(first_run) = script.statements.iter().position(|statement| statement.action.chooses_own_program()) else {
         return mistake(format_args!(
-            "{shown} has no `run`, so it would not run the submission; add one, or give --program"
+            "{shown} has no `run`, so it would not run the submission; add one, or pass --program"
         ));
     };
     if joined_servers(&script.statements[first_run..]).is_empty() {
@@ -158,11 +158,11 @@ fn points_of(name: &str, text: &str) -> Result<Points, GradeError> {
         let Some(points) = parse_decimal(value, Points::PLACES).filter(|points| *points <= MOST_POINTS * Points::ONE.0)
         else {
             return mistake(format_args!(
-                "{name}:{number}: points are a number from 0 to {MOST_POINTS}, as in `# points 2.5`"
+                "{name}:{number}: points must be a number from 0 to {MOST_POINTS}, as in `# points 2.5`"
             ));
         };
         if found.replace(Points(points)).is_some() {
-            return mistake(format_args!("{name}:{number}: the script has its points already"));
+            return mistake(format_args!("{name}:{number}: duplicate `# points` comment"));
         }
     }
     Ok(found.unwrap_or(Points::ONE))

@@ -129,7 +129,7 @@ impl Confinement for Boxes {
 
     fn command(&self, node: NodeName) -> Result<Vec<OsString>, SystemError> {
         let sandbox = self.sandbox_of_node(node).and_then(|sandbox| sandbox_command(&sandbox));
-        sandbox.map_err(SystemError::while_trying(|| "make a box".to_owned()))
+        sandbox.map_err(SystemError::while_trying(|| "create a sandbox".to_owned()))
     }
 }
 

@@ -80,7 +80,7 @@ pub fn grade(
 ) -> Result<Option<Gradebook>, GradeError> {
     let submissions = name_submissions(course)?;
     let temporary = tempfile::tempdir().and_then(|folder| Ok((folder.path().canonicalize()?, folder)));
-    let (temporary, _folder) = temporary.map_err(SystemError::while_trying(|| "make a temporary folder".to_owned()))?;
+    let (temporary, _folder) = temporary.map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
     let _removal = interruption.remove_at_exit(&temporary, "/proc/self/exe".into());
     let mut starter = JobStarter { rules: course.rules.clone(), temporary, processes: ChildProcesses::default() };
     let processes = starter.processes.clone();
@@ -113,13 +113,13 @@ fn name_submissions(course: &Course) -> Result<Vec<Submission>, GradeError> {
     let named = given.map(|given| {
         let Some(folder) = given.canonicalize().ok().filter(|folder| folder.is_dir()) else {
             let hint =
-                if given.exists() { "unpack each archive into a folder of its own" } else { "each submission is one" };
-            return mistake(format_args!("{} is no folder; {hint}", given.display()));
+                if given.exists() { "unpack each archive into its own directory" } else { "each submission must be a directory" };
+            return mistake(format_args!("{} is not a directory; {hint}", given.display()));
         };
         let name = given.file_name().or(folder.file_name()).unwrap_or_default().display().to_string();
         if name.is_empty() || folder.to_str().is_none() || !names.insert(name.clone()) {
             return mistake(format_args!(
-                "{}: the name `{name}` is taken, or no text; rename the folder",
+                "{}: the name `{name}` is already in use, empty or not valid UTF-8; rename the directory",
                 given.display()
             ));
         }
@@ -320,7 +320,7 @@ impl JobStarter {
         let worker = worker + std::process::id() as usize;
         let job = Job { parent, worker, rules, submission, scratch: scratch.path().to_owned(), task };
         let written = serde_json::to_vec(&job).map_err(Into::into).and_then(|text| fs::write(&file, text));
-        written.map_err(SystemError::while_trying(|| "write into the temporary folder".to_owned()))?;
+        written.map_err(SystemError::while_trying(|| "write to the temporary directory".to_owned()))?;
         // The job follows its parent by itself, so that it can end its boxes first.
         let mut command = node_command("/proc/self/exe", 0);
         command.arg("grade").arg(file).current_dir(scratch.path());
@@ -331,7 +331,7 @@ impl JobStarter {
 
     fn new_folder(&self) -> Result<TempDir, SystemError> {
         tempfile::tempdir_in(&self.temporary)
-            .map_err(SystemError::while_trying(|| "make a temporary folder".to_owned()))
+            .map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))
     }
 
     /// Checks that this machine has boxes, and that these have the programs which the scripts and the build name.
@@ -366,17 +366,17 @@ fn explain(JobError { reason, is_refusal }: JobError) -> SystemError {
     let temporary = env::temp_dir();
     if let Some(source) = full_file_system(&temporary).filter(|_| !is_refusal) {
         return SystemError {
-            attempt: format!("write into {}, the temporary directory (TMPDIR)", temporary.display()),
+            attempt: format!("write to the temporary directory {} (TMPDIR)", temporary.display()),
             source,
         };
     }
     let advice = if is_refusal { format!("\n  {WITHOUT_BOXES}") } else { String::new() };
-    let attempt = if is_refusal { "make a box for submissions" } else { "run a test command" };
+    let attempt = if is_refusal { "create a sandbox for submissions" } else { "run a test command" };
     SystemError { attempt: attempt.to_owned(), source: std::io::Error::other(reason + &advice) }
 }
 
-const WITHOUT_BOXES: &str = "A box needs namespaces for users, mounts, processes and the network, which a container gets with \
-     --privileged. With --box off submissions run without one, and can do all that you can.";
+const WITHOUT_BOXES: &str = "The sandbox needs user, mount, pid and network namespaces; in a container, use \
+    --privileged. With --box off, submissions run without a sandbox and have all of your permissions.";
 
 /// Explains that no box has a program.
 fn missing_program(program: &str) -> String {
@@ -386,10 +386,10 @@ fn missing_program(program: &str) -> String {
             let folder = shell_word(file.ancestors().nth(2).unwrap_or(&file));
             let system = SYSTEM_FOLDERS.join(", ");
             format!(
-                "`{program}` is {}, and a box has only {system}; add its folder, as in --share {folder}",
+                "`{program}` is at {}, but the sandbox contains only {system}; add its directory with --share {folder}",
                 file.display()
             )
         }
-        None => format!("`{program}` is not installed; a file of the submission is written ./{program}"),
+        None => format!("`{program}` is not installed; to run a file from the submission, write ./{program}"),
     }
 }

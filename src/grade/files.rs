@@ -30,7 +30,10 @@ pub(super) struct FileList {
 /// Why a folder cannot be listed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ListError {
-    #[error("the submission has more than {} MB of files, or more than {MOST_DEPTH} levels of folders", MOST_BYTES >> 20)]
+    #[error(
+        "the submission has more than {} MB of files, or more than {MOST_DEPTH} levels of directories",
+        MOST_BYTES >> 20
+    )]
     TooLarge,
     #[error("could not read the submission: {0}")]
     Unreadable(#[from] io::Error),

@@ -110,9 +110,9 @@ pub fn do_job(file: &Path) -> Option<String> {
 
 impl Job {
     fn grade(&self) -> Result<Option<RunResult>, SystemError> {
-        follow_parent(self.parent).map_err(SystemError::while_trying(|| "end with `master grade`".to_owned()))?;
+        follow_parent(self.parent).map_err(SystemError::while_trying(|| "arrange to exit together with `master grade`".to_owned()))?;
         if self.rules.is_on {
-            enter_own_mounts().map_err(SystemError::while_trying(|| "make a box".to_owned()))?;
+            enter_own_mounts().map_err(SystemError::while_trying(|| "create a sandbox".to_owned()))?;
         }
         // The nodes of a run work one at a time, and are fastest on one processor. A build gets no more than a run.
         keep_to_processor(self.worker);
@@ -135,7 +135,7 @@ impl Job {
                 let Some(run) = GradedRun::execute(script, *seed, boxes, &self.scratch)? else { return Ok(None) };
                 let mut grade = run.grade()?;
                 if let RunGrade::Failed { evidence: saved, reason } = &mut grade {
-                    let attempt = || format!("write into {}", evidence.display());
+                    let attempt = || format!("write to {}", evidence.display());
                     run.save(&results.join(evidence), reason).map_err(SystemError::while_trying(attempt))?;
                     *saved = Some(evidence.clone());
                 }
@@ -160,7 +160,7 @@ fn failed(reason: &str) -> RunGrade {
 fn grade_of_report(report: SandboxReport, subject: &str, limits: &ResourceLimits) -> RunGrade {
     match report {
         SandboxReport::Refused(reason) | SandboxReport::Failed(reason) => RunGrade::NotGraded { reason },
-        SandboxReport::Exceeded(limit) => failed(&format!("{subject} {}, which is its limit", limits.in_words(limit))),
+        SandboxReport::Exceeded(limit) => failed(&format!("{subject} {}, which exceeds the limit", limits.in_words(limit))),
     }
 }
 
@@ -209,7 +209,7 @@ fn beginning_of(path: &Path) -> String {
     let mut bytes = Vec::new();
     // An error is ignored: a node that was never started has no log.
     let _ = File::open(path).and_then(|file| file.take(KEPT_BYTES).read_to_end(&mut bytes));
-    let rest = if bytes.len() as u64 == KEPT_BYTES { "\n(the rest is left out)\n" } else { "" };
+    let rest = if bytes.len() as u64 == KEPT_BYTES { "\n(truncated)\n" } else { "" };
     String::from_utf8_lossy(&bytes).into_owned() + rest
 }
 
@@ -343,7 +343,7 @@ impl<'j> GradedRun<'j> {
         self.logs().into_iter().try_for_each(|(name, log)| fs::write(folder.join(name).with_extension("log"), log))?;
         let is_drawn = self.trace.metadata()?.len() <= DRAWN_BYTES;
         let mut diagram = if is_drawn { self.diagram().map_err(io::Error::other)? } else { Diagram::default() };
-        diagram.missing = diagram.missing.or((!is_drawn).then(|| "the run is too long to be drawn".to_owned()));
+        diagram.missing = diagram.missing.or((!is_drawn).then(|| "the run is too long to render".to_owned()));
         // A server that the box has ended seems to have died by itself, and the trace does not have the limit.
         if self.boxes.first_violation().is_some() || self.output.is_over() {
             diagram.findings.clear();
@@ -376,8 +376,8 @@ impl Observer for OutputMeter {
             return Ok(());
         }
         Err(SystemError {
-            attempt: format!("take the output of {node}"),
-            source: io::Error::other("it is over its limit"),
+            attempt: format!("read the output of {node}"),
+            source: io::Error::other("the output limit was exceeded"),
         })
     }
 

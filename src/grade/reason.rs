@@ -11,7 +11,7 @@ use crate::trace::StopReason;
 /// What the operating system says about a failed start, each with what the student has to do. Archives from Windows
 /// cause both.
 const REMEDIES: [(&str, &str); 2] = [
-    ("to pass options in shebang lines", "the program's lines end with CRLF; save it with LF"),
+    ("to pass options in shebang lines", "the program has CRLF line endings; convert them to LF"),
     ("Permission denied (os error 13)", "make the program executable with `chmod +x`"),
 ];
 
@@ -26,11 +26,11 @@ pub(super) fn reason(outcome: &ScriptOutcome, diagram: &Diagram, exceptions: &BT
     {
         // A program may print an exception that it has handled, so the line also says what came of it.
         let effect = match left_open_by(diagram, &raised) {
-            Some(operation) => format!("did not answer `{}`", kind_of(operation)),
-            None if is_stop && outcome.stop_reason == Some(StopReason::NodeDied { node }) => "ended".to_owned(),
-            None => return format!("{headline}; {node} wrote {exception}"),
+            Some(operation) => format!("did not respond to `{}`", kind_of(operation)),
+            None if is_stop && outcome.stop_reason == Some(StopReason::NodeDied { node }) => "exited".to_owned(),
+            None => return format!("{headline}; {node} logged {exception}"),
         };
-        return format!("{node} wrote {exception}, and {effect}");
+        return format!("{node} logged {exception}, and {effect}");
     }
     if is_stop {
         return stop_in_words(outcome.stopped.as_deref().unwrap_or(&headline), outcome.stop_reason);
@@ -41,13 +41,13 @@ pub(super) fn reason(outcome: &ScriptOutcome, diagram: &Diagram, exceptions: &BT
     if let Some(loss) = finding.unrepaired_loss(diagram) {
         // No program can send anything across a cut that the script has left.
         if diagram.faults.iter().any(|fault| fault.kind == "cut" && fault.ended.is_none()) {
-            return format!("{headline}; the script never heals a cut");
+            return format!("{headline}; the script never heals the partition");
         }
         return format!("{headline}; {loss}");
     }
     match unanswered_without_fault(diagram).filter(|(_, operation)| operation.begun <= finding.wrong_moment(diagram)) {
         Some((node, operation)) => {
-            format!("{node} did not answer `{}` at {} s; {headline}", operation.text, operation.begun.at)
+            format!("{node} did not respond to `{}` at {} s; {headline}", operation.text, operation.begun.at)
         }
         None => headline,
     }
@@ -56,14 +56,14 @@ pub(super) fn reason(outcome: &ScriptOutcome, diagram: &Diagram, exceptions: &BT
 /// Returns the first line of the reason why a run was stopped. Of a node that died the last line of its log follows,
 /// which has what a shell or a runtime says.
 fn stop_in_words(reason: &str, kind: Option<StopReason>) -> String {
-    let first = reason.lines().next().unwrap_or_default().replacen(": it ", " ", 1);
+    let first = reason.lines().next().unwrap_or_default().to_owned();
     let remedy = REMEDIES.iter().find(|(symptom, _)| reason.contains(symptom));
     if let Some((_, remedy)) = remedy {
         return format!("{first}; {remedy}");
     }
     let last_words = reason.lines().filter_map(|line| line.strip_prefix("  | ")).rfind(|line| !line.trim().is_empty());
     match last_words.filter(|words| kind.is_some_and(StopReason::is_death) && !first.contains(words.trim())) {
-        Some(words) => format!("{first}; its last line: {}", words.trim()),
+        Some(words) => format!("{first}; last log line: {}", words.trim()),
         None => first,
     }
 }

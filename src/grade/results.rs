@@ -41,19 +41,20 @@ impl ResultFolder {
             (true, ..) | (false, true, EarlierResults::Resumed) => {}
             (false, true, EarlierResults::Refused) => {
                 return mistake(format_args!(
-                    "--out: {shown} has results; --resume keeps those that still hold, and grades the rest"
+                    "--out: {shown} already contains results; use --resume to keep those that are still valid and \
+                     grade the rest"
                 ));
             }
             (false, false, _) => {
-                return mistake(format_args!("--out: {shown} is there, and no folder of results; choose another name"));
+                return mistake(format_args!("--out: {shown} exists and is not a results directory; choose another name"));
             }
         }
         let opened = fs::create_dir_all(path.join(SAVED))
             .and_then(|()| Ok((path.canonicalize()?, File::open(path.join(SAVED))?)));
-        let (path, saved) = opened.map_err(SystemError::while_trying(|| format!("make the folder {shown}")))?;
+        let (path, saved) = opened.map_err(SystemError::while_trying(|| format!("create the directory {shown}")))?;
         match nix::fcntl::Flock::lock(saved, nix::fcntl::FlockArg::LockExclusiveNonblock) {
             Ok(lock) => Ok(Self { path, _lock: lock }),
-            Err(_) => mistake(format_args!("--out: another `master grade` writes into {shown}")),
+            Err(_) => mistake(format_args!("--out: another `master grade` is writing to {shown}")),
         }
     }
 
@@ -110,7 +111,7 @@ impl ResultFolder {
     pub fn write(&self, below: &str, files: Vec<(&str, String)>) -> Result<(), SystemError> {
         let folder = self.path.join(below);
         let made: io::Result<()> = fs::create_dir_all(&folder);
-        made.map_err(SystemError::while_trying(|| format!("make the folder {}", folder.display())))?;
+        made.map_err(SystemError::while_trying(|| format!("create the directory {}", folder.display())))?;
         files.into_iter().try_for_each(|(name, text)| write_whole(&folder.join(name), &text))
     }
 

@@ -67,7 +67,7 @@ fn trim_end(alignment: &mut Alignment<'_>, lines: [&[Line]; 2]) -> String {
         return String::new();
     };
     let [one, other] = rests.map(|rest| counted(rest.len() as u64, "more line"));
-    format!("<p class=\"remark\">Left out: {one} of A, {other} of B. <code>--from {next}s</code> shows the next.</p>\n")
+    format!("<p class=\"remark\">Omitted: {one} of A, {other} of B. Use <code>--from {next}s</code> to see more.</p>\n")
 }
 
 /// Returns the name and the verdict of a run.
@@ -91,11 +91,11 @@ fn findings(diagrams: [&Diagram; 2]) -> String {
     let mut out = String::new();
     let [one, other] = diagrams.map(finding);
     if one.is_some() || other.is_some() {
-        out += &format!("<section>\n<h2>First finding</h2>\n{}</section>\n", row(row_of(&one, &other), ""));
+        out += &format!("<section>\n<h2>First failure</h2>\n{}</section>\n", row(row_of(&one, &other), ""));
     }
     for (diagram, side) in diagrams.iter().zip(SIDES) {
         if let Some(missing) = &diagram.missing {
-            out += &format!("<p class=\"remark\">Not all of {side} is here: {}.</p>\n", escaped(missing));
+            out += &format!("<p class=\"remark\">Run {side} is incomplete: {}.</p>\n", escaped(missing));
         }
     }
     out
@@ -219,10 +219,10 @@ fn rows_before(rows: &[Row<'_>]) -> String {
     }
     let remark = match left_out.len() as u64 {
         0 => String::new(),
-        count => format!("<p class=\"remark\">Left out: the first {}.</p>\n", counted(count, "line")),
+        count => format!("<p class=\"remark\">Omitted: the first {}.</p>\n", counted(count, "line")),
     };
-    let count = counted(earlier.len() as u64, "equal line");
-    format!("<details><summary>{count} before</summary>\n{remark}{folded}</details>\n{open}")
+    let count = counted(earlier.len() as u64, "identical line");
+    format!("<details><summary>{count} before this point</summary>\n{remark}{folded}</details>\n{open}")
 }
 
 /// Returns the rows from the first difference on. Each group of different rows is a stop for “next difference”.
@@ -356,8 +356,8 @@ mod tests {
         other.remove(20_000);
         let page = page(&one, &other);
         assert!(page.len() < 600_000, "{}", page.len());
-        assert!(page.contains("Left out: the first 19492 lines."));
-        assert!(page.contains("Left out: 28500 more lines of A, 28500 more lines of B. <code>--from 0.021500s"));
+        assert!(page.contains("Omitted: the first 19492 lines."));
+        assert!(page.contains("Omitted: 28500 more lines of A, 28500 more lines of B. Use <code>--from 0.021500s"));
         assert_eq!(page.matches("class=\"row different").count(), 1, "the end of what is shown is no difference");
     }
 }

@@ -470,10 +470,10 @@ function summarize() {
   const messages = [counted(sent, "message"), `${lost.toLocaleString("en")} lost`];
   if (beats > 0) messages.push(counted(beats, "heartbeat"));
   const operations = [counted(run.operations.length, "operation"), `${answers.toLocaleString("en")} answered`];
-  const hidden = view.hiddenNodes.size > 0 ? [`${counted(view.hiddenNodes.size, "node")} hidden at first`] : [];
+  const hidden = view.hiddenNodes.size > 0 ? [`${counted(view.hiddenNodes.size, "node")} initially hidden`] : [];
   byId("summary").textContent = [...messages, ...operations, seconds(run.end), ...hidden].join(", ");
   byId("missing").hidden = run.missing === null;
-  byId("missing").textContent = run.missing === null ? "" : visibleText(`Not all is here: ${run.missing}`);
+  byId("missing").textContent = run.missing === null ? "" : visibleText(`Incomplete: ${run.missing}`);
 }
 
 async function start() {

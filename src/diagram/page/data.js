@@ -22,7 +22,7 @@ const FAULT_BEGUN_AT = 0, FAULT_BEGUN = 1, FAULT_ENDED_AT = 2, FAULT_ENDED = 3;
 const NOTE_KIND = 2, NOTE = 3;
 const LOST = 1, OPEN = 2;
 const HELD = 1, COPY = 4, REORDERED = 8;
-const MARK_NAMES = ["held", "duplicated", "a copy", "reordered", "let through a hold"];
+const MARK_NAMES = ["held", "duplicated", "duplicate copy", "reordered", "let through while held"];
 const COMMAND = 0, WARNING = 3;
 const FROM_MESSAGE = 1, FROM_STEP = 2, FROM_OPERATION = 3;
 

@@ -78,9 +78,9 @@ function sentence(item) {
   switch (kindOf(item)) {
     case A_MESSAGE: {
       const [from, to, type, body, , , , , fate, reason] = run.messages[place];
-      const end = fate === LOST ? `, lost: ${reason}` : fate === OPEN ? ", under way at the end" : "";
+      const end = fate === LOST ? `, lost: ${reason}` : fate === OPEN ? ", still in flight at the end" : "";
       // A packet without data is shown only if it was lost. It would have opened, closed or confirmed.
-      const values = body === "{}" ? " (opens, closes or confirms a connection)" : valuesOf(body, 40);
+      const values = body === "{}" ? " (connection setup, teardown or acknowledgment)" : valuesOf(body, 40);
       return `${nameOf(from)} → ${nameOf(to)} ${run.types[type]}${values}${end}`;
     }
     case AN_OPERATION: {
@@ -94,7 +94,7 @@ function sentence(item) {
     }
     case A_STEP: {
       const [, , node, what, text] = run.steps[place];
-      return `${nameOf(node)} ${what === "message" ? "takes a message" : what} ${text}`.trimEnd();
+      return `${nameOf(node)} ${what === "message" ? "receives a message" : what} ${text}`.trimEnd();
     }
     default: {
       const [, , kind, text] = run.notes[place];
@@ -114,7 +114,7 @@ function describe(item) {
     const { store = [], ...others } = changes ?? {};
     const fields = Object.entries(others).map(([field, value]) => fieldText(field, value));
     const changed = [...fields, ...store.map((pair) => pair.join(":"))];
-    if (changed.length > 0) line(`${nameOf(node)} then: ${changed.join(", ")}`, "");
+    if (changed.length > 0) line(`${nameOf(node)} after this step: ${changed.join(", ")}`, "");
     if (log !== "") lines(log.trimEnd());
   };
   if (kindOf(item) === A_MESSAGE) {
@@ -246,8 +246,8 @@ function showStore(history, event, marked, most) {
   const least = entries.map(([, since]) => since).sort((one, other) => other - one)[most - 1] ?? 0;
   const shown = entries.filter(([, since]) => since >= least).slice(0, most);
   const pairs = shown.map(([text, since]) => words(text, marked(since)));
-  if (entries.length > shown.length) pairs.push(words(`and ${counted(entries.length - shown.length, "key")} more`, "faint"));
-  if (!isWhole) pairs.push(words(entries.length > 0 ? "other keys: not known" : "store: not known", "faint"));
+  if (entries.length > shown.length) pairs.push(words(`and ${counted(entries.length - shown.length, "more key")}`, "faint"));
+  if (!isWhole) pairs.push(words(entries.length > 0 ? "other keys: unknown" : "store: unknown", "faint"));
   else if (entries.length === 0) pairs.push(words("store: empty", "faint"));
   return make("div", { class: "store" }, ...pairs);
 }
@@ -258,13 +258,13 @@ function showParts(history, event, marked, length) {
   const isRead = run.statesEnd === undefined || event < run.statesEnd;
   const part = (name, isKnown, { since, lines, count }) => {
     const rows = lines.map((line) => make("li", { class: "text", tabindex: "-1" }, visibleText(line)));
-    const content = !isKnown ? "not known" : rows.length === 0 ? "empty" : make("ol", {}, ...rows);
+    const content = !isKnown ? "unknown" : rows.length === 0 ? "empty" : make("ol", {}, ...rows);
     list.append(make("dt", {}, `${name}${count > lines.length ? `, the last ${lines.length} of ${count}` : ""}`));
     list.append(make("dd", { class: marked(since) }, content));
   };
   const chain = chainAt(history, event, MOST_LINES) ?? { length: 0, blocks: [] };
   part("chain", isRead && chain.length === length, { since: chain.event, lines: chain.blocks, count: chain.length });
-  for (const [field, name] of [["log", "log beyond the chain"], ["queue", "waiting requests"]]) {
+  for (const [field, name] of [["log", "log entries not yet in the chain"], ["queue", "queued requests"]]) {
     const { event: since, value: lines = [] } = latest(history[field], event) ?? {};
     part(name, isRead && run.parts.has(field), { since, lines: lines.slice(-MOST_LINES), count: lines.length });
   }

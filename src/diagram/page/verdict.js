@@ -54,8 +54,8 @@ function registerFigure({ calls, order, possible }, problem) {
     if (points.has(place)) track.appendChild(make("b", {}, points.get(place)[0])).style.left = `${points.get(place)[1]}%`;
     return [operationLink(place, key), track];
   });
-  const held = possible.length === 0 ? [] : [make("p", { class: "text" }, "Possible was: ", make("b", { class: "good" }, visibleText(possible.join(", "))))];
-  const caption = `The last operations on ${key === undefined ? "the key" : `key ${key}`}. Numbers: an order that explains all earlier answers.`;
+  const held = possible.length === 0 ? [] : [make("p", { class: "text" }, "Possible values: ", make("b", { class: "good" }, visibleText(possible.join(", "))))];
+  const caption = `The last operations on ${key === undefined ? "the key" : `key ${key}`}. The numbers show an order that is consistent with all earlier responses.`;
   return [make("p", { class: "faint text" }, visibleText(caption)), make("div", { class: "register" }, ...rows), ...held];
 }
 
@@ -69,7 +69,7 @@ function elementsFigure({ servers, lost, more }) {
     return make("tr", {}, make("th", {}, name), ...servers.map(cell), make("td", {}, loss));
   };
   const head = make("tr", {}, ...["element", ...servers, "first lost"].map((text) => make("th", {}, text)));
-  const rest = more > 0 ? [make("p", { class: "faint" }, `and ${counted(more, "element")} more`)] : [];
+  const rest = more > 0 ? [make("p", { class: "faint" }, `and ${counted(more, "more element")}`)] : [];
   return [make("div", { class: "grid" }, make("table", {}, head, ...lost.map(row))), ...rest];
 }
 
@@ -84,7 +84,7 @@ function cycleFigure({ steps, real_time: realTime }) {
     const keys = next === undefined || isOfTime ? [] : [...keysOf(place)].filter((key) => keysOf(next).has(key));
     if (keys.length > 0) why.append(visibleText(` (key ${keys.join(" or ")})`));
     const isBack = next !== undefined && run.done[next] >= 0 && run.done[next] < run.begun[place];
-    if (isBack) why.append(make("b", { class: "loss" }, ", but that one had ended before this one began"));
+    if (isBack) why.append(make("b", { class: "loss" }, ", but that transaction finished before this one began"));
     return make("li", {}, operationLink(place), ` at ${seconds(run.timeOf[event])}`, why);
   };
   return [make("ol", { class: "cycle" }, ...steps.map(row))];
@@ -117,7 +117,7 @@ function causesOf(problem, finding) {
   const missed = operationsOf([...(problem.witnesses ?? []), ...elements]);
   const row = (name, ...items) => { if (items.length > 0) rows.push(make("dt", {}, name), make("dd", {}, ...items)); };
   const kind = problem.exhibit?.kind;
-  if (kind === undefined || kind === "expectation") row("wrong", ...wrong.map((place) => operationLink(place)));
+  if (kind === undefined || kind === "expectation") row("incorrect", ...wrong.map((place) => operationLink(place)));
   if (kind !== "elements" && kind !== "cycle") row("answered by", ...wrong.flatMap((place) => answerOf(place) ?? []).map(messageLink));
   row(kind === "elements" || wrong.length === 0 ? "written by" : "misses", ...missed.map((place) => operationLink(place)));
   let lost = missed.flatMap((place) => run.losses[place] ?? []);
@@ -135,10 +135,10 @@ function causesOf(problem, finding) {
   const first = Math.min(last - 1, ...named.map((place) => run.begun[place]));
   const faultLink = (place) => link(faultItem(place), visibleText(sentence(faultItem(place))));
   const during = faultsBetween(first, last), before = faultsBetween(0, first).filter((place) => !during.includes(place));
-  row("faults then", ...during.slice(0, MOST_CAUSES).map(faultLink));
-  row("faults before", ...before.slice(-MOST_CAUSES / 2).map(faultLink));
+  row("active faults", ...during.slice(0, MOST_CAUSES).map(faultLink));
+  row("earlier faults", ...before.slice(-MOST_CAUSES / 2).map(faultLink));
   const leaders = leadersAt(last);
-  if (leaders.length > 0) row(leaders.length > 1 ? "both lead" : "leader", leaders.join(", "));
+  if (leaders.length > 0) row(leaders.length > 1 ? "leaders" : "leader", leaders.join(", "));
   if (kind === "elements") row("final read", ...wrong.map((place) => operationLink(place)));
   return make("dl", { class: "causes" }, ...rows);
 }
@@ -161,19 +161,19 @@ function showFinding(finding) {
   const main = finding.problems[finding.main];
   const others = finding.problems.filter((problem) => problem !== main);
   const parts = others.map((problem) => folded(visibleText(problem.text.split("\n")[0]), () => showProblem(problem, finding)));
-  const text = finding.text === main.text ? [] : [folded("The finding as it was printed", () => [textBlock(finding.text)])];
+  const text = finding.text === main.text ? [] : [folded("Full failure message", () => [textBlock(finding.text)])];
   return [...showProblem(main, finding), ...parts, ...text];
 }
 
 function showEvidence() {
   const [first, ...others] = run.findings, section = byId("evidence");
-  const where = ({ line }) => (line === null ? "The run could not continue" : `Line ${line} of the script fails`);
+  const where = ({ line }) => (line === null ? "The run could not continue" : `Line ${line} of the script failed`);
   if (first) section.append(make("h2", {}, where(first)), ...showFinding(first));
   for (const finding of others.slice(0, MOST_FINDINGS)) {
     const go = make("button", { type: "button", class: "link", onclick: () => goToFinding(finding) }, where(finding));
     section.append(folded(visibleText(`✗ ${finding.headline}`), () => [go, ...showFinding(finding)]));
   }
-  if (others.length > MOST_FINDINGS) section.append(make("p", { class: "faint" }, `and ${counted(others.length - MOST_FINDINGS, "finding")} more`));
+  if (others.length > MOST_FINDINGS) section.append(make("p", { class: "faint" }, `and ${counted(others.length - MOST_FINDINGS, "more failure")}`));
   const warnings = run.notes.flatMap(([event, , kind], place) => (kind === WARNING ? [itemOf(event, A_NOTE, place)] : []));
   const warning = (item) => make("p", {}, link(item, visibleText(sentence(item))));
   if (warnings.length > 0) {

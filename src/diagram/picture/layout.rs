@@ -144,7 +144,7 @@ impl<'d> Layout<'d> {
         for fault in &diagram.faults {
             let is_in_force = fault.begun < first && fault.ended.is_none_or(|ended| ended > first);
             if is_in_force && first.event > 0 && self.nodes.iter().any(|node| fault.touches(*node)) {
-                labels.entry((first, None)).or_default().push((format!("in force: {}", fault.text), "warning"));
+                labels.entry((first, None)).or_default().push((format!("active fault: {}", fault.text), "warning"));
             }
         }
         for note in diagram.notes.iter().filter(|note| note.kind == NoteKind::Command && is_shown(note.moment)) {

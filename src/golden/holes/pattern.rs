@@ -184,8 +184,8 @@ fn read_hole(text: &str) -> Result<Option<Piece>, String> {
     match is_name {
         true => Ok(Some(Piece::Named(name.to_owned()))),
         false => Err(format!(
-            "`{text}` is no hole, for a name is a small letter and then small letters, digits and `_`; the text `{text}` is \
-             written `{ESCAPE}{text}`"
+            "invalid wildcard `{text}`: a name must start with a lowercase letter and contain only lowercase letters, \
+             digits and `_`; to match it literally, write `{ESCAPE}{text}`"
         )),
     }
 }
@@ -241,7 +241,7 @@ impl Bindings {
     pub(super) fn describe<'a>(&self, names: impl Iterator<Item = &'a str>) -> Option<String> {
         let describe_name = |name: &str| {
             let BoundName { value, line } = self.0.get(name)?;
-            Some(format!("{{{name}}} is {value} since line {line}"))
+            Some(format!("{{{name}}} was bound to {value} on line {line}"))
         };
         let texts: Vec<_> = names.filter_map(describe_name).collect();
         (!texts.is_empty()).then(|| texts.join(", "))

@@ -56,13 +56,13 @@ impl<'a> Template<'a> {
                 Some("unordered") => {
                     if let Some((outer, _)) = open.replace((line, template.slots.len())) {
                         return Err(fault(format!(
-                            "`# unordered` within the unordered lines that begin in line {outer}; write `# end` before it"
+                            "`# unordered` blocks cannot be nested; close the one on line {outer} with `# end` first"
                         )));
                     }
                 }
                 Some("end") => {
                     let Some((begin, first)) = open.take() else {
-                        return Err(fault("`# end` without `# unordered` before it".to_owned()));
+                        return Err(fault("`# end` has no matching `# unordered`".to_owned()));
                     };
                     template.blocks.push(UnorderedBlock { line: begin, end: line, slots: first..template.slots.len() });
                 }
@@ -72,7 +72,7 @@ impl<'a> Template<'a> {
         }
         match open {
             None => Ok(template),
-            Some((line, _)) => Err(HoleFault { line, what: "`# unordered` without `# end` behind it".to_owned() }),
+            Some((line, _)) => Err(HoleFault { line, what: "`# unordered` has no matching `# end`".to_owned() }),
         }
     }
 }

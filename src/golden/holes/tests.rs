@@ -29,7 +29,7 @@ fn holes_match_and_names_stay() {
      # who leads is free
      0 leader={leader}
     -* {leader} wrote *
-    \ {leader} is s1 since line 3
+    \ {leader} was bound to s1 on line 3
     +5 s2 wrote x
     ");
     insta::assert_snapshot!(difference(golden, "0 leader=s1\n"), @r"
@@ -83,12 +83,12 @@ fn a_block_that_matches_in_too_many_ways_is_said() {
         run((0..12).map(|number| format!("x {number} {number}")).chain(["1 y 1".to_owned(), "2 z 1".to_owned()]));
     insta::assert_snapshot!(
         difference(&golden, &found),
-        @"line 2: the unordered lines behind it can be matched in too many ways; have fewer holes in them"
+        @"line 2: this `# unordered` block can be matched in too many ways; use fewer wildcards in it"
     );
     let golden = block((0..=UNORDERED_PATTERNS).map(|number| format!("{number} *")));
     insta::assert_snapshot!(
         difference(&golden, ""),
-        @"line 2: the unordered lines behind it have 3001 different lines with holes, and may have 3000; make several blocks of them"
+        @"line 2: this `# unordered` block has 3001 distinct lines with wildcards, but the limit is 3000; split it into several blocks"
     );
 }
 
@@ -139,13 +139,13 @@ fn a_long_block_may_differ_wholly() {
 
 #[test]
 fn what_is_wrong_in_a_golden_has_its_line() {
-    insta::assert_snapshot!(difference("a\n# unordered\nb\n", ""), @"line 3: `# unordered` without `# end` behind it");
-    insta::assert_snapshot!(difference("a\n# end\n", ""), @"line 3: `# end` without `# unordered` before it");
+    insta::assert_snapshot!(difference("a\n# unordered\nb\n", ""), @"line 3: `# unordered` has no matching `# end`");
+    insta::assert_snapshot!(difference("a\n# end\n", ""), @"line 3: `# end` has no matching `# unordered`");
     insta::assert_snapshot!(
         difference("# unordered\n# unordered\n# end\n", ""),
-        @"line 3: `# unordered` within the unordered lines that begin in line 2; write `# end` before it"
+        @"line 3: `# unordered` blocks cannot be nested; close the one on line 2 with `# end` first"
     );
-    assert!(difference("a {B}\n", "").starts_with("line 2: `{B}` is no hole"));
+    assert!(difference("a {B}\n", "").starts_with("line 2: invalid wildcard `{B}`"));
 }
 
 #[test]

@@ -36,8 +36,8 @@ impl<'a> Shapes<'a> {
             return Ok(Self { closed, open });
         }
         let what = format!(
-            "the unordered lines behind it have {} different lines with holes, and may have {UNORDERED_PATTERNS}; make several \
-             blocks of them",
+            "this `# unordered` block has {} distinct lines with wildcards, but the limit is {UNORDERED_PATTERNS}; \
+             split it into several blocks",
             open.len()
         );
         Err(HoleFault { line: block.line, what })
@@ -60,7 +60,7 @@ pub(super) struct Unmatched<'a> {
 
 /// The error of a block for which a limit was reached before the best match was known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the unordered lines behind it can be matched in too many ways; have fewer holes in them")]
+#[error("this `# unordered` block can be matched in too many ways; use fewer wildcards in it")]
 pub(super) struct TooManyWays;
 
 /// Matches the lines of a block with lines of the run, and binds names. Matches all lines if that is possible.

@@ -15,7 +15,7 @@ use crate::golden::suite::{SuiteEnd, Summary};
 const STDERR_LINES_SHOWN: usize = 20;
 
 /// The heading of [`unreferenced_goldens`].
-pub(super) const UNREFERENCED: &str = "goldens that no script makes";
+pub(super) const UNREFERENCED: &str = "golden files that no script produces";
 /// The heading of [`left_out_scripts`].
 pub(super) const LEFT_OUT: &str = "not run";
 
@@ -67,7 +67,7 @@ pub(super) fn headline(summary: &Summary, shard: Option<Shard>) -> String {
     let failed: usize = summary.counts.iter().filter(|(status, _)| !status.is_passed()).map(|(_, count)| count).sum();
     let verdict = match (summary.verdict(), failed) {
         (Verdict::Interrupted, _) => format!("✗ Interrupted after {finished} of {cases}"),
-        (Verdict::Passed, _) if finished == 0 => "✓ No case to run".to_owned(),
+        (Verdict::Passed, _) if finished == 0 => "✓ No cases to run".to_owned(),
         (Verdict::Passed, _) => format!("✓ {cases} passed"),
         (_, 0) => format!("✗ {}", unreferenced_count(summary)),
         (_, _) => format!("✗ {failed} of {cases} did not pass"),
@@ -82,7 +82,7 @@ pub(super) fn totals(summary: &Summary) -> String {
     let mut parts: Vec<_> = counts.iter().map(|(status, count)| format!("{count} {}", status.words())).collect();
     let finished: usize = counts.values().sum();
     match end {
-        SuiteEnd::Interrupted => parts.push(format!("interrupted, {} not told of", cases - finished)),
+        SuiteEnd::Interrupted => parts.push(format!("interrupted, {} without a result", cases - finished)),
         SuiteEnd::Complete if parts.is_empty() => parts.push("nothing to do".to_owned()),
         SuiteEnd::Complete => {}
     }
@@ -94,7 +94,7 @@ pub(super) fn totals(summary: &Summary) -> String {
 }
 
 fn unreferenced_count(summary: &Summary) -> String {
-    format!("{} that no script makes", counted(summary.unreferenced.len() as u64, "golden"))
+    format!("{} that no script produces", counted(summary.unreferenced.len() as u64, "golden file"))
 }
 
 /// Returns the lists of files that belong to no case, each with its heading.
@@ -117,7 +117,8 @@ pub(super) fn unreferenced_goldens(unreferenced: &[PathBuf]) -> Option<Vec<Strin
 
 /// Lists the scripts that were not run because of their extensions. `None` if there are none.
 pub(super) fn left_out_scripts(left_out: &[PathBuf]) -> Option<String> {
-    const RULE: &str = "scripts end in .txt, .yaml or .yml, and others are run if they are named or have a golden";
+    const RULE: &str = "a file that does not end in .txt, .yaml or .yml runs only if it is named on the command line \
+        or has a golden file";
     first_paths(left_out).map(|(words, more)| format!("{words}{}; {RULE}", more.unwrap_or_default()))
 }
 

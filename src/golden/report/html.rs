@@ -85,7 +85,7 @@ impl HtmlReporter {
     fn body(&self, summary: &Summary, headline: &str) -> String {
         let tone = if summary.verdict() == Verdict::Passed { "good" } else { "loss" };
         let mut body = format!("<main>\n<h1 class=\"{tone}\">{headline}</h1>\n<p>{}</p>\n", totals(summary));
-        body.extend(self.omissions().map(|omission| format!("<p class=\"faint\">Left out: {omission}.</p>\n")));
+        body.extend(self.omissions().map(|omission| format!("<p class=\"faint\">Omitted: {omission}.</p>\n")));
         // A single failure needs no table of contents.
         if self.failed.len() > 1 || self.without_details > 0 {
             body.push_str(&list(&self.failed));
@@ -106,9 +106,9 @@ impl HtmlReporter {
 
     /// Returns what is left out, and why.
     fn omissions(&self) -> impl Iterator<Item = String> {
-        let pages = format!("at most {MOST_PAGES} are written, of {} MB together", MOST_PAGE_BYTES / 1_000_000);
-        let details = format!("this page holds {} MB of them", MOST_DETAIL_BYTES / 1_000_000);
-        [(self.folder.left_out, "pages", "run", pages), (self.without_details, "details", "failure", details)]
+        let pages = format!("the limit is {MOST_PAGES} reports and {} MB in total", MOST_PAGE_BYTES / 1_000_000);
+        let details = format!("this report is limited to {} MB of details", MOST_DETAIL_BYTES / 1_000_000);
+        [(self.folder.left_out, "HTML reports", "run", pages), (self.without_details, "details", "failure", details)]
             .into_iter()
             .filter(|(count, ..)| *count > 0)
             .map(|(count, what, noun, why)| format!("the {what} of {} ({why})", counted(count as u64, noun)))
@@ -172,7 +172,7 @@ fn link_to_run(page: Result<String, MissingPage>, moment: Option<&str>) -> Strin
         }
         (Ok(file), None) => format!("<a href=\"{file}\">Open the run</a>"),
         (Err(missing), _) => {
-            format!("<span class=\"faint\">No page: {}.</span>", escaped(&visible(&missing.to_string())))
+            format!("<span class=\"faint\">No HTML report: {}.</span>", escaped(&visible(&missing.to_string())))
         }
     };
     format!("<p class=\"text\">{content}</p>\n")
@@ -221,7 +221,7 @@ struct PageFolder {
 impl PageFolder {
     fn open(path: PathBuf) -> Result<Self, ReportError> {
         fs::create_dir_all(&path)
-            .map_err(SystemError::while_trying(|| format!("make the folder {}", path.display())))?;
+            .map_err(SystemError::while_trying(|| format!("create the directory {}", path.display())))?;
         let mut stale = entries(&path)?;
         stale.retain(|file| has_name_of_page(file));
         stale.sort();

@@ -80,7 +80,8 @@ impl HumanReporter {
         let count = self.new_types.len();
         let common = self.new_types.iter().cloned().reduce(|common, next| &common & &next)?;
         let types = (count > 1 && !common.is_empty()).then(|| in_words(&common))?;
-        Some(format!("{count} transcripts differ only by more messages, each by as many as it has of {types}"))
+        Some(format!("{count} transcripts differ only in a higher message count; in each, the increase equals the \
+            number of {types} messages"))
     }
 
     /// Returns a text with `margin` before each of its lines. Paths are not divided.

@@ -71,7 +71,7 @@ impl Reporter for JunitReporter {
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
         for path in &summary.unreferenced {
             let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
-            status.set_message("no script makes this golden").set_type("unreferenced");
+            status.set_message("no script produces this golden file").set_type("unreferenced");
             let mut test = TestCase::new(path.display().to_string(), status);
             test.set_classname("unreferenced");
             self.suite.add_test_case(test);

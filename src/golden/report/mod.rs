@@ -65,7 +65,10 @@ pub trait Reporter {
 #[derive(Debug, thiserror::Error)]
 pub enum ReportError {
     /// The report would replace a file that is no report.
-    #[error("{option} {}: this file is there, and is no report of `master test`; name another one, or remove it", path.display())]
+    #[error(
+        "{option} {}: the file exists and is not a `master test` report; choose another path, or remove the file",
+        path.display()
+    )]
     ForeignFile {
         /// The option that asks for the report.
         option: &'static str,

@@ -12,8 +12,8 @@ use crate::grade::reports::words::{
 };
 
 const STYLE: &str = include_str!("index.css");
-const LEGEND: &str = "✓ all seeds passed · ✗ a seed failed · ? the machine failed. \
-                      A name leads to the reasons, and ✗ to the first failed run.";
+const LEGEND: &str = "✓ all seeds passed · ✗ a seed failed · ? the grading machine failed. \
+                      Click a name to see the reasons, or ✗ to open the first failed run.";
 
 /// Returns `index.html`.
 pub(super) fn index(book: &Gradebook) -> String {

@@ -14,14 +14,15 @@ use crate::grade::reports::words::{
 };
 
 const EVIDENCE_ADVICE: &str = "\
-Each folder of evidence has:
-  run.html     a picture of the run, for a browser
+Each evidence directory contains:
+  run.html     an HTML report of the run; open it in a browser
   output.txt   what the script printed
-  NODE.log     the log of each node that has written one
-  script.txt   the script, with the command of your program
-To repeat a run, copy all of these results into the folder of your program, and type the command after `repeat:` there.";
+  NODE.log     the log of each node that wrote one
+  script.txt   the script, including the command that starts your program
+To repeat a run, copy all of these results into your program's directory and run the `repeat:` command there.";
 
-const BUILD_ADVICE: &str = "A seed without evidence did not run. If the build failed, its output is in build.log.";
+const BUILD_ADVICE: &str = "Seeds that list no evidence directory were not run. If the build failed, its output is \
+    in build.log.";
 
 /// Returns the line of a submission for the terminal, without a line break. The name is padded to `name_width` columns,
 /// and two spaces follow.
