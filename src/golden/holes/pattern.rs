@@ -288,8 +288,8 @@ mod tests {
         assert!(matches("{'a': {b", "{'a': {b"));
         assert_eq!(
             Pattern::read("x {A}").unwrap_err(),
-            "`{A}` is no hole, for a name is a small letter and then small letters, digits and `_`; the text `{A}` is written \
-             `\\{A}`"
+            "invalid wildcard `{A}`: a name must start with a lowercase letter and contain only lowercase letters, \
+             digits and `_`; to match it literally, write `\\{A}`"
         );
         assert!(Pattern::read("k:{}").is_err());
     }
