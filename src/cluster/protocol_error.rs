@@ -11,17 +11,17 @@ use crate::wording::log_in_words;
 /// Returns the line that a node was about to take when it died. A program with a network of its own takes no lines.
 fn what_it_had(line: &Quoted) -> String {
     let line = line.to_string();
-    if line.is_empty() { line } else { format!("\n  when it was to take: {line}") }
+    if line.is_empty() { line } else { format!("\n  while handling: {line}") }
 }
 
 /// Returns what a node has put out in a step that it did not end. `last` is the last line of it.
 fn what_it_said(last: Option<&Quoted>, activity: Activity) -> String {
     match (last, activity) {
-        (None, Activity::Waits) => "it put out nothing; is its standard output flushed?".to_owned(),
+        (None, Activity::Waits) => "it wrote no output; does it flush its standard output?".to_owned(),
         (None, Activity::Computes) => {
-            "it put out nothing, and computes without waiting; is there an endless loop?".to_owned()
+            "it wrote no output and is busy on the CPU; is it in an infinite loop?".to_owned()
         }
-        (Some(line), _) => format!("it put out this last, and then no `done`: {line}"),
+        (Some(line), _) => format!("its last output, with no `done` after it: {line}"),
     }
 }
 
@@ -48,11 +48,12 @@ impl Transport {
     pub(super) fn advice(self) -> &'static str {
         match self {
             Self::Tcp => {
-                "listens on a TCP port: a server with sockets needs `network=ip` or `port=PORT` in `run` \
-                 (for `explore`: --gateway or --script)"
+                "listens on a TCP port: a server that uses sockets needs `network=ip` or `port=PORT` in `run` (for \
+                 `explore`: --gateway or --script)"
             }
             Self::Udp => {
-                "listens on a UDP port: a server with sockets needs `network=ip` in `run` (for `explore`: --script)"
+                "listens on a UDP port: a server that uses sockets needs `network=ip` in `run` (for `explore`: \
+                 --script)"
             }
         }
     }
@@ -77,14 +78,15 @@ pub enum ProtocolError {
         line: Quoted,
     },
     /// The node answered `inspect` without the part that was asked for.
-    #[error("its `inspect_ok` has no field `{part}`, and `{part}` was asked for")]
+    #[error("sent an `inspect_ok` without the requested field `{part}`")]
     MissingPart {
         /// The part that is missing.
         part: Part,
     },
     /// The node's answers to `inspect` never reach the end of its state.
     #[error(
-        "its `inspect_ok` says that there is more of its {part}, and shows nothing of it, or more than {} entries",
+        "sent an `inspect_ok` that announces more of its {part}, but returned either no entries or more than {} in \
+         total",
         limits::INSPECTED_ENTRIES
     )]
     EndlessState {
@@ -92,14 +94,14 @@ pub enum ProtocolError {
         part: Part,
     },
     /// After its death, the files of the node were not as it had reported.
-    #[error("its files are not what it said: {reason}")]
+    #[error("has files that do not match what it reported: {reason}")]
     MissingFile {
         /// What is missing.
         reason: String,
     },
     /// The node exceeded the limit on the output of a step.
     #[error(
-        "it put out more than {} lines or {} bytes in one step\n  last line: {line}",
+        "wrote more than {} lines or {} bytes in one step\n  last line: {line}",
         limits::OUTPUTS_IN_A_STEP,
         limits::BYTES_IN_A_STEP
     )]
@@ -109,7 +111,7 @@ pub enum ProtocolError {
     },
     /// The node did not end a step with `done` in time.
     #[error(
-        "it did not end its answer within {seconds} s (--step-limit)\n  it was given: {line}\n  {}",
+        "did not finish its step within {seconds} s (--step-limit)\n  input: {line}\n  {}",
         what_it_said(last.as_ref(), *activity)
     )]
     StepTimeout {
@@ -123,10 +125,10 @@ pub enum ProtocolError {
         activity: Activity,
     },
     /// The program listens on a socket, and no answer to `init` is to be expected any more.
-    #[error("it does not answer `init`")]
+    #[error("did not respond to `init`")]
     InitUnanswered,
     /// The node failed before it answered `init`, while its program listened on a socket.
-    #[error("it {}; {error}", transport.advice())]
+    #[error("{}; it {error}", transport.advice())]
     WithListener {
         /// How the node failed.
         error: Box<ProtocolError>,
@@ -147,29 +149,29 @@ pub enum ProtocolError {
     #[error("{}\n  {}", Quoted::whole(&.0.reason), Quoted::whole(&.0.advice))]
     GaveUp(GiveUp),
     /// The node was given an operation, and did not complete it within the operation's limit.
-    #[error("it never answered `invoke` {msg_id}, although the operation's limit is over")]
+    #[error("never responded to `invoke` {msg_id}, although the operation's timeout has expired")]
     NeverCompleted {
         /// The `msg_id` of the `invoke`.
         msg_id: u64,
     },
     /// The program runs by the wall clock only, where it has to run in virtual time: in a replay, or because other nodes
     /// run the same program there.
-    #[error("it knows neither lockstep nor has an interpreter that runs in virtual time")]
+    #[error("cannot run in virtual time: it does not support lockstep, and has no supported interpreter")]
     NoVirtualTime,
     /// The program runs by the wall clock, and does not read its standard input.
-    #[error("it does not read its standard input: {waiting} bytes wait there")]
+    #[error("is not reading its standard input: {waiting} bytes are pending")]
     ReadsNothing {
         /// How many bytes wait to be read.
         waiting: usize,
     },
     /// The node closed its standard output without exiting.
-    #[error("it closed its standard output, and lives on")]
+    #[error("closed its standard output but did not exit")]
     ClosedOutput,
     /// The node closed its standard input without exiting.
-    #[error("it closed its standard input, and lives on")]
+    #[error("closed its standard input but did not exit")]
     ClosedInput,
     /// The node died in a step, or just before one.
-    #[error("it died: {how}{}", what_it_had(line))]
+    #[error("died: {how}{}", what_it_had(line))]
     Died {
         /// The signal or exit status, or for a node in memory the reason.
         how: String,
@@ -177,7 +179,7 @@ pub enum ProtocolError {
         line: Quoted,
     },
     /// The node sent another node a message that made it exit.
-    #[error("it sent {by} what that cannot take: {reason}\n  line: {line}")]
+    #[error("sent a message that {by} cannot accept: {reason}\n  line: {line}")]
     Refused {
         /// The node that received the message.
         by: NodeName,
@@ -187,14 +189,14 @@ pub enum ProtocolError {
         line: Quoted,
     },
     /// The node was asked to exit, and exited with an error.
-    #[error("it was to leave at the end of its input with exit status 0, and died: {how}")]
+    #[error("should have exited with status 0 at the end of its input, but died: {how}")]
     DiedAtTheEnd {
         /// The signal or exit status.
         how: String,
     },
     /// The node did not exit at the end of the run, and was ended by a signal.
     #[error(
-        "it did not leave within {} s of the end of its input, and was ended by {signal}",
+        "did not exit within {} s of the end of its input, and was terminated with {signal}",
         limits::LEAVE_WALL_SECONDS
     )]
     DidNotLeave {
@@ -207,37 +209,38 @@ pub enum ProtocolError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LineProblem {
     /// The line is no message, for this reason.
-    #[error("it put out a line that is no message of the node protocol: {0}")]
+    #[error("sent a line that is not a valid node protocol message: {0}")]
     Malformed(String),
     /// The message is for a node that does not exist.
-    #[error("it put out a message for `{0}`, which is neither a node that was joined nor `clock`, `disk` or `master`")]
+    #[error("sent a message to unknown destination `{0}`; expected a node that has joined, `clock`, `disk` or \
+        `master`")]
     UnknownDestination(String),
     /// The message is for a service that the command `services` has excluded.
-    #[error("it sent a message to the service {0}, which the script does not allow")]
+    #[error("sent a message to the service {0}, which the script does not allow")]
     ForbiddenService(NodeName),
     /// The line has no line break at its end. The inner error is what happened next.
-    #[error("it put out half a line, without a line break; then {0}")]
+    #[error("wrote an incomplete line (no trailing newline), and then {0}")]
     Incomplete(Box<ProtocolError>),
     /// The message has another node as its source.
-    #[error("it put out a message in the name of `{0}`; a lockstep node speaks for itself only")]
+    #[error("sent a message with `src` set to `{0}`; a lockstep node must use its own id")]
     ForgedSource(String),
     /// The message of a program for Maelstrom has another node as its source, and is not passed on for that node.
-    #[error("it put out a message in the name of `{0}`; `src` must be its own `node_id`, and `dest` the recipient")]
+    #[error("sent a message with `src` set to `{0}`; `src` must be its own `node_id`, and `dest` the recipient")]
     WrongSource(NodeName),
     /// The line is the beginning of an object that goes on in further lines.
-    #[error("it put out JSON over several lines; each message must be one line, without indentation")]
+    #[error("sent JSON that spans several lines; each message must be one line, without indentation")]
     SeveralLines,
     /// The line comes before `init_ok`, which has to be the first.
-    #[error("it put out something else before `init_ok`, which must be its first line")]
+    #[error("sent other output before `init_ok`, which must be its first line")]
     BeforeInitOk,
     /// The `init_ok` does not accept lockstep.
-    #[error("its `init_ok` does not accept the offer `\"lockstep\":1`, and a run in virtual time needs it")]
+    #[error("did not accept `\"lockstep\":1` in its `init_ok`; virtual time requires lockstep")]
     NoLockstep,
     /// The line comes after `done`, and belongs to no step.
-    #[error("it put out something after `done`, before it was given another line")]
+    #[error("sent output after `done`, before it received its next input line")]
     AfterDone,
     /// The line is the `done` of another step.
-    #[error("its `done` names step {found}, and this is step {expected}")]
+    #[error("sent `done` for step {found}, but the current step is {expected}")]
     WrongStep {
         /// The number of the step that the node was given.
         expected: u64,
@@ -245,13 +248,13 @@ pub enum LineProblem {
         found: u64,
     },
     /// The message answers a `msg_id` for which no answer is awaited.
-    #[error("it answered {0}, and the master waits for no answer to that `msg_id` from it")]
+    #[error("responded to `msg_id` {0}, but `master` has no such request pending for it")]
     UnexpectedAnswer(u64),
     /// The node's report about its files cannot be true.
-    #[error("what it says of its files cannot be: {0}")]
+    #[error("sent an invalid report about its files: {0}")]
     FalseFileReport(String),
     /// The line is too long.
-    #[error("it put out a line of more than {} bytes", limits::LINE_BYTES)]
+    #[error("sent a line longer than {} bytes", limits::LINE_BYTES)]
     TooLong,
 }
 
@@ -329,7 +332,7 @@ impl fmt::Debug for Quoted {
 
 /// The error of a node that died or violated the protocol. It ends the run.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{node}: {error}{}", log_in_words(stderr))]
+#[error("{node} {error}{}", log_in_words(stderr))]
 pub struct NodeFailure {
     /// The node.
     pub node: NodeName,

@@ -80,7 +80,7 @@ pub enum ReplayStop {
     #[error("{0}")]
     System(#[from] SystemError),
     /// The trace has an event that is impossible in a run.
-    #[error("its event {event} is not one of a run: {reason}")]
+    #[error("event {event} of the trace is invalid: {reason}")]
     Unsound {
         /// The number of the event.
         event: u64,
@@ -88,12 +88,12 @@ pub enum ReplayStop {
         reason: String,
     },
     /// A node ran a program with a network of its own, of which the record does not say how it was started.
-    #[error("{0} ran a program that talks TCP or UDP: such a record can be shown (`master show`), and not replayed")]
+    #[error("{0} ran a TCP or UDP program, so this record can be shown (`master show`) but not replayed")]
     Networked(NodeName),
     /// A program ran in real time, where its output also depends on the clock of the host.
     #[error(
-        "{node} ran in real time, so its output depends on timing that the record does not have; such a node can be \
-         shown (`master show`), but not replayed{}",
+        "{node} ran in real time, so its output depends on timing that was not recorded; it can be shown (`master \
+         show`) but not replayed{}",
         others_in_words(*.other_steps)
     )]
     RealTime {
@@ -104,8 +104,8 @@ pub enum ReplayStop {
     },
     /// A program that started in the run does not start here, or not in virtual time.
     #[error(
-        "the program of {node} does not start as it did in the run: {error}\n  a replay needs the same working \
-         directory, files and permissions as the run"
+        "the program of {node} did not start as it did in the recorded run: it {error}\n  a replay needs the same \
+         working directory, files and permissions as that run"
     )]
     NotStarted {
         /// The node.
@@ -117,7 +117,7 @@ pub enum ReplayStop {
     #[error("{0}")]
     Difference(Box<ReplayDifference>),
     /// The machine of a recording put out something else than was recorded.
-    #[error("line {line}: another output than was recorded\n  recorded: {recorded}\n  now:      {now}")]
+    #[error("line {line}: the output differs from the recording\n  recorded: {recorded}\n  now:      {now}")]
     RecordingDifference {
         /// The number of the line, from 1.
         line: usize,
@@ -143,9 +143,8 @@ fn others_in_words(steps: u64) -> String {
 /// A node that received the same lines as in the run and put out others.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{node} does not do again what it did: it was given the same lines, up to event {event}, and has an input that is \
-     on none of them (a clock, a random number, a file of its own, the order of a hash table)\n  given: {line}\n  \
-     then:  {then}\n  now:   {now}"
+    "{node} diverged at event {event}: same input, different output; it depends on something that was not recorded (a \
+     clock, a random number, a file or hash table order)\n  input:    {line}\n  recorded: {then}\n  now:      {now}"
 )]
 pub struct ReplayDifference {
     /// The node.
@@ -231,7 +230,7 @@ fn replay_run(
             // A program of the user's must get the very line that it got in the run.
             node.revision = if run.is_none() { revision.unwrap_or(assumed) } else { Revision::default() };
             node.is_revision_assumed = name.is_server() && run.is_none() && revision.is_none();
-            let program = program_of(protocol, run, spawner).ok_or_else(|| unsound("there is no such protocol"))?;
+            let program = program_of(protocol, run, spawner).ok_or_else(|| unsound("unknown protocol"))?;
             // The node starts at its first step: a program with a network of its own takes none, and must not run here.
             node.program = Some(program);
             node.steps = 0;
@@ -298,7 +297,8 @@ fn beginning_in(line: &str) -> serde_json::Result<Beginning> {
 /// Reads the line of a step, and passes its input to `take`. The error says why the line is no step.
 fn with_input<T>(line: &str, take: impl FnOnce(StepHeader, StepInput<'_>) -> T) -> Result<T, String> {
     let down: LineToNode<'_> = serde_json::from_str(line).map_err(|error| error.to_string())?;
-    let header = down.now.zip(down.step).map(|(now, step)| StepHeader { now, step }).ok_or("the line is no step")?;
+    let header = down.now.zip(down.step).map(|(now, step)| StepHeader { now, step }).ok_or("the line is not a valid \
+        step")?;
     let kind = kind_of(down.body).map_err(|error| error.to_string())?;
     StepInput::read(&down, &kind, |input| take(header, input)).map_err(|error| error.to_string())
 }
@@ -376,12 +376,12 @@ impl ReplayedNode {
         // The node takes another step, so all outputs of the last one have happened.
         self.rename(usize::MAX)?;
         let unsound = |reason: String| ReplayStop::Unsound { event, reason };
-        let host = self.host.as_mut().ok_or_else(|| unsound("a dead node takes no step".to_owned()))?;
+        let host = self.host.as_mut().ok_or_else(|| unsound("a dead node cannot take a step".to_owned()))?;
         self.steps += 1;
         // After a gap the node would lack an input, and be blamed for the difference.
         let number = with_input(line, |header, _| header.step).map_err(unsound)?;
         if number != self.steps {
-            return Err(unsound(format!("it is step {number} of {name}, whose next step is {}", self.steps)));
+            return Err(unsound(format!("it is step {number} of {name}, but the next step should be {}", self.steps)));
         }
         let take = |header, input: StepInput<'_>| match input {
             StepInput::Init(init) => {
@@ -511,7 +511,8 @@ impl NodeByHand {
             SavedNodeEvent::Step { line, outputs } if outputs.is_empty() => {
                 let take = |header: StepHeader, input: StepInput<'_>| match input {
                     StepInput::Input(input) => self.step(header.now, input),
-                    StepInput::Init(_) | StepInput::DiskSpace(_) => Err("no node by hand gets this line".to_owned()),
+                    StepInput::Init(_) | StepInput::DiskSpace(_) => Err("a standalone node never receives this \
+                        line".to_owned()),
                 };
                 with_input(line, take).and_then(|taken| taken)
             }
@@ -527,17 +528,17 @@ impl NodeByHand {
             SavedNodeEvent::Started { .. }
             | SavedNodeEvent::Step { .. }
             | SavedNodeEvent::Died { .. }
-            | SavedNodeEvent::Disk { .. } => Err("no node by hand has this event".to_owned()),
+            | SavedNodeEvent::Disk { .. } => Err("a standalone node never has this event".to_owned()),
         };
         Ok(taken.map_err(|why| TraceError::Recording { line, why })?)
     }
 
     fn start(&mut self, start: MachineStart, spawner: &dyn Spawner) -> Result<(), String> {
         let MachineStart { at, protocol, revision, mut setup, session, records } = start;
-        let unknown = || format!("there is no protocol `{protocol}`; there is {}", Protocol::names().join(", "));
+        let unknown = || format!("unknown protocol `{protocol}`; the protocols are {}", Protocol::names().join(", "));
         let protocol = spawner.protocol_named(&protocol).ok_or_else(unknown)?;
         let records: Result<Vec<_>, _> = records.iter().map(const_hex::decode).collect();
-        let records = records.map_err(|_| "a record is hexadecimal digits")?;
+        let records = records.map_err(|_| "a log record must consist of hexadecimal digits")?;
         let program = match session {
             Some(session) => node::client_in_session(protocol.consistency, session),
             None => node::server(protocol),
@@ -586,13 +587,13 @@ impl NodeByHand {
         if now.as_deref() == recorded {
             return Ok(());
         }
-        let recorded = recorded.unwrap_or("nothing more").to_owned();
-        let nothing = if recorded.starts_with(&refusal("")) { "it does not" } else { "nothing more" };
+        let recorded = recorded.unwrap_or("no more output").to_owned();
+        let nothing = if recorded.starts_with(&refusal("")) { "the input is accepted" } else { "no more output" };
         let now = now.unwrap_or_else(|| nothing.to_owned());
         Err(ReplayStop::RecordingDifference { line, recorded, now, is_revision_assumed: self.is_revision_assumed })
     }
 }
 
 fn refusal(why: &str) -> String {
-    format!("it refuses that: {why}")
+    format!("the input is rejected: {why}")
 }

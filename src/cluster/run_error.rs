@@ -17,10 +17,10 @@ pub enum RunError {
     #[error("{0}")]
     Limit(#[from] LimitReached),
     /// The run was interrupted by SIGINT, SIGTERM or SIGHUP.
-    #[error("interrupted: every node was ended")]
+    #[error("interrupted: all nodes were stopped")]
     Interrupted,
     /// Ctrl-C has ended a command of the prompt. The run can go on.
-    #[error("interrupted: the command was ended")]
+    #[error("interrupted: the command was cancelled")]
     Cancelled,
 }
 
@@ -59,18 +59,18 @@ impl RunError {
 pub enum LimitReached {
     /// The nodes took [`limits::STEPS_IN_AN_INSTANT`] steps without time advancing.
     #[error(
-        "the nodes took {} steps without time moving on; is there a loop of messages without delay, or of timers set to 0?",
+        "the nodes took {} steps without time advancing; is there a loop of zero-delay messages or timers?",
         limits::STEPS_IN_AN_INSTANT
     )]
     StepsInAnInstant,
     /// The run had [`limits::EVENTS_IN_A_RUN`] events.
-    #[error("the run had {} events, which is the limit", limits::EVENTS_IN_A_RUN)]
+    #[error("the run reached the limit of {} events", limits::EVENTS_IN_A_RUN)]
     Events,
     /// The run reached the virtual time [`limits::TIME_OF_A_RUN`].
-    #[error("the run would go on after {} of virtual time, which is the limit", limits::TIME_OF_A_RUN)]
+    #[error("the run would exceed the limit of {} of virtual time", limits::TIME_OF_A_RUN)]
     Time,
     /// The run reached its limit of wall time.
-    #[error("the run took {seconds} s of wall time, which is its limit (--wall-limit){}", advice_on_time(*.busy))]
+    #[error("the run reached its limit of {seconds} s of real time (--wall-limit){}", advice_on_time(*.busy))]
     WallTime {
         /// The limit, in seconds.
         seconds: u64,
@@ -78,15 +78,15 @@ pub enum LimitReached {
         busy: Option<NodeName>,
     },
     /// More events are queued than [`limits::EVENTS_DUE`] allows.
-    #[error("{} messages and timers are due at once, which is the limit", limits::EVENTS_DUE)]
+    #[error("reached the limit of {} messages and timers pending at once", limits::EVENTS_DUE)]
     EventsDue,
 }
 
 fn advice_on_time(busy: Option<NodeName>) -> String {
     match busy {
         Some(node) => {
-            format!(", and waited for {node}; --step-limit ends a node that hangs sooner, and shows what it was given")
+            format!(" while waiting for {node}; use --step-limit to stop a hung node sooner and see its last input")
         }
-        None => "; give it more, or look with -v at what takes long".to_owned(),
+        None => "; raise the limit, or use -v to see what is slow".to_owned(),
     }
 }

@@ -87,7 +87,7 @@ pub(super) fn start_in_namespaces(place: &NetworkPlace, words: &[String]) -> io:
     let relay = if place.outside.is_empty() { None } else { Some(RelayHandle::start(&place.outside)?) };
     let (_, mut kept) = receive_descriptors(&master, &mut [0])?;
     let started = make_namespaces(place, kept.pop()).and_then(|(device, directories)| {
-        relay.iter().try_for_each(RelayHandle::open).map_err(while_trying("open ways to the outside"))?;
+        relay.iter().try_for_each(RelayHandle::open).map_err(while_trying("set up forwarding to `outside` services"))?;
         let (first, to_first) = start_first_process(words)?;
         Ok((device, directories, first, to_first))
     });
@@ -117,7 +117,7 @@ fn make_namespaces(place: &NetworkPlace, kept: Option<OwnedFd>) -> io::Result<(S
     // This setting belongs to the new network namespace. It lets every user listen on port 80, which root can do anyway.
     let low_ports = fs::write("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0");
     if !geteuid().is_root() {
-        low_ports.map_err(while_trying("make a network namespace"))?;
+        low_ports.map_err(while_trying("create a network namespace"))?;
         // Without this setting `ping` needs a capability, which it has only on some distributions.
         let group = getegid().as_raw();
         let _ = fs::write("/proc/sys/net/ipv4/ping_group_range", format!("{group} {group}"));
@@ -125,13 +125,13 @@ fn make_namespaces(place: &NetworkPlace, kept: Option<OwnedFd>) -> io::Result<(S
     mount_bind(&place.hosts, "/etc/hosts")
         .map_err(|error| while_trying("mount a file over /etc/hosts")(error.into()))?;
     let directories = mount_private_folders(kept, &SharedFolders { in_place: place.shared.clone(), nodes: None })
-        .map_err(while_trying("mount folders of its own"))?;
+        .map_err(while_trying("mount private directories"))?;
     for name in ["resolv.conf", "nsswitch.conf", "gai.conf"] {
         cover(&Path::new("/etc").join(name), &place.hosts.with_file_name(name))
             .map_err(while_trying("mount files over those in /etc"))?;
     }
-    sethostname(place.name.as_bytes()).map_err(|error| while_trying("name the host")(error.into()))?;
-    start_loopback().map_err(while_trying("start the loopback device"))?;
+    sethostname(place.name.as_bytes()).map_err(|error| while_trying("set the hostname")(error.into()))?;
+    start_loopback().map_err(while_trying("bring up the loopback device"))?;
     let device = DeviceBuilder::new()
         .name(DEVICE)
         .ipv4(place.address, PREFIX_LENGTH, None)
@@ -139,7 +139,7 @@ fn make_namespaces(place: &NetworkPlace, kept: Option<OwnedFd>) -> io::Result<(S
         // The kernel passes many packets of one connection on as one large packet.
         .offload(true)
         .build_sync()
-        .map_err(while_trying("make a network device (/dev/net/tun)"))?;
+        .map_err(while_trying("create a network device (/dev/net/tun)"))?;
     // An error is ignored: a machine without IPv6 has programs that do without it.
     let _ = device.add_address_v6(ipv6_of(place.address), PREFIX_LENGTH_V6);
     Ok((device, directories))
@@ -171,21 +171,21 @@ pub(super) fn enter_new_namespaces(mut kinds: CloneFlags) -> io::Result<()> {
     unshare(kinds).map_err(|error| match error {
         // Here this error is not about a disk.
         Errno::ENOSPC => {
-            refusal("the kernel refused to make namespaces: a limit in /proc/sys/user is reached".to_owned())
+            refusal("the kernel refused to create namespaces: a limit in /proc/sys/user was reached".to_owned())
         }
-        error => while_trying("make namespaces")(error.into()),
+        error => while_trying("create namespaces")(error.into()),
     })?;
     if !is_root {
         keep_ids(user, group)?;
     }
     // Mounts that follow must not appear in the mount namespace of this machine.
     let private = MountPropagationFlags::PRIVATE | MountPropagationFlags::REC;
-    mount_change("/", private).map_err(|error| while_trying("separate the mounts")(error.into()))
+    mount_change("/", private).map_err(|error| while_trying("make the mounts private")(error.into()))
 }
 
 /// Maps the user and the group that this process had outside of its new user namespace to themselves.
 pub(super) fn keep_ids(user: u32, group: u32) -> io::Result<()> {
-    let map = |file: &str, text: String| fs::write(file, text).map_err(while_trying("make a user namespace"));
+    let map = |file: &str, text: String| fs::write(file, text).map_err(while_trying("create a user namespace"));
     // The kernel accepts the map of groups only after `setgroups` is denied.
     map("/proc/self/setgroups", "deny".to_owned())?;
     map("/proc/self/uid_map", format!("{user} {user} 1"))?;
@@ -207,14 +207,14 @@ pub(super) fn keep_ids(user: u32, group: u32) -> io::Result<()> {
 pub fn enter_private_folders(name: &str, shared: &SharedFolders) -> io::Result<bool> {
     let mut master = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     let (_, mut files) = receive_descriptors(&master, &mut [0])?;
-    dup2_stdin(files.pop().ok_or_else(|| io::Error::other("the master has sent no pipe"))?)?;
+    dup2_stdin(files.pop().ok_or_else(|| io::Error::other("`master` did not send a pipe"))?)?;
     let entered = enter_new_namespaces(WITHOUT_NETWORK).and_then(|()| {
-        sethostname(name.as_bytes()).map_err(|error| while_trying("name the host")(error.into()))?;
+        sethostname(name.as_bytes()).map_err(|error| while_trying("set the hostname")(error.into()))?;
         if !geteuid().is_root() {
             // The new user namespace has filled the bounding set, which an ordinary user cannot change after `exec`.
             limit_bounding_set(SERVER_CAPABILITIES)?;
         }
-        mount_private_folders(files.pop(), shared).map_err(while_trying("mount folders of its own"))
+        mount_private_folders(files.pop(), shared).map_err(while_trying("mount private directories"))
     });
     match &entered {
         Ok(directories) => send_descriptors(&master, &directories.each_ref().map(AsFd::as_fd), b"-")?,
@@ -246,14 +246,14 @@ pub(super) fn start_loopback() -> io::Result<()> {
     match code {
         Some(0) => Ok(()),
         Some(code) => Err(io::Error::from_raw_os_error(-code)),
-        None => Err(io::Error::other("the kernel did not answer")),
+        None => Err(io::Error::other("the kernel did not respond")),
     }
 }
 
 /// Starts the first process of the new process namespace, and waits until it has mounted `/proc`. Returns it with a socket to
 /// it.
 fn start_first_process(words: &[String]) -> io::Result<(Child, UnixStream)> {
-    let (first, mut ours) = spawn_first_process(words).map_err(while_trying("start a process in them"))?;
+    let (first, mut ours) = spawn_first_process(words).map_err(while_trying("start a process in the new namespaces"))?;
     let mut answer = [0];
     ours.read_exact(&mut answer)?;
     if answer == MOUNTED {
@@ -366,7 +366,7 @@ fn has_children() -> bool {
 /// Confines this process, and all programs that it starts, to the node. Raw sockets are harmless in its network namespace.
 fn confine_to_node() -> io::Result<()> {
     keep_capabilities(SERVER_CAPABILITIES | CapabilitySet::NET_RAW)?;
-    restrict_socket_families().map_err(while_trying("filter system calls"))
+    restrict_socket_families().map_err(while_trying("install the syscall filter"))
 }
 
 /// Runs a command in the namespaces of the node whose first process is `first`, and in the folder `folder`. Returns the
@@ -375,7 +375,7 @@ fn confine_to_node() -> io::Result<()> {
 /// # Errors
 /// The node is gone, or the command cannot be started.
 pub fn run_in_namespaces(first: i32, folder: &Path, words: &[String]) -> io::Result<ExitCode> {
-    let first = Pid::from_raw(first).ok_or_else(|| io::Error::other("no process has this number"))?;
+    let first = Pid::from_raw(first).ok_or_else(|| io::Error::other("no process has this pid"))?;
     // The descriptor keeps naming this process, even if its number is used again.
     let first = pidfd_open(first, PidfdFlags::empty())?;
     let mut kinds = ThreadNameSpaceType::NETWORK

@@ -36,7 +36,7 @@ pub fn follow_parent(parent: i32) -> io::Result<()> {
 pub(super) fn follow(parent: i32, signal: Signal) -> io::Result<()> {
     set_pdeathsig(signal)?;
     // If the parent ended before `set_pdeathsig`, no signal will come. This process then has another parent.
-    if getppid() == Pid::from_raw(parent) { Ok(()) } else { Err(io::Error::other("the parent process is gone")) }
+    if getppid() == Pid::from_raw(parent) { Ok(()) } else { Err(io::Error::other("the parent process has exited")) }
 }
 
 /// Forks this process, which must have a single thread. `fork` copies only the calling thread, so a lock that another
@@ -73,7 +73,7 @@ impl Orphans {
     /// # Errors
     /// The kernel refuses.
     pub fn adopt() -> Result<Self, SystemError> {
-        let refused = SystemError::while_trying(|| "become the parent of processes that lose theirs".to_owned());
+        let refused = SystemError::while_trying(|| "become a subreaper for orphaned processes".to_owned());
         adopt_orphans().map_err(refused)?;
         // The test without children is cheap, and the scan reads all of /proc.
         let not_ours = if is_childless() { BTreeSet::new() } else { children().collect() };

@@ -33,7 +33,7 @@ pub fn await_beginnings(experiment: &mut Experiment, limit: Option<Span>) -> Res
         let mut until = report_hidden_servers(experiment, &mut hidden)?.map_or(deadline, |next| next.min(deadline));
         let Some(&node) = experiment.cluster.unready_nodes().first() else { return Ok(()) };
         if awaited.as_ref().is_none_or(|(known, _)| *known != node) {
-            let what = if experiment.cluster.readiness(node).is_some() { "be ready" } else { "answer `init`" };
+            let what = if experiment.cluster.readiness(node).is_some() { "be ready" } else { "respond to `init`" };
             let waits = experiment.cluster.interruption().waits();
             awaited = Some((node, waits.begin(|| format!("{node} to {what}; the limit is {limit}"))));
         }

@@ -112,16 +112,16 @@ pub fn joined_servers(statements: &[Statement]) -> Vec<NodeName> {
 /// every time.
 fn check_own_program(run: &Statement, listed: &[&Protocol]) -> Option<Diagnostic> {
     (listed.len() > 1).then(|| {
-        Diagnostic::new("`run` says what servers run, and the script lists several protocols", run.place)
+        Diagnostic::new("`run` cannot be combined with a list of several protocols", run.place)
             .label("servers run this program, whichever protocol is chosen")
-            .help("name one protocol, that of which commands may be used, or none")
+            .help("name at most one protocol; it only determines which commands the script may use")
     })
 }
 
 /// Returns the mistake of choosing a protocol on the command line although `run` makes servers talk TCP or UDP.
 fn refuse_protocol(run: &Statement, chosen: &Protocol) -> Diagnostic {
-    let message = format!("`run` says what servers run, and so does --protocol {}", chosen.name);
-    Diagnostic::new(message, run.place).label("these talk TCP or UDP").help("leave out --protocol")
+    let message = format!("`run` conflicts with --protocol {}: both choose the server program", chosen.name);
+    Diagnostic::new(message, run.place).label("these servers use TCP or UDP").help("remove --protocol")
 }
 
 /// Refuses a command that sends requests to servers, if these talk TCP or UDP and not the node protocol. With a gateway
@@ -129,12 +129,13 @@ fn refuse_protocol(run: &Statement, chosen: &Protocol) -> Diagnostic {
 fn check_session(statement: &Statement, takes_requests: bool) -> Option<Diagnostic> {
     let is_refused = |one: &&Statement| one.action.asks_servers() && !(takes_requests && one.action.asks_by_requests());
     let asking = statement.and_nested().find(is_refused)?;
-    let message = format!("`{}` is for servers that speak the node protocol", asking.typed_name);
-    let mistake = Diagnostic::new(message, asking.place).label("these talk TCP or UDP");
+    let message = format!("`{}` requires servers that speak the node protocol", asking.typed_name);
+    let mistake = Diagnostic::new(message, asking.place).label("the servers in this script use TCP or UDP");
     let help = if asking.action.asks_by_requests() {
-        "write `gateway=`, or `read=` and `write=`, behind the command of `run`: see docs/any-program.md"
+        "add `gateway=`, or `read=` and `write=`, after the command in `run`; see docs/any-program.md"
     } else {
-        "run a client of your program's there: exec c1 \"COMMAND\"; docs/any-program.md says how to judge its answers"
+        "run your program's own client instead: exec c1 \"COMMAND\"; docs/any-program.md explains how to check its \
+         responses"
     };
     Some(mistake.help(help))
 }
@@ -143,8 +144,10 @@ fn check_session(statement: &Statement, takes_requests: bool) -> Option<Diagnost
 /// leader.
 fn check_leader_command(statement: &Statement) -> Option<Diagnostic> {
     let asking = statement.and_nested().find(|one| needs_leader(one))?;
-    let mistake = Diagnostic::new("nobody knows who leads", asking.place).label("these servers do not say it");
-    Some(mistake.help("before this write `role \"COMMAND\"`, with a command that ends with 0 at the server that leads"))
+    let mistake = Diagnostic::new("cannot determine the \
+        leader", asking.place).label("these servers do not report their \
+        role");
+    Some(mistake.help("add `role \"COMMAND\"` before this line, with a command that exits with 0 only on the leader"))
 }
 
 /// Returns whether a command needs to know who leads. The command that is nested in it does not count.
@@ -156,8 +159,9 @@ pub(super) fn needs_leader(statement: &Statement) -> bool {
 /// Refuses a command that needs nodes with a network of their own, if there are none.
 fn check_network(statement: &Statement) -> Option<Diagnostic> {
     let running = statement.and_nested().find(|one| one.action.needs_network())?;
-    let mistake = Diagnostic::new("no node has a network of its own", running.place).label("nothing can run there");
-    Some(mistake.help("write `run \"COMMAND\" network=ip` before the servers start"))
+    let mistake = Diagnostic::new("no node has an IP network", running.place).label("this command requires \
+        `network=ip`");
+    Some(mistake.help("add `run \"COMMAND\" network=ip` before the servers start"))
 }
 
 /// Refuses a command about leaders under a protocol without one. `listed` are the protocols of the script.
@@ -169,16 +173,16 @@ fn check_leadership(statement: &Statement, protocol: &Protocol, listed: &[&Proto
     let mut roles = statement.and_nested().flat_map(|statement| &statement.roles);
     let role = roles.find(|role| role.needs_a_leader());
     let message = match role {
-        Some(role) => format!("nobody is `{}` under {name}", role.word()),
+        Some(role) => format!("the role `{}` does not exist in {name}", role.word()),
         None => statement.and_nested().find_map(|statement| statement.action.mistake_without_leader(name))?,
     };
     let leading = PROTOCOLS.iter().filter(|protocol| protocol.consistency == Consistency::Consensus);
     let leading: Vec<_> = leading.map(|protocol| format!("`protocol {}`", protocol.name)).collect();
-    let also = role.map_or("", |_| "; all, majority, minority and random are always there");
+    let also = role.map_or("", |_| "; the roles all, majority, minority and random work with every protocol");
     let choose = format!("choose {}{also}", leading.join(" or "));
-    let help = if listed.len() > 1 { format!("take {name} out of the list, or {choose}") } else { choose };
+    let help = if listed.len() > 1 { format!("remove {name} from the list, or {choose}") } else { choose };
     let mistake =
-        Diagnostic::new(message, statement.place).label(format!("this is {name}, where nobody leads")).help(help);
+        Diagnostic::new(message, statement.place).label(format!("{name} has no leader")).help(help);
     Some(mistake)
 }
 
@@ -192,11 +196,11 @@ fn check_message_types(statement: &Statement, protocol: &Protocol) -> Option<Dia
     let owners: Vec<_> = owners.map(|owner| owner.name).collect();
     let elsewhere = match owners.is_empty() {
         true => String::new(),
-        false => format!("`{unknown}` is a type of {}\n", owners.join(" and ")),
+        false => format!("`{unknown}` is a message type of {}\n", owners.join(" and ")),
     };
     let listed: Vec<_> = known().collect();
-    let mistake = Diagnostic::new(format!("nobody sends `{unknown}` under {}", protocol.name), statement.place)
-        .label("not a type of its messages")
-        .help(format!("{elsewhere}{near}the types are {}", listed.join(", ")));
+    let mistake = Diagnostic::new(format!("unknown message type `{unknown}` for {}", protocol.name), statement.place)
+        .label("this protocol never sends it")
+        .help(format!("{elsewhere}{near}the message types are {}", listed.join(", ")));
     Some(mistake)
 }

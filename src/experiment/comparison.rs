@@ -81,9 +81,9 @@ pub fn protocols_to_compare(statements: &[Statement]) -> Vec<&'static Protocol> 
 #[must_use]
 pub fn check_comparable(statements: &[Statement]) -> Option<Diagnostic> {
     own_program(statements).map(|run| {
-        Diagnostic::new("`run` says what servers run, and leaves no protocols to compare", run.place)
-            .label("not one of the protocols that come with splitbrain")
-            .help("remove it, or carry the script out with `master run`")
+        Diagnostic::new("cannot compare protocols: `run` sets a custom server program", run.place)
+            .label("not a built-in protocol")
+            .help("remove this line, or run the script with `master run`")
     })
 }
 

@@ -13,9 +13,9 @@ const IN_PATTERN: [&str; 3] = ["NAME", "ADDRESS", "ID"];
 /// Returns the mistake in the first misspelt placeholder of these texts, if there is one.
 pub fn misspelt<'t>(texts: impl IntoIterator<Item = &'t String>, place: SourceSpan) -> Option<Diagnostic> {
     let (typed, meant) = texts.into_iter().find_map(|text| misspelt_in(text))?;
-    let mistake = Diagnostic::new(format!("`{typed}` stands for nothing"), place);
+    let mistake = Diagnostic::new(format!("unknown placeholder `{typed}`"), place);
     let (known, in_pattern) = (KNOWN.join(", "), IN_PATTERN.join(" or "));
-    let help = format!("there is {known}, with {in_pattern} in PATTERN");
+    let help = format!("the placeholders are {known}, where PATTERN contains {in_pattern}");
     Some(mistake.label(format!("did you mean `{meant}`?")).help(help))
 }
 

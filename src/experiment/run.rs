@@ -333,7 +333,8 @@ impl Runner {
             self.run_followed_by(statement, next)?;
             if let (OnFinding::SkipRest, Verdict::Failed, Some(next)) = (on_finding, self.verdict(), next) {
                 let (script, line) = (&self.script_name, next.place.line);
-                return Ok(err.line(format_args!("stopped: {script}:{line}: what follows is left out (--fail-fast)"))?);
+                return Ok(err.line(format_args!("stopped: {script}:{line}: skipping the rest of the script \
+                    (--fail-fast)"))?);
             }
         }
         Ok(())
@@ -386,7 +387,7 @@ impl Runner {
             Some(run) => {
                 format!("the workload {}: requests until {} s, final requests, check", run.kind.name, run.until)
             }
-            None => "the last operations and the nodes to end".to_owned(),
+            None => "the last operations to finish and the nodes to exit".to_owned(),
         });
         experiment.set_current(None);
         experiment.begin()?;
@@ -403,7 +404,7 @@ impl Runner {
         experiment.hints.warn_of_rest(&experiment.cluster)?;
         let silent = experiment.cluster.confirm_starts()?;
         if !silent.is_empty() {
-            experiment.hints.warn(&format!("the run ended without an answer to `init` from {}", names(&silent)))?;
+            experiment.hints.warn(&format!("the run ended without a response to `init` from {}", names(&silent)))?;
         }
         experiment.cluster.shut_down()
     }
@@ -484,7 +485,7 @@ impl Runner {
         match self.experiment.current() {
             Some((line, text)) => {
                 let text = Quoted::new(text.as_bytes());
-                format!("{error}{flood}\n  while carrying out {}:{line}: {text}", self.script_name)
+                format!("{error}{flood}\n  while executing {}:{line}: {text}", self.script_name)
             }
             None => format!("{error}{flood}\n  at the end of the run"),
         }

@@ -71,7 +71,7 @@ impl CommandSummary {
             lines.push(on_one_line(&parts));
         } else if lines.is_empty() && !was_told {
             // At the prompt, every command gets an answer.
-            lines.push(if now > before { format!("it is {now} s now") } else { "ok".to_owned() });
+            lines.push(if now > before { format!("the time is now {now} s") } else { "ok".to_owned() });
         }
         lines
     }
@@ -105,7 +105,7 @@ impl Events {
             NodeEvent::Started { .. } => "restarted".to_owned(),
             NodeEvent::Died { death: Death::Killed, .. } => "killed".to_owned(),
             NodeEvent::Died { death: Death::Ended, .. } => "ended".to_owned(),
-            NodeEvent::Died { death: Death::Refused, .. } => "ended by itself:".to_owned(),
+            NodeEvent::Died { death: Death::Refused, .. } => "exited:".to_owned(),
             NodeEvent::Died { .. } => "crashed".to_owned(),
             NodeEvent::Paused => "paused".to_owned(),
             NodeEvent::Resumed => "resumed".to_owned(),

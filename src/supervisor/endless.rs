@@ -29,7 +29,7 @@ impl Supervisor {
         // An error only means that the line stays unknown.
         let line = self.running_line(id, registers).ok().flatten().map(|line| format!("at {line}"));
         let place = line.or_else(|| function_at(self.threads[&id].process, registers.0.rip));
-        format!("it computes without waiting{}", place.map(|place| format!(", {place}")).unwrap_or_default())
+        format!("is computing without ever blocking{}", place.map(|place| format!(", {place}")).unwrap_or_default())
     }
 
     fn running_line(&self, id: i32, registers: Registers) -> io::Result<Option<String>> {

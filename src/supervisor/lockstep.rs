@@ -118,8 +118,8 @@ pub fn test_supervisor() -> io::Result<()> {
     supervisor.start(&["true".to_owned()], [input.into(), output.into()])?;
     let program = &supervisor.processes[&supervisor.program.as_raw()];
     program.copy_of(0).map(drop).ok_or_else(|| {
-        let advice = "in a container `docker run --cap-add SYS_PTRACE` allows it";
-        io::Error::other(format!("processes may not copy open files of others; {advice}"))
+        let advice = "in a container, allow it with `docker run --cap-add SYS_PTRACE`";
+        io::Error::other(format!("not permitted to copy fds from other processes; {advice}"))
     })
 }
 
@@ -197,7 +197,8 @@ impl Output {
             }
             End::Endless(reason) => {
                 let advice =
-                    "no other thread runs meanwhile: a loop that waits for a variable ends only with --time wall";
+                    "in virtual time no other thread runs meanwhile, so a loop that spins on a variable needs --time \
+                     wall";
                 // With a limit of processor time the result must not depend on the load, as a run by the wall clock does.
                 let may_run_otherwise = processor_limit_ms().is_none();
                 self.give_up(&GiveUp { reason, advice: advice.to_owned(), may_run_otherwise })
@@ -217,7 +218,8 @@ impl Output {
     fn refuse_half_line(&mut self) -> io::Result<ExitCode> {
         let line = beginning(&String::from_utf8_lossy(&self.take_half_line()), limits::QUOTED_BYTES);
         self.give_up(&GiveUp {
-            reason: "it waits after a line without a newline at its end; end each message with one, and flush"
+            reason: "blocked after writing a line without a trailing newline; end each message with a newline, and \
+                flush"
                 .to_owned(),
             advice: format!("line: {line}"),
             may_run_otherwise: false,

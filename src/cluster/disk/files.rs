@@ -35,7 +35,7 @@ impl NodeFiles {
             Self::Folder(folder) => folder.display().to_string(),
             Self::Memory(_) => "memory".to_owned(),
         };
-        let source = io::Error::other("it is not empty: another run has left something there");
+        let source = io::Error::other("the directory is not empty; it contains files from another run");
         Err(SystemError { attempt: format!("use {place} for a node's files"), source })
     }
 
@@ -64,7 +64,7 @@ impl NodeFiles {
         match self {
             Self::Folder(folder) => {
                 let path = folder.join(name);
-                let found = if_there(fs::symlink_metadata(&path)).map_err(failed("look at", &path))?;
+                let found = if_there(fs::symlink_metadata(&path)).map_err(failed("stat", &path))?;
                 Ok(found.filter(fs::Metadata::is_file).map(|metadata| metadata.len()))
             }
             Self::Memory(folder) => Ok(folder.with(|files| files.get(name).map(|bytes| bytes.len() as u64))),
@@ -103,7 +103,7 @@ impl NodeFiles {
             Self::Folder(folder) => {
                 let path = folder.join(name);
                 let Some(file) = if_there(open_in_place(&path)).map_err(failed("open", &path))? else { return Ok(()) };
-                let is_longer = file.metadata().map_err(failed("look at", &path))?.len() > length;
+                let is_longer = file.metadata().map_err(failed("stat", &path))?.len() > length;
                 if is_longer { file.set_len(length).map_err(failed("cut", &path)) } else { Ok(()) }
             }
             Self::Memory(folder) => {
@@ -128,7 +128,7 @@ impl NodeFiles {
                     file.read_exact_at(&mut byte, offset)?;
                     file.write_all_at(&[byte[0] ^ FLIPPED_BIT], offset)
                 };
-                flip().map_err(failed("flip a bit of", &path))
+                flip().map_err(failed("flip a bit in", &path))
             }
             Self::Memory(folder) => {
                 let offset = usize::try_from(offset).unwrap_or(usize::MAX);
@@ -189,7 +189,7 @@ impl NodeFiles {
         };
         for entry in entries(folder)? {
             let path = entry.path();
-            let found = entry.file_type().map_err(failed("look at", &path))?;
+            let found = entry.file_type().map_err(failed("stat", &path))?;
             // This includes a folder or link in the place of a file that is to be kept.
             if !found.is_file() || !entry.file_name().to_str().is_some_and(&keep) {
                 let removed = if found.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
@@ -214,7 +214,7 @@ fn entries(folder: &Path) -> Result<Vec<DirEntry>, SystemError> {
         return Ok(Vec::new());
     }
     let entries = if_there(fs::read_dir(folder)).and_then(|entries| entries.into_iter().flatten().collect());
-    entries.map_err(failed("read the folder", folder))
+    entries.map_err(failed("read the directory", folder))
 }
 
 fn if_there<T>(found: io::Result<T>) -> io::Result<Option<T>> {

@@ -127,8 +127,8 @@ impl NodeDisk {
                 let before = state.length();
                 if *length <= before {
                     return Err(DiskError::FalseReport(format!(
-                        "it appended to the file `{file}`, which had {before} bytes and has {length} after it; `length` \
-                         is that of the whole file"
+                        "an append changed the length of `{file}` from {before} to {length} bytes; `length` must be \
+                         the length of the whole file"
                     )));
                 }
                 state.append_up_to(*length);
@@ -149,7 +149,7 @@ impl NodeDisk {
             DiskOutput::Truncate { file, length } => {
                 let before = self.file(file)?.length();
                 if *length > before {
-                    let text = format!("it cut the file `{file}` off after {length} bytes, and it had {before}");
+                    let text = format!("it truncated `{file}` to {length} bytes, but the file had {before}");
                     return Err(DiskError::FalseReport(text));
                 }
                 self.lengths.entry(file.clone()).or_default().truncate(*length);
@@ -174,7 +174,8 @@ impl NodeDisk {
     fn file(&self, file: &FileName) -> Result<&FileLength, DiskError> {
         self.lengths
             .get(file)
-            .ok_or_else(|| DiskError::FalseReport(format!("it has no file `{file}`: nothing was appended to it")))
+            .ok_or_else(|| DiskError::FalseReport(format!("the file `{file}` does not exist: nothing was appended to \
+                it")))
     }
 
     /// Records the end of a sync. From now on a loss of power leaves the first `length` bytes of the file, unless the
@@ -275,7 +276,7 @@ impl NodeDisk {
         let reported = self.file(file)?.length();
         let found = self.files.length(file.as_str())?.unwrap_or(0);
         if found < reported {
-            let text = format!("it said that its file `{file}` has {reported} bytes, and it has {found}");
+            let text = format!("it reported {reported} bytes for `{file}`, but the file has {found}");
             return Err(DiskError::FalseReport(text));
         }
         Ok(())
@@ -330,7 +331,7 @@ fn rename_error(file: &FileName, to: &FileName, error: SystemError) -> DiskError
     use std::io::ErrorKind::{DirectoryNotEmpty, IsADirectory, NotADirectory, NotFound};
     match error.source.kind() {
         IsADirectory | NotADirectory | DirectoryNotEmpty | NotFound => {
-            DiskError::FalseReport(format!("its file `{file}` cannot be renamed to `{to}`: {}", error.source))
+            DiskError::FalseReport(format!("cannot rename `{file}` to `{to}`: {}", error.source))
         }
         _ => error.into(),
     }

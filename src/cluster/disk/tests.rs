@@ -289,19 +289,20 @@ fn what_a_node_cannot_have_done_is_refused() {
         DiskOutput::Rename { file: file(), to: name("other") },
         DiskOutput::Truncate { file: file(), length: 0 },
     ] {
-        assert_eq!(bench.claim(&output), "it has no file `log`: nothing was appended to it");
+        assert_eq!(bench.claim(&output), "the file `log` does not exist: nothing was appended to it");
     }
     bench.append("log", 5);
     let grown = |length| DiskOutput::Append { file: file(), length };
     let text = |length| {
         format!(
-            "it appended to the file `log`, which had 5 bytes and has {length} after it; `length` is that of the whole file"
+            "an append changed the length of `log` from 5 to {length} bytes; `length` must be the length of the \
+             whole file"
         )
     };
     assert_eq!(bench.claim(&grown(5)), text(5));
     assert_eq!(bench.claim(&grown(4)), text(4));
     let cut = DiskOutput::Truncate { file: file(), length: 6 };
-    assert_eq!(bench.claim(&cut), "it cut the file `log` off after 6 bytes, and it had 5");
+    assert_eq!(bench.claim(&cut), "it truncated `log` to 6 bytes, but the file had 5");
     assert_eq!(bench.left_by(Death::Killed), (log(5), no_losses()), "nothing came of what was refused");
 }
 
@@ -311,7 +312,7 @@ fn a_file_that_is_shorter_than_its_node_said_is_found_at_its_death_and_when_it_i
         let mut bench = Bench::new();
         bench.write("log", written);
         bench.disk.apply(&DiskOutput::Append { file: name("log"), length: 5 }).unwrap();
-        let expected = format!("it said that its file `log` has 5 bytes, and it has {written}");
+        let expected = format!("it reported 5 bytes for `log`, but the file has {written}");
         assert_eq!(bench.claim(&DiskOutput::Rename { file: name("log"), to: name("other") }), expected);
         for death in [Death::Killed, Death::Crashed] {
             assert_eq!(bench.disk.survive(death).unwrap_err().to_string(), expected, "{death:?}");

@@ -165,7 +165,7 @@ impl Launcher {
         let mut reason = [0; MOST_REASON_BYTES];
         let (length, files) = receive_descriptors(&socket, &mut reason).map_err(self.not_started())?;
         if length == 0 {
-            return Err(self.not_started()(io::Error::other("it has ended")));
+            return Err(self.not_started()(io::Error::other("it has exited")));
         }
         if files.is_empty() {
             warn_of_common_folders(&String::from_utf8_lossy(&reason[..length]));
@@ -280,7 +280,7 @@ impl Launcher {
     pub fn forget_files(&self) -> Result<(), SystemError> {
         let Some(data) = &self.data else { return Ok(()) };
         let emptied = fs::remove_dir_all(data).and_then(|()| fs::create_dir(data));
-        emptied.map_err(SystemError::while_trying(|| format!("empty the folder {}", data.display())))
+        emptied.map_err(SystemError::while_trying(|| format!("empty the directory {}", data.display())))
     }
 
     /// Empties the log, and returns what it held.

@@ -98,7 +98,7 @@ impl ListenerMonitor {
     fn warn(&self, transport: Transport) {
         static WARNED: Once = Once::new();
         WARNED.call_once(|| {
-            eprintln!("warning: {} has not answered `init` yet, and {}", self.name, transport.advice());
+            eprintln!("warning: {} has not responded to `init` yet, and {}", self.name, transport.advice());
         });
     }
 }

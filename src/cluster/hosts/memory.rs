@@ -46,7 +46,7 @@ fn in_memory_program(is_server: bool, program: &ServerProgram) -> Result<Program
         (true, ServerProgram::Command(words, _) | ServerProgram::Networked(NetworkedProgram { words, .. })) => {
             Err(SystemError {
                 attempt: format!("run `{}` in memory", words.join(" ")),
-                source: std::io::Error::other("a program of one's own is a process; leave out --in-process"),
+                source: std::io::Error::other("a custom program must run as a separate process; remove --in-process"),
             })
         }
     }

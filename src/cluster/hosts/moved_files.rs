@@ -152,7 +152,7 @@ impl NodeDirectories {
             Err(error) => format!("LOST, because saving failed: {error}"),
         };
         let warning =
-            format!("{node} has moved {count} of yours into a temporary directory, such as {example:?}; {outcome}");
+            format!("{node} moved {count} of yours into a temporary directory, for example {example:?}; {outcome}");
         // This is no warning of the script, because it depends on the files of this host.
         eprintln!("warning: {warning}");
         // An error is ignored: the warning is on standard error too.

@@ -54,7 +54,9 @@ fn reason_of(error: &serde_json::Error) -> String {
     let reason = reason.replace("invalid type: map, ", "invalid type: object, ");
     let Some((found, expected)) = reason.rsplit_once(", expected ") else { return reason };
     let expected = expected.replace("a sequence", "an array").replace("a map", "an object");
-    let expected = expected.replace("u64", "a whole number below 2^64").replace("u32", "a whole number below 2^32");
+    let expected = expected.replace("u64", "a non-negative integer below \
+        2^64").replace("u32", "a non-negative integer below \
+        2^32");
     format!("{}, expected {expected}", found.replace("invalid type: sequence", "invalid type: array"))
 }
 
@@ -71,13 +73,13 @@ fn parse_envelope<'a>(name: Option<&str>, line: &'a [u8]) -> Result<(LineFromNod
         return Err(malformed(line, reason));
     }
     let text = std::str::from_utf8(line)
-        .map_err(|error| malformed(line, format!("it is not UTF-8 from byte {} on", error.valid_up_to() + 1)))?;
+        .map_err(|error| malformed(line, format!("invalid UTF-8 at byte {}", error.valid_up_to() + 1)))?;
     let up: LineFromNode<'a> = serde_json::from_str(text).map_err(|error| {
         let goes_on = error.is_eof() && text.trim_end().ends_with(['{', ',']);
         if goes_on { LineProblem::SeveralLines.of(Quoted::new(line)) } else { malformed(line, reason_of(&error)) }
     })?;
     if !is_object(up.body.get().as_bytes()) {
-        return Err(malformed(line, "its body is no JSON object"));
+        return Err(malformed(line, "the body is not a JSON object"));
     }
     let kind = kind_of(up.body.get()).map_err(|error| malformed(line, reason_in_body(&error)))?;
     if name.is_some_and(|name| up.src != name) {
@@ -88,7 +90,7 @@ fn parse_envelope<'a>(name: Option<&str>, line: &'a [u8]) -> Result<(LineFromNod
 
 /// Says what is wrong with a body. The columns in the reason count from the beginning of the body.
 fn reason_in_body(error: &serde_json::Error) -> String {
-    format!("in its body, {}", reason_of(error))
+    format!("in the body, {}", reason_of(error))
 }
 
 fn parse_body<'a, B: Deserialize<'a>>(body: &'a str) -> Result<B, String> {
@@ -161,7 +163,7 @@ fn parse_for_clock(kind: &str, body: &str) -> Result<NodeLine, String> {
         }),
         "cancel_timer" => parse_body(body)
             .map(|CancelTimer { id }| NodeLine::Effect(NodeOutput::CancelTimer { id: Cow::Owned(id.into_owned()) })),
-        _ => Err(format!("the clock knows set_timer, cancel_timer and done, and not `{kind}`")),
+        _ => Err(format!("unknown type `{kind}` for `clock`; expected set_timer, cancel_timer or done")),
     }
 }
 
@@ -169,7 +171,7 @@ fn parse_for_disk(kind: &str, body: &str) -> Result<NodeLine, String> {
     match DiskOutput::decode(kind, body) {
         Some(Ok(output)) => Ok(NodeLine::Effect(NodeOutput::Disk(output))),
         Some(Err(error)) => Err(reason_in_body(&error)),
-        None => Err(format!("the disk knows append, sync, rename and truncate, and not `{kind}`")),
+        None => Err(format!("unknown type `{kind}` for `disk`; expected append, sync, rename or truncate")),
     }
 }
 
@@ -179,7 +181,7 @@ fn parse_for_master(kind: &str, body: &str) -> Result<NodeLine, String> {
         "init_ok" => parse_body(body).map(NodeLine::InitOk),
         "invoke_ok" => parse_body::<InvokeOk>(body).map(|ok| completed(Completion::Ok(ok))),
         "error" => parse_body::<ErrorBody>(body).map(|error| completed(Completion::Error(error))),
-        _ => Err(format!("the master takes init_ok, invoke_ok and error here, and not `{kind}`")),
+        _ => Err(format!("unexpected type `{kind}` for `master`; expected init_ok, invoke_ok or error")),
     }
 }
 
@@ -201,7 +203,7 @@ pub(super) fn parse_inspection(
             let error: ErrorBody = parse_body(body).map_err(|reason| malformed(line, reason))?;
             (error.in_reply_to, None)
         }
-        _ => return Err(malformed(line, "`inspect` is answered with inspect_ok or error, and nothing else")),
+        _ => return Err(malformed(line, "the response to `inspect` must be inspect_ok or error")),
     };
     if in_reply_to != question.msg_id {
         return Err(LineProblem::UnexpectedAnswer(in_reply_to).of(Quoted::new(line)));

@@ -111,7 +111,7 @@ impl NodePipes {
             listener: None,
         };
         // This comes after `pipes` exists, because an early return then drops them, which ends the process.
-        changed.map_err(SystemError::while_trying(|| "make a pipe that does not block".to_owned()))?;
+        changed.map_err(SystemError::while_trying(|| "create a non-blocking pipe".to_owned()))?;
         Ok(pipes)
     }
 

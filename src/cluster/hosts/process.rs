@@ -227,7 +227,8 @@ impl Processes {
             let data = folder.join("data");
             make_folder(&data)?;
             // Absolute, because a program may change its working directory.
-            Some(std::path::absolute(data).map_err(SystemError::while_trying(|| "name a folder".to_owned()))?)
+            Some(std::path::absolute(data).map_err(SystemError::while_trying(|| "resolve a directory \
+                path".to_owned()))?)
         } else {
             None
         };
@@ -402,7 +403,7 @@ impl Processes {
         });
         match refusal {
             Some(reason) if mode == TimeMode::Virtual => {
-                let attempt = "bring a program that talks TCP or UDP into virtual time".to_owned();
+                let attempt = "run a TCP or UDP program in virtual time".to_owned();
                 Err(SystemError { attempt, source: io::Error::other(reason.clone()) })
             }
             refusal => Ok(refusal.is_none()),
@@ -541,5 +542,5 @@ impl Processes {
 }
 
 fn make_folder(path: &Path) -> Result<(), SystemError> {
-    fs::create_dir_all(path).map_err(SystemError::while_trying(|| format!("make the folder {}", path.display())))
+    fs::create_dir_all(path).map_err(SystemError::while_trying(|| format!("create the directory {}", path.display())))
 }

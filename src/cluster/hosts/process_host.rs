@@ -191,13 +191,13 @@ impl ProcessHost {
                     self.can_begin_anew = answer.reset == Some(true) && self.timekeeping != Timekeeping::Supervised;
                 }
                 NodeLine::InitOk(InitOk { in_reply_to, .. }) if self.unanswered_init.is_some() => {
-                    let reason = format!("its `in_reply_to` is {in_reply_to}, and must be the `msg_id` of `init`");
+                    let reason = format!("`in_reply_to` is {in_reply_to}, but must be the `msg_id` of `init`");
                     return Err(malformed(line, reason));
                 }
                 NodeLine::GiveUp(why) => return Err(ProtocolError::GaveUp(why)),
                 NodeLine::Escape if has_speaker => return Err(ProtocolError::NoVirtualTime),
                 NodeLine::InitOk(_) | NodeLine::Shim | NodeLine::Escape => {
-                    return Err(malformed(line, "`init_ok` answers `init`, and only once"));
+                    return Err(malformed(line, "`init_ok` must be sent only once, in response to `init`"));
                 }
             }
             if output.effects.len() >= limits::OUTPUTS_IN_A_STEP || output.lines.len() >= limits::BYTES_IN_A_STEP {

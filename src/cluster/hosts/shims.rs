@@ -32,7 +32,7 @@ impl ShimFiles {
     /// A module cannot be written.
     pub fn environment(&self) -> Result<[(&'static str, OsString); 3], SystemError> {
         if !self.are_written.get() {
-            let attempt = || format!("write into the folder {}", self.folder.display());
+            let attempt = || format!("write to the directory {}", self.folder.display());
             fs::create_dir_all(&self.folder).map_err(SystemError::while_trying(attempt))?;
             for (name, text) in [PYTHON, NODE] {
                 fs::write(self.folder.join(name), text).map_err(SystemError::while_trying(attempt))?;

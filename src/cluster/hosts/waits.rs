@@ -50,7 +50,7 @@ impl Waits {
             }
         };
         let thread = std::thread::Builder::new().name("waits".to_owned()).spawn(watch);
-        thread.map(drop).map_err(SystemError::while_trying(|| "start the thread that tells of waits".to_owned()))
+        thread.map(drop).map_err(SystemError::while_trying(|| "start the thread that reports long waits".to_owned()))
     }
 
     /// Begins a wait. `awaited` returns the words behind "waiting for", with the limit.

@@ -49,13 +49,14 @@ impl WallLimit {
                 // An error is ignored: nobody may read standard error either.
                 let _ = writeln!(
                     io::stderr(),
-                    "error: {reached}\n  the master itself waits: does anybody read its output?"
+                    "error: {reached}\n  `master` itself is blocked; is anything reading its output?"
                 );
                 shared.exit(Verdict::Undecided);
             }
         };
         let thread = std::thread::Builder::new().spawn(watch);
-        let thread = thread.map_err(SystemError::while_trying(|| "start the thread that limits the run".to_owned()))?;
+        let thread = thread.map_err(SystemError::while_trying(|| "start the thread that enforces \
+            --wall-limit".to_owned()))?;
         Ok(Self { thread: Some((lift, thread)) })
     }
 }

@@ -68,7 +68,7 @@ impl Watchdog {
             }
         };
         let thread = std::thread::Builder::new().spawn(watch);
-        let thread = thread.map_err(SystemError::while_trying(|| "start the watchdog of the nodes".to_owned()))?;
+        let thread = thread.map_err(SystemError::while_trying(|| "start the node watchdog".to_owned()))?;
         Ok(Self { watched, limit, thread: Some((stop, thread)) })
     }
 

@@ -53,7 +53,7 @@ impl MessageStorm {
     /// Returns the description of the storm, followed by its likely cause.
     #[must_use]
     pub fn with_hint(&self) -> String {
-        format!("{self}; do servers answer or pass on each other's messages without end?")
+        format!("{self}; are the servers responding to or forwarding each other's messages in an endless loop?")
     }
 }
 
@@ -61,7 +61,7 @@ impl fmt::Display for MessageStorm {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { sender, kind, count, start, end } = self;
         let kind = Quoted::new(kind.as_bytes());
-        write!(formatter, "a storm of messages: {sender} has sent {count} `{kind}` between {start} s and {end} s")
+        write!(formatter, "message storm: {sender} sent {count} `{kind}` messages between {start} s and {end} s")
     }
 }
 
@@ -163,7 +163,8 @@ impl Conduct {
             None => "without `in_reply_to`".to_owned(),
         };
         let text = format!(
-            "{server} answered `{request}` of {caller} {mistake}, which must be the request's `msg_id` {last_id}"
+            "{server} responded to `{request}` from {caller} {mistake}; `in_reply_to` must be the request's `msg_id`, \
+             {last_id}"
         );
         *suspect = Some((text, quoted(body)));
     }

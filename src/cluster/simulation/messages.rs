@@ -223,7 +223,8 @@ impl SimulatedCluster {
         let (kind, most) = types.into_iter().max_by_key(|(_, count)| *count).filter(|_| count >= FLOOD)?;
         let now = self.now;
         Some(format!(
-            "at {now} {count} messages are on their way, {most} of them `{kind}`: do servers send it on without end?"
+            "at {now} s, {count} messages are in flight, {most} of them `{kind}`; are the servers forwarding it in an \
+             endless loop?"
         ))
     }
 

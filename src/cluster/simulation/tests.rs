@@ -141,6 +141,6 @@ fn an_operation_that_a_client_never_ends_is_a_breach_soon_after_its_limit() {
     assert_eq!(stop.verdict(), Verdict::NodeFault);
     assert_eq!(
         stop.to_string().lines().next(),
-        Some("c1: it never answered `invoke` 2, although the operation's limit is over")
+        Some("c1 never responded to `invoke` 2, although the operation's timeout has expired")
     );
 }

@@ -113,7 +113,7 @@ fn start_first_process(sandbox: &Sandbox, words: &[String], report: &File) -> io
     if sandbox.folders.is_some() {
         let others = CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWIPC | CloneFlags::CLONE_NEWUTS;
         enter_new_namespaces(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_NEWPID | others)?;
-        start_loopback().map_err(while_trying("start the loopback device"))?;
+        start_loopback().map_err(while_trying("bring up the loopback device"))?;
     }
     // The first process of a namespace cannot die of a signal of its own, so it sends the program's status.
     let (mut status, sender) = io::pipe()?;
@@ -191,7 +191,7 @@ fn confine(sandbox: &Sandbox) -> io::Result<()> {
     limit_bounding_set(CapabilitySet::empty())?;
     // The kernel counts processes for each user namespace. Without one, all boxes of root would share their count.
     let is_counted_alone = !geteuid().is_root() || {
-        become_nobody().map_err(while_trying("run a program as the user nobody"))?;
+        become_nobody().map_err(while_trying("run a program as user `nobody`"))?;
         let has_namespace = unshare(CloneFlags::CLONE_NEWUSER).is_ok();
         if has_namespace {
             // Without a map `seteuid` fails, which `make` calls for each command.
@@ -205,9 +205,9 @@ fn confine(sandbox: &Sandbox) -> io::Result<()> {
         set(Resource::Nproc, most.min(2 * sandbox.limits.processes))?;
     }
     keep_capabilities(CapabilitySet::empty())?;
-    restrict_socket_families().map_err(while_trying("filter system calls"))?;
+    restrict_socket_families().map_err(while_trying("install the syscall filter"))?;
     let filter = filter(sandbox).map_err(io::Error::other)?;
-    seccompiler::apply_filter(&filter).map_err(io::Error::other).map_err(while_trying("filter system calls"))
+    seccompiler::apply_filter(&filter).map_err(io::Error::other).map_err(while_trying("install the syscall filter"))
 }
 
 fn become_nobody() -> io::Result<()> {
@@ -254,5 +254,5 @@ pub fn limit_folder(folder: &Path, bytes: u64) -> io::Result<()> {
     const FILE_BYTES: u64 = 2_048;
     let options = std::ffi::CString::new(format!("size={bytes},nr_inodes={},mode=755", bytes / FILE_BYTES))?;
     let mounted = mount("tmpfs", folder, "tmpfs", MountFlags::NOSUID | MountFlags::NODEV, &*options);
-    mounted.map_err(|error| while_trying("mount a folder in memory")(error.into()))
+    mounted.map_err(|error| while_trying("mount a tmpfs")(error.into()))
 }

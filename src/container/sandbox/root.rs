@@ -39,12 +39,12 @@ impl SandboxFolders {
     pub(super) fn mount_as_root_folder(&self) -> io::Result<()> {
         // The program may be another user, who has to reach its folders.
         umask(0o022.into());
-        self.mount_all().map_err(while_trying("mount the folders of the box"))?;
+        self.mount_all().map_err(while_trying("mount the sandbox directories"))?;
         // The kernel mounts `/proc` for an ordinary user only while that of the machine is still there.
         let proc = self.place_for(Path::new("/proc"), Path::new("/proc"))?;
         let mounted = mount("proc", proc, "proc", MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC, None);
         mounted.map_err(|error| while_trying("mount /proc")(error.into()))?;
-        self.enter().map_err(while_trying("change the root folder"))
+        self.enter().map_err(while_trying("change the root directory"))
     }
 
     fn mount_all(&self) -> io::Result<()> {

@@ -62,11 +62,11 @@ impl ResourceLimits {
     pub fn in_words(&self, limit: ExceededLimit) -> String {
         match limit {
             ExceededLimit::Processes => format!("had more than {} processes and threads", self.processes),
-            ExceededLimit::Output => format!("put out more than {} MB", self.output_bytes / MEGABYTE),
+            ExceededLimit::Output => format!("wrote more than {} MB of output", self.output_bytes / MEGABYTE),
             ExceededLimit::Disk => format!("wrote more than {} MB of files", self.disk_bytes / MEGABYTE),
-            ExceededLimit::Memory => format!("took more than {} MB of memory", self.memory_bytes / MEGABYTE),
-            ExceededLimit::ProcessorTime => format!("took more than {} s of processor time", self.processor_seconds),
-            ExceededLimit::WallTime => format!("took more than {} s", self.wall_seconds.unwrap_or_default()),
+            ExceededLimit::Memory => format!("used more than {} MB of memory", self.memory_bytes / MEGABYTE),
+            ExceededLimit::ProcessorTime => format!("used more than {} s of CPU time", self.processor_seconds),
+            ExceededLimit::WallTime => format!("ran for more than {} s", self.wall_seconds.unwrap_or_default()),
         }
     }
 

@@ -17,70 +17,70 @@ two_texts! {
                 why.frozen()
             )
             message(
-                "stabilize did not converge within {limit}: {why}\n  a server tells what it holds by a `digest` in \
-                 `Machine::take_changes`, also when it starts (docs/library.md)"
+                "stabilize did not converge within {limit}: {why}\n  a server must report a `digest` of its state in \
+                 `Machine::take_changes`, including at startup (docs/library.md)"
             )
         BrokenChain(server: NodeName, flaw: String) =>
             frozen("the blockchain of {} is broken: {flaw}", server.in_words())
             message("the blockchain of {} is broken: {flaw}", server.in_words())
         NoBlockchain(servers: String) =>
             frozen("`parts=hashes` needs a blockchain, and there is none on {servers}")
-            message("`parts=hashes` needs a blockchain, and there is none on {servers}")
+            message("`parts=hashes` requires a blockchain, but there is none on {servers}")
         WritesNotReported(server: NodeName) =>
             frozen(
                 "the program of {server} does not report what it writes, so nothing is known of its disk; \
                  `kill {server}` ends it"
             )
             message(
-                "the program of {server} does not report what it writes, so nothing is known of its disk; \
-                 `kill {server}` ends it"
+                "the program of {server} does not report its writes, so its disk cannot be simulated; use `kill \
+                 {server}` to terminate it"
             )
 
         // Programs.
         InitUnanswered(limit: Span, nodes: String) =>
             frozen("no answer to `init` within {limit} from {nodes}")
-            message("no answer to `init` within {limit} from {nodes}")
+            message("no response to `init` from {nodes} within {limit}")
         NotReady(server: NodeName, missing: String, advice: String, log: Vec<String>) =>
             frozen("{server} {missing}; {advice}{}", frozen_log(log))
             message("{server} {missing}; {advice}{}", log_in_words(log))
         UnexpectedExit(server: NodeName, how: String, log: Vec<String>) =>
             frozen("{server} ended by itself: {how}{}", frozen_log(log))
-            message("{server} ended by itself: {how}{}", log_in_words(log))
+            message("{server} exited unexpectedly: {how}{}", log_in_words(log))
         StopTimedOut(server: NodeName, limit: Span, signal: String) =>
             frozen("{server} did not end within {limit} of {signal}, and was killed")
-            message("{server} did not end within {limit} of {signal}, and was killed")
+            message("{server} did not exit within {limit} of {signal}, and was killed")
         ExecAtDead(node: NodeName) =>
             frozen("{} is dead: nothing runs there", node.in_words())
-            message("{} is dead: nothing runs there", node.in_words())
+            message("cannot run a command on {}: it is dead", node.in_words())
         ExecFailed(command: String, node: NodeName, code: i32) =>
             frozen("`{command}` at {node} ended with the exit code {code}")
-            message("`{command}` at {node} ended with the exit code {code}")
+            message("`{command}` on {node} exited with code {code}")
         ExecTimedOut(command: String, node: NodeName, limit: Span) =>
             frozen("`{command}` at {node} did not end within {limit}")
-            message("`{command}` at {node} did not end within {limit}")
+            message("`{command}` on {node} did not finish within {limit}")
         ExecNodeDied(command: String, node: NodeName) =>
             frozen("`{command}` at {node} ended when {node} died")
-            message("`{command}` at {node} ended when {node} died")
+            message("`{command}` on {node} was terminated because {node} died")
 
         // Workloads.
         NoServers =>
             frozen("there are no servers to ask")
-            message("there are no servers to ask")
+            message("there are no servers to send requests to")
         RequestsInRealTime =>
             frozen(
                 "requests reach servers that talk TCP in virtual time only, and this run goes by the wall clock; \
                  leave out `outside` and `--time wall`"
             )
             message(
-                "requests reach servers that talk TCP in virtual time only, and this run goes by the wall clock; \
-                 leave out `outside` and `--time wall`"
+                "requests to TCP servers require virtual time, but this run uses real time; remove `outside` and \
+                 `--time wall`"
             )
         NoWorkload =>
             frozen("no workload has run that could have a figure")
-            message("no workload has run that could have a figure")
+            message("there are no metrics because no workload has run")
         UnknownMetric(workload: &'static str, metric: String, known: Vec<String>) =>
             frozen("{workload} has no figure `{metric}`; it has {}", listed(known))
-            message("{workload} has no figure `{metric}`; it has {}", listed(known))
+            message("{workload} has no metric `{metric}`; its metrics are {}", listed(known))
 
         // Expectations. `prefix` is empty, or the script's own message followed by `: `.
         Unexpected(prefix: String, expected: String, found: String) =>
@@ -92,7 +92,7 @@ two_texts! {
         // `output` is empty, or a colon followed by what the command printed.
         DidNotFail(command: String, output: String) =>
             frozen("expected `{command}` to fail; it succeeded{output}")
-            message("expected `{command}` to fail; it succeeded{output}")
+            message("expected `{command}` to fail, but it succeeded{output}")
     }
 }
 
@@ -101,15 +101,15 @@ two_texts! {
     Disagreement {
         NoMajority =>
             frozen("no servers that are connected are a majority")
-            message("no servers that are connected are a majority")
+            message("no group of connected servers forms a majority")
         NoMajorityWithLearner(learner: NodeName) =>
             frozen(
                 "no servers that are connected are a majority; {learner} is a learner since it lost its disk, and \
                  does not count"
             )
             message(
-                "no servers that are connected are a majority; {learner} is a learner since it lost its disk, and \
-                 does not count"
+                "no group of connected servers forms a majority; {learner} does not count, because it lost its disk \
+                 and is a learner"
             )
         NoMajorityWithLearners(learners: Vec<NodeName>) =>
             frozen(
@@ -118,16 +118,16 @@ two_texts! {
                 listed(learners)
             )
             message(
-                "no servers that are connected are a majority; {} are learners since they lost their disks, and do \
-                 not count",
+                "no group of connected servers forms a majority; {} do not count, because they lost their disks and \
+                 are learners",
                 listed(learners)
             )
         InFlight =>
             frozen("what was under way between servers has not arrived")
-            message("what was under way between servers has not arrived")
+            message("messages between servers are still in flight")
         Uncommitted(servers: Vec<NodeName>) =>
             frozen("something waits to be decided at {}", listed(servers))
-            message("something waits to be decided at {}", listed(servers))
+            message("operations are still uncommitted on {}", listed(servers))
         Digests(components: Vec<DigestGroups>) =>
             frozen("{}", joined(components, " differs from ", " without a digest"))
             message("{}", joined(components, " differs from ", " without a digest"))

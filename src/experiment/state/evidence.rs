@@ -161,13 +161,14 @@ impl RunNotes {
         for (to, kind, DeliveryCounts { sent, arrived, lost }) in self.counts() {
             let gone = arrived + lost;
             if gone > *sent {
-                return Some(format!("{to} got {arrived} `{kind}`, {lost} were lost, and only {sent} were sent to it"));
+                return Some(format!("{to} received {arrived} `{kind}` messages and {lost} more were lost, but only \
+                    {sent} were sent to it"));
             }
             left += sent - gone;
         }
         (left != under_way).then(|| {
             format!(
-                "{left} of the messages that were sent neither arrived nor were lost, and {under_way} are under way"
+                "{left} sent messages were neither delivered nor lost, but {under_way} are in flight"
             )
         })
     }
@@ -185,8 +186,8 @@ impl RunNotes {
     pub fn rival_leaders(&self) -> Option<Problem> {
         let (term, leaders) = self.leaders.iter().find(|(_, leaders)| leaders.len() > 1)?;
         let at = leaders.values().max().copied();
-        let leaders: Vec<_> = leaders.iter().map(|(server, at)| format!("{server} from {at} on")).collect();
-        Some(Problem { at, ..format!("under term {term} led {}", leaders.join(", and ")).into() })
+        let leaders: Vec<_> = leaders.iter().map(|(server, at)| format!("{server} from {at} s")).collect();
+        Some(Problem { at, ..format!("term {term} had more than one leader: {}", leaders.join(", and ")).into() })
     }
 
     /// Returns the number of terms with a leader, and the number of servers that led.
@@ -212,8 +213,8 @@ mod tests {
     fn a_message_neither_vanishes_nor_comes_from_nowhere() {
         assert_eq!(notes(&[(5, 3, 1), (2, 2, 0)]).miscounted_messages(1), None);
         let flaw = notes(&[(5, 3, 1), (2, 3, 0)]).miscounted_messages(1).unwrap();
-        assert_eq!(flaw, "s2 got 3 `write`, 0 were lost, and only 2 were sent to it");
-        assert!(notes(&[(5, 3, 1)]).miscounted_messages(0).unwrap().starts_with("1 of the messages"));
+        assert_eq!(flaw, "s2 received 3 `write` messages and 0 more were lost, but only 2 were sent to it");
+        assert!(notes(&[(5, 3, 1)]).miscounted_messages(0).unwrap().starts_with("1 sent messages"));
     }
 
     #[test]
@@ -224,7 +225,7 @@ mod tests {
         notes.leaders.entry(1).or_default().insert(NodeName::server(3), Time(1_000_000));
         assert_eq!(
             notes.rival_leaders().unwrap().text,
-            "under term 1 led s1 from 0.000005 on, and s3 from 1.000000 on"
+            "term 1 had more than one leader: s1 from 0.000005 s, and s3 from 1.000000 s"
         );
     }
 }

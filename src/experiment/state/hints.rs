@@ -80,7 +80,7 @@ impl Hints {
         let mut hints = Vec::new();
         for (server, exception) in cluster.conduct().exceptions() {
             if self.told_exceptions.len() < MOST_EXCEPTIONS && self.told_exceptions.insert(exception.to_string()) {
-                hints.push(Hint { text: format!("{server} wrote to its log: {exception}"), cause: None });
+                hints.push(Hint { text: format!("{server} logged an exception: {exception}"), cause: None });
             }
         }
         let answer = cluster.conduct().unmatched_answer();
@@ -104,6 +104,6 @@ impl Hints {
         self.has_told_silence = !silent.is_empty();
         let silent = silent.join(" ");
         self.has_told_silence
-            .then(|| format!("no message came from {silent}; is standard output flushed after each line?"))
+            .then(|| format!("received no message from {silent}; is standard output flushed after each line?"))
     }
 }

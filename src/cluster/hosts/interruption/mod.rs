@@ -80,8 +80,8 @@ impl Interruption {
     /// Begins a wait that has no limit of its own. Its notice says what ends it.
     pub fn begin_wait(&self, awaited: impl FnOnce() -> String) -> OngoingWait {
         self.waits.begin(|| match self.limit.load(Ordering::Acquire) {
-            _ if self.cancellation.is_allowed() => format!("{}; Ctrl-C ends the command", awaited()),
-            0 => format!("{}; Ctrl-C ends the run", awaited()),
+            _ if self.cancellation.is_allowed() => format!("{}; press Ctrl-C to interrupt the command", awaited()),
+            0 => format!("{}; press Ctrl-C to stop the run", awaited()),
             seconds => format!("{}; the limit is {seconds} s (--wall-limit)", awaited()),
         })
     }

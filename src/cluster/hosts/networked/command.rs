@@ -109,7 +109,7 @@ impl NodeCommand {
     /// # Errors
     /// The output cannot be read.
     pub fn result(mut self) -> Result<(CommandResult, Option<LateOutput>), SystemError> {
-        self.read().map_err(SystemError::while_trying(|| "read what a command has written".to_owned()))
+        self.read().map_err(SystemError::while_trying(|| "read the output of a command".to_owned()))
     }
 
     fn read(&mut self) -> io::Result<(CommandResult, Option<LateOutput>)> {

@@ -59,7 +59,7 @@ impl StartedNode {
             Ok((network, directories))
         });
         let (network, directories) =
-            received.map_err(SystemError::while_trying(|| format!("give {name} a network of its own")))?;
+            received.map_err(SystemError::while_trying(|| format!("create a network namespace for {name}")))?;
         child.stdout = Some(ChildStdout::from(OwnedFd::from(socket)));
         Ok((child, network, directories))
     }
@@ -73,7 +73,7 @@ fn receive_device(socket: &UnixStream) -> io::Result<(NodeNetwork, [OwnedFd; 3])
         (Ok([device, directories @ ..]), Ok(first)) => {
             Ok((NodeNetwork { device: File::from(device), first }, directories))
         }
-        _ if text.is_empty() => Err(io::Error::other("its guard has ended")),
+        _ if text.is_empty() => Err(io::Error::other("its guard process has exited")),
         _ => Err(io::Error::other(match text.strip_prefix(char::from(REFUSED)) {
             Some(refusal) => format!("{refusal}; {}", advice(&Rights::of_this_process())),
             None => text,
@@ -111,14 +111,15 @@ const RESTRICTION: &str = "kernel.apparmor_restrict_unprivileged_userns";
 fn advice(rights: &Rights) -> String {
     match rights {
         Rights { is_root: true, is_complete: false, .. } => {
-            "root lacks CAP_SYS_ADMIN, CAP_NET_ADMIN or /dev/net/tun here: start the container with `docker run --privileged`"
+            "root lacks CAP_SYS_ADMIN, CAP_NET_ADMIN or /dev/net/tun here; start the container with `docker run \
+             --privileged`"
                 .to_owned()
         }
         Rights { is_root: false, is_restricted: true, .. } => format!(
-            "{RESTRICTION} forbids it to ordinary users: `sudo sysctl -w {RESTRICTION}=0` allows it until the machine starts \
-             again"
+            "{RESTRICTION} forbids this for unprivileged users; `sudo sysctl -w {RESTRICTION}=0` allows it until the \
+             next reboot"
         ),
-        _ => "it takes root, or user namespaces for ordinary users and a /dev/net/tun that they may open".to_owned(),
+        _ => "this requires root, or unprivileged user namespaces and access to /dev/net/tun".to_owned(),
     }
 }
 
