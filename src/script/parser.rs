@@ -521,7 +521,8 @@ impl<A> LineParser<A> {
         else {
             return;
         };
-        mistake.help = Some(format!("the node joins later, on line {}; a node must join before it is used", joined.place.line));
+        mistake.help =
+            Some(format!("the node joins later, on line {}; a node must join before it is used", joined.place.line));
         mistake.also = Some((
             joined.place,
             format!("{} joins as a {} here", self.known.nodes.text(joined.name), joined.name.kind),

@@ -156,7 +156,7 @@ parameter_kinds! {
     /// All messages of a [`MessageSelector`], which must not have `next`.
     AllMessages: MessageSelector, Messages, |_| "[TYPE] A [->] B".to_owned() => |reader, _, word| {
         if word.text == NEXT {
-            let expected = "this command applies to all matching messages; use `deliver next` to release some held ones";
+            let expected = "this command affects all matching messages; use `deliver next` to release held ones";
             reader.refuse::<()>(word, "is not valid here", expected);
         }
         reader.messages(word).map(with_text)

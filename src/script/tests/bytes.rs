@@ -138,7 +138,7 @@ fn characters_in_disguise_are_read_as_typed_or_named() {
     let mut parser = LineParser::new(&TABLE);
     assert!(parser.parse_line(1, "joinServer\u{a0}0").unwrap().is_some());
     let mistakes = parser.parse_line(2, "killServer\u{a0}1").unwrap_err();
-    assert!(mistakes[0].help.as_ref().unwrap().ends_with("stands a no-break space (U+00A0)"), "{mistakes:?}");
+    assert!(mistakes[0].help.as_ref().unwrap().ends_with("contains a no-break space (U+00A0)"), "{mistakes:?}");
 }
 
 #[test]

@@ -231,7 +231,7 @@ fn a_link_of_two_clients() {
 #[test]
 fn a_link_of_a_node_with_itself() {
     insta::assert_snapshot!(reading(format!("{NODES}failLink(0, s0)")), @r#"
-    error: s0 has no key link with itself
+    error: s0 has no link with itself
      --> a.txt:5:13
       |
     5 | failLink(0, s0)

@@ -477,7 +477,7 @@ fn something_after_the_parenthesis() {
     5 | put(2, a, 1); # one
       |             ^^^^^^^ not expected here
       |
-      = help: write a key or value with a comma or parenthesis in it as in the form without parentheses
+      = help: if a key or value contains a comma or parenthesis, write the command without parentheses
               usage: put CLIENT KEY VALUE
               example: put 2 a 1
 
@@ -487,7 +487,7 @@ fn something_after_the_parenthesis() {
     6 | put(2, a, f(x))
       |               ^ not expected here
       |
-      = help: write a key or value with a comma or parenthesis in it as in the form without parentheses
+      = help: if a key or value contains a comma or parenthesis, write the command without parentheses
               usage: put CLIENT KEY VALUE
               example: put 2 a 1
 
@@ -504,7 +504,7 @@ fn a_word_missing_between_parentheses() {
     5 | put(2, , 1)
       |        ^ expected an argument before this
       |
-      = help: write a key or value with a comma or parenthesis in it as in the form without parentheses
+      = help: if a key or value contains a comma or parenthesis, write the command without parentheses
               usage: put CLIENT KEY VALUE
               example: put 2 a 1
 
@@ -514,7 +514,7 @@ fn a_word_missing_between_parentheses() {
     6 | get(2, a,)
       |          ^ expected an argument before this
       |
-      = help: write a key or value with a comma or parenthesis in it as in the form without parentheses
+      = help: if a key or value contains a comma or parenthesis, write the command without parentheses
               usage: get CLIENT KEY
               example: get 2 a
 
@@ -524,7 +524,7 @@ fn a_word_missing_between_parentheses() {
     7 | get(,)
       |     ^ expected an argument before this
       |
-      = help: write a key or value with a comma or parenthesis in it as in the form without parentheses
+      = help: if a key or value contains a comma or parenthesis, write the command without parentheses
               usage: get CLIENT KEY
               example: get 2 a
 
