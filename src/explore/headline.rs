@@ -74,37 +74,37 @@ impl HeadlineRecorder {
                 at = answered;
                 text
             }
-            (_, DuplicateRequest { reason }) => format!("a request is carried out twice: {reason}"),
+            (_, DuplicateRequest { reason }) => format!("a request was executed twice: {reason}"),
             (_, UnreadableLog { reason }) => format!("a restart would fail: {reason}"),
             ("durable", _) => format!("an acknowledged write can be lost: {}", finding.evidence.first()?.trim()),
             ("progress", Violation { reason } | FailedProbe { reason, .. }) => {
-                format!("all faults are lifted, and clients still wait: {reason}")
+                format!("clients are still waiting after all faults were cleared: {reason}")
             }
             ("available", FailedProbe { reason, .. }) => {
-                format!("a majority has no faults, and clients still wait: {reason}")
+                format!("clients are still waiting although a majority of servers is healthy: {reason}")
             }
             ("converged" | "stabilize", Divergence { difference }) => {
-                format!("servers stay different, so an answer depends on who is asked: {difference}")
+                format!("servers did not converge, so a read depends on which server handles it: {difference}")
             }
-            ("converged", Violation { reason }) => format!("an acknowledged write is lost: {reason}"),
-            ("chains", Violation { reason }) => format!("servers disagree on what has happened: {reason}"),
-            ("leaders", Violation { reason }) => return Some(format!("two servers lead at once: {reason}")),
+            ("converged", Violation { reason }) => format!("an acknowledged write was lost: {reason}"),
+            ("chains", Violation { reason }) => format!("servers have conflicting chains: {reason}"),
+            ("leaders", Violation { reason }) => return Some(format!("two servers were leader at once: {reason}")),
             (_, ReorderedWrite { earlier, later }) => {
-                format!("a write can be lost to an older one: `{later}` after `{earlier}`")
+                format!("a write can be overwritten by an older one: `{later}` was issued after `{earlier}`")
             }
-            (_, StaleRead { earlier, later }) => format!("a client sees a key go back: `{later}` after `{earlier}`"),
+            (_, StaleRead { earlier, later }) => format!("a client read a stale value: `{later}` after `{earlier}`"),
             _ => return None,
         };
         Some(seen + &self.who_leads(at))
     }
 
-    /// Returns `; s1 leads`, or nothing if no server of the run has ever said that it leads.
+    /// Returns `; s1 was the leader`, or nothing if no server of the run has ever said that it leads.
     fn who_leads(&self, at: Time) -> String {
         let changes = &self.leaders.0.borrow().changes;
         match changes.iter().rfind(|(since, _)| *since <= at) {
             _ if changes.is_empty() => String::new(),
-            Some((_, Some(leader))) => format!("; {leader} leads"),
-            Some((_, None)) | None => "; nobody leads".to_owned(),
+            Some((_, Some(leader))) => format!("; {leader} was the leader"),
+            Some((_, None)) | None => "; there was no leader".to_owned(),
         }
     }
 
@@ -133,17 +133,17 @@ fn in_words(call: &Call) -> Option<String> {
     let Request::Message(body) = &call.request else { return Some(format!("`{}`", call.command())) };
     let values = ["value", "from", "to"].iter().filter_map(|field| body.get(field));
     let values: String = values.map(|value| format!(" {value}")).collect();
-    Some(format!("`{}{values}` of key {} at {}", call.kind(), body["key"], call.server?))
+    Some(format!("`{}{values}` of key {} on {}", call.kind(), body["key"], call.server?))
 }
 
 fn answer_in_words(call: &Call) -> String {
     match (&call.outcome, call.operation(), call.found()) {
         (CallOutcome::Answered(_), Operation::Get { .. }, Some(value)) => {
-            format!("finds {}", value.canonical().to_string().trim_start_matches('='))
+            format!("returned {}", value.canonical().to_string().trim_start_matches('='))
         }
-        (CallOutcome::Answered(_), Operation::Get { .. }, None) => "finds no value".to_owned(),
-        (CallOutcome::Answered(_), ..) => "succeeds".to_owned(),
-        (CallOutcome::Refused(_) | CallOutcome::Unknown, ..) => "is refused".to_owned(),
+        (CallOutcome::Answered(_), Operation::Get { .. }, None) => "returned no value".to_owned(),
+        (CallOutcome::Answered(_), ..) => "succeeded".to_owned(),
+        (CallOutcome::Refused(_) | CallOutcome::Unknown, ..) => "was rejected".to_owned(),
     }
 }
 
@@ -161,9 +161,9 @@ fn contradiction(of_key: &[(Call, String)], broken: &Call) -> String {
         writers.partition(|(call, _)| matches!(call.outcome, CallOutcome::Refused(_)));
     let suspect =
         refused.iter().rfind(|(call, _)| !call.is_mismatch()).or(refused.last().filter(|_| possible.is_empty()));
-    let refusal = suspect.map(|(_, words)| format!(", though {words} was refused"));
+    let refusal = suspect.map(|(_, words)| format!(", although {words} was rejected"));
     if shown.is_some() && possible.is_empty() {
-        return refusal.unwrap_or_else(|| ", though nobody has written that".to_owned());
+        return refusal.unwrap_or_else(|| ", although no client wrote that value".to_owned());
     }
     let is_earlier = |call: &Call| call.succeeded().is_some_and(|answered| answered < broken.begun);
     let agrees = |call: &Call| shown.is_some() && call.written().or(call.found()) == shown;
@@ -174,8 +174,8 @@ fn contradiction(of_key: &[(Call, String)], broken: &Call) -> String {
         .filter(|(call, _)| shown.is_some() || call.written().is_some() || call.found().is_some())
         .take_while(|(call, _)| !agrees(call));
     match since_shown.clone().find(|(call, _)| call.written().is_some()).or_else(|| since_shown.next()) {
-        Some((call, words)) if call.written().is_some() => format!(", though {words} was acknowledged before"),
+        Some((call, words)) if call.written().is_some() => format!(", although {words} had already been acknowledged"),
         Some((call, words)) => format!(", after {words} {}", answer_in_words(call)),
-        None => refusal.unwrap_or_else(|| ", which the other answers rule out".to_owned()),
+        None => refusal.unwrap_or_else(|| ", which contradicts the other responses".to_owned()),
     }
 }

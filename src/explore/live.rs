@@ -177,7 +177,7 @@ pub(super) fn parse_source(source: &Source, protocol: Option<&'static Protocol>)
 fn parse(parser: &mut Parser, number: usize, line: &str) -> Result<Statement, RunEnd> {
     match parser.parse_line(number, line) {
         Ok(Some(statement)) => Ok(statement),
-        Ok(None) => Err(RunEnd::Mistake(format!("`{line}` is no command"))),
+        Ok(None) => Err(RunEnd::Mistake(format!("`{line}` is not a command"))),
         Err(mistakes) => Err(RunEnd::Mistake(format!("`{line}`: {}", mistakes[0].message))),
     }
 }

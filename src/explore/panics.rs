@@ -27,7 +27,7 @@ pub fn catch_quietly<T>(run: impl FnOnce() -> T) -> Result<T, String> {
     IS_CATCHING.set(was_catching);
     result.map_err(|panic| {
         let text = panic.downcast_ref::<String>().map(String::as_str);
-        text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("it does not say why").to_owned()
+        text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no panic message").to_owned()
     })
 }
 

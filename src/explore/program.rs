@@ -105,7 +105,7 @@ impl ProgramSchedule {
         let statements: Vec<_> = statements.collect();
         let starts = |one: &&Statement| ["cluster", "nodes", "joinServer"].contains(&one.command.name);
         let Some(started) = statements.iter().rposition(starts) else {
-            return Err("the script starts no servers: it lacks a line such as `cluster servers=3`".to_owned());
+            return Err("the script starts no servers; add a line such as `cluster servers=3`".to_owned());
         };
         let faults =
             statements.iter().rposition(|one| one.action.begins_workload()).map_or(lines.len(), |place| place + 1);

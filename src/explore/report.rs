@@ -69,7 +69,7 @@ pub struct SearchReport {
 #[serde(rename_all = "snake_case")]
 pub enum UndecidedSearch {
     /// The time was over first, or the shard has no seed.
-    #[error("no schedule ran to its end")]
+    #[error("no schedule ran to completion")]
     NoSchedule,
     /// All schedules are [unjudged](Tally::unjudged).
     #[error("{NOTHING_JUDGED}")]
@@ -187,7 +187,7 @@ impl SearchReport {
         let shards = Shard::first_of(counts.len()).into_iter().flat_map(Shard::all);
         shards.zip(counts).filter_map(|(shard, tried)| {
             let all = SeedRange { shard, ..self.range() }.count();
-            (*tried < all).then(|| format!("shard {shard} has tried {tried} of {all} schedules"))
+            (*tried < all).then(|| format!("shard {shard} ran only {tried} of {all} schedules"))
         })
     }
 
@@ -230,8 +230,8 @@ fn missing_shards(search: &str, shards: &[Shard]) -> String {
     let name = &names[0];
     let file = shards[0].index();
     format!(
-        "{noun} {}{more} {is} missing; save what this prints in a file of the folder, such as {file}.json:\n  {search} --shard {name} \
-         --format json",
+        "{noun} {}{more} {is} missing; run this command and save its output in the same directory, for example as \
+         {file}.json:\n  {search} --shard {name} --format json",
         names.join(", ")
     )
 }
@@ -245,27 +245,27 @@ fn read(file: &str, text: &str) -> Result<(Shard, SearchReport), MergeError> {
     let refuse = |why: &str| Err(MergeError(format!("{file} {why}")));
     let unreadable = |reason: &dyn Display| {
         MergeError(format!(
-            "{file} is no result of `master explore --format json`: {reason}; run its shard again, or move the file away"
+            "{file} is not a report from `master explore --format json`: {reason}; rerun its shard, or remove the file"
         ))
     };
     if text.trim().is_empty() {
-        return refuse("is empty: its shard has not ended yet, or was killed; wait for it, or run it again");
+        return refuse("is empty: its shard is still running or was killed; wait for it, or rerun it");
     }
     // The version is read first: another version may lack fields, and would only be called unreadable.
     let Version { version } = serde_json::from_str(text).map_err(|error| unreadable(&error))?;
-    let version = version.ok_or_else(|| unreadable(&"it has no version"))?;
+    let version = version.ok_or_else(|| unreadable(&"missing field `version`"))?;
     if version != REPORT_VERSION {
         return refuse(&format!(
-            "has version {version} of the format, and this master reads version {REPORT_VERSION}; run all shards with one \
-             release"
+            "has format version {version}, but this master reads version {REPORT_VERSION}; run all shards with the \
+             same release"
         ));
     }
     let report: SearchReport = serde_json::from_str(text).map_err(|error| unreadable(&error))?;
     if report.digest != report.computed_digest() {
-        return refuse("is damaged: its digest is not that of what it holds; copy it again, or run its shard again");
+        return refuse("is corrupt: its digest does not match its contents; copy it again, or rerun its shard");
     }
     match &report.shard {
-        None => refuse("is the result of all seeds, and no shard; nothing has to be merged with it, so move it away"),
+        None => refuse("is the report of a whole search, not of a shard, and needs no merging; remove it"),
         Some(shard) => Ok((shard.parse().map_err(|error| unreadable(&error))?, report)),
     }
 }
@@ -283,12 +283,12 @@ pub fn merge(files: &[(String, String)]) -> Result<SearchReport, MergeError> {
             check_same_search((file, shard, &report), (other, other_shard, first))?;
         }
         if let Some((other, _)) = shards.insert(shard, (file, report)) {
-            return Err(MergeError(format!("{file} and {other} are both shard {shard}: move one of them away")));
+            return Err(MergeError(format!("{file} and {other} are both shard {shard}; remove one of them")));
         }
     }
     let Some((any, (_, first))) = shards.first_key_value() else {
-        let hint = "`master explore --shard 1/N --format json` prints one, to be saved in a file that ends in .json";
-        return Err(MergeError(format!("there is no result; {hint}")));
+        let hint = "save the output of `master explore --shard 1/N --format json` in a .json file";
+        return Err(MergeError(format!("no shard reports found; {hint}")));
     };
     let missing: Vec<_> = any.all().filter(|shard| !shards.contains_key(shard)).collect();
     if !missing.is_empty() {
@@ -305,19 +305,20 @@ fn check_same_search(
 ) -> Result<(), MergeError> {
     if one.search != first.search {
         return Err(MergeError(format!(
-            "{file} is of another search than {other}; a folder holds the shards of one\n  {file}: {}\n  {other}: {}",
+            "{file} and {other} are from different searches; use one directory per search\n  {file}: {}\n  {other}: {}",
             one.search, first.search
         )));
     }
     if one.release != first.release {
         return Err(MergeError(format!(
-            "{file} is of master {}, and {other} of master {}, whose seeds name other schedules; run all shards with one",
+            "{file} is from master {}, but {other} is from master {}, which generates different schedules from the \
+             same seeds; run all shards with the same release",
             one.release, first.release
         )));
     }
     if shard.count() != other_shard.count() {
         return Err(MergeError(format!(
-            "{file} is shard {shard}, and {other} is shard {other_shard}: all have to be shards of as many"
+            "{file} is shard {shard}, but {other} is shard {other_shard}; the number of shards must be the same"
         )));
     }
     Ok(())
@@ -433,7 +434,7 @@ mod tests {
         assert_eq!((second, third, merged.schedules), (13, 13, first + 26));
         assert!((4..14).contains(&first), "{first}");
         let early: Vec<_> = merged.early_shards().collect();
-        assert_eq!(early, [format!("shard 1/3 has tried {first} of 14 schedules")]);
+        assert_eq!(early, [format!("shard 1/3 ran only {first} of 14 schedules")]);
     }
 
     #[test]

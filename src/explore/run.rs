@@ -256,7 +256,7 @@ fn judged(outcome: &ScriptOutcome, script: &str, interruption: &Interruption) ->
 fn catching_panics(protocol: Option<&Protocol>, run: impl FnOnce() -> Option<Flaw>) -> Option<Flaw> {
     catch_quietly(run).unwrap_or_else(|text| {
         let who = if protocol.is_some() { "a server" } else { "splitbrain" };
-        Some(Flaw { kind: KIND_PANIC.to_owned(), text: format!("{who} panics: {text}") })
+        Some(Flaw { kind: KIND_PANIC.to_owned(), text: format!("{who} panicked: {text}") })
     })
 }
 

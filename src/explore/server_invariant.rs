@@ -47,7 +47,8 @@ impl ServerInvariant {
 }
 
 fn typed<'m, M: 'static>((name, machine): &ServerMachine<'m>) -> Result<(NodeName, &'m M), String> {
-    let server = machine.downcast_ref().ok_or_else(|| format!("{name} is no `{}`", std::any::type_name::<M>()))?;
+    let server =
+        machine.downcast_ref().ok_or_else(|| format!("{name} is not of type `{}`", std::any::type_name::<M>()))?;
     Ok((*name, server))
 }
 

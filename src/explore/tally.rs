@@ -12,7 +12,7 @@ pub(super) const MOST_TYPES: usize = 64;
 
 /// What a search says if all its schedules are [unjudged](Tally::unjudged).
 pub const NOTHING_JUDGED: &str =
-    "nothing was judged: in no schedule did a check see a successful operation during or after the faults";
+    "nothing was checked: no schedule had a successful operation to check during or after the faults";
 
 /// What has happened in some schedules.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,12 +79,12 @@ impl Display for Tally {
             cells.iter().try_for_each(|cell| write!(f, " {cell:>10}"))?;
             writeln!(f)
         };
-        row("messages", [&"sent", &"lost", &"late", &"duplicated", &"at a death"])?;
+        row("messages", [&"sent", &"lost", &"late", &"duplicated", &"near crash"])?;
         for (name, TypeTally { sent, lost, late, duplicated, deaths }) in names.iter().zip(self.messages.values()) {
             row(name, [sent, lost, late, duplicated, deaths])?;
         }
         write_counts(f, "events:", &self.events)?;
-        write_counts(f, "schedules in which a check held:", &self.checks)
+        write_counts(f, "schedules that passed each check:", &self.checks)
     }
 }
 
@@ -125,10 +125,10 @@ mod tests {
 
     #[test]
     fn a_tally_is_a_table() {
-        let expected = "messages       sent       lost       late duplicated at a death\n\
+        let expected = "messages       sent       lost       late duplicated near crash\n\
                         type000           5          4          3          2          1\n\
                         events: restarts 2\n\
-                        schedules in which a check held: none\n";
+                        schedules that passed each check: none\n";
         assert_eq!(of_types(0..1).to_string(), expected);
     }
 }

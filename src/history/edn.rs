@@ -82,7 +82,7 @@ impl<'t> Reader<'t> {
 
     fn skip_nested(&mut self, depth: usize) -> Result<(), EdnError<'t>> {
         if depth > DEPTH {
-            return Err(EdnError::new(self.rest, format!("values are nested deeper than {DEPTH}")));
+            return Err(EdnError::new(self.rest, format!("values are nested more than {DEPTH} levels deep")));
         }
         loop {
             self.take(self.rest.bytes().take_while(|byte| matches!(byte, b' ' | b',' | b'\n')).count());

@@ -10,12 +10,12 @@ pub const HISTORY_VERSION: u32 = 1;
 #[derive(Debug, thiserror::Error)]
 pub enum HistoryError {
     /// The first line is not the header of a history of this version.
-    #[error("its first line is not that of a splitbrain history of version {HISTORY_VERSION}")]
+    #[error("the first line is not the header of a version {HISTORY_VERSION} splitbrain history")]
     Header,
     /// Lines are missing, because the history is that of a temporary record, which leaves out the middle of a long run.
     #[error(
-        "it is not whole, and a checker needs all of it: {} left out at its line {line}; `master --out DIR SCRIPT` records all \
-         of a run",
+        "cannot check an incomplete history: {} omitted at line {line}; use `master --out DIR SCRIPT` to record \
+         the whole run",
         are(*.lines)
     )]
     Omitted {
@@ -25,7 +25,7 @@ pub enum HistoryError {
         lines: u64,
     },
     /// A line does not belong to any history, or not to the lines before it.
-    #[error("its line {line} is no part of a history: {reason}")]
+    #[error("invalid history at line {line}: {reason}")]
     Line {
         /// The number of the line, from 1.
         line: u64,
@@ -37,8 +37,8 @@ pub enum HistoryError {
     Initial(String),
     /// The text has no operation.
     #[error(
-        "there is no operation in it; a history is a history.jsonl, Jepsen's EDN (`{{:process 0, :type :invoke, :f :read, :value nil}}`) \
-         or its log (`jepsen.util - 0 :invoke :read nil`)"
+        "no operations found; expected a history.jsonl file, a Jepsen EDN history (`{{:process 0, :type :invoke, \
+         :f :read, :value nil}}`) or a Jepsen log (`jepsen.util - 0 :invoke :read nil`)"
     )]
     Empty,
 }

@@ -56,13 +56,13 @@ impl<'t> Events<'t> {
             line += line_breaks(&counted[..counted.len() - reader.rest.len()]);
             counted = reader.rest;
             if is_first && counted.strip_prefix('{').is_some_and(|rest| rest.trim_start().starts_with('"')) {
-                return Err(located(EdnError::new(counted, "this is JSON, and Jepsen's histories are read as EDN")));
+                return Err(located(EdnError::new(counted, "expected a Jepsen history in EDN, found JSON")));
             }
             let Some(element) = reader.element().map_err(located)? else { break };
             match fields_of(element) {
                 Some(fields) => self.add(line, fields, |_| false)?,
                 None if is_first => return Err(HistoryError::Empty),
-                None => return Err(located(EdnError::new(counted, "expected an event, which is a map"))),
+                None => return Err(located(EdnError::new(counted, "expected an event (an EDN map)"))),
             }
             is_first = false;
         }
@@ -72,8 +72,8 @@ impl<'t> Events<'t> {
         match reader.rest.chars().next() {
             None => self.finish(),
             Some('[' | '(') => Err(HistoryError::second_run(position(text, reader.rest).0)),
-            Some(']' | ')' | '}') => Err(located(EdnError::new(reader.rest, "this bracket closes nothing"))),
-            Some(_) => Err(located(EdnError::new(reader.rest, "expected nothing after the list of events"))),
+            Some(']' | ')' | '}') => Err(located(EdnError::new(reader.rest, "unmatched closing bracket"))),
+            Some(_) => Err(located(EdnError::new(reader.rest, "unexpected text after the list of events"))),
         }
     }
 
@@ -96,20 +96,20 @@ impl<'t> Events<'t> {
                     Ok(fields) => {
                         // A log that was cut within a number looks complete, and so does one typed without a last newline.
                         if content.ends_with(|last: char| last.is_ascii_digit()) {
-                            let text = || "the log ends without a newline, so this number may be cut off".to_owned();
+                            let text = || "the log has no final newline, so this number may be truncated".to_owned();
                             self.pairing.warnings.add(HistoryDoubt::Truncated, line, text);
                         }
                         self.add(line, fields, |event| has_recovered && event.is_read())?;
                     }
                     Err(_) if !content.ends_with('\n') => {
-                        let text = || "the log ends within this event, which is left out".to_owned();
+                        let text = || "the log ends in the middle of this event, so it is ignored".to_owned();
                         self.pairing.warnings.add(HistoryDoubt::Truncated, line, text);
                     }
                     Err(error) => return Err(located(text, error)),
                 },
                 Some(LogLine::Unassigned) => {
                     let text = || {
-                        "this looks like an event, but its process or type cannot be read; it is left out".to_owned()
+                        "ignoring what looks like an event: its process or type cannot be parsed".to_owned()
                     };
                     self.pairing.warnings.add(HistoryDoubt::Unassigned, line, text);
                 }
@@ -149,7 +149,7 @@ impl<'t> Events<'t> {
         let (first, first_has_key) = *self.first_invocation.get_or_insert((line, has_key));
         if has_key != first_has_key {
             let text =
-                || format!("only one of this line and line {first} has `:key`; they are taken for different keys");
+                || format!("either this line or line {first} lacks `:key`; assuming that they use different keys");
             self.pairing.warnings.add(HistoryDoubt::Keys, line, text);
         }
         if has_key || !event.has_pair() {
@@ -162,8 +162,8 @@ impl<'t> Events<'t> {
         }
         let Some((keyed, plain)) = self.first_keyed_read.zip(self.first_plain) else { return Ok(()) };
         let reason = format!(
-            "the read in line {keyed} has a value `[key nil]`, but the value in line {plain} is not `[key value]`; \
-             either all operations have such pairs, or none"
+            "the read on line {keyed} has a `[key nil]` value, but the value on line {plain} is not `[key value]`; \
+             either all operations or none must use such pairs"
         );
         Err(HistoryError::Line { line, reason })
     }
@@ -179,13 +179,13 @@ impl<'t> Events<'t> {
             |event: &&JepsenEvent<'_>| event.is_read() || ["cas", "acquire", "release"].contains(&event.function);
         if let Some(first) = invocations().find(suggests_key) {
             if !invocations().any(JepsenEvent::shows_key) {
-                let text = "values are taken for `[key value]`, but may be plain pairs; if so, invoke reads with `nil`";
+                let text = "assuming that pairs are `[key value]`; if they are plain values, invoke reads with `nil`";
                 self.pairing.warnings.add(HistoryDoubt::Keys, first.order.line, || text.to_owned());
             }
             self.waiting.iter_mut().for_each(JepsenEvent::split_pair);
         } else if let (Some((line, true)), Some(_)) = (self.writes, self.first_plain) {
             let text =
-                "pairs are taken for plain values, but may be `[key value]`; if so, invoke reads with `[key nil]`";
+                "assuming that pairs are plain values; if they are `[key value]`, invoke reads with `[key nil]`";
             self.pairing.warnings.add(HistoryDoubt::Keys, line, || text.to_owned());
         }
         self.flush()?;

@@ -64,10 +64,10 @@ impl<'t> JepsenEvent<'t> {
         };
         let phase = match take("type") {
             Some(Edn::Keyword(name)) => Phase::of(name).ok_or_else(|| {
-                format!("`:type` is :invoke, :ok, :fail or :info, and not {}", quoted(&format!(":{name}")))
+                format!("`:type` must be :invoke, :ok, :fail or :info, found {}", quoted(&format!(":{name}")))
             })?,
             Some(_) => return Err("`:type` must be a keyword: :invoke, :ok, :fail or :info".to_owned()),
-            None => return Err("it has no `:type`".to_owned()),
+            None => return Err("the event has no `:type`".to_owned()),
         };
         let value = take("value").unwrap_or(Edn::Nil);
         let function = match take("f") {
@@ -75,7 +75,7 @@ impl<'t> JepsenEvent<'t> {
             _ if phase != Phase::Invoke && matches!(value, Edn::Nil) => "",
             // Elle needs no name for transactions, which are the only operations that it knows.
             _ if is_transaction(&value) => "txn",
-            _ => return Err("it has no `:f`".to_owned()),
+            _ => return Err("the event has no `:f`".to_owned()),
         };
         let [index, time] = ["index", "time"].map(|name| number(take(name))?.as_u64());
         Ok(Some(Self {
@@ -167,7 +167,7 @@ impl<'t> JepsenEvent<'t> {
         let is_response = name == "value";
         let (line, name) = (self.order.line, if name == "key" { "key" } else { "value" });
         let reason = format!(
-            "process {} completes its `:{}` with the {name} {}, but invoked it with {} in line {invoked}",
+            "process {} completes its `:{}` with the {name} {}, but invoked it with {} on line {invoked}",
             self.process,
             self.function,
             quoted(&as_edn(done)),
@@ -176,7 +176,7 @@ impl<'t> JepsenEvent<'t> {
         if !is_response {
             return Err(HistoryError::Line { line, reason });
         }
-        pairing.warnings.add(HistoryDoubt::ChangedValue, line, || format!("{reason}; the invocation counts"));
+        pairing.warnings.add(HistoryDoubt::ChangedValue, line, || format!("{reason}; using the invoked value"));
         Ok(())
     }
 
@@ -223,7 +223,7 @@ fn check_duplicates(line: u64, fields: &[(Edn<'_>, Edn<'_>)], warnings: &mut His
     let mut named: Vec<_> = named.collect();
     named.sort_unstable_by_key(|(name, _)| (name.len(), *name));
     for twice in named.windows(2).filter(|pair| pair[0].0 == pair[1].0) {
-        let text = format!("it has the key {} twice", quoted(&format!(":{}", twice[0].0)));
+        let text = format!("the event has the key {} twice", quoted(&format!(":{}", twice[0].0)));
         let is_same = twice[0].1.as_json().ok().is_some_and(|one| Some(one) == twice[1].1.as_json().ok());
         if CHECKED_FIELDS.contains(&twice[0].0) && !is_same {
             return Err(format!("{text}, with different values"));

@@ -107,7 +107,7 @@ pub(super) fn fields(event: &str) -> Result<Vec<(Edn<'_>, Edn<'_>)>, EdnError<'_
         _ => reader.element()?,
     };
     if value.is_none() && phase == "ok" && ["read", "get", "txn"].contains(&name) {
-        return Err(EdnError::new(column, "the value that was read is missing"));
+        return Err(EdnError::new(column, "the value returned by the read is missing"));
     }
     let surplus = reader.rest.split('\t').next().unwrap_or_default();
     let is_split = column.starts_with('\t') && !surplus.trim().is_empty() || surplus.starts_with([',', ']', ')', '}']);

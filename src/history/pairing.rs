@@ -76,7 +76,7 @@ impl HistoryWarnings {
         warnings.sort();
         let text = |(line, text, more)| match more {
             0 => format!("line {line}: {text}"),
-            _ => format!("line {line}: {text} (and {more} more like it)"),
+            _ => format!("line {line}: {text} (and {more} more like this)"),
         };
         warnings.into_iter().map(text).collect()
     }
@@ -98,16 +98,16 @@ impl Pairing {
     pub fn check_order(&mut self, order: EventOrder) -> Result<(), HistoryError> {
         let Some(last) = self.last.replace(order) else { return Ok(()) };
         let is_earlier = order.time.zip(last.time).is_some_and(|(time, before)| time < before);
-        let by_lines = "events are checked in the order of the file";
+        let by_lines = "events are checked in file order";
         match order.index.zip(last.index) {
             Some((0, 1..)) if self.open.is_empty() || is_earlier => return Err(HistoryError::second_run(order.line)),
             Some((index, before)) if index <= before => self.warnings.add(HistoryDoubt::Index, order.line, || {
-                format!("index {index} follows index {before} in line {}; {by_lines}", last.line)
+                format!("index {index} follows index {before} on line {}; {by_lines}", last.line)
             }),
             Some(_) | None => {}
         }
         if is_earlier {
-            let text = || format!("its time is before that of line {}; {by_lines}", last.line);
+            let text = || format!("the timestamp is earlier than the one on line {}; {by_lines}", last.line);
             self.warnings.add(HistoryDoubt::Time, order.line, text);
         }
         Ok(())
@@ -127,7 +127,7 @@ impl Pairing {
             Phase::Late => {}
             Phase::Invoke => {
                 if let Some((_, earlier)) = self.open.insert(process, (self.calls.len(), line)) {
-                    return wrong(format!("invokes an operation before the one in line {earlier} has completed"));
+                    return wrong(format!("invokes an operation before the one on line {earlier} has completed"));
                 }
                 self.calls.push(call);
             }
@@ -137,7 +137,7 @@ impl Pairing {
                 };
                 let begun = &mut self.calls[index];
                 if let Some([asked, done]) = difference(begun, &call, function) {
-                    return wrong(format!("completes {done}, but invoked {asked} in line {invoked}"));
+                    return wrong(format!("completes {done}, but invoked {asked} on line {invoked}"));
                 }
                 (begun.ended, begun.outcome) = (Some(call.begun), call.outcome);
                 begun.server = call.server.or(begun.server);

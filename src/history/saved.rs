@@ -154,7 +154,7 @@ impl Line<'_> {
                     let [from, to] = value(self.value)?;
                     Operation::Cas { key, from, to }
                 }
-                other => return Err(serde::de::Error::custom(format!("there is no operation `{other}`"))),
+                other => return Err(serde::de::Error::custom(format!("unknown operation `{other}`"))),
             }),
         };
         // A `fail` says by itself that the operation had no effect, so without a code it gets a definite one. Only the
@@ -191,8 +191,8 @@ mod tests {
         assert!(matches!(read_history(&newer), Err(HistoryError::Header)));
         let wrong = r#"{"time":1,"process":0,"type":"invoke","f":"push","key":"a","value":null}"#;
         let said = read(wrong).unwrap_err().to_string();
-        assert!(said.starts_with("its line 2 is no part of a history: there is no operation `push`"), "{said}");
+        assert!(said.starts_with("invalid history at line 2: unknown operation `push`"), "{said}");
         let said = read(r#"{"kind":"omitted","lines":7}"#).unwrap_err().to_string();
-        assert!(said.contains("7 lines are left out at its line 2; `master --out DIR SCRIPT` records all"), "{said}");
+        assert!(said.contains("7 lines are omitted at line 2; use `master --out DIR SCRIPT` to record"), "{said}");
     }
 }

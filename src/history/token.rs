@@ -29,15 +29,15 @@ pub(super) fn scalar(token: &str) -> Result<Scalar, &'static str> {
     match token {
         "true" | "false" => Ok(Scalar::Boolean(token == "true")),
         "##Inf" | "##-Inf" | "##NaN" => Ok(Scalar::Literal(token.to_owned())),
-        "..." => Err("marks a collection that was cut off; print the history without `*print-length*`"),
-        _ if token.starts_with('\\') => match character(token).ok_or("is not a character")? {
+        "..." => Err("marks a truncated collection; print the history without `*print-length*`"),
+        _ if token.starts_with('\\') => match character(token).ok_or("is not a valid EDN character")? {
             letter if letter.is_control() || letter.is_whitespace() => {
                 Ok(Scalar::Literal(format!("\\u{:04x}", u32::from(letter))))
             }
             letter => Ok(Scalar::Literal(format!("\\{letter}"))),
         },
         _ if is_symbol(token) => Ok(Scalar::Literal(token.to_owned())),
-        _ => Err("is not a value in EDN; a string needs straight double quotes"),
+        _ => Err("is not a valid EDN value; a string needs straight double quotes"),
     }
 }
 
@@ -57,13 +57,13 @@ fn is_identifier(token: &str) -> bool {
     token.split(['-', ':', '.']).all(is_part) && (token.contains(['-', ':']) || token.matches('.').count() > 2)
 }
 
-const NOT_A_NUMBER: &str = "is not a number in EDN";
+const NOT_A_NUMBER: &str = "is not a valid EDN number";
 
 fn number(sign: &str, unsigned: &str) -> Result<Scalar, &'static str> {
     let digits = unsigned.strip_suffix('N').unwrap_or(unsigned);
     if is_digits(digits) {
         return match digits.as_bytes() {
-            [b'0', _, ..] => Err("has a leading zero, so it may be octal or decimal"),
+            [b'0', _, ..] => Err("has a leading zero, so it could be either octal or decimal"),
             _ => Ok(integer(sign, digits)),
         };
     }
@@ -94,7 +94,7 @@ fn magnitude(digits: &str, radix: u32) -> Result<u128, &'static str> {
     if digits.is_empty() || !digits.chars().all(|digit| digit.is_digit(radix)) {
         return Err(NOT_A_NUMBER);
     }
-    u128::from_str_radix(digits, radix).map_err(|_| "has more than 128 bits, which only decimal integers may have")
+    u128::from_str_radix(digits, radix).map_err(|_| "exceeds 128 bits; write larger integers in decimal")
 }
 
 fn integer(sign: &str, digits: &str) -> Scalar {
@@ -109,7 +109,7 @@ fn integer(sign: &str, digits: &str) -> Scalar {
 
 fn ratio(sign: &str, numerator: u128, denominator: u128) -> Result<Scalar, &'static str> {
     if denominator == 0 {
-        return Err("divides by zero");
+        return Err("has a zero denominator");
     }
     // Euclid's algorithm.
     let (mut divisor, mut rest) = (denominator, numerator);

@@ -28,7 +28,7 @@ impl<'t> Edn<'t> {
         Ok(match *self {
             Self::Nil => Json::Null,
             Self::Keyword(name) if name.is_empty() || name.starts_with(':') => {
-                return Err(EdnError::new(name, "a keyword is one colon and a name"));
+                return Err(EdnError::new(name, "invalid keyword: expected one colon followed by a name"));
             }
             Self::Keyword(name) => literal(&[":", name].concat()),
             Self::Text(text) => string(token::unescaped(text).ok_or_else(|| invalid(text, "has an invalid escape"))?),
@@ -120,7 +120,7 @@ fn tagged<'t>(tag: &'t str, element: &Edn<'t>) -> Result<Json, EdnError<'t>> {
         ("", Edn::Text(pattern)) => format!("#\"{pattern}\""),
         ("uuid", Edn::Text(digits)) => format!("#uuid \"{}\"", digits.to_ascii_lowercase()),
         ("inst", Edn::Text(time)) => {
-            format!("#inst \"{}\"", token::instant(time).ok_or_else(|| invalid(time, "is not a timestamp"))?)
+            format!("#inst \"{}\"", token::instant(time).ok_or_else(|| invalid(time, "is not a valid timestamp"))?)
         }
         (_, Edn::Map(at, entries)) if tag.strip_prefix(':').is_some_and(token::is_symbol) => {
             return map(at, entries, Some(&tag[1..]));
@@ -128,7 +128,7 @@ fn tagged<'t>(tag: &'t str, element: &Edn<'t>) -> Result<Json, EdnError<'t>> {
         _ if tag.starts_with(char::is_alphabetic) && token::is_symbol(tag) => {
             format!("#{tag} {}", as_edn(&element.as_json()?))
         }
-        _ => return Err(EdnError::new(tag, format!("{} is not a tag", quoted(&format!("#{tag}"))))),
+        _ => return Err(EdnError::new(tag, format!("{} is not a valid tag", quoted(&format!("#{tag}"))))),
     }))
 }
 
@@ -141,7 +141,7 @@ pub fn read_value(text: &str) -> Result<Json, String> {
     let value = reader.element().map_err(|error| error.reason)?;
     reader.skip_ignored().map_err(|error| error.reason)?;
     let value = value.filter(|_| reader.rest.is_empty());
-    value.ok_or_else(|| format!("one value is needed, and not `{text}`"))?.as_json().map_err(|error| error.reason)
+    value.ok_or_else(|| format!("expected exactly one value, found `{text}`"))?.as_json().map_err(|error| error.reason)
 }
 
 /// Parses JSON. Integers beyond 64 bits become literals, where `serde_json` would round them.

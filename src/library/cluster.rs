@@ -64,7 +64,7 @@ impl Cluster {
         let server: &'static MakeServer = Box::leak(Box::new(make));
         let protocol = Protocol {
             name: "own",
-            summary: "a machine of the user's own",
+            summary: "a user-defined state machine",
             consistency: Consistency::Eventual,
             message_types: M::Peer::kinds,
             server,

@@ -32,9 +32,9 @@ impl ScriptRun {
             diagram.add_finding(at, &flaw.text);
         }
         match &outcome {
-            Err(panic) => diagram.add_finding(diagram.end, &format!("a server panics: {panic}")),
+            Err(panic) => diagram.add_finding(diagram.end, &format!("a server panicked: {panic}")),
             Ok(outcome) if !is_same(&outcome.transcript) => {
-                let text = "the run was executed again to be drawn, and went otherwise: a server is not deterministic";
+                let text = "the run diverged when it was repeated for the diagram: a server is not deterministic";
                 (diagram.failed_test, diagram.missing) = (Some(text.to_owned()), Some(text.to_owned()));
             }
             // The trace lacks the reason if the script has a mistake, or if the run is too long.
@@ -58,10 +58,10 @@ impl ScriptRun {
                 diagram.states = states;
                 stop.map(|stop| stop.to_string())
             }
-            Err(panic) => Some(format!("a server panics: {panic}")),
+            Err(panic) => Some(format!("a server panicked: {panic}")),
         };
         if let Some(stop) = stop {
-            diagram.missing.get_or_insert(format!("what servers held is not known to the end: {stop}"));
+            diagram.missing.get_or_insert(format!("server states are missing for the end of the run: {stop}"));
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::diagram::{Drawing, DrawingSource};
 
 /// The results of a run. Displayed, it is the transcript followed by all snapshots, so one golden covers everything.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[must_use = "a run that failed says so here only"]
+#[must_use = "this outcome may be a failure, which is not reported anywhere else"]
 pub struct Outcome {
     /// The verdict of the run.
     pub verdict: Verdict,

@@ -109,9 +109,9 @@ fn read(name: &str, text: &str, protocol: Option<&'static Protocol>) -> Result<S
 
 /// Returns the mistake that a script starts a process, which a run in memory cannot do.
 fn starts_a_process(statement: &Statement) -> Diagnostic {
-    Diagnostic::new("`run` starts a process, and this run has none", statement.place)
-        .label("not in a program's own memory")
-        .help("remove it, or carry the script out with `master`")
+    Diagnostic::new("`run` starts a process, which an in-memory run cannot do", statement.place)
+        .label("not supported in an in-memory run")
+        .help("remove this line, or run the script with `master`")
 }
 
 fn carried_out(script: &Script, run: &ScriptRun, observers: impl Iterator<Item = Box<dyn Observer>>) -> Outcome {

@@ -17,7 +17,9 @@ use crate::machine::{DecodeError, Violation};
 /// not get that far, and a forged number near the greatest one would leave none for the next leader.
 pub fn check_term(from: NodeName, term: u64, known: u64) -> Result<(), Violation> {
     if term > known.saturating_add(limits::TERMS_AHEAD) {
-        return Err(Violation(format!("{from} is in term {term}, and no other server is known to be beyond {known}")));
+        return Err(Violation(format!(
+            "{from} sent term {term}, which is too far ahead of the highest known term, {known}"
+        )));
     }
     Ok(())
 }
@@ -112,9 +114,11 @@ pub fn encode_binary(message: &impl Serialize, out: &mut Vec<u8>) {
 pub fn decode_binary<M: DeserializeOwned>(bytes: &[u8]) -> Result<M, DecodeError> {
     match postcard::take_from_bytes(bytes) {
         Ok((message, [])) => Ok(message),
-        Ok((_, rest)) => Err(DecodeError(format!("{} of {} bytes stand behind the message", rest.len(), bytes.len()))),
+        Ok((_, rest)) => {
+            Err(DecodeError(format!("{} trailing bytes after the message ({} in total)", rest.len(), bytes.len())))
+        }
         Err(error) => Err(DecodeError(format!(
-            "{} bytes are no message of this protocol: {error}; all servers of a cluster are of one build",
+            "cannot decode {} bytes as a message of this protocol: {error}; all servers must run the same build",
             bytes.len()
         ))),
     }
@@ -131,7 +135,7 @@ pub fn read_term<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::E
         Ok(term)
     } else {
         Err(D::Error::custom(format!(
-            "the term {term} is greater than {}, which no run reaches",
+            "the term {term} is greater than the maximum, {}",
             limits::GREATEST_TERM
         )))
     }

@@ -99,7 +99,7 @@ impl Scope {
 }
 
 fn limits_in_words(name: &str, limits: &RangeInclusive<u8>) -> String {
-    format!("a scope has {} to {} {name}", limits.start(), limits.end())
+    format!("the number of {name} in a scope must be between {} and {}", limits.start(), limits.end())
 }
 
 /// Parses bounds with commas between them. A bound that is left out has its default.
@@ -109,7 +109,7 @@ impl FromStr for Scope {
     fn from_str(text: &str) -> Result<Self, String> {
         let (mut scope, mut named) = (Self::default(), Vec::new());
         for part in text.split(',') {
-            let unknown = || format!("`{part}` is no bound; a scope is written {}", Self::default());
+            let unknown = || format!("invalid bound `{part}`; expected a scope such as {}", Self::default());
             let (name, number) = part.split_once('=').ok_or_else(unknown)?;
             let (_, bound, limits) =
                 scope.bounds().into_iter().find(|(known, ..)| *known == name).ok_or_else(unknown)?;
@@ -131,7 +131,7 @@ impl Display for Scope {
 
 /// The result of the search of a scope. Displayed, it is the failing schedule if there is one, and a summary.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[must_use = "a search that has found a flaw says so here only"]
+#[must_use = "this outcome may be a failure, which is not reported anywhere else"]
 pub struct ScopeOutcome {
     /// The scope that was to be searched.
     pub scope: Scope,
@@ -195,24 +195,28 @@ impl ScopeOutcome {
     pub fn summary(&self) -> String {
         let ScopeProgress { schedules, states, complete, is_narrowed } = self.progress;
         let held = if schedules == 1 {
-            "1 schedule holds".to_owned()
+            "1 schedule passed".to_owned()
         } else {
-            format!("{} schedules hold", grouped(schedules))
+            format!("{} schedules passed", grouped(schedules))
         };
-        let complete = complete.map(|scope| format!("complete up to {scope}\n")).unwrap_or_default();
+        let complete = complete.map(|scope| format!("searched exhaustively up to {scope}\n")).unwrap_or_default();
         let end = match &self.end {
-            ScopeEnd::Holds if schedules == 1 => "the only schedule of this scope holds".to_owned(),
-            ScopeEnd::Holds => format!("all {} schedules of this scope hold", grouped(schedules)),
-            ScopeEnd::Fails(_) => format!("{complete}{held}, and the next one fails"),
+            ScopeEnd::Holds if schedules == 1 => "the only schedule in this scope passed".to_owned(),
+            ScopeEnd::Holds => format!("all {} schedules in this scope passed", grouped(schedules)),
+            ScopeEnd::Fails(_) => format!("{complete}{held}, then one failed"),
             ScopeEnd::Incomplete(reason) if self.progress.complete == Some(self.scope) => {
                 format!("undecided: {reason}")
             }
             ScopeEnd::Incomplete(reason) => {
-                format!("{complete}undecided: {held}, and the rest was not tried: {reason}")
+                format!("{complete}undecided: {held}, and the rest were not run: {reason}")
             }
         };
         let states = if states < 1_000 { counted(states, "state") } else { format!("{} states", grouped(states)) };
-        let note = if is_narrowed { "; an election and a further fault come with one operation less" } else { "" };
+        let note = if is_narrowed {
+            "; schedules with both an election and another fault have one operation fewer"
+        } else {
+            ""
+        };
         format!("scope {}: {states}{note}\n{end}\n", self.scope)
     }
 }

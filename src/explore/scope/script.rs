@@ -347,7 +347,7 @@ impl<'r> ScopeWriter<'r> {
             ScopeAction::Nominate(_) => self.run.execute(&format!("nominate {node}")),
         }?;
         if self.run.cluster().messages_in_flight().next().is_some() {
-            return Err(RunEnd::Mistake(format!("{node} sends a message to itself, which no link can hold")));
+            return Err(RunEnd::Mistake(format!("{node} sent a message to itself, which a scope search cannot delay")));
         }
         if transition.has_crash() { self.restart(transition, &waiting) } else { Ok(()) }
     }
@@ -419,7 +419,7 @@ impl<'r> ScopeWriter<'r> {
 
 /// Returns the end of a run that does not do what earlier runs did.
 fn diverged() -> RunEnd {
-    let text = "a server does different things in the same state: it is not deterministic, or `Debug` hides a field";
+    let text = "a server behaved differently in the same state: it is nondeterministic, or `Debug` omits a field";
     RunEnd::Mistake(text.to_owned())
 }
 

@@ -73,7 +73,7 @@ enum Halt {
 
 impl Halt {
     fn out_of_time() -> Self {
-        Self::Incomplete("the search was interrupted, or has reached its time limit".to_owned())
+        Self::Incomplete("the search was interrupted or reached its time limit".to_owned())
     }
 }
 
@@ -329,7 +329,7 @@ impl Walk<'_> {
     /// path is judged as it is.
     fn give_up_endless_path<T>(&mut self) -> Result<T, Halt> {
         self.collect(Epilogue::VerifyUnfinished)?;
-        Err(Halt::Incomplete("servers answer each other without end, though no time passes".to_owned()))
+        Err(Halt::Incomplete("servers exchange messages endlessly while no virtual time passes".to_owned()))
     }
 
     /// Adds the path to the schedules that are executed.

@@ -35,7 +35,7 @@ use crate::protocol::{Consistency, Protocol};
 /// The entry of gossip in the list of protocols.
 pub const PROTOCOL: Protocol = Protocol {
     name: "gossip",
-    summary: "an eventually consistent store: every server takes writes, connected servers converge",
+    summary: "an eventually consistent store: every server accepts writes, and connected servers converge",
     consistency: Consistency::Eventual,
     message_types: GossipMessage::kinds,
     server: &|setup| Box::new(GossipServer::new(&setup)),

@@ -83,7 +83,8 @@ impl GossipServer {
         match GossipRecord::decode(record).map_err(|error| error.to_string())? {
             GossipRecord::Life { incarnation } => {
                 // The setup may name a smaller incarnation than the disk does. No stamp must be issued twice.
-                let next = incarnation.next().ok_or_else(|| format!("no life can follow life {}", incarnation.0))?;
+                let next =
+                    incarnation.next().ok_or_else(|| format!("incarnation {} is already the maximum", incarnation.0))?;
                 self.incarnation = self.incarnation.max(next);
             }
             GossipRecord::Write { entry, hash } => {
@@ -92,9 +93,11 @@ impl GossipServer {
                     Some(made) if made == hash => {}
                     Some(made) => {
                         let operation = entry.operation();
-                        return Err(format!("the block of `{operation}` has the hash {made}, and not {hash}"));
+                        return Err(format!("the block of `{operation}` has hash {made}, expected {hash}"));
                     }
-                    None => return Err(format!("`{}` did not win over the write before it", entry.operation())),
+                    None => {
+                        return Err(format!("`{}` is not newer than the previous write to its key", entry.operation()));
+                    }
                 }
             }
         }
@@ -105,7 +108,7 @@ impl GossipServer {
         match request {
             Request::Read(read) => outputs.respond_in(read.session, from, self.answer_read(read)),
             Request::Write(write) => {
-                check_clock(write.clock).map_err(|why| Violation(format!("a write of {from}: {why}")))?;
+                check_clock(write.clock).map_err(|why| Violation(format!("invalid write from {from}: {why}")))?;
                 self.take_write(from, write, outputs);
             }
             Request::CompareAndSet(CompareAndSet { msg_id, session, .. }) => {
@@ -170,9 +173,9 @@ impl GossipServer {
 
     /// Applies a write that another server has accepted from a client.
     fn merge(&mut self, from: NodeName, entry: &GossipWrite, outputs: &mut Outputs) -> Result<(), Violation> {
-        entry.stamp.check().map_err(|why| Violation(format!("a write of {from} has no right stamp: {why}")))?;
+        entry.stamp.check().map_err(|why| Violation(format!("a write from {from} has an invalid stamp: {why}")))?;
         self.apply_and_keep(entry, outputs)
-            .map_err(|flaw| Violation(format!("a write of {from} makes no right block: {flaw}")))
+            .map_err(|flaw| Violation(format!("a write from {from} does not form a valid block: {flaw}")))
     }
 
     fn apply_and_keep(&mut self, entry: &GossipWrite, outputs: &mut Outputs) -> Result<(), ChainError> {
@@ -231,7 +234,7 @@ impl Machine for GossipServer {
             Input::Timer { .. }
             | Input::Response { .. }
             | Input::Control(Control::Invoke(_) | Control::Attach { .. }) => {
-                return Err(input.refuse("is for clients, and this is a server"));
+                return Err(input.refuse("is only supported by clients, but this node is a server"));
             }
         }
         Ok(())

@@ -71,7 +71,10 @@ impl Answers {
                 let height = chosen.height_of_read(&get.key, get.known, &said);
                 check(Invariant::LinearizableRead, height.is_some(), || {
                     let Get { key, known } = get;
-                    format!("{client} is told in read {sequence} of {key} {said:?}, which it is not from {known} on")
+                    format!(
+                        "read {sequence} of key {key} by {client} returned {said:?}, which matches no state at \
+                         height {known} or later"
+                    )
                 })?;
                 self.answered_without_block += 1;
                 height
@@ -79,7 +82,7 @@ impl Answers {
             None => {
                 let expected = chosen.expected(client, sequence);
                 check(Invariant::CorrectAnswer, expected.is_some_and(|(expected, _)| *expected == said), || {
-                    format!("{client} is told of request {sequence} {response:?}, right is {expected:?}")
+                    format!("request {sequence} of {client} returned {response:?}, expected {expected:?}")
                 })?;
                 expected.map(|(_, height)| *height)
             }

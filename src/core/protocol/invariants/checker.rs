@@ -94,11 +94,11 @@ impl<S: ProtocolUnderTest> Checker<S> {
         let durable = &watched.durable;
         let says = S::is_learner(server);
         check(Invariant::PassiveLearner, watched.is_learner == says, || {
-            format!("{} is a learner: {}, and says {says}", server_name(index), watched.is_learner)
+            format!("{} reports learner={says}, expected learner={}", server_name(index), watched.is_learner)
         })?;
         S::check_promises(server_name(index), &durable.promises, &now.promises)?;
         check(Invariant::Persisted, !life.lost_all_unsynced || !now.differs_on_disk_from(durable), || {
-            format!("{} finds {now:?} on a disk that had {durable:?}", server_name(index))
+            format!("{} recovered {now:?}, but its durable state was {durable:?}", server_name(index))
         })?;
         watched.life = life.number;
         watched.now = Rc::new(now);
@@ -131,14 +131,20 @@ impl<S: ProtocolUnderTest> Checker<S> {
         let same = now.common_length(&before);
         let of = server_name(index);
         check(Invariant::DecidedIsFinal, same >= before.decided && now.decided >= before.decided, || {
-            format!("{of} had decided {}, keeps {same} and decides {}", before.decided, now.decided)
+            format!(
+                "{of} had {} decided entries, but kept {same} entries and now has {} decided",
+                before.decided,
+                now.decided
+            )
         })?;
-        check(Invariant::DecidedIsFinal, now.decided <= now.log.len(), || format!("{of} decides what it has not"))?;
+        check(Invariant::DecidedIsFinal, now.decided <= now.log.len(), || {
+            format!("{of} decided entries that are not in its log")
+        })?;
         S::check_promises(of, &before.promises, &now.promises)?;
         let is_learner = self.is_learner(index);
         S::check_step(&ServerStep { of, before: &before, now: &now, same, is_learner })?;
         check(Invariant::PassiveLearner, !(is_learner && now.role != ObservedRole::Follower), || {
-            format!("{of} wants to lead: {now:?}")
+            format!("learner {of} tried to become leader: {now:?}")
         })?;
         self.observe_log(index, &now, same)?;
         let watched = &mut self.servers[index];
@@ -154,7 +160,7 @@ impl<S: ProtocolUnderTest> Checker<S> {
             let mut earlier = now.log[..place].iter().filter_map(LogEntry::block);
             let is_twice = earlier.any(|other| other.request == block.request);
             check(Invariant::UniqueRequests, !is_twice, || {
-                format!("{} holds {:?} twice", server_name(index), block.request)
+                format!("{} has request {:?} twice in its log", server_name(index), block.request)
             })?;
         }
         if let ObservedRole::Leader(number) = now.role {
@@ -165,7 +171,7 @@ impl<S: ProtocolUnderTest> Checker<S> {
                 *chosen_under < number && now.log.get(*place).is_none_or(|own| own != entry)
             });
             check(Invariant::LeaderCompleteness, lacks.is_none(), || {
-                format!("the leader of {number:?} lacks {lacks:?}")
+                format!("the leader of term or ballot {number:?} lacks a chosen entry: {lacks:?}")
             })?;
         }
         S::check_log(self, server_name(index), now, same)
@@ -175,7 +181,9 @@ impl<S: ProtocolUnderTest> Checker<S> {
     /// tells whether it writes a record now.
     pub fn flush(&self, index: usize, before: &ServerState<S>, writes: bool) -> Result<(), InvariantViolation> {
         let is_silent = !writes && self.now(index).differs_on_disk_from(before);
-        check(Invariant::Persisted, !is_silent, || format!("{} changes without a record", server_name(index)))
+        check(Invariant::Persisted, !is_silent, || {
+            format!("{} changed its persistent state without writing it to disk", server_name(index))
+        })
     }
 
     /// Notes that a state of a server is on its disk, and finds the entries that are chosen by that.
@@ -197,14 +205,21 @@ impl<S: ProtocolUnderTest> Checker<S> {
         for (place, entry) in kept.iter().enumerate() {
             if place < self.chosen.length() {
                 check(Invariant::LeaderCompleteness, self.chosen.is_at(place, entry), || {
-                    format!("at {place} {number:?} chooses {entry:?} and {:?} is chosen", self.chosen.log[place])
+                    format!(
+                        "term or ballot {number:?} chose {entry:?} at index {place}, but {:?} was already chosen",
+                        self.chosen.log[place]
+                    )
                 })?;
                 continue;
             }
             // Leaders of greater ballots or terms may have been elected already.
             for (above, other) in self.leaders.above(number) {
                 check(Invariant::LeaderCompleteness, other.log.get(place).is_some_and(|found| found == entry), || {
-                    format!("at {place} {number:?} chooses {entry:?}, and {above:?} has {:?}", other.log.get(place))
+                    format!(
+                        "term or ballot {number:?} chose {entry:?} at index {place}, but the leader of {above:?} \
+                         has {:?}",
+                        other.log.get(place)
+                    )
                 })?;
             }
             self.chosen.push(entry.clone(), number);
@@ -225,7 +240,7 @@ impl<S: ProtocolUnderTest> Checker<S> {
         for (place, entry) in decided {
             check(Invariant::DecidedIsChosen, self.chosen.is_at(place, entry), || {
                 format!(
-                    "{} decides at {place} {entry:?}, chosen is {:?}",
+                    "{} decided {entry:?} at index {place}, but the chosen entry is {:?}",
                     server_name(index),
                     self.chosen.log.get(place)
                 )
@@ -248,8 +263,10 @@ impl<S: ProtocolUnderTest> Checker<S> {
         let Some(message) = message_in::<S>(payload) else { return Ok(()) };
         let MessageClaim { is_voting, is_durable } = S::claim(self, index, to, message)?;
         check(Invariant::PassiveLearner, !(is_voting && self.is_learner(index)), || {
-            format!("{} says {message:?}", server_name(index))
+            format!("learner {} sent a voting message: {message:?}", server_name(index))
         })?;
-        check(Invariant::DurableBeforeSent, is_durable, || format!("{} says {message:?} too early", server_name(index)))
+        check(Invariant::DurableBeforeSent, is_durable, || {
+            format!("{} sent {message:?} before the state that it reports was durable", server_name(index))
+        })
     }
 }

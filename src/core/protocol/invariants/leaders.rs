@@ -33,7 +33,9 @@ impl<S: ProtocolTypes> Leaders<S> {
     /// Checks that only one server tries to lead with a number, where other nodes can see it.
     pub fn observe_candidate(&mut self, number: S::Number, by: (usize, u32)) -> Result<(), InvariantViolation> {
         let tried = *self.tried.entry(number).or_insert(by);
-        check(Invariant::ElectionSafety, tried == by, || format!("{number:?} is tried by {by:?}, and was by {tried:?}"))
+        check(Invariant::ElectionSafety, tried == by, || {
+            format!("term or ballot {number:?} has two candidates (server index, incarnation): {tried:?} and {by:?}")
+        })
     }
 
     /// Notes the log with which a server leads, and checks that the server is the only leader and has only appended.
@@ -41,11 +43,13 @@ impl<S: ProtocolTypes> Leaders<S> {
         let new = || LedLog { by, log: Vec::new(), kept: vec![0; self.servers] };
         let led = self.led.entry(number).or_insert_with(new);
         check(Invariant::ElectionSafety, led.by == by, || {
-            format!("{number:?} is led by {by:?}, and was by {:?}", led.by)
+            format!("term or ballot {number:?} has two leaders (server index, incarnation): {:?} and {by:?}", led.by)
         })?;
         let known = led.log.len();
         let is_same = log.len() >= known && led.log[..] == log[..known];
-        check(Invariant::LeaderAppendOnly, is_same, || format!("the leader of {number:?} has rewritten its log"))?;
+        check(Invariant::LeaderAppendOnly, is_same, || {
+            format!("the leader of term or ballot {number:?} rewrote its log")
+        })?;
         led.log.extend_from_slice(&log[known..]);
         Ok(())
     }

@@ -223,7 +223,11 @@ impl Acceptor {
         blocks: &[Rc<Block>],
     ) -> Result<(), String> {
         if skip < self.log.decided() || skip > self.log.accepted() {
-            return Err(format!("it begins behind block {skip}, and there are {}", self.log.accepted()));
+            return Err(format!(
+                "cannot continue the log after block {skip}: it has {} blocks, of which {} are decided",
+                self.log.accepted(),
+                self.log.decided()
+            ));
         }
         self.log.replace_after(skip, blocks).map_err(|error| error.to_string())?;
         self.note_ballot(ballot);

@@ -303,7 +303,7 @@ fn check_owner(from: NodeName, ballot: Ballot) -> Result<(), Violation> {
     if ballot.server == from {
         return Ok(());
     }
-    Err(Violation(format!("{from} wants to lead with the ballot {ballot}, which is not its own")))
+    Err(Violation(format!("{from} tried to lead with ballot {ballot}, which belongs to another server")))
 }
 
 /// Returns whether an input may be handled together with others before the next flush, which saves records and
@@ -342,7 +342,7 @@ impl Machine for PaxosServer {
             Input::Timer { .. }
             | Input::Response { .. }
             | Input::Control(Control::Invoke(_) | Control::Attach { .. } | Control::Stabilize(_)) => {
-                return Err(input.refuse("is not for a server with consensus"));
+                return Err(input.refuse("is not supported by a consensus server"));
             }
         }
         if cfg!(debug_assertions) {

@@ -31,7 +31,7 @@ pub enum InvalidEntries {
     #[error(transparent)]
     Chain(#[from] ChainError),
     /// A block is of a term that has not begun with a no-op.
-    #[error("entry {index} is a block of term {term}, which has not begun with a no-op")]
+    #[error("entry {index} is a block of term {term}, but that term did not start with a no-op")]
     TermNotBegun {
         /// The index of the entry.
         index: u64,
@@ -39,7 +39,7 @@ pub enum InvalidEntries {
         term: u64,
     },
     /// A no-op is of a term that is not later than the one before it.
-    #[error("entry {index} begins term {term}, and entries of term {last} stand before it")]
+    #[error("entry {index} starts term {term}, but follows entries of term {last}")]
     TermGoesBack {
         /// The index of the entry.
         index: u64,
@@ -214,7 +214,11 @@ impl RaftLog {
     /// If the record does not continue those before it.
     pub fn recover(&mut self, skip: u64, commit: u64, entries: &[RaftEntry]) -> Result<(), String> {
         if skip < self.commit || skip > self.length() {
-            return Err(format!("it begins behind entry {skip}, and there are {}", self.length()));
+            return Err(format!(
+                "cannot continue the log after entry {skip}: it has {} entries, of which {} are committed",
+                self.length(),
+                self.commit
+            ));
         }
         self.replace_after(skip, entries).map_err(|error| error.to_string())?;
         self.commit_to(commit.min(self.length()), |_, _| {});

@@ -47,7 +47,7 @@ use crate::protocol::{Consistency, Protocol};
 /// The entry of Raft in the list of protocols.
 pub const PROTOCOL: Protocol = Protocol {
     name: "raft",
-    summary: "a replicated store: a leader that a majority has elected brings its log to the others",
+    summary: "a replicated store: a majority elects a leader, which replicates its log to the followers",
     consistency: Consistency::Consensus,
     message_types: RaftMessage::kinds,
     server: &|setup| Box::new(RaftServer::new(&setup, Proof::Hashes)),

@@ -350,7 +350,7 @@ impl Machine for RaftServer {
             Input::Timer { .. }
             | Input::Response { .. }
             | Input::Control(Control::Invoke(_) | Control::Attach { .. } | Control::Stabilize(_)) => {
-                return Err(input.refuse("is not for a server with consensus"));
+                return Err(input.refuse("is not supported by a consensus server"));
             }
         }
         if cfg!(debug_assertions) {

@@ -57,7 +57,7 @@ pub fn recover_records<R: ReplicatedRecord>(
     outputs: &mut Outputs,
 ) -> Result<bool, Violation> {
     for (number, record) in (1..).zip(records) {
-        let record = R::decode(record).map_err(|error| format!("it is none: {error}"));
+        let record = R::decode(record).map_err(|error| format!("cannot decode it: {error}"));
         record.and_then(&mut apply).map_err(|why| Violation(format!("record {number}: {why}")))?;
     }
     // Every incarnation persists a record. A later one that finds none has therefore lost its disk.

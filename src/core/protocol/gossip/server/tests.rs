@@ -704,17 +704,17 @@ fn records_that_were_tampered_with_are_refused_with_their_number() {
     };
     insta::assert_snapshot!(replaced(1, r#""nonce":1"#, r#""nonce":3"#), @"record 2: block 1: SHA-256 of `put a 1` and the nonce 3 does not end in 0, 1 or 2");
     insta::assert_snapshot!(replaced(2, r#""value":"2""#, r#""value":"1""#), @"record 3: block 2: SHA-256 of `put b 1` and the nonce 11 does not end in 0, 1 or 2");
-    insta::assert_snapshot!(replaced(1, r#""hash":"0b"#, r#""hash":"0c"#), @"record 2: the block of `put a 1` has the hash 0b54378838c72c2121b6b129276a7a5b22798e3de208cc4e46da2b3e618556ed, and not 0c54378838c72c2121b6b129276a7a5b22798e3de208cc4e46da2b3e618556ed");
-    insta::assert_snapshot!(replaced(3, r#""clock":3"#, r#""clock":1"#), @"record 4: `put a 3` did not win over the write before it");
+    insta::assert_snapshot!(replaced(1, r#""hash":"0b"#, r#""hash":"0c"#), @"record 2: the block of `put a 1` has hash 0b54378838c72c2121b6b129276a7a5b22798e3de208cc4e46da2b3e618556ed, expected 0c54378838c72c2121b6b129276a7a5b22798e3de208cc4e46da2b3e618556ed");
+    insta::assert_snapshot!(replaced(3, r#""clock":3"#, r#""clock":1"#), @"record 4: `put a 3` is not newer than the previous write to its key");
     insta::assert_snapshot!(replaced(3, r#""clock":3"#, r#""clock":18446744073709551615"#), @"record 4: the Lamport clock 18446744073709551615 is greater than 9007199254740991, which no run reaches");
-    insta::assert_snapshot!(replaced(0, r#""incarnation":0"#, r#""incarnation":4294967295"#), @"record 1: no life can follow life 4294967295");
+    insta::assert_snapshot!(replaced(0, r#""incarnation":0"#, r#""incarnation":4294967295"#), @"record 1: incarnation 4294967295 is already the maximum");
     insta::assert_snapshot!(replaced(0, r#""type":"life""#, r#""type":"death""#), @"record 1: unknown variant `death`, expected `life` or `write` at line 1 column 15");
     insta::assert_snapshot!(refused(&[b"\0\xff".to_vec()]), @"record 1: expected value at line 1 column 1");
     // A missing write changes the hash of the next block.
     let without_the_second = [&records[..1], &records[2..]].concat();
-    insta::assert_snapshot!(refused(&without_the_second), @"record 2: the block of `put b 2` has the hash dcdf795259117841278e318924baa5de9b7ccdaff8a40bdb8a8444fde50d6d4a, and not 79a509fd3d86d36d9240685f21e8e1c6ddd6d641c6e216d2f5e741605dff5dea");
+    insta::assert_snapshot!(refused(&without_the_second), @"record 2: the block of `put b 2` has hash dcdf795259117841278e318924baa5de9b7ccdaff8a40bdb8a8444fde50d6d4a, expected 79a509fd3d86d36d9240685f21e8e1c6ddd6d641c6e216d2f5e741605dff5dea");
     let repeated = [&records[..], &records[3..]].concat();
-    insta::assert_snapshot!(refused(&repeated), @"record 5: `put a 3` did not win over the write before it");
+    insta::assert_snapshot!(refused(&repeated), @"record 5: `put a 3` is not newer than the previous write to its key");
 }
 
 /// An event in the history of a server whose disk loses nothing.

@@ -339,5 +339,5 @@ impl PaxosServer {
 
 /// Returns the violation for blocks that are not a chain. No correct server sends such blocks.
 pub(super) fn invalid_blocks(from: NodeName, error: &crate::ledger::ChainError) -> Violation {
-    Violation(format!("blocks of {from} make no chain: {error}"))
+    Violation(format!("the blocks from {from} do not form a valid chain: {error}"))
 }

@@ -76,7 +76,7 @@ impl ProtocolUnderTest for MultiPaxos {
 
     fn check_promises(of: NodeName, before: &PaxosPromises, now: &PaxosPromises) -> Result<(), InvariantViolation> {
         check(Invariant::PromiseKept, now.promised >= before.promised, || {
-            format!("{of} goes back from the promise of {:?} to {:?}", before.promised, now.promised)
+            format!("{of} lowered its promised ballot from {:?} to {:?}", before.promised, now.promised)
         })
     }
 
@@ -84,15 +84,17 @@ impl ProtocolUnderTest for MultiPaxos {
         let ServerStep { of, before, now, same, is_learner } = *step;
         let (had, has) = (before.promises, now.promises);
         check(Invariant::PromiseKept, has.accepted >= had.accepted, || {
-            format!("{of} goes back from {:?} to {:?}", had.accepted, has.accepted)
+            format!("{of} lowered its accepted ballot from {:?} to {:?}", had.accepted, has.accepted)
         })?;
         // If the changed log ends with decided blocks, they may only have been copied.
         let accepts = has.accepted != had.accepted || (same < now.log.len() && now.decided < now.log.len());
         check(Invariant::PromiseKept, !accepts || has.accepted == has.promised, || {
-            format!("{of} accepts under {:?}, and has promised {:?}", has.accepted, has.promised)
+            format!("{of} accepted blocks in ballot {:?}, but had promised {:?}", has.accepted, has.promised)
         })?;
         let is_voting = accepts || has.promised != had.promised;
-        check(Invariant::PassiveLearner, !(is_learner && is_voting), || format!("{of} takes part: {now:?}"))
+        check(Invariant::PassiveLearner, !(is_learner && is_voting), || {
+            format!("learner {of} promised or accepted: {now:?}")
+        })
     }
 
     fn check_log(
@@ -102,13 +104,18 @@ impl ProtocolUnderTest for MultiPaxos {
         same: usize,
     ) -> Result<(), InvariantViolation> {
         if let ObservedRole::Leader(ballot) = now.role {
-            return check(Invariant::ElectionSafety, ballot.server == of, || format!("{of} leads {ballot}"));
+            return check(Invariant::ElectionSafety, ballot.server == of, || {
+                format!("{of} is leader with another server's ballot, {ballot}")
+            });
         }
         let Some(led) = now.promises.accepted.and_then(|ballot| checker.leaders.led(ballot)) else { return Ok(()) };
         for (place, block) in now.log.iter().enumerate().skip(same.min(now.decided)) {
             let is_leaders = led.log.get(place).is_some_and(|leaders| leaders == block);
             check(Invariant::LogMatching, is_leaders || checker.chosen.is_at(place, block), || {
-                format!("{of} has under {:?} at {place} {block:?}", now.promises.accepted)
+                format!(
+                    "the log of {of} differs from that of the leader of ballot {:?} at index {place}: {block:?}",
+                    now.promises.accepted
+                )
             })?;
         }
         Ok(())

@@ -79,7 +79,7 @@ impl RaftServer {
         }
         self.log
             .replace_after(skip, new)
-            .map_err(|error| Violation(format!("entries of {from} make no log: {error}")))?;
+            .map_err(|error| Violation(format!("the entries from {from} do not form a valid log: {error}")))?;
         self.log.persist(skip, new, outputs);
         Ok(true)
     }

@@ -75,18 +75,18 @@ impl ProtocolUnderTest for Raft {
 
     fn check_promises(of: NodeName, before: &RaftPromises, now: &RaftPromises) -> Result<(), InvariantViolation> {
         check(Invariant::PromiseKept, now.term >= before.term, || {
-            format!("{of} goes back from term {} to {}", before.term, now.term)
+            format!("{of} lowered its term from {} to {}", before.term, now.term)
         })?;
         let stays = now.term > before.term || before.vote.is_none() || now.vote == before.vote;
         check(Invariant::OneVotePerTerm, stays, || {
-            format!("{of} votes in term {} for {:?}, and had for {:?}", now.term, now.vote, before.vote)
+            format!("{of} changed its vote in term {} to {:?} after voting for {:?}", now.term, now.vote, before.vote)
         })
     }
 
     fn check_step(step: &ServerStep<'_, Self>) -> Result<(), InvariantViolation> {
         let ServerStep { of, before, now, is_learner, .. } = *step;
         let votes = now.promises.vote.is_some() && now.promises != before.promises;
-        check(Invariant::PassiveLearner, !(is_learner && votes), || format!("{of} votes: {:?}", now.promises))
+        check(Invariant::PassiveLearner, !(is_learner && votes), || format!("learner {of} voted: {:?}", now.promises))
     }
 
     fn check_log(
@@ -103,7 +103,10 @@ impl ProtocolUnderTest for Raft {
             let is_leaders = !is_last_of_term
                 || checker.leaders.led(term).is_some_and(|led| led.log.get(..=place) == now.log.get(..=place));
             check(Invariant::LogMatching, is_leaders, || {
-                format!("{of} has at {place} an entry of term {term}, and not what its leader has up to there")
+                format!(
+                    "{of} has an entry of term {term} at index {place}, but its log up to there differs from the \
+                     log of that term's leader"
+                )
             })?;
         }
         Ok(())
@@ -118,7 +121,7 @@ impl ProtocolUnderTest for Raft {
         let RaftPromises { term, vote } = checker.durable(from).promises;
         let has_voted = |in_term: u64, whom: NodeName| {
             check(Invariant::OneVotePerTerm, term > in_term || vote.is_none_or(|vote| vote == whom), || {
-                format!("{} votes in term {term} for {whom}, and had for {vote:?}", server_name(from))
+                format!("{} voted for {whom} in term {term} after voting for {vote:?}", server_name(from))
             })?;
             // In a later term the disk no longer holds the vote, so the vote counts as durable.
             Ok(term > in_term || vote == Some(whom))
