@@ -12,7 +12,7 @@ use std::rc::Rc;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::bounds;
-use crate::cluster::numbers;
+use crate::cluster::servers_in_words;
 use crate::engine::{Engine, FatalError};
 use crate::frame::{self, Frame, ServerStatus};
 use crate::nomination::Nominee;
@@ -237,7 +237,7 @@ impl Client {
             }
             self.turn()?;
             if self.end_of_patience().is_some_and(|end| end <= self.clock.now()) {
-                (self.remarks)(&format!("no answer in time (--timeout): {}", self.obstacle()));
+                (self.remarks)(&format!("timed out waiting for a response (--timeout): {}", self.obstacle()));
                 return Ok(Verdict::Undecided);
             }
         }
@@ -283,7 +283,7 @@ impl Client {
             PeerEvent::Frame(server, bytes) => self.take_frame(server, &bytes)?,
             PeerEvent::Lost(server, why) => {
                 if self.attached == Some(server) {
-                    (self.remarks)(&format!("lost {}: {why}", server.in_words()));
+                    (self.remarks)(&format!("lost the connection to {}: {why}", server.in_words()));
                 }
                 (self.watcher)(ServerNotice::Absent(server));
                 self.statuses.remove(&server);
@@ -343,7 +343,7 @@ impl Client {
             }
             Ok(Frame::Refused(why)) => return Err(FatalError::SentAway { server, why }),
             Ok(frame) => {
-                self.peers.disconnect(server, &format!("a server may not send {} to a client", frame.in_words()));
+                self.peers.disconnect(server, &format!("a server must not send {} to a client", frame.in_words()));
             }
             Err(why) => self.peers.disconnect(server, &why),
         }
@@ -472,9 +472,9 @@ impl Client {
         let first = self.invocations.values().next().map(|first| short(&first.operation)).unwrap_or_default();
         let others = match self.invocations.len() {
             0 | 1 => String::new(),
-            count => format!(", and {} behind it", count - 1),
+            count => format!(" ({} more queued)", count - 1),
         };
-        format!("`{first}` waits{others}: {}", self.obstacle())
+        format!("`{first}` is waiting{others}: {}", self.obstacle())
     }
 
     /// Returns why there is no answer yet, as far as this client can know.
@@ -487,7 +487,7 @@ impl Client {
                 return refusal.to_owned();
             }
             let addresses: Vec<_> = cluster.addresses.values().map(ToString::to_string).collect();
-            return format!("no server is there, at {}", addresses.join(", "));
+            return format!("no server is reachable at {}", addresses.join(", "));
         };
         let name = server.in_words();
         let leader = self.statuses.iter().find(|(_, status)| status.role == Some(ServerRole::Leader));
@@ -503,29 +503,29 @@ impl Client {
                 let is_missing = |server: &NodeName| !self.statuses.contains_key(server);
                 let missing: Vec<_> = cluster.servers().filter(is_missing).collect();
                 match missing.is_empty() {
-                    true => "the cluster is not founded yet".to_owned(),
-                    false => format!("the cluster is not founded yet; server {} is missing", numbers(&missing)),
+                    true => "the cluster is not bootstrapped yet".to_owned(),
+                    false => format!("the cluster is not bootstrapped yet; waiting for {}", servers_in_words(&missing)),
                 }
             }
-            (Consistency::Eventual, _) => format!("{name} has not answered"),
+            (Consistency::Eventual, _) => format!("{name} has not responded"),
             // Learners have no vote: too few servers are left even if all are connected.
             (Consistency::Consensus, _) if all - learners.len() < cluster.majority() => {
-                format!("no majority can decide: {}", without_disks(&learners))
+                format!("no quorum: {}", without_disks(&learners))
             }
             // Enough servers are connected, but not enough of them have a vote.
             (Consistency::Consensus, _)
                 if connected >= majority && connected.saturating_sub(learners.len() as u32) < majority =>
             {
                 let lost = without_disks(&learners);
-                format!("no majority can decide: at most {connected} of {all} servers are with each other, and {lost}")
+                format!("no quorum: at most {connected} of {all} servers can reach each other, and {lost}")
             }
             (Consistency::Consensus, Some((leader, status))) if status.connected >= majority => {
-                format!("{} leads, and has not decided it yet", leader.in_words())
+                format!("{} is the leader, but has not committed the operation yet", leader.in_words())
             }
             (Consistency::Consensus, _) if connected < majority => {
-                format!("no majority is connected: at most {connected} of {all} servers are with each other")
+                format!("no quorum: at most {connected} of {all} servers can reach each other")
             }
-            (Consistency::Consensus, _) => "no server leads yet".to_owned(),
+            (Consistency::Consensus, _) => "no leader has been elected yet".to_owned(),
         }
     }
 }
@@ -533,8 +533,8 @@ impl Client {
 /// Describes learners as the reason why there is no majority.
 fn without_disks(learners: &[NodeName]) -> String {
     match learners {
-        [learner] => format!("{} lost its disk, and only learns", learner.in_words()),
-        several => format!("servers {} lost their disks, and only learn", numbers(several)),
+        [learner] => format!("{} lost its disk and is a non-voting learner", learner.in_words()),
+        several => format!("{} lost their disks and are non-voting learners", servers_in_words(several)),
     }
 }
 

@@ -57,12 +57,12 @@ impl ClusterAddresses {
     pub fn on_this_machine(servers: u32, base: u16) -> Result<Self, AddressError> {
         if !(1..=limits::CLUSTER_SERVERS).contains(&servers) {
             let most = limits::CLUSTER_SERVERS;
-            return Err(AddressError(format!("a cluster has from 1 to {most} servers, and not {servers}")));
+            return Err(AddressError(format!("a cluster must have 1 to {most} servers, not {servers}")));
         }
         let address = |number: u32| {
             let port = u16::try_from(u32::from(base) + number).map_err(|_| {
                 AddressError(format!(
-                    "server {number} would listen at port {}: there is none above 65535",
+                    "server {number} would listen on port {}, but the highest port is 65535",
                     u32::from(base) + number
                 ))
             })?;
@@ -77,10 +77,10 @@ impl ClusterAddresses {
     /// The file cannot be read, or one of its lines is wrong.
     pub fn in_file(path: &Path) -> Result<Self, AddressError> {
         let shown = path.display();
-        let not_utf_8 = |_| io::Error::new(io::ErrorKind::InvalidData, "it is not UTF-8");
+        let not_utf_8 = |_| io::Error::new(io::ErrorKind::InvalidData, "the file is not valid UTF-8");
         let text = std::fs::read(path)
             .and_then(|bytes| decode(bytes).map_err(not_utf_8))
-            .map_err(|error| AddressError(format!("could not read the cluster's file {shown}: {error}")))?;
+            .map_err(|error| AddressError(format!("could not read the cluster file {shown}: {error}")))?;
         // `typed` replaces characters that only look like others, such as typographic quotes. If the text is still
         // wrong then, the error of the original text is clearer.
         Self::parse(&text, &shown).or_else(|error| Self::parse(&typed(&text), &shown).map_err(|_| error))
@@ -91,7 +91,7 @@ impl ClusterAddresses {
         let mut addresses = BTreeMap::new();
         for (number, line) in (1..).zip(text.lines()) {
             let wrong = |what: &str| {
-                AddressError(format!("{place}:{number}: {what}; a line is `server 1 127.0.0.1:8001` or `cluster NAME`"))
+                AddressError(format!("{place}:{number}: {what}; expected a line like `server 1 127.0.0.1:8001` or `cluster NAME`"))
             };
             let words: Vec<_> = line.split('#').next().unwrap_or_default().split_whitespace().collect();
             match words.as_slice() {
@@ -99,27 +99,28 @@ impl ClusterAddresses {
                 ["cluster", new] => {
                     let is_short = (1..=NAME_BYTES).contains(&new.len());
                     if name.replace((*new).to_owned()).is_some() || !is_short {
-                        return Err(wrong(&format!("a cluster has one name, of at most {NAME_BYTES} bytes")));
+                        return Err(wrong(&format!("the cluster name must be set only once and have at most {NAME_BYTES} bytes")));
                     }
                 }
                 ["server", id, address] => {
-                    let id = parse_number(id).ok_or_else(|| wrong(&format!("`{id}` is no server's number")))?;
+                    let id = parse_number(id).ok_or_else(|| wrong(&format!("`{id}` is not a valid server id")))?;
                     let address = ServerAddress::parse(address).map_err(|why| wrong(&why))?;
                     if addresses.values().any(|known| *known == address) {
-                        return Err(wrong(&format!("another server listens at {address}")));
+                        return Err(wrong(&format!("another server already uses the address {address}")));
                     }
                     if addresses.insert(NodeName::server(id), address).is_some() {
-                        return Err(wrong(&format!("server {id} is there already")));
+                        return Err(wrong(&format!("server {id} is listed twice")));
                     }
                 }
-                _ => return Err(wrong(&format!("`{}` is neither a server nor a name", line.trim()))),
+                _ => return Err(wrong(&format!("cannot parse `{}`", line.trim()))),
             }
         }
         if addresses.is_empty() || addresses.len() > limits::CLUSTER_SERVERS as usize {
             let most = limits::CLUSTER_SERVERS;
             let count = addresses.len();
             return Err(AddressError(format!(
-                "{place}: a cluster has from 1 to {most} servers, and not {count}; a line is `server 1 127.0.0.1:8001`"
+                "{place}: a cluster must have 1 to {most} servers, not {count}; list each on a line like `server 1 \
+                 127.0.0.1:8001`"
             )));
         }
         Ok(Self { name: name.unwrap_or_else(|| DEFAULT_CLUSTER.to_owned()), addresses })
@@ -158,13 +159,13 @@ impl ServerAddress {
         let address = match (text.parse::<SocketAddr>(), text.rsplit_once(':')) {
             (Ok(address), _) => address.into(),
             (Err(_), Some((host, port))) if is_name(host) => {
-                let port = port.parse().map_err(|_| format!("`{text}` is no address: `{port}` is no port"))?;
+                let port = port.parse().map_err(|_| format!("`{text}` is not a valid address: `{port}` is not a port number"))?;
                 Self { host: host.to_owned(), port }
             }
-            (Err(error), _) => return Err(format!("`{text}` is no address: {error}")),
+            (Err(error), _) => return Err(format!("`{text}` is not a valid address: {error}")),
         };
         if address.port == 0 {
-            return Err(format!("`{text}` is no address that can be reached"));
+            return Err(format!("`{text}` is not a valid address: the port must not be 0"));
         }
         Ok(address)
     }
@@ -213,6 +214,11 @@ impl Display for ServerAddress {
 pub fn numbers(servers: &[NodeName]) -> String {
     let numbers: Vec<_> = servers.iter().map(|server| server.number.to_string()).collect();
     numbers.join(", ")
+}
+
+/// Returns servers as they stand in a sentence: `server 1`, or `servers 1, 2`.
+pub(crate) fn servers_in_words(servers: &[NodeName]) -> String {
+    format!("{} {}", if servers.len() == 1 { "server" } else { "servers" }, numbers(servers))
 }
 
 /// Returns a member set as it stands in a sentence: `servers 1, 2`, or `only server 1`.
@@ -264,7 +270,7 @@ mod tests {
         ] {
             assert_eq!(listens(text).as_deref(), Ok(expected));
         }
-        assert!(listens("8001").unwrap_err().starts_with("--listen: `8001` is no address"));
+        assert!(listens("8001").unwrap_err().starts_with("--listen: `8001` is not a valid address"));
     }
 
     #[test]
@@ -283,25 +289,25 @@ mod tests {
     #[test]
     fn a_wrong_line_is_told_with_its_place() {
         let cases = [
-            ("server 1", "lab:1: `server 1` is neither a server nor a name"),
-            ("\nserver x 127.0.0.1:1", "lab:2: `x` is no server's number"),
-            ("server 1 127.0.0.1", "lab:1: `127.0.0.1` is no address"),
-            ("server 1 127.0.0.1:0", "lab:1: `127.0.0.1:0` is no address that can be reached"),
-            ("server 1 10.0.0.300:1", "lab:1: `10.0.0.300:1` is no address"),
-            ("server 1 lab-1", "lab:1: `lab-1` is no address"),
-            ("server 1 lab-1:http", "lab:1: `lab-1:http` is no address: `http` is no port"),
-            ("server 1 http://lab-1:80", "lab:1: `http://lab-1:80` is no address"),
-            ("server 1 127.0.0.1:1\nserver 1 127.0.0.1:2", "lab:2: server 1 is there already"),
-            ("server 1 127.0.0.1:1\nserver 2 127.0.0.1:1", "lab:2: another server listens at 127.0.0.1:1"),
-            ("cluster a\ncluster b", "lab:2: a cluster has one name"),
-            ("# nothing", "lab: a cluster has from 1 to 100 servers, and not 0"),
+            ("server 1", "lab:1: cannot parse `server 1`"),
+            ("\nserver x 127.0.0.1:1", "lab:2: `x` is not a valid server id"),
+            ("server 1 127.0.0.1", "lab:1: `127.0.0.1` is not a valid address"),
+            ("server 1 127.0.0.1:0", "lab:1: `127.0.0.1:0` is not a valid address: the port must not be 0"),
+            ("server 1 10.0.0.300:1", "lab:1: `10.0.0.300:1` is not a valid address"),
+            ("server 1 lab-1", "lab:1: `lab-1` is not a valid address"),
+            ("server 1 lab-1:http", "lab:1: `lab-1:http` is not a valid address: `http` is not a port number"),
+            ("server 1 http://lab-1:80", "lab:1: `http://lab-1:80` is not a valid address"),
+            ("server 1 127.0.0.1:1\nserver 1 127.0.0.1:2", "lab:2: server 1 is listed twice"),
+            ("server 1 127.0.0.1:1\nserver 2 127.0.0.1:1", "lab:2: another server already uses the address 127.0.0.1:1"),
+            ("cluster a\ncluster b", "lab:2: the cluster name must be set only once"),
+            ("# nothing", "lab: a cluster must have 1 to 100 servers, not 0"),
         ];
         for (text, expected) in cases {
             let error = parse(text).unwrap_err();
             assert!(error.starts_with(expected), "{error}");
         }
         let error = ClusterAddresses::on_this_machine(3, 65_533).unwrap_err().to_string();
-        assert_eq!(error, "server 3 would listen at port 65536: there is none above 65535");
+        assert_eq!(error, "server 3 would listen on port 65536, but the highest port is 65535");
         assert!(ClusterAddresses::on_this_machine(0, 8000).is_err());
     }
 }

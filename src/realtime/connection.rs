@@ -210,7 +210,7 @@ impl Connection {
         outbound.extend_from_slice(frames);
         if outbound.len() > bounds::OUTBOUND_BYTES {
             is_overfull.set(true);
-            inbox.put(InboxEvent::Closed(*id, "too much waits for it".to_owned()));
+            inbox.put(InboxEvent::Closed(*id, "the send buffer is full".to_owned()));
         }
     }
 
@@ -269,7 +269,7 @@ impl Shared {
         // A part of a frame is a sign of life too: a long one may take longer than a connection may be silent.
         let mut frames = FrameReader::new(InspectReader::new(stream, |_| self.has_received.set(true)));
         let first = system::within(bounds::INTRODUCTION_LIMIT, frames.next()).await;
-        let first = first.unwrap_or_else(|| Err("nobody has said who is there".to_owned()))?;
+        let first = first.unwrap_or_else(|| Err("the peer did not send a handshake".to_owned()))?;
         self.inbox.put(InboxEvent::Frame(self.id, first));
         // The node decides now whether to admit the other end. Until then the short limit for frames is in force.
         self.identified.notified().await;

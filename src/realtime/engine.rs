@@ -31,7 +31,7 @@ pub enum FatalError {
     #[error(transparent)]
     Machine(#[from] ShellError),
     /// A server refuses this client, and a new connection would not change that.
-    #[error("{} sends this client away: {why}", .server.in_words())]
+    #[error("{} rejected this client: {why}", .server.in_words())]
     SentAway {
         /// The server.
         server: NodeName,

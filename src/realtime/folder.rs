@@ -58,7 +58,8 @@ pub enum ServerFolderError {
     System(#[from] SystemError),
     /// `founding.json` cannot be parsed, or has another format.
     #[error(
-        "{place}: it is no founding record: {why}. Nothing was changed; put a good copy in its place, or take an empty folder"
+        "{place}: invalid bootstrap record: {why}. Nothing was changed; restore the file from a backup, or use an \
+         empty data directory"
     )]
     Unreadable {
         /// The file.
@@ -68,8 +69,8 @@ pub enum ServerFolderError {
     },
     /// The folder belongs to another server.
     #[error(
-        "{place}: it belongs to {found}; this is {expected}. Nothing was changed; start the server with {remedy}, or \
-         use another directory (--data)"
+        "{place}: this file belongs to {found}, but this is {expected}. Nothing was changed; start the server with \
+         {remedy}, or use another directory (--data)"
     )]
     Foreign {
         /// The file that names the owner.
@@ -108,8 +109,9 @@ pub enum ServerFolderError {
     },
     /// There is a log without a `founding.json`.
     #[error(
-        "{place} is missing, and there is a log beside it: what stands in it is needed to know that this is the disk which the \
-         server began with. Put it back, or take an empty folder (the server then only learns)"
+        "{place} is missing, but the directory contains a log. The server needs this file to verify that it still has \
+         its original data. Restore the file, or use an empty data directory (the server then becomes a non-voting \
+         learner)"
     )]
     Missing {
         /// The missing file.
@@ -126,7 +128,7 @@ impl FoundingFile {
             Err(error) => return Err(ServerFolderError::Unreadable { place, why: error.to_string() }),
         };
         if found.format != FORMAT {
-            let why = format!("its format is {}, and not {FORMAT}", found.format);
+            let why = format!("found format version {}, expected {FORMAT}", found.format);
             return Err(ServerFolderError::Unreadable { place, why });
         }
         if found.owner() != self.owner() {
@@ -351,11 +353,11 @@ fn create_durably(folder: &Path) -> Result<(), FolderError> {
     }
     let missing: Vec<_> =
         folder.ancestors().take_while(|above| !above.as_os_str().is_empty() && !above.exists()).collect();
-    fs::create_dir_all(folder).map_err(FolderError::while_trying("make the data folder", folder))?;
+    fs::create_dir_all(folder).map_err(FolderError::while_trying("create the data directory", folder))?;
     for made in missing {
         let above = made.parent().filter(|above| !above.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let synced = File::open(above).and_then(|above| sync_folder(&above));
-        synced.map_err(FolderError::while_trying("sync the folder", above))?;
+        synced.map_err(FolderError::while_trying("sync the directory", above))?;
     }
     Ok(())
 }
@@ -412,7 +414,7 @@ mod tests {
         drop(ServerFolder::open(folder.path(), &options(1, "raft"), Quorum::All).unwrap());
         let refused = |options| ServerFolder::open(folder.path(), &options, Quorum::All).err().unwrap().to_string();
         let text = refused(options(2, "raft"));
-        let expected = "it belongs to server 1 of the cluster \"main\", which runs raft; this is server 2";
+        let expected = "this file belongs to server 1 of the cluster \"main\", which runs raft, but this is server 2";
         assert!(text.contains(expected), "{text}");
         assert!(
             refused(options(1, "gossip"))
@@ -420,9 +422,9 @@ mod tests {
         );
         assert!(refused(options(2, "gossip")).contains("with the id 1 and --protocol raft, or"));
         fs::write(folder.path().join(NAME), "{").unwrap();
-        assert!(refused(options(1, "raft")).contains("it is no founding record"));
+        assert!(refused(options(1, "raft")).contains("invalid bootstrap record"));
         fs::remove_file(folder.path().join(NAME)).unwrap();
         fs::write(folder.path().join("log"), "x").unwrap();
-        assert!(refused(options(1, "raft")).contains("is missing, and there is a log beside it"));
+        assert!(refused(options(1, "raft")).contains("is missing, but the directory contains a log"));
     }
 }

@@ -49,7 +49,9 @@ pub enum Quorum {
 
 /// Two servers of one cluster belong to different foundings: their records name different disks for one member.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("it belongs to another founding of the cluster: {server} began with another disk there")]
+#[error(
+    "the peer belongs to a separately bootstrapped cluster, in which {server} started with a different data directory"
+)]
 pub struct FoundingConflict {
     server: String,
 }
@@ -246,6 +248,10 @@ mod tests {
         other_two.standing.disk = DiskNumber(21);
         let _ = hear(&mut three, &other_two);
         let error = one.hear(three.name, &three.standing).unwrap_err().to_string();
-        assert_eq!(error, "it belongs to another founding of the cluster: server 2 began with another disk there");
+        assert_eq!(
+            error,
+            "the peer belongs to a separately bootstrapped cluster, in which server 2 started with a different data \
+             directory"
+        );
     }
 }

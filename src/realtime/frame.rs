@@ -163,17 +163,17 @@ impl Frame<'_> {
     #[must_use]
     pub fn in_words(&self) -> &'static str {
         match self {
-            Self::Introduction(_) => "a second introduction",
-            Self::Refused(_) => "a refusal",
-            Self::Peer(_) => "a message between servers",
-            Self::Request(_) => "a client's request",
-            Self::Response(_) => "a server's answer",
-            Self::Status(_) => "how a server is",
-            Self::Founding(_) => "a founding record",
-            Self::Nominate => "a nomination",
-            Self::Link(_) => "how a link is",
-            Self::Digest(_) => "a digest of a store",
-            Self::Exchange(_) => "the begin of an exchange",
+            Self::Introduction(_) => "a second handshake",
+            Self::Refused(_) => "a connection refusal",
+            Self::Peer(_) => "a server-to-server message",
+            Self::Request(_) => "a client request",
+            Self::Response(_) => "a server response",
+            Self::Status(_) => "a server status",
+            Self::Founding(_) => "a bootstrap record",
+            Self::Nominate => "a leader nomination",
+            Self::Link(_) => "a link status",
+            Self::Digest(_) => "a store digest",
+            Self::Exchange(_) => "a request to start a gossip exchange",
         }
     }
 
@@ -217,10 +217,10 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
             Some(Ok(frame)) => Ok(frame),
             Some(Err(error)) if error.raw_os_error().is_some() => Err(error.to_string()),
             Some(Err(error)) if error.kind() == ErrorKind::InvalidData => {
-                Err(format!("a frame of more than {} bytes", self.0.decoder().max_frame_length()))
+                Err(format!("received a frame larger than {} bytes", self.0.decoder().max_frame_length()))
             }
             // The only other error is an end in the middle of a frame.
-            Some(Err(_)) | None => Err("the other end closed it".to_owned()),
+            Some(Err(_)) | None => Err("the peer closed the connection".to_owned()),
         }
     }
 }
@@ -234,8 +234,8 @@ pub fn read(bytes: &[u8]) -> Result<Frame<'_>, String> {
         // The reason is printed on a terminal and may come from any program, so it must not contain control characters.
         Ok((Frame::Refused(why), [])) => Ok(Frame::Refused(why.replace(char::is_control, "\u{fffd}"))),
         Ok((frame, [])) => Ok(frame),
-        Ok((_, rest)) => Err(format!("a frame with {} bytes too many", rest.len())),
-        Err(error) => Err(format!("no frame of ours: {error}")),
+        Ok((_, rest)) => Err(format!("received a frame with trailing bytes ({} extra)", rest.len())),
+        Err(error) => Err(format!("received an invalid frame: {error}")),
     }
 }
 
@@ -249,12 +249,12 @@ pub fn read_introduction(bytes: &[u8]) -> Result<Handshake, HandshakeError> {
     let first: Result<(u32, ProtocolVersion), _> = postcard::from_bytes(bytes);
     match first {
         Ok((0, version)) => version.check()?,
-        Ok(_) | Err(_) => return Err(HandshakeError("it does not begin with an introduction".to_owned())),
+        Ok(_) | Err(_) => return Err(HandshakeError("the peer did not start with a handshake".to_owned())),
     }
     match read(bytes) {
         Ok(Frame::Introduction(introduction)) => Ok(*introduction),
-        Ok(_) => Err(HandshakeError("it does not begin with an introduction".to_owned())),
-        Err(error) => Err(HandshakeError(format!("its introduction cannot be read: {error}"))),
+        Ok(_) => Err(HandshakeError("the peer did not start with a handshake".to_owned())),
+        Err(error) => Err(HandshakeError(format!("the peer sent an invalid handshake: {error}"))),
     }
 }
 
@@ -314,7 +314,7 @@ mod tests {
             assert!(read(&bytes[..end]).is_err(), "{frame:?} cut off at {end}");
         }
         bytes.push(0);
-        assert_eq!(read(&bytes).unwrap_err(), "a frame with 1 bytes too many");
+        assert_eq!(read(&bytes).unwrap_err(), "received a frame with trailing bytes (1 extra)");
     }
 
     #[test]
@@ -376,7 +376,7 @@ mod tests {
             let (frames, why) = read_all(bytes.clone(), size);
             let frames: Vec<_> = frames.iter().map(|frame| read(frame).unwrap()).collect();
             assert_eq!(frames, [Frame::Nominate, Frame::Exchange(300)]);
-            assert_eq!(why, "the other end closed it");
+            assert_eq!(why, "the peer closed the connection");
         }
     }
 
@@ -384,7 +384,7 @@ mod tests {
     fn an_end_within_a_frame_is_an_end_like_any_other() {
         let bytes = Frame::Exchange(300).to_bytes();
         for length in 0..bytes.len() {
-            assert_eq!(read_all(bytes[..length].to_vec(), 2), (Vec::new(), "the other end closed it".to_owned()));
+            assert_eq!(read_all(bytes[..length].to_vec(), 2), (Vec::new(), "the peer closed the connection".to_owned()));
         }
     }
 
@@ -392,22 +392,22 @@ mod tests {
     fn a_length_beyond_the_limit_is_refused_before_the_frame_comes() {
         let (frames, why) = read_all(u32::MAX.to_be_bytes().to_vec(), 4);
         assert!(frames.is_empty());
-        assert_eq!(why, "a frame of more than 8192 bytes");
+        assert_eq!(why, "received a frame larger than 8192 bytes");
     }
 
     #[test]
     fn what_is_no_introduction_is_told_from_one_of_another_version() {
         let refused = |bytes: &[u8]| read_introduction(bytes).unwrap_err().to_string();
-        assert_eq!(refused(b""), "it does not begin with an introduction");
-        assert_eq!(refused(b"GET / HTTP/1.1"), "it does not begin with an introduction");
+        assert_eq!(refused(b""), "the peer did not start with a handshake");
+        assert_eq!(refused(b"GET / HTTP/1.1"), "the peer did not start with a handshake");
         let newer = postcard::to_stdvec(&(0u32, ("splitbrain", 2u32), "whatever comes then")).unwrap();
-        assert!(refused(&newer).starts_with("it speaks version 2"), "{}", refused(&newer));
+        assert!(refused(&newer).starts_with("the peer uses version 2"), "{}", refused(&newer));
         let cut = postcard::to_stdvec(&(0u32, ProtocolVersion::ours(), "main")).unwrap();
-        assert!(refused(&cut).starts_with("its introduction cannot be read"), "{}", refused(&cut));
+        assert!(refused(&cut).starts_with("the peer sent an invalid handshake"), "{}", refused(&cut));
         let mut whole = body(&Frame::Introduction(Box::new(introduction())));
         assert_eq!(read_introduction(&whole).unwrap(), introduction());
         whole.push(0);
-        assert!(refused(&whole).contains("bytes too many"));
+        assert!(refused(&whole).contains("trailing bytes"));
     }
 
     proptest! {

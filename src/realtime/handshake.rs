@@ -58,12 +58,12 @@ impl ProtocolVersion {
     /// The other end runs another version, or is another program.
     pub fn check(&self) -> Result<(), HandshakeError> {
         if self.product != PRODUCT {
-            return Err(HandshakeError("it does not speak as servers and clients of splitbrain do".to_owned()));
+            return Err(HandshakeError("the peer is not a splitbrain server or client".to_owned()));
         }
         if self.version != VERSION {
             let text = format!(
-                "it speaks version {} of the protocol between nodes, and this is version {VERSION}: take one release of \
-                 splitbrain for all",
+                "the peer uses version {} of the wire protocol, but this node uses version {VERSION}; run the same \
+                 splitbrain release on all nodes",
                 self.version
             );
             return Err(HandshakeError(text));
@@ -98,7 +98,7 @@ impl Handshake {
         match server {
             Some(server) if server != self.node => {
                 let (expected, found) = (server.in_words(), self.node.in_words());
-                Err(HandshakeError(format!("{expected} was expected there, and it is {found}")))
+                Err(HandshakeError(format!("expected {expected} at this address, found {found}")))
             }
             Some(_) | None => Ok(()),
         }
@@ -114,35 +114,37 @@ impl Handshake {
         let here = self.node.in_words();
         if self.cluster != *cluster {
             return object(format!(
-                "it belongs to the cluster {cluster:?}, and {here} to {:?}: use the same --cluster everywhere",
+                "it belongs to the cluster {cluster:?}, but {here} belongs to {:?}; use the same --cluster on all \
+                 nodes",
                 self.cluster
             ));
         }
         if self.protocol != *protocol {
             // The other end may send any characters, and the text is printed on a terminal.
             let theirs = protocol.escape_debug();
-            return object(format!("it was started with --protocol {theirs}, and {here} with {}", self.protocol));
+            return object(format!("it was started with --protocol {theirs}, but {here} uses {}", self.protocol));
         }
         if self.servers != other.servers {
             let (theirs, own) = (members_in_words(&other.servers), members_in_words(&self.servers));
             return object(format!(
-                "it was started with {theirs}, and {here} with {own}: use the same --servers or --cluster everywhere"
+                "its member list has {theirs}, but that of {here} has {own}; use the same --servers or --cluster on \
+                 all nodes"
             ));
         }
         if other.node == self.node {
-            return object(format!("it says that it is {}, and so does {here}", other.node.in_words()));
+            return object(format!("it claims to be {}, but {here} is already running", other.node.in_words()));
         }
         match (other.node.is_server(), other.session, &other.standing) {
             (true, None, _) if !other.servers.contains(&other.node) => {
-                object(format!("it says that it is {}, which is not in the cluster", other.node.in_words()))
+                object(format!("it claims to be {}, which is not in the cluster", other.node.in_words()))
             }
             (true, None, _) if self.node.is_server() && self.delay != other.delay => object(format!(
-                "it delays messages by {}, and {here} by {}: use the same --delay for all servers",
+                "it delays messages by {}, but {here} delays them by {}; use the same --delay for all servers",
                 other.delay, self.delay
             )),
             // A client takes over the delay of its servers, so it need not be started with the same one.
             (true, None, _) | (false, Some(_), None) => Ok(()),
-            (true | false, _, _) => object("its introduction contradicts itself".to_owned()),
+            (true | false, _, _) => object("its handshake is inconsistent".to_owned()),
         }
     }
 }
@@ -181,31 +183,33 @@ mod tests {
         let cases = [
             (
                 Handshake { cluster: "lab".to_owned(), ..other.clone() },
-                "it belongs to the cluster \"lab\", and server 1 to \"main\": use the same --cluster everywhere",
+                "it belongs to the cluster \"lab\", but server 1 belongs to \"main\"; use the same --cluster on all \
+                 nodes",
             ),
             (
                 Handshake { protocol: "multi-paxos".to_owned(), ..other.clone() },
-                "it was started with --protocol multi-paxos, and server 1 with raft",
+                "it was started with --protocol multi-paxos, but server 1 uses raft",
             ),
             (
                 Handshake { servers: [1, 2].map(NodeName::server).to_vec(), ..other.clone() },
-                "it was started with servers 1, 2, and server 1 with servers 1, 2, 3: use the same --servers or --cluster everywhere",
+                "its member list has servers 1, 2, but that of server 1 has servers 1, 2, 3; use the same --servers or \
+                 --cluster on all nodes",
             ),
             (
                 Handshake { delay: Span::seconds(2), ..other.clone() },
-                "it delays messages by 2s, and server 1 by 0s: use the same --delay for all servers",
+                "it delays messages by 2s, but server 1 delays them by 0s; use the same --delay for all servers",
             ),
-            (server(1), "it says that it is server 1, and so does server 1"),
-            (server(7), "it says that it is server 7, which is not in the cluster"),
-            (Handshake { session: Some(1), ..other.clone() }, "its introduction contradicts itself"),
-            (Handshake { node: NodeName::client(1), ..other }, "its introduction contradicts itself"),
+            (server(1), "it claims to be server 1, but server 1 is already running"),
+            (server(7), "it claims to be server 7, which is not in the cluster"),
+            (Handshake { session: Some(1), ..other.clone() }, "its handshake is inconsistent"),
+            (Handshake { node: NodeName::client(1), ..other }, "its handshake is inconsistent"),
         ];
         for (introduction, expected) in cases {
             assert_eq!(own.check(&introduction).unwrap_err().to_string(), expected);
         }
         let newer = ProtocolVersion { version: 2, ..ProtocolVersion::ours() };
-        assert!(newer.check().unwrap_err().to_string().starts_with("it speaks version 2"));
+        assert!(newer.check().unwrap_err().to_string().starts_with("the peer uses version 2"));
         let foreign = ProtocolVersion { product: "etcd".to_owned(), ..ProtocolVersion::ours() };
-        assert!(foreign.check().unwrap_err().to_string().starts_with("it does not speak as"));
+        assert!(foreign.check().unwrap_err().to_string().starts_with("the peer is not a splitbrain"));
     }
 }

@@ -26,15 +26,15 @@ impl Nominee {
     pub fn objection(&self, protocol: &Protocol) -> Option<String> {
         let name = self.server.in_words();
         if protocol.consistency == Consistency::Eventual {
-            Some(format!("under this protocol nobody leads: {name} was not asked to"))
+            Some(format!("cannot nominate {name}: this protocol has no leader"))
         } else if !self.is_connected {
-            Some(format!("{name} is not there: nobody was asked to lead"))
+            Some(format!("cannot nominate {name}: it is not connected"))
         } else if self.is_cut {
-            Some(format!("the link to {name} is cut: it was not asked to lead"))
+            Some(format!("cannot nominate {name}: the link to it is cut"))
         } else if !self.is_founded {
-            Some(format!("the cluster is not founded yet: {name} was not asked to lead"))
+            Some(format!("cannot nominate {name}: the cluster is not bootstrapped yet"))
         } else if self.role == Some(ServerRole::Learner) {
-            Some(format!("{name} only learns what the others decide: it was not asked to lead"))
+            Some(format!("cannot nominate {name}: it is a non-voting learner"))
         } else {
             None
         }

@@ -13,12 +13,12 @@ pub type RemarkPrinter = Rc<dyn Fn(&str)>;
 /// `--debug`: the messages that are printed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum ShownMessages {
-    /// None of them.
+    /// No messages.
     #[default]
     None,
-    /// All but heartbeats and their answers, of which there are many a second.
+    /// All messages except heartbeats and their responses, which are sent many times per second.
     Most,
-    /// All of them.
+    /// All messages.
     All,
 }
 

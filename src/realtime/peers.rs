@@ -147,7 +147,7 @@ impl Peers {
                     return Some(PeerEvent::Unreachable(server));
                 }
                 InboxEvent::Unknown(server, why) => {
-                    self.remark_once(format!("cannot find the machine of {} yet: {why}", server.in_words()));
+                    self.remark_once(format!("cannot resolve the host name of {} yet: {why}", server.in_words()));
                     return Some(PeerEvent::Unreachable(server));
                 }
                 InboxEvent::Closed(id, why) => self.close(id, &why),
@@ -293,7 +293,7 @@ impl Peers {
         let span = bounds::CONNECTION_CHECK_INTERVAL.times(u64::from(bounds::SILENT_CHECKS));
         // A loop of its own, because `disconnect` changes `admitted`.
         for node in silent {
-            self.disconnect(node, &format!("nothing has arrived from it for {span}"));
+            self.disconnect(node, &format!("nothing was received for {span}"));
         }
         idle
     }
@@ -485,7 +485,7 @@ impl Peers {
         // A message to several servers is printed in full only once.
         let message = format!("{kind} {{{shown}");
         let before = self.last_shown.replace(message.clone());
-        let message = if before == message { format!("{kind} (the same)") } else { message };
+        let message = if before == message { format!("{kind} (same as before)") } else { message };
         (self.remarks)(&format!("{now} {from} -> {to} {message}"));
     }
 }

@@ -34,7 +34,7 @@ impl Recorder {
     /// # Errors
     /// The file exists already, or cannot be created.
     pub fn create(path: &Path, remarks: RemarkPrinter) -> Result<Self, SystemError> {
-        let attempt = || format!("make the recording {}, which must be a new file", path.display());
+        let attempt = || format!("create the recording {} (the file must not exist yet)", path.display());
         Ok(Self::to(Box::new(File::create_new(path).map_err(SystemError::while_trying(attempt))?), remarks))
     }
 
@@ -62,7 +62,7 @@ impl Recorder {
         let mut file = self.file.borrow_mut();
         if let Some(Err(error)) = file.as_mut().map(|open| open.write_all(line)) {
             *file = None;
-            (self.remarks)(&format!("the recording ends here: it could not be written: {error}"));
+            (self.remarks)(&format!("stopped recording: could not write to the file: {error}"));
         }
     }
 }

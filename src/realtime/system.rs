@@ -67,7 +67,7 @@ const RANDOM_BITS: u32 = 22;
 /// # Errors
 /// The operating system provides no random numbers.
 pub fn unique_number() -> Result<u64, SystemError> {
-    getrandom::u64().map_err(io::Error::other).map_err(SystemError::while_trying(|| "draw a number".to_owned()))
+    getrandom::u64().map_err(io::Error::other).map_err(SystemError::while_trying(|| "generate a random number".to_owned()))
 }
 
 /// Returns the number of a new client session. It begins with the time, so it is greater than those of the client's
@@ -93,7 +93,7 @@ impl Signals {
     pub fn listen() -> Result<Self, SystemError> {
         let listen = |number| Ok((number, SignalStream::new(signal(SignalKind::from_raw(number))?)));
         let signals: io::Result<_> = ending_signals().into_iter().map(listen).collect();
-        Ok(Self(signals.map_err(SystemError::while_trying(|| "listen to signals".to_owned()))?))
+        Ok(Self(signals.map_err(SystemError::while_trying(|| "install signal handlers".to_owned()))?))
     }
 
     /// Waits for one of the signals, and stores which one it was.
@@ -144,7 +144,7 @@ pub fn run<T: 'static>(main: impl Future<Output = T> + 'static) -> Result<T, Sys
         .event_interval(TASKS_BETWEEN_POLLS)
         .global_queue_interval(TASKS_BETWEEN_POLLS)
         .build_local(LocalOptions::default());
-    let runtime = runtime.map_err(SystemError::while_trying(|| "begin to wait for events".to_owned()))?;
+    let runtime = runtime.map_err(SystemError::while_trying(|| "start the event loop".to_owned()))?;
     // As a task, `main` runs after the readers that were woken together with it, and finds everything that they have
     // read.
     Ok(runtime.block_on(async { spawn_local(main).await.expect("nothing aborts this task") }))

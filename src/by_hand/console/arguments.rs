@@ -21,7 +21,7 @@ const CLIENTS: RangeInclusive<u32> = 1..=999;
 /// # Errors
 /// The text is not the number of a server. The error says what would be right.
 pub fn server_number(text: &str) -> Result<u32, String> {
-    number_of(NodeKind::Server, text).ok_or_else(|| "a server is named by its number, as in `server 1`".to_owned())
+    number_of(NodeKind::Server, text).ok_or_else(|| "expected a server id (an integer), as in `server 1`".to_owned())
 }
 
 /// Parses the number of a client: `1`, or `c1` as in scripts.
@@ -31,7 +31,7 @@ pub fn server_number(text: &str) -> Result<u32, String> {
 pub fn client_number(text: &str) -> Result<u32, String> {
     let number = number_of(NodeKind::Client, text).filter(|number| CLIENTS.contains(number));
     number.ok_or_else(|| {
-        format!("a client is named by a number from {} to {}, as in `client 1`", CLIENTS.start(), CLIENTS.end())
+        format!("expected a client id from {} to {}, as in `client 1`", CLIENTS.start(), CLIENTS.end())
     })
 }
 
@@ -45,7 +45,7 @@ fn number_of(kind: NodeKind, text: &str) -> Option<u32> {
 /// What a node shows of its messages.
 #[derive(Args, Clone, Copy, Debug)]
 pub struct DebugArguments {
-    /// Show messages as they come and go: most of them, or with `--debug=all` heartbeats too
+    /// Print sent and received messages, except heartbeats; `--debug=all` prints heartbeats too
     #[arg(
         id = "debug",
         long = "debug",
@@ -64,10 +64,10 @@ pub struct DebugArguments {
 /// Which cluster, and what it runs.
 #[derive(Args, Clone, Debug)]
 pub struct ClusterArguments {
-    /// How many servers the cluster has, on this machine: server i listens at 127.0.0.1, at the port BASE + i
+    /// Number of servers in a cluster on this machine; server i listens on 127.0.0.1, port BASE + i
     #[arg(long, value_name = "N", default_value_t = 3, allow_negative_numbers = true, conflicts_with = "cluster", value_parser = whole_number::<u32>(1..=limits::CLUSTER_SERVERS.into()))]
     servers: u32,
-    /// The port before that of server 1
+    /// Base port: server i listens on port BASE + i
     #[arg(
         long,
         value_name = "BASE",
@@ -77,13 +77,13 @@ pub struct ClusterArguments {
         value_parser = whole_number::<u16>(0..=u16::MAX.into())
     )]
     port: u16,
-    /// The servers and where they listen, a line for each: `server 1 10.0.0.1:8001`
+    /// File that lists the servers and their addresses, one per line, such as `server 1 10.0.0.1:8001`
     #[arg(long, value_name = "FILE")]
     cluster: Option<PathBuf>,
-    /// What the servers run; the same for all [default: multi-paxos; without an id: gossip]
+    /// Replication protocol, which must be the same on all nodes [default: multi-paxos; without an id: gossip]
     #[arg(long, value_name = "NAME", value_parser = Protocol::names())]
     protocol: Option<String>,
-    /// How long messages wait before they leave, so that people can watch them; timeouts grow with it
+    /// Delay each outgoing message, so that you can follow the traffic; timeouts grow accordingly
     #[arg(long, value_name = "DELAY", default_value = "0s")]
     delay: Span,
 }

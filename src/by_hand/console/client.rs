@@ -38,7 +38,7 @@ pub fn run_client(options: NodeOptions) -> Result<Verdict, FatalError> {
         Ok(ClientExit { verdict, unanswered }) => {
             for (operation, was_sent) in unanswered {
                 let fate =
-                    if was_sent { "was not answered: it may or may not be carried out" } else { "was never sent" };
+                    if was_sent { "got no response: it may or may not take effect" } else { "was never sent" };
                 printer.remark(&format!("`{}` {fate}", printed::typed(&operation)));
             }
             verdict
@@ -73,7 +73,7 @@ impl ClientConsole {
         let (outlet, client) = (printer.clone(), handle.clone());
         let print = move || print_answers(pending, &outlet, &client);
         let thread = thread::Builder::new().name("answers".to_owned()).spawn(print);
-        let thread = thread.map_err(SystemError::while_trying(|| "start the thread that prints answers".to_owned()))?;
+        let thread = thread.map_err(SystemError::while_trying(|| "start the thread that prints responses".to_owned()))?;
         Ok(Self { handle, printer, patience, answers: Some((answers, thread)) })
     }
 
@@ -151,7 +151,7 @@ impl ConsoleNode for ClientConsole {
 }
 
 fn not_connected(server: NodeName) -> String {
-    format!("{} is not there; it is asked first when it is", server.in_words())
+    format!("{} is not connected; the client will try it first once it is", server.in_words())
 }
 
 /// Prints answers in the order in which the operations were typed.

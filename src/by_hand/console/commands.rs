@@ -139,7 +139,7 @@ impl ConsoleReader {
             ConsoleRequest::Attach(server) => ConsoleCommand::Attach(server),
             ConsoleRequest::Nominate(servers) => match servers_of(statement, servers)?.as_slice() {
                 [server] => ConsoleCommand::Nominate(*server),
-                _ => return Err(refuse(statement, "asks one server to lead", "name one")),
+                _ => return Err(refuse(statement, "takes exactly one server", "name the server that should become leader")),
             },
             ConsoleRequest::Fail => ConsoleCommand::Fail,
             ConsoleRequest::Leave => ConsoleCommand::Leave,
@@ -155,7 +155,7 @@ impl ConsoleReader {
     /// Returns the servers at the other ends of the selected links.
     fn others(&self, statement: &Statement, links: &LinkSelector) -> Result<BTreeSet<NodeName>, Box<Diagnostic>> {
         if links.ways == LinkWays::One {
-            return Err(refuse(statement, "is both ways by hand", "remove the arrow; a script knows links of one way"));
+            return Err(refuse(statement, "always affects both directions on a standalone server", "remove the arrow; only scripts support one-way links"));
         }
         if !statement.roles.is_empty() {
             return Err(refuse_roles(statement));
@@ -166,14 +166,14 @@ impl ConsoleReader {
         for (one, other) in links.directed(&servers, |_| Vec::new()) {
             if one != self.node && other != self.node {
                 let node = self.node;
-                let what = format!("changes the links of {node} only, and {one} {other} is none of them");
+                let what = format!("can only change the links of {node}, not the link {one} {other}");
                 let where_it_is = format!("type it at the console of {} or {}", one.in_words(), other.in_words());
                 return Err(refuse(statement, &what, &where_it_is));
             }
             others.insert(if one == self.node { other } else { one });
         }
         if others.is_empty() {
-            return Err(refuse(statement, "names no link", "the cluster has one server"));
+            return Err(refuse(statement, "matches no link", "the cluster has only one server"));
         }
         Ok(others)
     }
@@ -192,15 +192,15 @@ fn servers_of(statement: &Statement, targets: &[Target]) -> Result<Vec<NodeName>
 fn refuse_roles(statement: &Statement) -> Box<Diagnostic> {
     refuse(
         statement,
-        "takes ids of servers by hand",
-        "nobody here knows for sure who plays which part; `printRole` tells of one server",
+        "takes server ids at this console, not roles",
+        "a standalone node does not know the current role of every server; `printRole` shows a server's own role",
     )
 }
 
 /// Returns a mistake for a command that this console has, but not with these arguments.
 fn refuse(statement: &Statement, what: &str, help: &str) -> Box<Diagnostic> {
     let message = format!("`{}` {what}", statement.typed_name);
-    Box::new(Diagnostic::new(message, statement.place).label("not by hand").help(help))
+    Box::new(Diagnostic::new(message, statement.place).label("not supported at this console").help(help))
 }
 
 /// Returns the help on `topic` for the consoles of this kind of node, without the last line break. Without a topic it
@@ -220,11 +220,11 @@ fn help(kind: NodeKind, topic: &str) -> Result<String, String> {
     }
     let elsewhere = if kind.is_server() { NodeKind::Client } else { NodeKind::Server };
     if let Some((_, console)) = entries(elsewhere).find(|(_, console)| console.names.iter().any(begins)) {
-        return Err(format!("`{topic}` is typed at the console of a {elsewhere}: {}", console.summary));
+        return Err(format!("`{topic}` is only available at a {elsewhere} console: {}", console.summary));
     }
     let near = nearest(topic, entries(kind).flat_map(|(_, console)| console.names.iter().copied()));
-    let near = near.map_or_else(|| "`help` lists them".to_owned(), |near| format!("did you mean `{near}`?"));
-    Err(format!("there is no command `{topic}` at the console of a {kind}; {near}"))
+    let near = near.map_or_else(|| "type `help` for a list of commands".to_owned(), |near| format!("did you mean `{near}`?"));
+    Err(format!("unknown {kind} command `{topic}`; {near}"))
 }
 
 /// Returns the commands of the consoles of this kind of node, in the order of the table.
@@ -236,7 +236,7 @@ fn entries(kind: NodeKind) -> impl Iterator<Item = (&'static CommandInfo, Consol
 fn list(kind: NodeKind) -> String {
     let mut rows: Vec<_> =
         entries(kind).map(|(command, console)| (command.usage_by_hand(console), console.summary)).collect();
-    rows.push((format!("{HELP} [NAME]"), "Lists these, or tells more about one."));
+    rows.push((format!("{HELP} [NAME]"), "List the commands, or describe one."));
     in_columns(&rows.iter().map(|(usage, summary)| (usage.as_str(), *summary)).collect::<Vec<_>>())
 }
 

@@ -46,7 +46,7 @@ impl ConsoleNode for ServerConsole {
         let remarks = match command {
             ConsoleCommand::Fail => crash(),
             ConsoleCommand::Show(shown) => return self.show(shown).map(|shown| shown.map(|lines| lines.join("\n"))),
-            ConsoleCommand::Cut(others) => self.change(others, RunningServer::cut, "cut already")?,
+            ConsoleCommand::Cut(others) => self.change(others, RunningServer::cut, "already cut")?,
             ConsoleCommand::Mend(others) => self.change(others, RunningServer::mend, "not cut")?,
             ConsoleCommand::Connect { but } => {
                 let cut = self.server.ask(move |server| server.connect(&but))?;
@@ -75,7 +75,7 @@ impl ConsoleNode for ServerConsole {
     fn end(&mut self, end: ConsoleInput, past: PastLines) {
         match end {
             ConsoleInput::Failed(error) => {
-                self.printer.remark(&format!("{error}; the server goes on without a console"));
+                self.printer.remark(&format!("{error}; the server keeps running without a console"));
             }
             ConsoleInput::Interrupted => self.leave(Verdict::Interrupted),
             ConsoleInput::End | ConsoleInput::Line { .. } | ConsoleInput::BlockDropped => {

@@ -33,13 +33,13 @@ impl fmt::Display for ClockRate {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotAClockRate {
     /// The text is no decimal number.
-    #[error("a rate is a number without a unit, such as 2, 1.5 or 0.999")]
+    #[error("a rate must be a number without a unit, such as 2, 1.5 or 0.999")]
     Shape,
     /// The number has a fraction finer than a millionth.
-    #[error("a rate has at most {PLACES} places behind the point")]
+    #[error("a rate can have at most {PLACES} decimal places")]
     TooFine,
     /// The rate is below [`ClockRate::SLOWEST`] or above [`ClockRate::FASTEST`].
-    #[error("the rate of a clock is from {} to {}", ClockRate::SLOWEST, ClockRate::FASTEST)]
+    #[error("a clock rate must be between {} and {}", ClockRate::SLOWEST, ClockRate::FASTEST)]
     OutOfBounds,
 }
 

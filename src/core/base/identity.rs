@@ -143,7 +143,7 @@ impl fmt::Display for NodeName {
 
 /// The error of a text that is no node's name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("`{0}` is not a node's name; a name is `s`, `n` or `c` and a number, such as s1 or c7")]
+#[error("`{0}` is not a valid node name; expected `s`, `n` or `c` followed by a number, such as s1 or c7")]
 pub struct NotANodeName(pub String);
 
 impl FromStr for NodeName {
@@ -197,7 +197,7 @@ impl<'de> Deserialize<'de> for NodeName {
                 1 => NodeKind::Server,
                 2 => NodeKind::Node,
                 3 => NodeKind::Service,
-                _ => return Err(D::Error::custom("there is no such kind of node")),
+                _ => return Err(D::Error::custom("unknown kind of node")),
             };
             return Ok(Self { kind, number });
         }
@@ -205,7 +205,7 @@ impl<'de> Deserialize<'de> for NodeName {
         impl Visitor<'_> for NameVisitor {
             type Value = NodeName;
             fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-                formatter.write_str("a node's name such as s1 or c7")
+                formatter.write_str("a node name such as s1 or c7")
             }
             fn visit_str<E: serde::de::Error>(self, text: &str) -> Result<NodeName, E> {
                 text.parse().map_err(E::custom)

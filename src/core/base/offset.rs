@@ -29,10 +29,10 @@ impl fmt::Display for Offset {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotAnOffset {
     /// The text does not begin with a sign.
-    #[error("an offset begins with its sign, + or -, such as +5s or -200ms")]
+    #[error("an offset must start with + or -, as in +5s or -200ms")]
     NoSign,
     /// The text after the sign is not a number followed by a unit.
-    #[error("after its sign an offset is a number and its unit, us, ms, s or min, such as +50ms or -1.5s")]
+    #[error("expected a number and a unit (us, ms, s or min) after the sign, as in +50ms or -1.5s")]
     Shape,
     /// The length after the sign is too fine or too long.
     #[error(transparent)]

@@ -24,10 +24,10 @@ pub struct OutsideService {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OutsideServiceError {
     /// The text does not have the form of a service.
-    #[error("`{0}` is no HOST:PORT, nor NAME=HOST:PORT; blanks separate services")]
+    #[error("expected HOST:PORT or NAME=HOST:PORT, found `{0}`; separate services with spaces")]
     Form(String),
     /// The name already has a meaning for nodes.
-    #[error("to nodes `{name}` is {what}: give the service another name, such as db={service}")]
+    #[error("inside a node, `{name}` refers to {what}; give the service another name, such as db={service}")]
     TakenName {
         /// The name.
         name: String,
@@ -64,9 +64,9 @@ impl FromStr for OutsideService {
         if name == "localhost" {
             taken("the node itself")
         } else if name.parse::<IpAddr>().is_ok() {
-            taken("an address in their own network")
+            taken("an address in the cluster's private network")
         } else if name.parse::<NodeName>().is_ok() {
-            taken("a node")
+            taken("a cluster node")
         } else if is_name(name) && (host.parse::<IpAddr>().is_ok() || is_name(host)) {
             Ok(Self { name: name.to_owned(), port, host: host.to_owned(), host_port })
         } else {

@@ -56,7 +56,7 @@ impl fmt::Display for Shard {
 
 /// The error of a text that names no shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a part of the work is written I/N, with I from 1 to N: 2/3")]
+#[error("expected a shard I/N with I from 1 to N, such as 2/3")]
 #[doc(hidden)]
 pub struct ShardError;
 

@@ -43,8 +43,8 @@ pub fn whole_number<T: FromStr>(
         let is_within = text.parse().is_ok_and(|number: u64| range.contains(&number));
         let number = if is_within { text.parse().ok() } else { None };
         number.ok_or_else(|| match (range.start(), range.end()) {
-            (least, &u64::MAX) => format!("expected a whole number of at least {least}"),
-            (least, greatest) => format!("expected a whole number from {least} to {greatest}"),
+            (least, &u64::MAX) => format!("expected an integer of at least {least}"),
+            (least, greatest) => format!("expected an integer from {least} to {greatest}"),
         })
     }
 }

@@ -84,13 +84,13 @@ impl fmt::Display for Span {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotASpan {
     /// The text is not a number followed by a unit.
-    #[error("a duration is a number and its unit, us, ms, s or min, such as 50ms or 1.5s")]
+    #[error("a duration must be a number with a unit (us, ms, s or min), such as 50ms or 1.5s")]
     Shape,
     /// The duration has a fraction finer than a microsecond.
-    #[error("the smallest step of time is one microsecond (1us)")]
+    #[error("a duration cannot be more precise than one microsecond (1us)")]
     TooFine,
     /// The duration is longer than [`limits::TIME_OF_A_RUN`].
-    #[error("the duration is longer than any run can be, which is {}", limits::TIME_OF_A_RUN)]
+    #[error("the duration exceeds the maximum length of a run, {}", limits::TIME_OF_A_RUN)]
     TooLong,
 }
 

@@ -44,7 +44,7 @@ impl fmt::Debug for Hash {
 
 /// The error for a text that is not a SHA-256 digest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a hash is 64 lower-case hexadecimal digits")]
+#[error("a hash must be 64 lowercase hexadecimal digits")]
 pub struct NotAHash;
 
 impl FromStr for Hash {

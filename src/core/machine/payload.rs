@@ -48,14 +48,14 @@ pub trait Message: Any + Debug {
         Self: Sized,
     {
         let body: &RawValue = serde_json::from_slice(bytes)
-            .map_err(|error| DecodeError(format!("a message is one JSON object: {error}")))?;
+            .map_err(|error| DecodeError(format!("a message must be a single JSON object: {error}")))?;
         let kind = kind_of(body.get())
-            .map_err(|error| DecodeError(format!("a message is a JSON object with a `type`: {error}")))?;
+            .map_err(|error| DecodeError(format!("a message must be a JSON object with a `type`: {error}")))?;
         let message = Self::decode(&kind, body.get()).ok_or_else(|| {
-            DecodeError(format!("there is no message of the type `{kind}`; there is {}", Self::kinds().join(", ")))
+            DecodeError(format!("unknown message type `{kind}`; known types: {}", Self::kinds().join(", ")))
         })?;
         message
-            .map_err(|error| DecodeError(format!("a message of the type `{kind}` has not the shape of one: {error}")))
+            .map_err(|error| DecodeError(format!("malformed `{kind}` message: {error}")))
     }
 }
 
@@ -266,11 +266,11 @@ mod tests {
             refused(br#"{"type":"ball"}"#),
         ];
         insta::assert_snapshot!(sentences.join("\n"), @"
-        a message is one JSON object: expected value at line 1 column 1
-        a message is one JSON object: trailing characters at line 1 column 26
-        a message is a JSON object with a `type`: missing field `type` at line 1 column 11
-        there is no message of the type `bat`; there is ball
-        a message of the type `ball` has not the shape of one: missing field `speed` at line 1 column 15
+        a message must be a single JSON object: expected value at line 1 column 1
+        a message must be a single JSON object: trailing characters at line 1 column 26
+        a message must be a JSON object with a `type`: missing field `type` at line 1 column 11
+        unknown message type `bat`; known types: ball
+        malformed `ball` message: missing field `speed` at line 1 column 15
         ");
     }
 

@@ -42,7 +42,7 @@ pub fn serve(program: Program, storage: Option<Storage>) -> io::Result<()> {
             return Ok(());
         }
         if line.pop() != Some(b'\n') {
-            let text = format!("a line of more than {LINE_DOWN_BYTES} bytes, or one that the end of input cut off");
+            let text = format!("an input line is longer than {LINE_DOWN_BYTES} bytes, or has no final newline");
             return Err(io::Error::new(io::ErrorKind::InvalidData, text));
         }
         let result = node.handle(&line).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error));
@@ -76,7 +76,7 @@ pub fn conclude(result: io::Result<()>) -> ExitCode {
 #[derive(Debug, thiserror::Error)]
 enum NodeError {
     /// The line is not a message.
-    #[error("this line is no message of the node protocol: {reason}: {line}")]
+    #[error("invalid node protocol message: {reason}: {line}")]
     Malformed {
         /// The line.
         line: String,
@@ -84,13 +84,13 @@ enum NodeError {
         reason: String,
     },
     /// The first line is not `init`.
-    #[error("the first line must be `init`, and is `{kind}`")]
+    #[error("the first line must be `init`, found `{kind}`")]
     NoInit {
         /// The body's `type`.
         kind: String,
     },
     /// The host does not offer lockstep, and this node has no clock of its own.
-    #[error("`init` does not offer lockstep {LOCKSTEP}, and this node runs in lockstep only")]
+    #[error("`init` does not offer lockstep version {LOCKSTEP}, which this node requires")]
     NoLockstep,
     /// The machine refused the input.
     #[error("{}{source}", refusal_of_message(src))]
@@ -174,11 +174,11 @@ impl LineNode {
         }
         let header = header.ok_or_else(|| malformed("a step needs `now` and `step`".to_owned()))?;
         let taken = StepInput::read(down, &kind, |input| match input {
-            StepInput::Init(_) => Err(malformed("the master orders no `init`".to_owned())),
+            StepInput::Init(_) => Err(malformed("unexpected second `init`".to_owned())),
             StepInput::Input(_) | StepInput::DiskSpace(_) => self.step(name, header, input, &down.src),
         });
         taken.map_err(|error| match error {
-            LineError::UnknownControl(kind) => malformed(format!("the master orders no `{kind}`")),
+            LineError::UnknownControl(kind) => malformed(format!("unknown control message `{kind}`")),
             LineError::Body(_) | LineError::Source(_) => malformed(error.to_string()),
         })?
     }

@@ -88,7 +88,7 @@ pub enum ShellError {
     #[error(transparent)]
     Log(#[from] LogError),
     /// The machine refused the records in its log.
-    #[error("{place}: {source}; put a good copy in its place, or take an empty folder")]
+    #[error("{place}: {source}; restore the file from a backup, or use an empty data directory")]
     Records {
         /// The name of the log in errors.
         place: String,

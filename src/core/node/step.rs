@@ -158,7 +158,7 @@ impl StepOutput {
 #[derive(Debug, thiserror::Error)]
 pub enum LineError {
     /// The master sends no control message of this type.
-    #[error("there is no order `{0}`")]
+    #[error("unknown control message `{0}`")]
     UnknownControl(String),
     /// The body does not fit its type.
     #[error(transparent)]

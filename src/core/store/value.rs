@@ -251,7 +251,7 @@ impl<'de> Visitor<'de> for JsonVisitor {
     type Value = Value;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("a key or value: a string, an integer of 64 bits, or an object with a literal")
+        formatter.write_str("a key or value: a string, a 64-bit integer, or an object with the key `literal`")
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<Value, E> {
@@ -263,18 +263,18 @@ impl<'de> Visitor<'de> for JsonVisitor {
     }
 
     fn visit_u64<E: Error>(self, integer: u64) -> Result<Value, E> {
-        i64::try_from(integer).map(Value::Integer).map_err(|_| E::custom("an integer of more than 64 bits"))
+        i64::try_from(integer).map(Value::Integer).map_err(|_| E::custom("the integer does not fit into a signed 64-bit integer"))
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut object: A) -> Result<Value, A::Error> {
         let entry = object.next_entry::<Cow<'de, str>, Cow<'de, str>>()?;
         let Some((_, text)) = entry.filter(|(key, _)| key == LITERAL) else {
-            return Err(A::Error::custom("a value that is an object has the one key `literal`"));
+            return Err(A::Error::custom("an object used as a value must have exactly one key, `literal`"));
         };
         if object.next_key::<Cow<'de, str>>()?.is_some() {
-            return Err(A::Error::custom("a value that is an object has the one key `literal`"));
+            return Err(A::Error::custom("an object used as a value must have exactly one key, `literal`"));
         }
-        Value::from_literal(&text).map_err(|misread| A::Error::custom(format!("no literal of Python: {misread}")))
+        Value::from_literal(&text).map_err(|misread| A::Error::custom(format!("invalid Python literal: {misread}")))
     }
 }
 

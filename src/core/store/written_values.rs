@@ -42,12 +42,12 @@ impl WrittenValues {
 }
 
 fn told_apart(written: &Value, named: &Value) -> String {
-    format!("{} was written, and this names {}", in_words(written), in_words(named))
+    format!("{} was written, but this command uses {}", in_words(written), in_words(named))
 }
 
 fn in_words(value: &Value) -> String {
     let kind = match value {
-        Value::Text(_) => "text",
+        Value::Text(_) => "string",
         Value::Integer(_) => "integer",
         Value::Literal(_) => "literal",
     };
@@ -65,11 +65,11 @@ mod tests {
         written.note(&Operation::Put { key: text("x"), value: text("1") });
         written.note(&Operation::Cas { key: integer(7), from: integer(0), to: integer(5) });
         let value = |key, expected| written.explain_value(&key, &expected).unwrap_or_default();
-        assert_eq!(value(text("x"), integer(1)), "the text '1' was written, and this names the integer 1");
-        assert_eq!(value(integer(7), text("5")), "the integer 5 was written, and this names the text '5'");
+        assert_eq!(value(text("x"), integer(1)), "the string '1' was written, but this command uses the integer 1");
+        assert_eq!(value(integer(7), text("5")), "the integer 5 was written, but this command uses the string '5'");
         assert_eq!([value(text("x"), integer(2)), value(text("x"), text("1"))], ["", ""]);
         let key = |key| written.explain_key(&key).unwrap_or_default();
-        assert_eq!(key(text("7")), "the integer 7 was written, and this names the text '7'");
+        assert_eq!(key(text("7")), "the integer 7 was written, but this command uses the string '7'");
         assert_eq!([key(integer(7)), key(text("x")), key(text("y"))], ["", "", ""]);
     }
 }

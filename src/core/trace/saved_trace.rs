@@ -89,13 +89,13 @@ impl Observer for TraceLines {
 #[derive(Debug, thiserror::Error)]
 pub enum TraceError {
     /// The file cannot be read.
-    #[error("it cannot be read: {0}")]
+    #[error("could not read the trace: {0}")]
     Io(#[from] io::Error),
     /// The first line is not the header of a trace of this version.
-    #[error("its first line is not that of a splitbrain trace of version {TRACE_VERSION}")]
+    #[error("not a splitbrain trace of version {TRACE_VERSION}: the first line is not a valid header")]
     Header,
     /// A line is not an event.
-    #[error("its line {line} is no event: {reason}")]
+    #[error("line {line} is not a valid event: {reason}")]
     Line {
         /// The number of the line, from 1.
         line: usize,
@@ -103,7 +103,7 @@ pub enum TraceError {
         reason: serde_json::Error,
     },
     /// A line does not fit into memory.
-    #[error("its line {line} does not fit into the available memory: it has more than {} MB", bytes / 1_000_000)]
+    #[error("line {line} does not fit into the available memory: it is larger than {} MB", bytes / 1_000_000)]
     OutOfMemory {
         /// The number of the line, from 1.
         line: usize,
@@ -111,7 +111,7 @@ pub enum TraceError {
         bytes: usize,
     },
     /// A line exceeds the limit.
-    #[error("its line {line} is too long to read: it has more than {} MB", bytes / 1_000_000)]
+    #[error("line {line} is too long to read: it is larger than {} MB", bytes / 1_000_000)]
     LongLine {
         /// The number of the line, from 1.
         line: usize,
@@ -268,7 +268,7 @@ impl<R: BufRead> SavedTrace<R> {
             (Some(_) | None, _) => return Err(TraceError::Header),
         };
         if version != known {
-            let why = format!("the recording's format is {version}, and this release reads {known}");
+            let why = format!("the recording has format version {version}, but this release reads version {known}");
             return Err(TraceError::Recording { line: 1, why });
         }
         Ok(Self { recorded: Some(node), ..trace })

@@ -38,7 +38,7 @@ impl Digest {
 impl<'de> Deserialize<'de> for Digest {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = std::borrow::Cow::<'de, str>::deserialize(deserializer)?;
-        Self::read(&text).ok_or_else(|| D::Error::custom("a digest is 32 lower-case hexadecimal digits"))
+        Self::read(&text).ok_or_else(|| D::Error::custom("a digest must be 32 lowercase hexadecimal digits"))
     }
 }
 

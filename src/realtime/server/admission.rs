@@ -1,7 +1,7 @@
 //! Admits or refuses nodes that have introduced themselves, and handles frames about the founding and about links.
 
 use crate::bounds;
-use crate::cluster::numbers;
+use crate::cluster::servers_in_words;
 use crate::connection::ConnectionId;
 use crate::engine::FatalError;
 use crate::founding::{Founding, Quorum};
@@ -56,7 +56,7 @@ impl RunningServer {
     /// Refuses a server that should have been dialed by this one. Otherwise two servers could have two connections.
     fn check_direction(&self, is_dialed: bool, other: &Handshake) -> Result<(), HandshakeError> {
         if !is_dialed && other.node.is_server() && other.node < self.options.node {
-            let text = "of two servers the one with the greater number connects to the other";
+            let text = "the server with the higher id must open the connection";
             return Err(HandshakeError(text.to_owned()));
         }
         Ok(())
@@ -68,7 +68,7 @@ impl RunningServer {
         match self.sessions.get(&other.node) {
             Some(session) if Some(*session) > other.session => Err(HandshakeError(replaced(other.node))),
             None if !other.node.is_server() && self.sessions.len() >= bounds::CLIENTS => {
-                Err(HandshakeError(format!("there are {} clients here already", bounds::CLIENTS)))
+                Err(HandshakeError(format!("the server has reached its limit of {} clients", bounds::CLIENTS)))
             }
             Some(_) | None => Ok(()),
         }
@@ -82,7 +82,7 @@ impl RunningServer {
         if let Some(founding) = own.filter(|own| theirs != Some(own)) {
             self.peers.tell(other.node, &Frame::Founding(founding));
         }
-        (self.remarks)(&format!("connected with {}", other.node.in_words()));
+        (self.remarks)(&format!("connected to {}", other.node.in_words()));
         if self.peers.is_cut(other.node) {
             self.peers.tell(other.node, &Frame::Link(PeerLink::Cut));
         }
@@ -121,10 +121,10 @@ impl RunningServer {
     /// Prints for which servers this one waits, as long as the cluster is not founded.
     pub(super) fn remark_missing_founders(&self) {
         let Some(founders) = self.founders.as_ref().filter(|_| self.engine.is_none()) else { return };
-        let missing = numbers(&founders.missing());
+        let missing = servers_in_words(&founders.missing());
         (self.remarks)(&match founders.quorum {
-            Quorum::All => format!("waits for server {missing}: a cluster is founded when all its servers are there"),
-            Quorum::Majority => format!("waits for one more of server {missing}, to found the cluster with a majority"),
+            Quorum::All => format!("waiting for {missing}: all servers must be connected to bootstrap the cluster"),
+            Quorum::Majority => format!("waiting for a majority to bootstrap the cluster; not connected yet: {missing}"),
         });
     }
 
@@ -132,7 +132,7 @@ impl RunningServer {
     pub(super) fn handle_link(&mut self, node: NodeName, link: PeerLink) {
         let (is_changed, what) = match link {
             PeerLink::Cut => (self.peers.cut(node), "cut"),
-            PeerLink::Open => (self.peers.mend(node), "mended"),
+            PeerLink::Open => (self.peers.mend(node), "restored"),
         };
         if is_changed {
             (self.remarks)(&format!("{node} has {what} the link {node} {}", self.options.node));
@@ -143,7 +143,7 @@ impl RunningServer {
 /// Returns the reason for which a client is refused if a later session has its name.
 fn replaced(client: NodeName) -> String {
     format!(
-        "{} has been started again elsewhere; each client that is running needs an id of its own",
+        "another process has connected as {}; each running client needs a unique id",
         client.in_words()
     )
 }

@@ -78,10 +78,10 @@ impl RunningServer {
     /// Returns the reason for which a part of the state cannot be shown.
     fn nothing_to_show(&self) -> String {
         match self.engine {
-            None => "there is nothing to show: the cluster is not founded yet".to_owned(),
+            None => "nothing to show: the cluster is not bootstrapped yet".to_owned(),
             Some(_) => {
                 let protocol = self.options.protocol.name;
-                format!("there is nothing to show: servers under {protocol} have no such part")
+                format!("nothing to show: {protocol} servers do not keep this kind of state")
             }
         }
     }

@@ -78,11 +78,11 @@ fn cannot_listen(own: NodeName, address: &ServerAddress, source: io::Error) -> S
     let own = own.in_words();
     let hint = match source.kind() {
         io::ErrorKind::AddrNotAvailable => {
-            "this machine has no such address; with --listen 0.0.0.0 it listens at all that it has".to_owned()
+            "this machine has no such address; use --listen 0.0.0.0 to listen on all interfaces".to_owned()
         }
-        _ => format!("is another {own} running, or another program at that port?"),
+        _ => format!("is {own} already running, or is another program using the port?"),
     };
-    SystemError { attempt: format!("listen at {address} ({hint})"), source }
+    SystemError { attempt: format!("listen on {address} ({hint})"), source }
 }
 
 /// Returns a warning if other machines can reach the server, or if none can although `address` suggests it. `place` is
@@ -91,12 +91,12 @@ fn who_can_join(address: &ServerAddress, place: SocketAddr) -> Option<String> {
     let is_local = place.ip().is_loopback();
     if !is_local {
         Some(format!(
-            "whoever reaches {place} can join, as a client or as a server: there is no password, and nothing is encrypted; let \
-             only the machines of the cluster reach it"
+            "anyone who can reach {place} can join as a client or server: there is no authentication or encryption; \
+             allow access only from the cluster's machines"
         ))
     } else if address.is_named() && !address.host.eq_ignore_ascii_case("localhost") {
         Some(format!(
-            "{} is {} on this machine, where no other machine reaches it; with --listen 0.0.0.0 they do",
+            "{} resolves to {} on this machine, so other machines cannot connect; use --listen 0.0.0.0 to let them",
             address.host,
             place.ip()
         ))
@@ -143,14 +143,14 @@ impl RunningServer {
         let mut peers = Peers::new(&options, None, Rc::clone(&remarks));
         let listener = dialing::listen(&listen, Rc::clone(&peers.inbox)).await;
         let (place, listener) = listener.map_err(|source| cannot_listen(own, &listen, source))?;
-        remarks(&format!("{} listens at {place}; its data are in {}", own.in_words(), path.display()));
+        remarks(&format!("{} is listening on {place}; its data directory is {}", own.in_words(), path.display()));
         if let Some(remark) = who_can_join(&listen, place) {
             remarks(&remark);
         }
         if !folder.can_be_synced()? {
             remarks(&format!(
-                "{} cannot be synced, as a shared folder of a virtual machine: after a loss of power this server may have lost \
-                 what it acknowledged; give a folder on a disk of this machine (--data)",
+                "{} does not support fsync (is it shared with a virtual machine?), so a power failure may lose \
+                 acknowledged writes; use a directory on a local disk (--data)",
                 path.display()
             ));
         }
@@ -252,7 +252,7 @@ impl RunningServer {
             PeerEvent::Unreachable(_) => Ok(()),
             PeerEvent::Lost(node, why) => {
                 if node.is_server() {
-                    (self.remarks)(&format!("lost {}: {why}", node.in_words()));
+                    (self.remarks)(&format!("lost the connection to {}: {why}", node.in_words()));
                 }
                 if let Some(founders) = &mut self.founders {
                     founders.lose(node);
@@ -279,7 +279,7 @@ impl RunningServer {
             (Ok(Frame::Exchange(round)), true) => self.join_exchange(from, round)?,
             (Ok(Frame::Refused(why)), true) => self.peers.disconnect(from, &why),
             (Ok(frame), _) => {
-                self.peers.disconnect(from, &format!("{} may not send {}", from.in_words(), frame.in_words()));
+                self.peers.disconnect(from, &format!("{} must not send {}", from.in_words(), frame.in_words()));
             }
             (Err(why), _) => self.peers.disconnect(from, &why),
         }
@@ -343,7 +343,7 @@ impl RunningServer {
         // Messages of the new incarnation leave with the next flush, so its number is on the disk before other nodes
         // know of it.
         self.folder.begin_life(incarnation)?;
-        let how = if has_log { "begins again, with what is on its disk" } else { "begins" };
+        let how = if has_log { "restarted with the data on its disk" } else { "started" };
         (self.remarks)(&format!("{} {how}", node.in_words()));
         Ok(())
     }
@@ -375,13 +375,13 @@ impl RunningServer {
     fn remark_role(&self, before: Option<ServerRole>) {
         let what = match (before, self.state.role) {
             (before, now) if before == now => return,
-            (_, Some(ServerRole::Leader)) => "leads".to_owned(),
-            (Some(ServerRole::Leader), _) => "leads no longer".to_owned(),
+            (_, Some(ServerRole::Leader)) => "is now the leader".to_owned(),
+            (Some(ServerRole::Leader), _) => "is no longer the leader".to_owned(),
             // The path is absolute, because a relative path may name another folder than in the server's earlier
             // incarnation.
             (_, Some(ServerRole::Learner)) => format!(
-                "only learns what the others decide: it did not begin with the data in {}. If the first ones are elsewhere, \
-                 stop it, and start it in the folder where it ran before, or with --data",
+                "is a non-voting learner because {} is not its original data directory. If the original still exists, \
+                 restart the server from its previous working directory, or with --data",
                 self.folder.absolute_path().display()
             ),
             (_, Some(ServerRole::Candidate | ServerRole::Follower) | None) => return,
@@ -415,8 +415,8 @@ mod tests {
             who_can_join(&address, format!("{place}:8001").parse().unwrap()).unwrap_or_default()
         };
         assert_eq!((said("127.0.0.1", "127.0.0.1"), said("localhost", "127.0.0.1")), Default::default());
-        assert!(said("0.0.0.0", "0.0.0.0").starts_with("whoever reaches 0.0.0.0:8001 can join"));
-        assert!(said("lab-1", "10.0.0.1").starts_with("whoever reaches 10.0.0.1:8001 can join"));
-        assert!(said("lab-1", "127.0.1.1").starts_with("lab-1 is 127.0.1.1 on this machine"));
+        assert!(said("0.0.0.0", "0.0.0.0").starts_with("anyone who can reach 0.0.0.0:8001 can join"));
+        assert!(said("lab-1", "10.0.0.1").starts_with("anyone who can reach 10.0.0.1:8001 can join"));
+        assert!(said("lab-1", "127.0.1.1").starts_with("lab-1 resolves to 127.0.1.1 on this machine"));
     }
 }

@@ -19,10 +19,14 @@ pub struct LockedFolder {
 #[derive(Debug, thiserror::Error)]
 pub enum FolderError {
     /// Another node has locked the folder.
-    #[error("the data folder {} is in use: this server runs already, or another one has it; each server needs a folder of its own", .0.display())]
+    #[error(
+        "the data directory {} is in use: this server is already running, or another server uses it; each server needs \
+         its own directory",
+        .0.display()
+    )]
     InUse(PathBuf),
     /// The path exists, and is not a folder.
-    #[error("{} is no folder; a server needs a folder of its own for its data", .0.display())]
+    #[error("{} is not a directory; each server needs its own data directory", .0.display())]
     NoFolder(PathBuf),
     /// The folder, or a file in it, cannot be created, opened or locked.
     #[error(transparent)]
@@ -47,12 +51,12 @@ impl LockedFolder {
         if folder.exists() && !folder.is_dir() {
             return Err(FolderError::NoFolder(folder.to_path_buf()));
         }
-        fs::create_dir_all(folder).map_err(failed("make the data folder", folder))?;
-        let handle = File::open(folder).map_err(failed("open the data folder", folder))?;
+        fs::create_dir_all(folder).map_err(failed("create the data directory", folder))?;
+        let handle = File::open(folder).map_err(failed("open the data directory", folder))?;
         // The lock is on the folder itself, so no lock file is needed.
         let lock = Flock::lock(handle, FlockArg::LockExclusiveNonblock).map_err(|(_, error)| match error {
             nix::errno::Errno::EWOULDBLOCK => FolderError::InUse(folder.to_path_buf()),
-            other => failed("lock the data folder", folder)(other.into()),
+            other => failed("lock the data directory", folder)(other.into()),
         })?;
         Ok(Self { path: folder.to_path_buf(), handle: lock })
     }
@@ -69,7 +73,7 @@ impl LockedFolder {
     /// # Errors
     /// The disk failed.
     pub fn sync(&self) -> Result<bool, FolderError> {
-        sync_folder(&self.handle).map_err(FolderError::while_trying("sync the data folder", &self.path))
+        sync_folder(&self.handle).map_err(FolderError::while_trying("sync the data directory", &self.path))
     }
 }
 

@@ -60,7 +60,8 @@ pub struct Recovered {
 /// A frame is missing or corrupt although there is a later one. A torn write cannot be the reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the frame at offset {offset} is corrupt, and a later one is whole, at offset {good}: no loss of power leaves that"
+    "the frame at offset {offset} is corrupt, but a later frame at offset {good} is intact, so a power failure cannot \
+     be the cause"
 )]
 pub struct Corrupt {
     /// The offset of the missing frame, in bytes from the beginning of the log.

@@ -83,12 +83,12 @@ pub enum LogProblem {
         source: io::Error,
     },
     /// A frame before the end of the log is corrupt.
-    #[error("{0}. Nothing was changed; put a good copy in its place, or take an empty folder")]
+    #[error("{0}. Nothing was changed; restore the file from a backup, or use an empty data directory")]
     Corrupt(frame::Corrupt),
     /// The end of the log is missing or damaged, although it was synced.
     #[error(
-        "it was synced up to offset {synced}, and only what is before offset {whole} is whole: its end was cut off or \
-         damaged since. Nothing was changed; put a good copy in its place, or take an empty folder"
+        "the log was synced up to offset {synced}, but is intact only up to offset {whole}: its end has been truncated \
+         or damaged. Nothing was changed; restore the file from a backup, or use an empty data directory"
     )]
     CutShort {
         /// The end of the synced part, as an offset in the file.
@@ -97,7 +97,10 @@ pub enum LogProblem {
         whole: u64,
     },
     /// The log belongs to another node.
-    #[error("it belongs to {found}; this is {expected}. Nothing was changed; each server needs a folder of its own")]
+    #[error(
+        "this log belongs to {found}, but this is {expected}. Nothing was changed; each server needs its own data \
+         directory"
+    )]
     Foreign {
         /// The owner of the log.
         found: Box<LogOwner>,
@@ -106,7 +109,7 @@ pub enum LogProblem {
     },
     /// The file is not a log, or is a log of another version.
     #[error(
-        "this is no log of splitbrain's of format {FORMAT}. Nothing was changed; each server needs a folder of its own"
+        "not a splitbrain log of format version {FORMAT}. Nothing was changed; each server needs its own data directory"
     )]
     Unknown,
 }
@@ -188,7 +191,7 @@ impl Log {
         if length == bytes.len() {
             return Ok((records, None));
         }
-        let attempt = "cut the torn end off";
+        let attempt = "remove a torn write from";
         self.medium.truncate(self.length).map_err(|source| LogProblem::Unwritable { attempt, source })?;
         Ok((records, Some(DiskOutput::Truncate { file: self.file.clone(), length: self.length })))
     }

@@ -69,7 +69,7 @@ impl SyncedLogFile {
         // The file may be new: its name must survive a loss of power, too.
         folder.sync()?;
         let look = || Ok((file.metadata()?.len(), read_preamble(&file)?));
-        let (length, preamble) = look().map_err(FolderError::while_trying("look at", &path))?;
+        let (length, preamble) = look().map_err(FolderError::while_trying("inspect", &path))?;
         let end = preamble.length.max(length);
         Ok(Self { file, path, preamble, end, room_end: end, folder })
     }
@@ -296,7 +296,7 @@ mod tests {
                 fs::write(&path, &left).unwrap();
                 let error = open_log(folder.path()).err().unwrap_or_else(|| panic!("cut at {end}")).to_string();
                 assert!(
-                    error.contains(&format!("it was synced up to offset {}", synced.len())),
+                    error.contains(&format!("the log was synced up to offset {}", synced.len())),
                     "cut at {end}: {error}"
                 );
                 assert!(fs::read(&path).unwrap() == left, "cut at {end}: it was changed");
@@ -341,7 +341,7 @@ mod tests {
             fs::write(folder.path().join("log"), &synced).unwrap();
             let error = open_log(folder.path()).err().unwrap_or_else(|| panic!("byte {at}")).to_string();
             assert!(
-                error.contains("the frame at offset 0 is corrupt, and a later one is whole, at offset 4096"),
+                error.contains("the frame at offset 0 is corrupt, but a later frame at offset 4096 is intact"),
                 "{error}"
             );
             synced[at] ^= 1;
@@ -357,7 +357,7 @@ mod tests {
         let error = open_log(folder.path()).err().unwrap().to_string();
         let good = first + frame::SECTOR_BYTES;
         assert!(
-            error.contains(&format!("at offset {first} is corrupt, and a later one is whole, at offset {good}")),
+            error.contains(&format!("at offset {first} is corrupt, but a later frame at offset {good} is intact")),
             "{error}"
         );
     }

@@ -169,8 +169,9 @@ fn a_flip_at_every_byte_before_the_last_frame_is_refused_with_its_place() {
         let frame = ends.iter().position(|end| at < *end).unwrap();
         let (offset, good) = (if frame == 0 { 0 } else { ends[frame - 1] }, ends[frame]);
         let expected = format!(
-            "data/log: the frame at offset {offset} is corrupt, and a later one is whole, at offset {good}: no loss of \
-             power leaves that. Nothing was changed; put a good copy in its place, or take an empty folder"
+            "data/log: the frame at offset {offset} is corrupt, but a later frame at offset {good} is intact, so a \
+             power failure cannot be the cause. Nothing was changed; restore the file from a backup, or use an empty \
+             data directory"
         );
         assert_eq!(Disk::holding(&flipped).refusal_for(&owner()), expected, "byte {at}");
     }
@@ -192,9 +193,9 @@ fn a_flip_in_the_last_frame_is_a_torn_end() {
 fn the_log_of_another_is_refused() {
     let disk = Disk::holding(&written().0);
     let refusal = |owner: LogOwner| disk.refusal_for(&owner);
-    insta::assert_snapshot!(refusal(LogOwner::new("gossip", "main", NodeName::server(2))), @r#"data/log: it belongs to server 1 of the cluster "main", which runs gossip; this is server 2 of the cluster "main", which runs gossip. Nothing was changed; each server needs a folder of its own"#);
-    insta::assert_snapshot!(refusal(LogOwner::new("gossip", "test", SERVER)), @r#"data/log: it belongs to server 1 of the cluster "main", which runs gossip; this is server 1 of the cluster "test", which runs gossip. Nothing was changed; each server needs a folder of its own"#);
-    insta::assert_snapshot!(refusal(LogOwner::new("raft", "main", SERVER)), @r#"data/log: it belongs to server 1 of the cluster "main", which runs gossip; this is server 1 of the cluster "main", which runs raft. Nothing was changed; each server needs a folder of its own"#);
+    insta::assert_snapshot!(refusal(LogOwner::new("gossip", "main", NodeName::server(2))), @r#"data/log: this log belongs to server 1 of the cluster "main", which runs gossip, but this is server 2 of the cluster "main", which runs gossip. Nothing was changed; each server needs its own data directory"#);
+    insta::assert_snapshot!(refusal(LogOwner::new("gossip", "test", SERVER)), @r#"data/log: this log belongs to server 1 of the cluster "main", which runs gossip, but this is server 1 of the cluster "test", which runs gossip. Nothing was changed; each server needs its own data directory"#);
+    insta::assert_snapshot!(refusal(LogOwner::new("raft", "main", SERVER)), @r#"data/log: this log belongs to server 1 of the cluster "main", which runs gossip, but this is server 1 of the cluster "main", which runs raft. Nothing was changed; each server needs its own data directory"#);
 }
 
 /// A torn write in the log of another node is not cut off.
@@ -202,7 +203,7 @@ fn the_log_of_another_is_refused() {
 fn the_torn_log_of_another_is_left_as_it_is() {
     let (log, ends) = written();
     let disk = Disk::holding(&log[..ends[3] - 1]);
-    assert!(disk.refusal_for(&LogOwner::new("gossip", "test", SERVER)).contains("it belongs to server 1"));
+    assert!(disk.refusal_for(&LogOwner::new("gossip", "test", SERVER)).contains("this log belongs to server 1"));
 }
 
 #[test]
@@ -220,7 +221,7 @@ fn a_log_of_another_format_and_what_is_no_log_are_refused() {
         b"SBF2".repeat(200),
     ] {
         insta::allow_duplicates! {
-            insta::assert_snapshot!(Disk::holding(&bytes).refusal_for(&owner()), @"data/log: this is no log of splitbrain's of format 1. Nothing was changed; each server needs a folder of its own");
+            insta::assert_snapshot!(Disk::holding(&bytes).refusal_for(&owner()), @"data/log: not a splitbrain log of format version 1. Nothing was changed; each server needs its own data directory");
         }
     }
 }
@@ -255,7 +256,8 @@ fn a_folder_is_one_nodes_at_a_time() {
     let mut first = folder(&path).unwrap();
     first.append(b"abc").unwrap();
     let expected = format!(
-        "the data folder {} is in use: this server runs already, or another one has it; each server needs a folder of its own",
+        "the data directory {} is in use: this server is already running, or another server uses it; each server needs \
+         its own directory",
         path.display()
     );
     assert_eq!(folder(&path).err(), Some(expected));
@@ -272,9 +274,9 @@ fn where_no_file_can_be_it_is_said_what_could_not_be_done_where() {
     let with_a_folder = temporary.path().join("log-is-a-folder");
     fs::create_dir_all(with_a_folder.join("log")).unwrap();
     for (path, what) in [
-        (PathBuf::from("/proc/none"), "could not make the data folder /proc/none: "),
-        (file.clone(), "[path] is no folder; "),
-        (file.join("below"), "could not make the data folder [path]: "),
+        (PathBuf::from("/proc/none"), "could not create the data directory /proc/none: "),
+        (file.clone(), "[path] is not a directory; "),
+        (file.join("below"), "could not create the data directory [path]: "),
         (with_a_folder, "could not open [path]/log: "),
     ] {
         let error = folder(&path).err().unwrap_or_else(|| panic!("{} can be used", path.display()));

@@ -24,13 +24,13 @@ impl LocatedLiteralError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LiteralError {
     /// There is no literal.
-    #[error("a literal is missing")]
+    #[error("expected a literal")]
     Missing,
     /// No literal begins with this character.
-    #[error("no literal begins with `{0}`")]
+    #[error("a literal cannot start with `{0}`")]
     UnexpectedCharacter(char),
     /// A name, probably a text without quotes.
-    #[error("`{0}` is a name, and no literal")]
+    #[error("`{0}` is a name, not a literal")]
     BareName(String),
     /// A text has no closing quote.
     #[error("the closing quote is missing")]
@@ -42,49 +42,49 @@ pub enum LiteralError {
     #[error("a comma is missing")]
     MissingComma,
     /// A key of a dict has no value.
-    #[error("a colon and a value are missing behind this key")]
+    #[error("expected a colon and a value after this key")]
     MissingColon,
     /// A member of a set has a value.
-    #[error("a set has no values, and a dict has one for each key")]
+    #[error("cannot mix set members and `key: value` pairs")]
     SetMemberWithValue,
     /// There is more text after the literal.
-    #[error("something touches the literal")]
+    #[error("unexpected text after the literal")]
     TrailingText,
     /// An escape that is incomplete in Python, too.
-    #[error("this escape is not complete")]
+    #[error("incomplete escape sequence")]
     IncompleteEscape,
     /// An escape that names a letter: `\N{…}`
-    #[error("a letter cannot be named here")]
+    #[error("named Unicode escapes are not supported")]
     NamedLetter,
     /// Half of a surrogate pair: `'\ud800'`
-    #[error("half a surrogate pair is no letter")]
+    #[error("a lone surrogate is not a valid character")]
     Surrogate,
     /// Bytes: `b'a'`
-    #[error("bytes are no value here")]
+    #[error("bytes literals are not supported")]
     Bytes,
     /// A formatted string: `f'a'`
-    #[error("a text that is made of others is no literal")]
+    #[error("f-strings are not supported")]
     FormattedString,
     /// An invalid number: `1x`, `1__0`, `0o9`
-    #[error("this is not a number")]
+    #[error("invalid number")]
     InvalidNumber,
     /// An integer with a leading zero: `007`
-    #[error("an integer does not begin with 0")]
+    #[error("an integer cannot have leading zeros")]
     LeadingZero,
     /// A complex number: `1j`
-    #[error("complex numbers are no values here")]
+    #[error("complex numbers are not supported")]
     Complex,
     /// An integer has more digits than Python accepts.
-    #[error("an integer has at most {max} digits", max = limits::LITERAL_DIGITS)]
+    #[error("an integer can have at most {max} digits", max = limits::LITERAL_DIGITS)]
     TooManyDigits,
     /// A number that is too large for a float: `1e999`
     #[error("the number is too large for a float")]
     FloatTooLarge,
     /// Brackets are nested too deeply.
-    #[error("literals nest at most {max} deep", max = limits::LITERAL_DEPTH)]
+    #[error("literals can be nested at most {max} levels deep", max = limits::LITERAL_DEPTH)]
     TooDeeplyNested,
     /// A member of a set, or a key of a dict, that Python cannot hash: `{[]: 1}`
-    #[error("what can change is neither a key of a dict nor a member of a set")]
+    #[error("a mutable value cannot be a dict key or a set member")]
     Unhashable,
 }
 
