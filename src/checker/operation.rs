@@ -176,7 +176,7 @@ fn action_of_message(call: &Call, model: ModelName) -> Result<Option<HistoryActi
                     .map(|name| format!("`:{name}`"));
             let count = counted(known.len() as u64, "operation");
             let value = as_edn(&body["value"]);
-            return Err(format!("`:{kind} {value}` is none of the {count} that are checked: {}", known.join(", ")));
+            return Err(format!("unknown operation `:{kind} {value}`; expected one of {count}: {}", known.join(", ")));
         }
     };
     Ok(Some(action).filter(|_| !is_refused))
@@ -209,17 +209,17 @@ pub(super) fn actions_to(
         (ModelName::Register | ModelName::Text, _) => vec![HistoryAction::Write(text_of(&state, model))],
         (ModelName::Counter, Json::Number(_)) if state.is_i64() => vec![HistoryAction::Add(as_edn(&state))],
         (ModelName::Counter, _) => {
-            return Err(format!("a counter begins with a whole number, and not with `{initial}`"));
+            return Err(format!("the initial value of a counter must be an integer, found `{initial}`"));
         }
         (ModelName::Set, Json::Array(items)) => items.iter().map(|item| HistoryAction::Add(as_edn(item))).collect(),
         (ModelName::Set, _) => {
-            return Err(format!("a set begins with elements, such as `[1 2]`, and not with `{initial}`"));
+            return Err(format!("the initial value of a set must be a list such as `[1 2]`, found `{initial}`"));
         }
     })
 }
 
 /// The process that gives keys their initial state.
-pub(super) const BEFORE_ALL: &str = "before all";
+pub(super) const BEFORE_ALL: &str = "initial state";
 
 /// Lets these actions happen to every key before all operations.
 pub(super) fn begin_with(operations: &mut Vec<CheckedOperation>, actions: &[HistoryAction]) {
@@ -353,11 +353,11 @@ impl HistoryAction {
     /// Describes the result of the operation.
     fn result(&self, is_known: bool) -> String {
         match self {
-            Self::Read(Some(value)) if value.is_empty() => "an empty text".to_owned(),
+            Self::Read(Some(value)) if value.is_empty() => "an empty string".to_owned(),
             Self::Read(Some(value)) => value.clone(),
             Self::Read(None) => "nothing".to_owned(),
             Self::ReadAll(values) => values.join(" "),
-            Self::Differs(_) => "the value was another one".to_owned(),
+            Self::Differs(_) => "failed (value mismatch)".to_owned(),
             _ if is_known => "ok".to_owned(),
             _ => "unknown".to_owned(),
         }

@@ -47,7 +47,7 @@ pub fn judge_sessions(calls: &[Call]) -> HistoryVerdict {
     }
     let exercised = format!("{} of {}", counted(judged, "answer"), counted(sessions.len() as u64, "client"));
     let (verdict, text) = match (judged, violated.is_empty()) {
-        (0, _) => (Verdict::Undecided, "no answer shows which write it is about".to_owned()),
+        (0, _) => (Verdict::Undecided, "no response can be attributed to a specific write".to_owned()),
         (_, true) => (Verdict::Passed, exercised),
         (_, false) => (Verdict::Failed, violated.iter().fold(exercised, |text, problem| text + "\n" + &problem.text)),
     };
@@ -122,12 +122,12 @@ fn explain(call: &Call, known: &Call) -> Problem {
             }
             Operation::Put { .. } | Operation::Cas { .. } => "ok".to_owned(),
         };
-        let server = call.server.map(|server| format!(", says {server}")).unwrap_or_default();
+        let server = call.server.map(|server| format!(" (from {server})")).unwrap_or_default();
         format!("{}: {answer}{server}", call.command())
     };
     let line = |call: &Call| format!("\n  {}  {}", call.ended.expect("the call succeeded").at, answered(call));
-    let what = if is_read { "this answer is older" } else { "this write counts as older" };
-    let text = format!("{guarantee}: {what} than what the client knew{}{}", line(known), line(call));
+    let what = if is_read { "a read returned a value older than" } else { "a write was ordered before" };
+    let text = format!("{guarantee}: {what} one that the client had already seen{}{}", line(known), line(call));
     let (earlier, later) = (answered(known), answered(call));
     let kind = if is_read {
         FailureKind::StaleRead { earlier, later }

@@ -99,7 +99,7 @@ pub fn judge(calls: &[Call], question: &Question<'_>, budget: &Budget<'_>) -> Re
 }
 
 fn nothing_to_judge() -> HistoryVerdict {
-    HistoryVerdict::new(Verdict::Undecided, "no operation is known to have happened".to_owned())
+    HistoryVerdict::new(Verdict::Undecided, "no operation is known to have taken effect".to_owned())
 }
 
 /// Judges operations, which must be in the order of their invocations.
@@ -114,7 +114,7 @@ fn judge_operations(
     }
     if let Some(foreign) = operations.iter().find(|operation| !model.has(&operation.action)) {
         let (action, line) = (foreign.action.in_words(foreign.ended.is_some()), foreign.begun_text());
-        let text = format!("`{action}`, begun in line {line}, does not fit the other operations, or --model");
+        let text = format!("`{action}` (line {line}) does not fit the model; check the other operations and --model");
         return HistoryVerdict::new(Verdict::Mistake, text);
     }
     let Evidence { order, violated, undecided } = match question.guarantee {
@@ -175,8 +175,8 @@ fn judge_keys(
             }
             KeyVerdict::NoneUpTo(place) => {
                 let text = format!(
-                    "{name} is not linearizable: nothing explains all answers up to {}; to find the first wrong one takes \
-                     more time or memory than there is",
+                    "{name} is not linearizable: no order of operations explains all results up to {}; the search for \
+                     the first invalid result ran out of time or memory",
                     operations[place].ended_text()
                 );
                 evidence.violated.push(text.into());
@@ -196,7 +196,7 @@ fn judge_whole(operations: &[CheckedOperation], model: ModelName, budget: &Budge
         Found::TooLarge => evidence.undecided.push(too_many("the history", operations.len())),
         Found::Nothing | Found::NothingAt(_) => {
             let part = sequential::shortest_part(&operations, model, budget);
-            let mut text = "no order in which each process does its own in turn explains these answers:".to_owned();
+            let mut text = "no total order that preserves each process's order explains these results:".to_owned();
             for place in part.iter().take(SHOWN) {
                 let operation = operations[*place];
                 let words = shortly(operation, operation.ended.is_some());
@@ -215,7 +215,7 @@ fn judge_whole(operations: &[CheckedOperation], model: ModelName, budget: &Budge
 
 fn too_many(name: &str, operations: usize) -> String {
     let count = counted(operations as u64, "operation");
-    format!("{name}: to try the orders of its {count} takes more time or memory than there is")
+    format!("{name}: the search for a valid order of its {count} ran out of time or memory")
 }
 
 /// Whether an order of operations explains all answers.

@@ -52,14 +52,15 @@ impl<'h> WrongAnswer<'h> {
     /// Describes the answer, with the operations before it, and what a read could have found instead.
     pub fn explain(&self, name: &str, shown_by: Option<&ShellCommand>, budget: &Budget<'_>) -> Problem {
         let (broken, end, before) = (self.broken(), self.end(), self.before());
-        let place = if broken.command.is_some() { "at" } else { "in line" };
+        let place = if broken.command.is_some() { "at" } else { "on line" };
         let at = broken.ended_text();
-        let mut text = format!("{name} is not linearizable: nothing explains the answer {place} {at}");
+        let mut text = format!("{name} is not linearizable: no order of operations explains the result {place} {at}");
         // Shows the last operations, and the one in question even if it began long before them.
         let last = before.len().saturating_sub(SHOWN);
         let shown: Vec<_> = (self.broken < last).then_some(&broken).into_iter().chain(&before[last..]).collect();
         if shown.len() < before.len() {
-            text.push_str(&format!("\n  {} before", counted((before.len() - shown.len()) as u64, "operation")));
+            let omitted = counted((before.len() - shown.len()) as u64, "earlier operation");
+            text.push_str(&format!("\n  ({omitted} omitted)"));
         }
         for operation in shown {
             let ended = operation.ended.filter(|ended| *ended <= end);
@@ -76,7 +77,7 @@ impl<'h> WrongAnswer<'h> {
         let possible = if is_read || is_drawn { self.possible_values(budget) } else { Vec::new() };
         if is_read && !possible.is_empty() {
             let possible: Vec<_> = possible.iter().map(|value| shortened(value)).collect();
-            text.push_str(&format!("\n  possible was: {}", possible.join(", ")));
+            text.push_str(&format!("\n  valid results: {}", possible.join(", ")));
         }
         let Some(command) = &broken.command else { return text.into() };
         let show = shown_by.cloned().unwrap_or_else(|| ShellCommand::new(SHOW_ANY_SCRIPT));
@@ -118,7 +119,7 @@ impl<'h> WrongAnswer<'h> {
         let line = |(what, elements): (&str, BTreeSet<(usize, &String)>)| {
             (!elements.is_empty()).then(|| format!("\n  {what}: {}", listed(elements.iter().map(|(_, one)| *one))))
         };
-        [("it lacks", lacking), ("nobody had added", foreign), ("it has twice", twice)]
+        [("missing elements", lacking), ("elements that were never added", foreign), ("duplicate elements", twice)]
             .into_iter()
             .filter_map(line)
             .collect()
@@ -235,7 +236,7 @@ fn shortened(value: &str) -> String {
         return value.to_owned();
     }
     let part = |from: usize| value.chars().skip(from).take(SHOWN_LETTERS).collect::<String>();
-    format!("{} … {} more letters … {}", part(0), count - 2 * SHOWN_LETTERS, part(count - SHOWN_LETTERS))
+    format!("{} … {} more characters … {}", part(0), count - 2 * SHOWN_LETTERS, part(count - SHOWN_LETTERS))
 }
 
 /// Returns the first elements, and how many more there are.

@@ -10,13 +10,13 @@ use crate::workload::{Workload, WorkloadKind, WorkloadReport, expect_field, note
 
 pub(super) const G_COUNTER: WorkloadKind = WorkloadKind {
     name: "g-counter",
-    summary: "clients add to a counter; in the end every server has the sum",
+    summary: "clients increment a counter; every server must eventually return the sum",
     make: |_| Box::new(Counter::new(0)),
 };
 
 pub(super) const PN_COUNTER: WorkloadKind = WorkloadKind {
     name: "pn-counter",
-    summary: "the same, and what is added may be negative",
+    summary: "like g-counter, but increments may be negative",
     make: |_| Box::new(Counter::new(-5)),
 };
 
@@ -98,7 +98,7 @@ impl Workload for Counter {
             if !sums.contains(&value) {
                 report.wrong_answer(
                     operation,
-                    format!("{} has {value} in the end; the sum is {expected}", operation.asked()),
+                    format!("the final read from {} returned {value}; the sum should be {expected}", operation.asked()),
                     format!("{} has {value} in the end; the sum is {expected}", operation.asked()),
                 );
             }

@@ -7,7 +7,7 @@ use crate::history::Call;
 use crate::workload::{Workload, WorkloadKind, WorkloadReport, expect_field};
 
 pub(super) const ECHO: WorkloadKind =
-    WorkloadKind { name: "echo", summary: "a server answers with what it was sent", make: |_| Box::new(Echo) };
+    WorkloadKind { name: "echo", summary: "servers echo each request's payload", make: |_| Box::new(Echo) };
 
 struct Echo;
 
@@ -40,7 +40,7 @@ impl Workload for Echo {
             if let Some(echo) = answer.filter(|echo| *echo != sent) {
                 report.wrong_answer(
                     operation,
-                    format!("{} was sent {sent}, and echoed {echo}", operation.asked()),
+                    format!("{} received {sent} but echoed {echo}", operation.asked()),
                     format!("{} was sent {sent}, and echoed {echo}", operation.asked()),
                 );
             }

@@ -16,13 +16,13 @@ use crate::workload::{
 
 pub(super) const BROADCAST: WorkloadKind = WorkloadKind {
     name: "broadcast",
-    summary: "what one server is told, all know in the end",
+    summary: "a message sent to one server must eventually reach all servers",
     make: |options| Box::new(Elements::new(&WORDS_OF_BROADCAST, options, Some(options.topology))),
 };
 
 pub(super) const G_SET: WorkloadKind = WorkloadKind {
     name: "g-set",
-    summary: "clients add elements to a set; in the end every server has all",
+    summary: "clients add elements to a set; every server must eventually have all of them",
     make: |options| Box::new(Elements::new(&WORDS_OF_G_SET, options, None)),
 };
 
@@ -147,7 +147,7 @@ impl Workload for Elements {
     fn check(&self, operations: &[Call]) -> WorkloadReport {
         let mut report = WorkloadReport::default();
         for (read, server, element) in self.strangers.iter().filter(|(.., element)| !self.others.contains(element)) {
-            let problem = Problem::of([*read], format!("{server} has {element}, which nobody added"));
+            let problem = Problem::of([*read], format!("{server} returned element {element}, which no client added"));
             report.problems.push(problem.identified_as(format!("{server} has {element}, which nobody added")));
         }
         note_silent_servers(operations, &mut report);
@@ -237,8 +237,8 @@ impl Elements {
         // One grid shows all servers, so only the first problem has it.
         let mut exhibit = (!lost.is_empty()).then(|| self.grid(operations));
         for (server, missing) in &lost {
-            let text =
-                format!("{server} lacks {} of {} in the end: {}", missing.len(), known.len(), shortened(missing));
+            let (count, all, listed) = (missing.len(), known.len(), shortened(missing));
+            let text = format!("the final read from {server} is missing {count} of {all} elements: {listed}");
             let wrong = self.lacking_reads.get(server).copied();
             let frozen = format!("{server} lacks {} of {} in the end", missing.len(), known.len());
             report.problems.push(Problem { exhibit: exhibit.take(), ..Problem::of(wrong, text).identified_as(frozen) });

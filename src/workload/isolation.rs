@@ -156,10 +156,10 @@ impl Relation {
     /// Returns why a transaction comes before the next one of a cycle.
     pub fn reason(self) -> &'static str {
         match self {
-            Self::WriteWrite => "the next one overwrites it",
-            Self::WriteRead => "the next one reads its write",
-            Self::ReadWrite => "the next one overwrites what it read",
-            Self::RealTime => "the next one begins after its end",
+            Self::WriteWrite => "ww: the next transaction overwrites its write",
+            Self::WriteRead => "wr: the next transaction reads its write",
+            Self::ReadWrite => "rw: the next transaction overwrites a value that it read",
+            Self::RealTime => "realtime: it completes before the next transaction starts",
         }
     }
 }

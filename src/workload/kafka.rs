@@ -161,14 +161,14 @@ impl Workload for Logs {
             let offsets = |of: &BTreeSet<u64>| of.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
             if !passed.is_empty() {
                 let offsets = offsets(&passed);
-                let text = format!("log {key} was read beyond these offsets, and nobody ever read them: {offsets}");
+                let text = format!("lost writes in log {key}: polls skipped these offsets: {offsets}");
                 let frozen = format!("log {key} was read beyond these offsets, and nobody ever read them");
                 report.problems.push(Problem::from(text).against(log.first_send(&passed)).identified_as(frozen));
             }
             if !gone.is_empty() {
                 let offsets = offsets(&gone);
                 let text =
-                    format!("log {key} had messages at these offsets, and in the end nobody is given them: {offsets}");
+                    format!("lost writes in log {key}: these offsets are missing from all final polls: {offsets}");
                 let frozen = format!("log {key} had messages at these offsets, and in the end nobody is given them");
                 report.problems.push(Problem::from(text).against(log.first_send(&gone)).identified_as(frozen));
             }
@@ -177,7 +177,7 @@ impl Workload for Logs {
             unobserved += log.sent.difference(&log.read).filter(|offset| !is_lost(offset)).count();
         }
         if logs.values().any(|log| !log.sent.is_empty()) && logs.values().all(|log| log.read.is_empty()) {
-            let problem = Problem::from("nobody was ever given a message".to_owned());
+            let problem = Problem::from("messages were acknowledged, but no poll ever returned one".to_owned());
             report.problems.push(problem.identified_as("nobody was ever given a message"));
         }
         report.figure("lost", Figure::count(lost));
@@ -234,7 +234,7 @@ impl Log {
                 let message = message.to_string();
                 let known = log.messages.entry(offset).or_insert_with(|| message.clone());
                 if *known != message {
-                    let text = format!("offset {offset} of log {key} has two messages: {known} and {message}");
+                    let text = format!("offset {offset} of log {key} has conflicting messages: {known} and {message}");
                     let frozen = format!("offset {offset} of log {key} has two messages");
                     problems.push(Problem::of([operation.event], text).against([first_call]).identified_as(frozen));
                 }
@@ -291,12 +291,12 @@ fn check_poll(poll: &Call, logs: &BTreeMap<String, Log>, problems: &mut Vec<Prob
         // Offsets may have gaps: a message is passed over only if some answer shows that it exists.
         if offset < expected {
             let text =
-                format!("{client} at {at} is given offset {offset} of log {key}, and not one from {expected} on");
+                format!("{client}'s poll at {at} returned offset {offset} of log {key}, expected {expected} or later");
             let frozen =
                 format!("{client} at {at} is given offset {offset} of log {key}, and not one from {expected} on");
             problems.push(Problem::of([poll.event], text).identified_as(frozen));
         } else if let Some((passed, _)) = logs[key].messages.range(expected..offset).next() {
-            let text = format!("{client} at {at} is given offset {offset} of log {key}, and {passed} is passed over");
+            let text = format!("{client}'s poll at {at} returned offset {offset} of log {key}, but skipped {passed}");
             let frozen = format!("{client} at {at} is given offset {offset} of log {key}, and {passed} is passed over");
             problems.push(Problem::of([poll.event], text).against([logs[key].named_by[passed]]).identified_as(frozen));
         }

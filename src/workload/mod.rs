@@ -268,23 +268,22 @@ fn check_form(workload: &dyn Workload, request: &Json, answer: &Json) -> Result<
 }
 
 /// The problem of a workload whose final reads all got no answer.
-const NOTHING_AT_THE_END: &str = "no server answered a read in the end";
+const NOTHING_AT_THE_END: &str = "no server responded to a final read";
 
 /// Reports the servers that answered no final read.
 fn note_silent_servers(operations: &[Call], report: &mut WorkloadReport) {
     let last = || operations.iter().filter(|operation| operation.is_last);
     let answered: BTreeSet<_> = last().filter(|read| read.answer().is_some()).map(|read| read.asked()).collect();
     if last().next().is_none() {
-        return report.unknown.push("no server was left to ask in the end".to_owned());
+        return report.unknown.push("no server was available for the final reads".to_owned());
     }
     if answered.is_empty() {
         let problem = Problem::of(last().take(1).map(|read| read.event), NOTHING_AT_THE_END.to_owned());
         return report.problems.push(problem.identified_as("no server answered a read in the end"));
     }
     let silent: BTreeSet<_> = last().map(|read| read.asked()).filter(|server| !answered.contains(server)).collect();
-    report
-        .unknown
-        .extend(silent.iter().map(|server| format!("{server} answered no read in the end: what it holds is unknown")));
+    let unknown = |server: &NodeName| format!("{server} did not respond to a final read, so its state is unknown");
+    report.unknown.extend(silent.iter().map(unknown));
 }
 
 /// How many requests of one kind are too many to have failed only because of faults.
@@ -295,7 +294,8 @@ const MANY_REQUESTS: usize = 10;
 #[must_use]
 pub fn what_never_succeeded(operations: &[Call]) -> Vec<Problem> {
     if operations.is_empty() {
-        return vec![Problem::from("no server was left to ask".to_owned()).identified_as("no server was left to ask")];
+        let problem = Problem::from("no server was available to receive requests".to_owned());
+        return vec![problem.identified_as("no server was left to ask")];
     }
     let is_done = |operation: &&Call| match operation.outcome {
         CallOutcome::Answered(_) => true,
@@ -324,12 +324,12 @@ pub fn what_never_succeeded(operations: &[Call]) -> Vec<Problem> {
             Some((code, operation)) => {
                 let (server, request) = (operation.asked(), operation.body());
                 let (number, name) = (code.0, code.name());
-                Problem::from(format!("no {what} succeeded; {server} answered {request} with error {number} ({name})"))
+                Problem::from(format!("no {what} succeeded; {server} rejected {request} with error {number} ({name})"))
                     .identified_as(format!(
                         "no {what} succeeded; {server} answered {request} with error {number} ({name})"
                     ))
             }
-            None => Problem::from(format!("no {what} was answered")).identified_as(format!("no {what} was answered")),
+            None => Problem::from(format!("no {what} got a response")).identified_as(format!("no {what} was answered")),
         }
     };
     if !done.is_empty() { missing.map(|kind| why(Some(kind))).collect() } else { vec![why(None)] }
@@ -419,21 +419,21 @@ impl WorkloadReport {
 
 /// All figures, with their descriptions.
 pub static FIGURES: &[(&str, &str)] = &[
-    ("ops", "requests in all"),
-    ("ok", "those that succeeded"),
-    ("fail", "those that certainly had no effect"),
-    ("info", "those that may have had one"),
-    ("availability", "the part of all that succeeded"),
-    ("msgs-per-op", "messages among servers and services, for each request"),
-    ("elements", "elements that some server knew"),
-    ("lost", "elements that a server lacks in the end; of kafka, messages that nobody is given in the end"),
-    ("stale", "elements that a read lacked after another one had found them"),
-    ("stable-latency-p0", "how long after it was known an element was missing somewhere, in ms, at least"),
-    ("stable-latency-p50", "for half of them"),
-    ("stable-latency-p95", "for 95 %"),
-    ("stable-latency-p99", "for 99 %"),
-    ("stable-latency-p100", "for all"),
-    ("unobserved", "messages that no reader was given"),
+    ("ops", "total number of requests"),
+    ("ok", "requests that succeeded"),
+    ("fail", "requests that definitely had no effect"),
+    ("info", "requests with an unknown outcome"),
+    ("availability", "fraction of requests that succeeded"),
+    ("msgs-per-op", "messages between servers and services, per request"),
+    ("elements", "elements that were acknowledged or read at least once"),
+    ("lost", "elements missing from a final read; for kafka, messages that were skipped or missing from final polls"),
+    ("stale", "elements missing from a read after they were acknowledged or read"),
+    ("stable-latency-p0", "minimum stable latency (how long reads still missed a known element), in ms"),
+    ("stable-latency-p50", "median stable latency, in ms"),
+    ("stable-latency-p95", "95th percentile of stable latency, in ms"),
+    ("stable-latency-p99", "99th percentile of stable latency, in ms"),
+    ("stable-latency-p100", "maximum stable latency, in ms"),
+    ("unobserved", "acknowledged kafka messages that no poll returned, but that are not known to be lost"),
 ];
 
 /// A figure, in thousandths.

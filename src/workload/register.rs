@@ -13,7 +13,7 @@ use crate::workload::{OtherRequests, Workload, WorkloadKind, WorkloadOptions, Wo
 
 pub(super) const LIN_KV: WorkloadKind = WorkloadKind {
     name: "lin-kv",
-    summary: "reads, writes and compare-and-sets of keys are linearizable",
+    summary: "reads, writes and compare-and-set operations on keys must be linearizable",
     make: |options| {
         let WorkloadOptions { first_number: first_key, has_cas, .. } = *options;
         Box::new(Registers { first_key, has_cas, asked: 0, others: OtherRequests::default() })
@@ -83,15 +83,15 @@ impl Workload for Registers {
             match explanation(&registers, ModelName::Register, &budget) {
                 Explanation::Order(_) => {}
                 Explanation::NoneFor(_) | Explanation::NoneUpTo(_) if self.others.keys.contains(&key) => {
-                    report.unknown.push(format!("key {key}: other clients have used it, so its answers prove nothing"));
+                    report.unknown.push(format!("key {key} cannot be checked: clients outside the workload used it"));
                 }
                 Explanation::TooLarge => {
                     report
                         .unknown
-                        .push(format!("key {key}: too many operations at once to tell whether it is linearizable"));
+                        .push(format!("key {key}: too many concurrent operations to check linearizability"));
                 }
                 Explanation::NoneUpTo(_) => {
-                    let text = format!("key {key} is not linearizable: no order explains all of its answers");
+                    let text = format!("key {key} is not linearizable: no order of operations explains all results");
                     report.problems.push(Problem::from(text).identified_as(format!("key {key} is not linearizable")));
                 }
                 Explanation::NoneFor(index) => {
@@ -140,5 +140,5 @@ fn explain(key: u64, operations: &[&Call], broken: &Call) -> String {
     };
     let before: Vec<_> = operations.iter().filter(|one| one.begun <= broken.begun && tells(one)).copied().collect();
     let shown: String = before[before.len().saturating_sub(SHOWN)..].iter().map(|call| line(call)).collect();
-    format!("key {key} is not linearizable: nothing explains the last of these answers{shown}")
+    format!("key {key} is not linearizable: no order of operations explains the last result below{shown}")
 }

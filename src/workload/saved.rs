@@ -70,7 +70,8 @@ pub fn workloads_of(history: &mut SavedHistory, name: Option<&str>) -> Result<Ve
     });
     mark_last_reads(&mut operations);
     if let Some(odd) = operations.iter().find(|call| adds_no_number(call)) {
-        return Err(HistoryError::Line { line: odd.begun.number, reason: "elements are whole numbers".to_owned() });
+        let reason = "elements must be non-negative integers".to_owned();
+        return Err(HistoryError::Line { line: odd.begun.number, reason });
     }
     Ok(vec![SavedWorkload {
         kind,
@@ -98,7 +99,7 @@ impl SavedWorkload {
             ("broadcast", Some(elements)) => {
                 elements.iter().map(|one| json!({"type": "broadcast", "message": one})).collect()
             }
-            (name, _) => return Err(format!("servers of {name} cannot begin with `{state}`")),
+            (name, _) => return Err(format!("`{state}` is not a valid initial state for {name}")),
         };
         let first = Moment { number: 0, at: Time(0) };
         let ends = (NodeName::client(0), NodeName::node(0));
@@ -136,7 +137,7 @@ impl SavedWorkload {
         let answered = operations.iter().filter(|operation| operation.answer().is_some()).count();
         let exercised = format!("{} of {}", counted(operations.len() as u64, "request"), kind.name);
         if answered == 0 {
-            return (Verdict::Undecided, format!("{exercised}, and none was answered"));
+            return (Verdict::Undecided, format!("{exercised}, but none succeeded"));
         }
         if let Some(why) = why_undecidable(operations) {
             return (Verdict::Undecided, with_plain_literals(&format!("{exercised}, {why}")));
@@ -145,7 +146,8 @@ impl SavedWorkload {
         // Only final reads show whether something is missing.
         if workload.measures_the_end() && !operations.iter().any(|operation| operation.is_last) {
             let text = format!(
-                "{exercised}, and no read came {FINAL_READ_PAUSE} after everything else, or had `:final? true`"
+                "{exercised}, but no final read: a final read has `:final? true`, or follows all writes after a pause \
+                 of {FINAL_READ_PAUSE}"
             );
             return (Verdict::Undecided, text);
         }
@@ -180,7 +182,7 @@ fn take_answers(workload: &mut dyn Workload, operations: &mut [Call]) -> Vec<Str
             None => {}
             Some(Ok(())) => succeeded.push((call.ended, call)),
             Some(Err(reason)) => {
-                flaws.push(format!("{} answers {} wrongly: {reason}", call.asked(), call.body()));
+                flaws.push(format!("{} sent an invalid response to {}: {reason}", call.asked(), call.body()));
                 call.outcome = CallOutcome::Unknown;
             }
         }
@@ -202,12 +204,13 @@ fn why_undecidable(operations: &[Call]) -> Option<String> {
     let again = writes.windows(2).filter(|pair| pair[0].0 == pair[1].0).map(|pair| pair[1].1).min();
     if let Some(step) = again.and_then(|index| steps().nth(index)) {
         let (key, value) = (&step[1], &step[2]);
-        return Some(format!("and {value} is written to key {key} twice: who reads it may have it from either"));
+        return Some(format!("but {value} is written to key {key} twice, so a read of it is ambiguous"));
     }
     let is_unknown =
         |operation: &&Call| operation.outcome == CallOutcome::Unknown && operation.body().get("delta").is_some();
     let unknown = operations.iter().filter(is_unknown).count();
-    (unknown > UNKNOWN_ADDITIONS).then(|| format!("and {unknown} additions of unknown fate: too many sums are right"))
+    (unknown > UNKNOWN_ADDITIONS)
+        .then(|| format!("but {unknown} additions have an unknown outcome, so there are too many possible sums"))
 }
 
 /// Returns the name of the workload that makes such a request, if the request shows it.

@@ -174,7 +174,7 @@ impl Workload for Transactions {
         let ConsistencyModel { name, below, above } = self.consistency;
         let strict = self.check_level(operations, above);
         if !strict.problems.is_empty() && !self.others.keys.is_empty() {
-            let text = "other clients have used the keys, so what transactions read proves nothing".to_owned();
+            let text = "the transactions cannot be checked: clients outside the workload used the same keys".to_owned();
             return WorkloadReport { unknown: vec![text], ..WorkloadReport::default() };
         }
         if below == above || strict.problems.is_empty() {
@@ -186,7 +186,7 @@ impl Workload for Transactions {
         }
         let [below, above] = [below, above].map(IsolationLevel::name);
         let why = strict.problem_texts().join("\n");
-        let text = format!("{name} lies between {below}, which holds, and {above}, which does not:\n{why}");
+        let text = format!("cannot decide {name}: the weaker {below} holds, but the stronger {above} does not:\n{why}");
         WorkloadReport { unknown: vec![text], ..WorkloadReport::default() }
     }
 }
@@ -224,17 +224,17 @@ impl Transactions {
         match find_order(&dependencies, level, &open) {
             Search::Found => {}
             Search::TooLong => report.unknown.push(
-                "the writes can have come in too many orders to tell whether one of them explains all reads".to_owned(),
+                "there are too many possible version orders to check whether one explains all reads".to_owned(),
             ),
             Search::Contradiction { key, cases } => {
                 let mut text =
-                    format!("{NO_ORDER}: of two writes to key {} neither can come first", observations.key(key));
+                    format!("{NO_ORDER}: two writes to key {} cause a cycle in either order", observations.key(key));
                 for Case { first, cycle } in &cases {
                     let follows = match cycle {
                         Some(cycle) => format!("{CYCLE}{}", in_lines(cycle)),
-                        None => "each order of the other writes leads to such a cycle".to_owned(),
+                        None => "every order of the other writes causes a dependency cycle".to_owned(),
                     };
-                    text += &format!("\nif that of {} comes first, {follows}", name(*first));
+                    text += &format!("\nif the write by {} comes first, {follows}", name(*first));
                 }
                 let problem = match cases.iter().find_map(|case| case.cycle.as_ref()) {
                     Some(cycle) => problem_of(cycle, NO_ORDER, text),
@@ -250,4 +250,4 @@ impl Transactions {
 /// The name of the anomaly that no order of the writes to a key explains the reads.
 const NO_ORDER: &str = "no version order";
 /// What the lines of a cycle mean.
-const CYCLE: &str = "each of these must come before the next, and the last before the first";
+const CYCLE: &str = "each of these transactions must precede the next, and the last must precede the first";

@@ -11,7 +11,7 @@ use crate::workload::{Workload, WorkloadKind, WorkloadReport, expect_field};
 
 pub(super) const UNIQUE_IDS: WorkloadKind = WorkloadKind {
     name: "unique-ids",
-    summary: "servers make ids, and none twice",
+    summary: "servers generate globally unique IDs",
     make: |_| Box::<UniqueIds>::default(),
 };
 
@@ -51,7 +51,7 @@ impl Workload for UniqueIds {
             if let Some(first) = first.get(&id) {
                 let (one, other) = (first.asked(), operation.asked());
                 let time = operation.begun.at;
-                let text = format!("the id {id} was given out by {one} and, asked at {time}, by {other}");
+                let text = format!("duplicate ID {id}: {one} generated it, and so did {other} for a request at {time}");
                 let frozen = format!("the id {id} was given out by {one} and, asked at {time}, by {other}");
                 report.problems.push(Problem::of([operation.event], text).against([first.event]).identified_as(frozen));
             } else {

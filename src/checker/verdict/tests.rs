@@ -19,8 +19,9 @@ fn a_stale_read_is_told_with_what_was_possible() {
                jepsen.util - 0 :ok :write 2\njepsen.util - 1 :invoke :read nil\njepsen.util - 1 :ok :read 1\n";
     let said = judged(log);
     assert_eq!(said.verdict, Verdict::Failed);
-    let expected = "3 operations on 1 key\nthe history is not linearizable: nothing explains the answer in line 6\n  \
-                    1 to 2  process 0: write 1: ok\n  3 to 4  process 0: write 2: ok\n> 5 to 6  process 1: read: 1\n  possible was: 2";
+    let expected = "3 operations on 1 key\nthe history is not linearizable: no order of operations explains the result \
+                    on line 6\n  1 to 2  process 0: write 1: ok\n  3 to 4  process 0: write 2: ok\n\
+                    > 5 to 6  process 1: read: 1\n  valid results: 2";
     assert_eq!(said.text, expected);
     assert_eq!(judged(&log.replace(":ok :read 1", ":ok :read 2")).text, "3 operations on 1 key");
 }
@@ -215,7 +216,7 @@ fn a_long_history_names_what_was_possible() {
         operations[last].action = HistoryAction::Read(Some("-9999".to_owned()));
         let budget = Budget { bytes: 200 * operations.len(), is_over: &|| false };
         let said = judge_operations(&operations, *model, &Question::default(), &budget).text;
-        assert!(said.ends_with(&format!("\n  possible was: {right}")), "{said}");
+        assert!(said.ends_with(&format!("\n  valid results: {right}")), "{said}");
     }
 }
 
@@ -228,10 +229,10 @@ fn a_wrong_read_of_a_set_names_the_elements_that_make_it_wrong() {
     };
     let adds: String = (0..100).map(|element| operation("add", &element.to_string())).collect();
     for (without, more, expected) in [
-        (17..18, "", "read: 99 elements\n  it lacks: 17"),
-        (1..21, "", "read: 80 elements\n  it lacks: 1 2 3 4 5 6 7 8 9 10 11 12 and 8 more"),
-        (0..0, "400", "read: 101 elements\n  nobody had added: 400"),
-        (2..3, "5", "read: 100 elements\n  it lacks: 2\n  it has twice: 5"),
+        (17..18, "", "read: 99 elements\n  missing elements: 17"),
+        (1..21, "", "read: 80 elements\n  missing elements: 1 2 3 4 5 6 7 8 9 10 11 12 and 8 more"),
+        (0..0, "400", "read: 101 elements\n  elements that were never added: 400"),
+        (2..3, "5", "read: 100 elements\n  missing elements: 2\n  duplicate elements: 5"),
     ] {
         let found: String = (0..100).filter(|one| !without.contains(one)).map(|one| format!("{one} ")).collect();
         let said = judged(&(adds.clone() + &operation("read", &format!("[{found}{more}]")))).text;

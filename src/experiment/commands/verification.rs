@@ -85,14 +85,14 @@ fn by_consensus(program: &ServerProgram) -> bool {
 const CHECKS: [RunCheck; 10] = [
     RunCheck {
         name: "linearizable",
-        summary: "every answer that clients got is possible if each operation took effect at one instant",
+        summary: "each operation appears to take effect atomically between its invocation and its completion",
         is_promised: by_consensus,
         needs_disks: true,
         judge: |experiment, evidence| Ok(answers::judge_history(experiment, evidence, Guarantee::Linearizable)),
     },
     RunCheck {
         name: "sequential",
-        summary: "every answer is possible if all took effect in one order, which keeps that of each client",
+        summary: "operations appear to take effect in one total order that preserves each client's own order",
         // This is not promised by itself: servers with consensus promise `linearizable`, which implies it.
         is_promised: |_| false,
         needs_disks: true,
@@ -100,42 +100,42 @@ const CHECKS: [RunCheck; 10] = [
     },
     RunCheck {
         name: "sessions",
-        summary: "no client saw a key go back: read your writes, monotonic reads and writes, writes follow reads",
+        summary: "session guarantees hold: read your writes, monotonic reads and writes, writes follow reads",
         is_promised: |program| !by_consensus(program),
         needs_disks: true,
         judge: answers::judge_clients,
     },
     RunCheck {
         name: "leaders",
-        summary: "no two servers led under one term",
+        summary: "no two servers were leader in the same term",
         is_promised: |program| by_consensus(program) && events::has_exclusive_terms(program),
         needs_disks: true,
         judge: events::judge_leaders,
     },
     RunCheck {
         name: MESSAGES,
-        summary: "every message that arrived was sent, and none vanished",
+        summary: "every delivered message was sent, and every sent message is accounted for",
         is_promised: |_| true,
         needs_disks: false,
         judge: events::judge_messages,
     },
     RunCheck {
         name: "durable",
-        summary: "every acknowledged write is on a majority of the disks, once",
+        summary: "every acknowledged write is on a majority of the disks, and no log contains a request twice",
         is_promised: |program| by_consensus(program) && matches!(program, ServerProgram::Protocol(_)),
         needs_disks: true,
         judge: durability::judge_disks,
     },
     RunCheck {
         name: "chains",
-        summary: "each server's blocks are linked and mined rightly, and under consensus no two servers differ in one",
+        summary: "each server's blocks are correctly linked and mined; under consensus, no two blockchains conflict",
         is_promised: |program| matches!(program, ServerProgram::Protocol(_)),
         needs_disks: true,
         judge: chains::judge_chains,
     },
     RunCheck {
         name: "available",
-        summary: "a majority of servers without faults answers a new put and get in time, whatever the others do",
+        summary: "a fault-free majority of servers completes a new put and get in time, whatever the others do",
         // This is not promised for every fault: a leader stays as long as its heartbeats arrive, even if no other
         // message does.
         is_promised: |_| false,
@@ -144,14 +144,14 @@ const CHECKS: [RunCheck; 10] = [
     },
     RunCheck {
         name: recovery::CONVERGED,
-        summary: "after `stabilize` connected servers hold the same, and under gossip the newest write of each key",
+        summary: "after `stabilize`, connected servers have the same state; under gossip, each key's newest write wins",
         is_promised: |_| true,
         needs_disks: true,
         judge: recovery::judge_convergence,
     },
     RunCheck {
         name: "progress",
-        summary: "with every fault lifted and all servers there, each client has a new put and get answered in time",
+        summary: "with all faults cleared and all servers running, each client completes a new put and get in time",
         is_promised: by_consensus,
         needs_disks: true,
         judge: recovery::judge_progress,
@@ -194,16 +194,17 @@ impl Command for Verify {
     }
 
     fn info() -> CommandInfo {
-        let all = (ALL, "each of these that the servers promise; what needs time comes last");
+        let all = (ALL, "every check that the servers' protocol guarantees; checks that advance time run last");
         CommandInfo {
             name: "verify",
             phase: Phase::TakesTime,
-            summary: "Judges the run so far, and fails it (exit code 1) with the evidence if something cannot be.",
-            details: "It prints what was judged, and what the run was put to. Where nothing was there to be judged the run \
-                      is undecided (exit code 5). `available` leaves all faults as they are, and is not one of \
-                      `all`: right servers survive many of them, and not each. `converged` stabilizes; `progress` heals the network and the disks, \
-                      calls off crashes, and restarts and resumes servers. `available` and `progress` let each client \
-                      put and get a key `verify/C` of its own, within 20 election timeouts.",
+            summary: "Check the run so far, and fail it (exit code 1) with evidence if a property is violated.",
+            details: "Prints what was checked and which faults occurred during the run. If there was nothing to \
+                      check, the run is undecided (exit code 5). `available` leaves all faults in place. Correct \
+                      implementations can fail it under some faults, so `verify all` omits it. `converged` runs \
+                      `stabilize` first. `progress` heals the network and the disks, cancels pending crashes, and \
+                      restarts and resumes servers. In `available` and `progress`, each client C must put and get its \
+                      own key `verify/C` within 20 election timeouts.",
             glossary: CHECKS.iter().map(|check| (check.name, check.summary)).chain([all]).collect(),
             example: "verify linearizable",
             scripts: &[
@@ -220,7 +221,7 @@ impl Command for Verify {
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         // The evidence is cloned, because checks change `experiment` while they read it. Clones share the data.
         let Some(evidence) = experiment.evidence.clone() else {
-            let text = "only a script that has `verify` from the beginning notes what happens";
+            let text = "no history was recorded, because the script did not contain `verify` when the run started";
             return tell(experiment, "verify", &RunVerdict::undecided(text));
         };
         match self.check {
@@ -252,7 +253,8 @@ impl RunCheck {
             return Ok(judged);
         }
         let (first, rest) = judged.text.split_once('\n').unwrap_or((&judged.text, ""));
-        Ok(RunVerdict::undecided(format!("{first}; but the script has damaged disks\n{rest}").trim_end().to_owned()))
+        let text = format!("{first}; this is inconclusive because the script damaged disks\n{rest}");
+        Ok(RunVerdict::undecided(text.trim_end().to_owned()))
     }
 }
 
@@ -280,7 +282,7 @@ fn judge_promises(experiment: &mut Experiment, evidence: &Evidence) -> Result<()
         Some(Verdict::Passed) if lacks_evidence => {
             tell(experiment, ALL, &RunVerdict::undecided("no operation succeeded, so only the network was checked"))?;
         }
-        None => tell(experiment, ALL, &RunVerdict::undecided("nothing has happened that could be judged"))?,
+        None => tell(experiment, ALL, &RunVerdict::undecided("nothing has happened that could be checked"))?,
         Some(Verdict::Passed) => {
             let (checks, exercised) = (counted(verdicts.len() as u64, "check"), evidence.notes().exercised());
             tell(experiment, ALL, &RunVerdict::holds(format!("{checks}; the run had {exercised}")))?;
@@ -289,7 +291,7 @@ fn judge_promises(experiment: &mut Experiment, evidence: &Evidence) -> Result<()
                 // Not an event, so that the transcripts of such scripts stay as they are.
                 experiment
                     .hints
-                    .warn(&format!("all: no operation of the script succeeded; nothing to judge for {skipped}"))?;
+                    .warn(&format!("all: no operation in the script succeeded, so `verify` skipped {skipped}"))?;
             }
         }
         // The checks that did not pass were reported one by one.

@@ -27,7 +27,7 @@ const RATE: u64 = 5_000;
 /// The time in which the cluster can recover before the final requests.
 const RECOVERY: Span = Span::seconds(10);
 /// What to do about a workload that had too little to check.
-const MORE_REQUESTS: &str = "raise `rate` or `time`";
+const MORE_REQUESTS: &str = "increase `rate` or `time`";
 
 arguments! {
     /// `workload NAME [rate=RATE] [time=TIME] [clients=CLIENTS] …`
@@ -84,14 +84,15 @@ impl Command for BeginWorkload {
         CommandInfo {
             name: "workload",
             phase: Phase::TakesTime,
-            summary: "Lets clients of their own send requests to all servers from now on, and checks the answers.",
-            details: "The script goes on meanwhile: `wait`, faults and other commands act beside the requests. RATE is \
-                      how many begin in a second, by itself 5; TIME for how long, by itself 10s; CLIENTS how many \
-                      clients there are, by itself one for each server. At the end of the script, or at `require`, \
-                      clients ask a last time after ten quiet seconds, and the result is printed with its figures. \
-                      TOPOLOGY is what broadcast tells the servers. MODEL is what transactions must keep to, by itself \
-                      strict-serializable; they and kafka use KEYS keys at a time, each for so many WRITES, and a \
-                      transaction has at most LENGTH steps. The workloads are Maelstrom's.",
+            summary: "Run a Maelstrom workload against all servers from dedicated clients, and check the results.",
+            details: "The script continues meanwhile, so `wait`, faults and other commands run concurrently with the \
+                      requests. RATE is the number of requests per second (5 by default), TIME is the duration (10s \
+                      by default), and CLIENTS is the number of clients (one per server by default). At the end of \
+                      the script, or at `require`, the clients wait ten seconds and send their final requests; then \
+                      the verdict and the metrics are printed. TOPOLOGY is the topology that the broadcast workload \
+                      sends to the servers. MODEL is the consistency model that transactions must satisfy \
+                      (strict-serializable by default). The transaction and kafka workloads use KEYS keys at a time, \
+                      and replace each key after WRITES writes. A transaction has at most LENGTH micro-operations.",
             glossary: WORKLOADS.iter().map(|kind| (kind.name, kind.summary)).collect(),
             example: "workload lin-kv rate=10 time=20s",
             is_check: true,
@@ -140,7 +141,7 @@ impl Command for BeginWorkload {
         for option in self.given_options().filter(|option| !workload.used_options().contains(option)) {
             experiment
                 .hints
-                .warn(&format!("the option `{option}` has no effect on the workload {}", self.name.name))?;
+                .warn(&format!("the option `{option}` has no effect on the {} workload", self.name.name))?;
         }
         experiment.reports.tested_workloads.insert(self.name.name);
         workload.note_others(&experiment.workloads.other_calls);
@@ -267,7 +268,7 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     let name = run.kind.name;
     // The first wrong answers were reported when they arrived.
     if run.wrong_count > 0 {
-        let text = format!("{} wrong, the first as told above", counted_answers(run.wrong_count));
+        let text = format!("{} invalid; the first is reported above", counted_answers(run.wrong_count));
         let answers = if run.wrong_count == 1 { "answer was" } else { "answers were" };
         let frozen = format!("{} {answers} wrong, the first as told above", run.wrong_count);
         report.problems.insert(0, Problem::from(text).identified_as(frozen));
@@ -290,9 +291,9 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
         report.problems.extend(silent.map(|server| {
             let last = run.operations.iter().filter(|call| call.asked() == server).filter_map(Call::succeeded).max();
             let frozen_last = last.map(|last| format!("; its last answer came at {}", last.at)).unwrap_or_default();
-            let last = last.map(|last| format!("; its last answer came at {}", last.at)).unwrap_or_default();
+            let last = last.map(|last| format!("; a request last succeeded at {}", last.at)).unwrap_or_default();
             let unanswered = run.operations.iter().rfind(|call| call.asked() == server).map(|call| call.event);
-            Problem::of(unanswered, format!("{server} answers no more, and no fault is left that explains it{last}"))
+            Problem::of(unanswered, format!("{server} stopped responding, and no active fault explains it{last}"))
                 .identified_as(format!("{server} answers no more, and no fault is left that explains it{frozen_last}"))
         }));
     }
@@ -326,9 +327,9 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
         experiment.reports.passed_checks.insert(name);
         experiment.reports.judgments += u64::from(writes == WriteEvidence::Acknowledged);
         if is_idle || writes == WriteEvidence::NoneRequested {
-            let what = if is_idle { "made only its final requests" } else { "requested no write that could succeed" };
+            let what = if is_idle { "sent only its final requests" } else { "sent no write that could succeed" };
             // Not an event, so that transcripts do not depend on it.
-            experiment.hints.warn(&format!("the workload {name} {what}, which proves little; {MORE_REQUESTS}"))?;
+            experiment.hints.warn(&format!("the {name} workload {what}, so it proves little; {MORE_REQUESTS}"))?;
         }
     }
     experiment.set_current(interrupted);
@@ -398,10 +399,10 @@ fn damaged_disk(experiment: &Experiment, workload: &dyn Workload, server: NodeNa
 fn possible_causes(experiment: &Experiment, run: &WorkloadRun) -> impl Iterator<Item = String> {
     let servers = || run.clients.iter().map(|client| client.server);
     let has_faults = servers().any(|server| is_hindered(experiment, &*run.workload, server));
-    let faults =
-        has_faults.then(|| "faults were still in force in the end: lift them before, and wait a little".to_owned());
+    let faults = has_faults
+        .then(|| "faults were still active when the workload ended; clear them earlier, then `wait`".to_owned());
     let damaged = servers().find_map(|server| damaged_disk(experiment, &*run.workload, server));
-    faults.into_iter().chain(damaged.map(|server| format!("the script has destroyed data on the disk of {server}")))
+    faults.into_iter().chain(damaged.map(|server| format!("the script destroyed data on the disk of {server}")))
 }
 
 /// Returns whether a server runs, and is not paused.
@@ -409,9 +410,9 @@ fn can_answer(cluster: &SimulatedCluster, server: NodeName) -> bool {
     cluster.is_alive(server) && !cluster.is_paused(server)
 }
 
-/// Returns `1 answer was`, `7 answers were` and so on.
+/// Returns `1 response was`, `7 responses were` and so on.
 fn counted_answers(count: u64) -> String {
-    format!("{} {}", counted(count, "answer"), if count == 1 { "was" } else { "were" })
+    format!("{} {}", counted(count, "response"), if count == 1 { "was" } else { "were" })
 }
 
 /// Reports the finding of a workload, which has at least one problem.
@@ -496,9 +497,9 @@ impl Command for Require {
         CommandInfo {
             name: "require",
             phase: Phase::TakesTime,
-            summary: "Fails the run (exit code 1) if a figure of the last workload is not as it should be.",
-            details: "It waits for the end of the workload. The figures are those that the workload prints; latencies \
-                      are in milliseconds.",
+            summary: "Fail the run (exit code 1) unless a metric of the last workload satisfies a comparison.",
+            details: "Waits for the workload to finish. The metrics are those that the workload prints; latencies are \
+                      in milliseconds.",
             glossary: FIGURES.to_vec(),
             example: "require msgs-per-op < 30",
             is_check: true,
@@ -546,9 +547,9 @@ impl Command for CallServer {
         CommandInfo {
             name: "call",
             phase: Phase::TakesTime,
-            summary: "Sends a server any request, a JSON object with a `type`, and prints the body that answers it.",
-            details: "`msg_id` is added, and `in_reply_to` is not printed. Without an answer in time it prints \
-                      ERR_TIMEOUT.",
+            summary: "Send a request (a JSON object with a `type`) to a server, and print the response body.",
+            details: "Adds `msg_id` to the request, and omits `in_reply_to` from the output. Prints ERR_TIMEOUT if no \
+                      response arrives in time.",
             example: "call 0 {\"type\":\"echo\",\"echo\":1}",
             ..CommandInfo::default()
         }

@@ -249,7 +249,7 @@ impl<'o> Observations<'o> {
             }
             let known = known.or_insert_with(KnownValue::default);
             if self.level.forbids_odd_views() && !known.allows(values) {
-                tell(format!("internal: {text} does not read of key {name} what it wrote or read before"), "internal");
+                tell(format!("internal: {text} contradicts its own earlier read or write of key {name}"), "internal");
             }
             *known = KnownValue { is_whole: true, end: values.clone() };
             let is_own = !written.is_empty() && values.ends_with(written);
@@ -259,13 +259,13 @@ impl<'o> Observations<'o> {
                 let found = self.found[*value].value;
                 if !seen.insert(value) {
                     tell(
-                        format!("{text} reads {found} of key {name} twice"),
+                        format!("duplicate elements: {text} reads {found} twice in key {name}"),
                         &format!("{text} reads {found} of key {name} twice"),
                     );
                 }
                 let Some(write) = self.found[*value].write else {
                     tell(
-                        format!("{text} reads {found} of key {name}, which nobody wrote"),
+                        format!("{text} reads {found} from key {name}, but no transaction wrote that value"),
                         &format!("{text} reads {found} of key {name}, which nobody wrote"),
                     );
                     continue;
@@ -274,16 +274,16 @@ impl<'o> Observations<'o> {
                     continue;
                 }
                 if self.transactions[write.writer].fate == Fate::Aborted {
-                    tell(format!("G1a: {text} reads {found} of key {name}, whose transaction failed"), "G1a");
+                    tell(format!("G1a: {text} reads {found} from key {name}, but its writer aborted"), "G1a");
                 }
                 if write.writer == reader && write.step > place {
-                    tell(format!("G1c: {text} reads {found} of key {name} before it writes that"), "G1c");
+                    tell(format!("G1c: {text} reads {found} from key {name} before writing it itself"), "G1c");
                 }
             }
             let version = foreign.last().and_then(|value| self.found[*value].write);
             let is_intermediate = version.is_some_and(|write| write.writer != reader && !write.is_final);
             if is_intermediate && self.level.forbids_dirty_reads() {
-                tell(format!("G1b: {text} reads key {name} in the middle of another transaction"), "G1b");
+                tell(format!("G1b: {text} reads another transaction's intermediate write to key {name}"), "G1b");
             }
             // A register that the transaction wrote shows nothing of the others.
             if self.values == Values::Lists || !is_own {
@@ -303,7 +303,7 @@ impl<'o> Observations<'o> {
                 if is_aborted(failed) && !is_aborted(next) && told.insert((read.key, failed)) {
                     let events = [failed, next].map(|index| self.transactions[index].event);
                     let (failed, next, key) = (self.text(failed), self.text(next), &self.keys[read.key]);
-                    let text = format!("dirty update of key {key}: {next} follows on {failed}, which failed");
+                    let text = format!("dirty update of key {key}: {next} builds on {failed}, which aborted");
                     let frozen = format!("dirty update of key {key}");
                     problems.push(Problem::of(events, text).identified_as(frozen));
                 }
@@ -325,7 +325,7 @@ impl<'o> Observations<'o> {
         }
         for ((key, _), updates) in updates.into_iter().filter(|(_, updates)| updates.len() > 1) {
             let (one, other) = (self.text(updates[0]), self.text(updates[1]));
-            let text = format!("lost update of key {key}: {one} and {other} both replace what they read");
+            let text = format!("lost update of key {key}: {one} and {other} both read the same version and then write");
             let frozen = format!("lost update of key {key}");
             problems.push(
                 Problem::of(updates[..2].iter().map(|index| self.transactions[*index].event), text)
@@ -366,7 +366,9 @@ impl<'o> Observations<'o> {
                 let list =
                     |values: &[usize]| json!(values.iter().map(|value| self.found[*value].value).collect::<Vec<_>>());
                 let (one, other, key) = (list(&read.values), list(longest[read.key]), &self.keys[read.key]);
-                let text = format!("key {key} is read as {one} and as {other}, of which neither begins the other");
+                let text = format!(
+                    "incompatible order: key {key} is read as {one} and as {other}; neither is a prefix of the other"
+                );
                 let frozen = format!("key {key} is read as {one} and as {other}, of which neither begins the other");
                 let is_longest = |other: &&ForeignRead| other.key == read.key && other.values == longest[read.key];
                 let readers = reads.iter().find(is_longest).into_iter().chain([read]);
@@ -401,7 +403,8 @@ impl<'o> Observations<'o> {
                     let [before, value] = [before, value].map(|value| self.found[value].value);
                     let (text, key) = (&transaction.text, &self.keys[*key]);
                     let text = format!(
-                        "internal: {text} appends {before} to key {key}, which is read without it before {value}"
+                        "internal: {text} appends {before} and then {value} to key {key}, but a read shows {value} \
+                         without {before} before it"
                     );
                     let frozen = "internal";
                     problems.push(Problem::of([transaction.event], text).identified_as(frozen));

@@ -12,12 +12,12 @@ pub(super) fn judge_history(experiment: &mut Experiment, evidence: &Evidence, gu
     experiment.reports.has_judged_answers = true;
     let operations = evidence.operations();
     if operations.is_empty() {
-        return RunVerdict::nothing("no client has asked for a key");
+        return RunVerdict::nothing("no client has invoked an operation");
     }
     // A refused compare-and-set shows that the key held another value.
     let shows = |call: &Call| call.succeeded().is_some() || call.is_mismatch();
     if !operations.iter().any(shows) {
-        return RunVerdict::nothing("no operation was answered");
+        return RunVerdict::nothing("no operation succeeded");
     }
     // The search for a possible order may take very long. It stops when the run is interrupted or reaches its time
     // limit.

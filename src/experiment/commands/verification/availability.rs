@@ -22,25 +22,25 @@ const ALL_TRIED: usize = 25;
 
 pub(super) fn judge_availability(experiment: &mut Experiment, _evidence: &Evidence) -> Result<RunVerdict, RunError> {
     if experiment.consistency() != Consistency::Consensus {
-        return Ok(RunVerdict::nothing("servers that do not agree by consensus answer for themselves"));
+        return Ok(RunVerdict::nothing("this check applies only to servers that use consensus"));
     }
     if !experiment.conditions.is_empty() {
-        return Ok(RunVerdict::nothing("a `when` waits, and may bring about another fault"));
+        return Ok(RunVerdict::nothing("a `when` command is still pending and may inject another fault"));
     }
     if has_late_messages(experiment) {
-        return Ok(RunVerdict::nothing("messages are on slow links"));
+        return Ok(RunVerdict::nothing("messages are still in flight on slow links"));
     }
     let groups = groups_of_clients(experiment);
     if groups.is_empty() {
         return Ok(RunVerdict::nothing(
-            "no idle client that has a server reaches a majority of servers without faults",
+            "no idle, connected client can reach a fault-free majority of the servers",
         ));
     }
     let (begin, limit) = (experiment.cluster.now(), limit_of_elections(experiment));
     for (client, group) in &groups {
         let deadline = experiment.cluster.now() + limit;
         if let Some((operation, flaw)) = ask_clients(experiment, &[*client], deadline)? {
-            let text = format!("{flaw}, within {limit}, though {} have no faults", names(group));
+            let text = format!("{flaw} (time limit: {limit}), although a majority ({}) has no faults", names(group));
             return Ok(RunVerdict::violated_as(text, |reason| FailureKind::FailedProbe { reason, operation }));
         }
     }

@@ -29,7 +29,7 @@ pub(super) fn judge_disks(experiment: &mut Experiment, evidence: &Evidence) -> R
     }
     let program = experiment.settings.server_program.clone();
     if !matches!(program, ServerProgram::Protocol(_)) {
-        return Ok(RunVerdict::undecided("nobody but your own program can read what it keeps on its disk"));
+        return Ok(RunVerdict::undecided("this check can read only the disks of the built-in servers"));
     }
     let config = experiment.start_config();
     let mut disks = Vec::new();
@@ -42,18 +42,18 @@ pub(super) fn judge_disks(experiment: &mut Experiment, evidence: &Evidence) -> R
             // A server may refuse a log that the script has damaged. The log then counts as empty.
             DurableLog::Refused(_) if is_damaged => Vec::new(),
             DurableLog::Refused(why) => {
-                let text = format!("{server} could not begin again with what is on its disk: {why}");
+                let text = format!("{server} would not be able to restart from the data on its disk: {why}");
                 return Ok(RunVerdict::violated_as(text, |reason| FailureKind::UnreadableLog { reason }));
             }
             DurableLog::NotKept => {
                 return Ok(RunVerdict::nothing(format!(
-                    "{server} has no log that all servers share; without consensus one server acknowledges a write, and \
-                     `verify linearizable` finds one that is lost"
+                    "{server} has no replicated log: without consensus, a single server acknowledges each write; use \
+                     `verify linearizable` to find lost writes"
                 )));
             }
         };
         if let Some(twice) = executed_twice(&entries) {
-            let text = format!("{server} has one request twice in its log: {}", twice.request);
+            let text = format!("{server} has the same request twice in its log: {}", twice.request);
             return Ok(RunVerdict::violated_as(text, |reason| FailureKind::DuplicateRequest { reason }));
         }
         disks.push(Disk { server, writes: count_writes(entries), is_damaged });
@@ -100,16 +100,16 @@ fn judge_writes(acknowledged: &BTreeMap<WriteName, Acknowledgements>, disks: &[D
             continue;
         }
         let servers = |disks: &[&Disk]| disks.iter().map(|disk| disk.server).collect::<Vec<_>>();
-        let found = if with.is_empty() { "no disk".to_owned() } else { names(&servers(&with)) };
+        let found = if with.is_empty() { "no server".to_owned() } else { format!("only {}", names(&servers(&with))) };
         let text = format!(
-            "`{}` of {client}, acknowledged at {at}, is on {found}, and a majority is {majority}",
+            "`{}` from {client} was acknowledged at {at}, but is on disk on {found} (a majority is {majority})",
             quoted(operation)
         );
         // Faults may have removed the write from the damaged disks. If it would be on a majority with them, the servers
         // may have done nothing wrong.
         let damaged: Vec<_> = without.into_iter().filter(|disk| disk.is_damaged).collect();
         if with.len() + damaged.len() >= majority {
-            unclear.push(format!("{text}; the script has damaged the disk of {}", names(&servers(&damaged))));
+            unclear.push(format!("{text}; the script damaged the disk of {}", names(&servers(&damaged))));
         } else {
             missing.push(Problem::of([*event], text));
         }

@@ -14,13 +14,13 @@ pub(super) fn has_exclusive_terms(program: &ServerProgram) -> bool {
 
 pub(super) fn judge_leaders(experiment: &mut Experiment, evidence: &Evidence) -> Result<RunVerdict, RunError> {
     if !has_exclusive_terms(&experiment.settings.server_program) {
-        let text = "servers of Multi-Paxos have ballots of their own, and may lead under one number";
+        let text = "this check does not apply to Multi-Paxos, where two leaders can have the same ballot number";
         return Ok(RunVerdict::undecided(text));
     }
     let notes = evidence.notes();
     Ok(match (notes.rival_leaders(), notes.leader_counts()) {
         (Some(rivals), _) => RunVerdict::violated_by(rivals),
-        (None, (0, _)) => RunVerdict::nothing("no server said that it leads, and under which term"),
+        (None, (0, _)) => RunVerdict::nothing("no server reported being the leader of a term"),
         (None, (terms, servers)) => {
             let (terms, servers) = (counted(terms as u64, "term"), counted(servers as u64, "server"));
             RunVerdict::holds(format!("{terms}, led by {servers}"))

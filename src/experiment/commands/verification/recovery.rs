@@ -30,7 +30,8 @@ fn are_comparable(experiment: &Experiment) -> bool {
 
 pub(super) fn judge_convergence(experiment: &mut Experiment, evidence: &Evidence) -> Result<RunVerdict, RunError> {
     if !are_comparable(experiment) {
-        return Ok(RunVerdict::nothing(format!("no server tells what it holds, {}", how_to_report_digest(experiment))));
+        let how = how_to_report_digest(experiment);
+        return Ok(RunVerdict::nothing(format!("no server reports its state for comparison; a server does so {how}")));
     }
     let limit = limits::stabilize_limit(experiment.settings.largest_delay());
     let begin = experiment.cluster.now();
@@ -41,7 +42,8 @@ pub(super) fn judge_convergence(experiment: &mut Experiment, evidence: &Evidence
         Some(difference) if components.is_empty() => return Ok(RunVerdict::nothing(difference.to_string())),
         // Only different states are a violation. Operations that still wait to be decided are none.
         Some(difference) if !components.iter().all(|component| component.agrees(&experiment.cluster)) => {
-            let judged = unless_disturbed(experiment, evidence, begin, format!("not within {limit}: {difference}"));
+            let text = format!("the servers did not converge within {limit}: {difference}");
+            let judged = unless_disturbed(experiment, evidence, begin, text);
             let kind = FailureKind::Divergence { difference: difference.to_string() };
             return Ok(RunVerdict { kind: difference.has_different_states().then_some(kind), ..judged });
         }
@@ -65,7 +67,7 @@ pub(super) fn judge_convergence(experiment: &mut Experiment, evidence: &Evidence
         }
     }
     if components.is_empty() {
-        return Ok(RunVerdict::nothing("no server runs"));
+        return Ok(RunVerdict::nothing("no server is running"));
     }
     let sizes: Vec<_> = components.iter().map(|component| component.servers().len().to_string()).collect();
     let groups = counted(components.len() as u64, "connected group");
@@ -108,9 +110,9 @@ fn older_value(
             is_newer && key_of(write) == key && write.written() == found
         };
         if !writes.iter().any(|write| may_be(&write)) {
-            let found = found.map_or_else(|| "nothing".to_owned(), |value| quoted(&value.canonical().to_string()));
+            let found = found.map_or_else(|| "no value".to_owned(), |value| quoted(&value.canonical().to_string()));
             let text = format!(
-                "{first} has {found} under {}, and not what is newer: `{}`, acknowledged at {}",
+                "{first} has {found} for key {}, although the newer write `{}` was acknowledged at {}",
                 quoted(&key),
                 quoted(&acknowledged.command()),
                 acknowledged.ended.expect("the write succeeded").at
@@ -146,7 +148,7 @@ fn lost_to_older(experiment: &Experiment, calls: &[Call]) -> Option<String> {
         let before = of_key.partition_point(|(_, answered, _)| *answered < call.begun);
         let (_, answered, known) = of_key[..before].last().filter(|(known, ..)| known >= stamp)?;
         Some(format!(
-            "{server} took {} and counts it as older than what it had answered before, at {}: {}",
+            "{server} ordered the write `{}` before an operation that it had already completed at {}: `{}`",
             quoted(&call.command()),
             answered.at,
             quoted(&known.command())
@@ -172,16 +174,17 @@ pub(super) fn judge_progress(experiment: &mut Experiment, evidence: &Evidence) -
         let Stabilized { components, difference } = let_servers_agree(experiment, limit)?;
         end_rounds(experiment, &components)?;
         if let Some(difference) = difference {
-            return Ok(unless_disturbed(experiment, evidence, begin, format!("not within {limit}: {difference}")));
+            let text = format!("the servers did not converge within {limit}: {difference}");
+            return Ok(unless_disturbed(experiment, evidence, begin, text));
         }
     }
     let nodes = experiment.cluster.node_names();
     let clients: Vec<_> = nodes.into_iter().filter(|node| node.kind == NodeKind::Client).collect();
     if clients.is_empty() {
-        return Ok(RunVerdict::nothing("there is no client that could ask for anything"));
+        return Ok(RunVerdict::nothing("there is no client to send requests"));
     }
     if let Some((operation, flaw)) = ask_clients(experiment, &clients, begin + limit)? {
-        let reason = format!("{flaw}, within {limit}");
+        let reason = format!("{flaw} (time limit: {limit})");
         let judged = unless_disturbed(experiment, evidence, begin, reason.clone());
         return Ok(RunVerdict { kind: Some(FailureKind::FailedProbe { reason, operation }), ..judged });
     }
@@ -208,15 +211,15 @@ fn standing_fault(experiment: &Experiment) -> Option<&'static str> {
     let has_pending_fault = || cluster.node_names().into_iter().any(is_pending);
     // Messages of a link stay in order. So later messages wait behind these, even if the link is fast again.
     if has_late_messages(experiment) {
-        Some("messages are on slow links")
+        Some("messages are still in flight on slow links")
     } else if has_faulty_link() {
-        Some("links between servers have faults")
+        Some("links between servers still have faults")
     } else if has_pending_fault() {
-        Some("a crash is ordered, or a clock goes wrong")
+        Some("a crash is pending or a clock fault is active")
     } else if experiment.servers.iter().any(|server| cluster.has_damaged_disk(*server)) {
         Some("disks are damaged")
     } else if !experiment.conditions.is_empty() {
-        Some("a `when` waits")
+        Some("a `when` command is still pending")
     } else {
         None
     }
@@ -232,10 +235,10 @@ fn unless_disturbed(experiment: &Experiment, evidence: &Evidence, begin: Time, t
         experiment.operations.last_of_first_client().is_some() && evidence.operations().iter().any(is_answered);
     let are_missing = experiment.members().len() > experiment.servers.len();
     let reason = standing_fault(experiment)
-        .or(are_busy.then_some("operations wait"))
-        .or(are_missing.then_some("members have not joined"));
+        .or(are_busy.then_some("operations are still pending"))
+        .or(are_missing.then_some("some members have not joined the cluster"));
     match reason {
-        Some(reason) => RunVerdict::nothing(format!("{text}; but {reason}")),
+        Some(reason) => RunVerdict::nothing(format!("{text}; this is inconclusive because {reason}")),
         None => RunVerdict::violated(text),
     }
 }
@@ -260,19 +263,19 @@ pub(super) fn ask_clients(
         for (client, ticket) in tickets {
             let completion = await_answer_until(experiment, ticket, deadline)?;
             let flaw = match &completion {
-                None => Some("no answer".to_owned()),
+                None => Some("got no response".to_owned()),
                 // Under gossip a server may lack a write that the client has seen at another one. It reports this,
                 // which is a correct answer.
                 Some(Completion::Error(error)) if error.code == ErrorCode::DEPENDENCIES_NOT_SATISFIED => None,
-                Some(completion @ Completion::Error(_)) => Some(value_in_words(completion)),
+                Some(completion @ Completion::Error(_)) => Some(format!("failed: {}", value_in_words(completion))),
                 Some(Completion::Ok(ok)) => {
                     let wrong = ok.value.as_ref().filter(|read| **read != value);
-                    wrong.map(|read| quoted(&read.canonical().to_string()))
+                    wrong.map(|read| format!("returned the wrong value {}", quoted(&read.canonical().to_string())))
                 }
             };
             if let Some(flaw) = flaw {
                 let operation = operation(client).to_string();
-                let text = format!("`{operation}` of {client}: {flaw}");
+                let text = format!("`{operation}` from {client} {flaw}");
                 return Ok(Some((operation, text)));
             }
         }
