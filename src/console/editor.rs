@@ -26,8 +26,8 @@ use crate::console::colour;
 use crate::script::LineCompletion;
 
 /// The text that is shown behind a line dropped with ^C, outside of a block and within one.
-const DROPPED: &str = "^C  (Ctrl-D or `exit` leaves)";
-const DROPPED_IN_BLOCK: &str = "^C  (Ctrl-C on an empty line drops the block)";
+const DROPPED: &str = "^C  (press Ctrl-D or type `exit` to quit)";
+const DROPPED_IN_BLOCK: &str = "^C  (Ctrl-C on an empty line discards the block)";
 
 /// The prompt and the completion of the next line. Clones share them.
 #[derive(Clone)]
@@ -104,10 +104,10 @@ pub(super) enum Typed {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum UnreadableLine {
     /// The line is too long.
-    #[error("the line is longer than {} bytes, and is not carried out", limits::SCRIPT_LINE_BYTES)]
+    #[error("the line is longer than {} bytes and was not executed", limits::SCRIPT_LINE_BYTES)]
     TooLong,
     /// The line is not UTF-8.
-    #[error("the line is not text in UTF-8, and is not carried out")]
+    #[error("the line is not valid UTF-8 and was not executed")]
     NotUtf8,
 }
 

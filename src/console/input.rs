@@ -119,7 +119,7 @@ impl InputLines {
             let _has_ended = take(last);
         };
         let thread = thread::Builder::new().name("lines".to_owned()).spawn(read);
-        thread.map_err(SystemError::while_trying(|| "start the thread that reads lines".to_owned()))
+        thread.map_err(SystemError::while_trying(|| "start the input thread".to_owned()))
     }
 
     /// Waits for the next event at standard input. On a terminal it shows the prompt, and again after a dropped line.

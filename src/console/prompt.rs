@@ -41,7 +41,7 @@ const MEANT_AS_VERBOSE: [&str; 8] = ["-v", "--verbose", "--transcript", "transcr
 
 const GREETING: &str = "\
 splitbrain: type a command, such as `cluster servers=3 clients=1`.
-`help` shows what there is, Tab completes, `exit` leaves.";
+Type `help` for help or `exit` to quit. Tab completes commands.";
 
 /// Reads commands from the terminal and runs them, until the user leaves. `readers` observe the run. The typed commands
 /// are written to `script`, which can repeat the run.
@@ -102,7 +102,7 @@ fn react_to_signals(interruption: &Interruption, typed: Sender<Awaited>) {
     interruption.on_signal(move |effect| match effect {
         // The command does not end while a node hangs, so the user has to know the other way out.
         SignalEffect::EndsCommand => {
-            _ = writeln!(standard_error(), "note: ending the command; Ctrl-C again ends the run");
+            _ = writeln!(standard_error(), "note: interrupting the command; press Ctrl-C again to end the run");
         }
         SignalEffect::EndsRun => _ = typed.send(Awaited::Signal),
     });
@@ -225,7 +225,7 @@ impl Session {
                 ConsoleInput::Interrupted if is_second => return Ok(Verdict::Interrupted),
                 // The Ctrl-C may be meant for a command that has just ended.
                 ConsoleInput::Interrupted => {
-                    self.err.line("note: the cluster stays; Ctrl-C again, Ctrl-D or `exit` leaves")?;
+                    self.err.line("note: the cluster is still running; Ctrl-C again, Ctrl-D or `exit` quits")?;
                 }
                 ConsoleInput::Failed(error) => return Err(error.into()),
             }
@@ -299,10 +299,10 @@ impl Session {
         Ok(match progress {
             CommandProgress::Finished => self.keep(line),
             CommandProgress::Cancelled { after } if last.command.name == "wait" => {
-                self.keep(format_args!("wait {after}  # Ctrl-C ended `{}`", last.canonical()))
+                self.keep(format_args!("wait {after}  # Ctrl-C interrupted `{}`", last.canonical()))
             }
             CommandProgress::Cancelled { after } => {
-                self.keep(format_args!("{line}  # Ctrl-C ended this after {after}: the script does not repeat the run"))
+                self.keep(format_args!("{line}  # interrupted after {after}: this script will not reproduce the run"))
             }
         }?)
     }
@@ -321,7 +321,7 @@ impl Session {
         for line in kept {
             if line.starts_with('#') { self.keep(line) } else { self.keep_as_comment(&line) }?;
         }
-        self.say("the block is dropped; nothing of it was carried out")
+        self.say("the block was discarded; none of its commands were run")
     }
 
     /// Carries out a line that is not a command of scripts, such as `help`. Returns false if it is not such a line.
@@ -333,18 +333,18 @@ impl Session {
         match line.split_whitespace().collect::<Vec<_>>().as_slice() {
             ["verbose"] | ["verbose", "on"] => {
                 self.form.set(OutputForm::Transcript);
-                self.say("each command shows all that it did; `verbose off` ends that")?;
+                self.say("each command now prints its full transcript; use `verbose off` to stop")?;
             }
             ["verbose", "off"] => {
                 self.form.set(OutputForm::Plain);
-                self.say("each command is answered in a line or two")?;
+                self.say("each command now prints only a short result")?;
             }
             ["verbose", ..] => {
-                self.err.line("`verbose on` shows all that a command did, and `verbose off` a line or two")?;
+                self.err.line("expected `verbose on` (full transcript) or `verbose off` (short results)")?;
             }
             [word, ..] if MEANT_AS_VERBOSE.contains(word) => {
                 self.err
-                    .line(format_args!("there is no command `{word}`; `verbose on` shows all that a command did"))?;
+                    .line(format_args!("unknown command `{word}`; use `verbose on` to print the transcript"))?;
             }
             _ => return Ok(false),
         }
@@ -412,7 +412,7 @@ impl Session {
             Some(text) => self.say(text.trim_end()),
             None => {
                 let near = nearest_command(name).map_or_else(String::new, |near| format!("did you mean `{near}`? "));
-                self.err.line(format_args!("there is no command `{name}`; {near}`help` lists them"))
+                self.err.line(format_args!("unknown command `{name}`; {near}`help` lists the commands"))
             }
         }
     }

@@ -142,7 +142,7 @@ impl RunRecord {
             return self.keep(&temporary, kept).map(Some);
         }
         let path = temporary.path().display().to_string();
-        temporary.close().map_err(SystemError::while_trying(|| format!("remove the folder {path}")))?;
+        temporary.close().map_err(SystemError::while_trying(|| format!("remove the directory {path}")))?;
         Ok(None)
     }
 

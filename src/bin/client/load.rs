@@ -19,7 +19,7 @@ use crate::page;
 pub const EXAMPLES: &str = "\
 Examples:
   client bench --clients 64 --reads 90   64 clients that mostly read, for 10 s
-  client bench --html load.html          also a page: rate and latency over time";
+  client bench --html load.html          also chart throughput and latency";
 
 /// The longest value, in bytes. With its key it must fit into a frame.
 const VALUE_BYTES: u64 = 512 * 1024;
@@ -29,32 +29,32 @@ const VALUE_BYTES: u64 = 512 * 1024;
 pub struct BenchArguments {
     #[command(flatten)]
     cluster: ClusterArguments,
-    /// How many clients, each with one operation after the other
+    /// Number of concurrent clients; each runs one operation at a time
     #[arg(long, value_name = "N", default_value_t = 16, allow_negative_numbers = true, value_parser = whole_number::<u32>(1..=CLIENTS.into()))]
     clients: u32,
-    /// How many operations, all clients together [default: as many as there is time for]
+    /// Total number of operations across all clients [default: run for --duration]
     #[arg(long, value_name = "M", conflicts_with = "duration", allow_negative_numbers = true, value_parser = whole_number::<u64>(1..=u64::MAX))]
     operations: Option<u64>,
-    /// How long
+    /// Duration of the benchmark
     #[arg(long, value_name = "T", default_value = "10s")]
     duration: Span,
-    /// How long values are, in bytes
+    /// Size of each value, in bytes
     #[arg(long, value_name = "B", default_value_t = 64, allow_negative_numbers = true, value_parser = whole_number::<u64>(0..=VALUE_BYTES))]
     value_size: u64,
-    /// How many of a hundred operations are gets; all others are puts
+    /// Percentage of operations that are gets; the rest are puts
     #[arg(long, value_name = "P", default_value_t = 0, allow_negative_numbers = true, value_parser = whole_number::<u32>(0..=100))]
     reads: u32,
-    /// How to print what came of it
+    /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     format: Format,
-    /// Also write a page with rate and latency over time, leaders and lost servers
+    /// Also write an HTML report that charts throughput, latency, leaders and lost servers over time
     #[arg(long, value_name = "FILE", value_parser = PathBufValueParser::new().try_map(page::destination))]
     html: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
 enum Format {
-    /// For people
+    /// Human-readable text
     Text,
     /// One JSON object; latencies in microseconds
     Json,
@@ -104,7 +104,7 @@ pub fn put_load(arguments: &BenchArguments) -> Result<Verdict, FatalError> {
 fn bar(end: LoadEnd) -> ProgressBar {
     let (length, template) = match end {
         LoadEnd::Operations(count) => (count, "{bar:40} {pos}/{len} operations, {per_sec}"),
-        LoadEnd::After(span) => (span.0 / 1000, "{bar:40} {elapsed} of the load"),
+        LoadEnd::After(span) => (span.0 / 1000, "{bar:40} {elapsed} elapsed"),
     };
     let style = ProgressStyle::with_template(template).expect("the template is sound");
     ProgressBar::new(length).with_style(style)
@@ -113,15 +113,15 @@ fn bar(end: LoadEnd) -> ProgressBar {
 fn in_words(figures: &LoadFigures) -> String {
     let LoadFigures { clients, operations, errors, unanswered, elapsed_us, operations_per_second, .. } = figures;
     if *operations == 0 {
-        return format!("no operation was answered; {unanswered} wait");
+        return format!("no operation got a response; {unanswered} still pending");
     }
     let milliseconds = |microseconds: u64| format!("{}.{:03} ms", microseconds / 1000, microseconds % 1000);
     let LatencyPercentiles { p50, p90, p99, p999, max } = figures.latency_us;
     let latencies = [("p50", p50), ("p90", p90), ("p99", p99), ("p99.9", p999), ("max", max)];
     let shown: Vec<_> = latencies.iter().map(|(name, value)| format!("{name} {}", milliseconds(*value))).collect();
     format!(
-        "{operations} operations of {clients} clients in {}.{:03} s: {operations_per_second} a second, {errors} errors, \
-         {unanswered} not answered\n{}",
+        "{operations} operations from {clients} clients in {}.{:03} s: {operations_per_second} per second, {errors} \
+         errors, {unanswered} unanswered\n{}",
         elapsed_us / 1_000_000,
         elapsed_us / 1000 % 1000,
         shown.join(", ")

@@ -19,28 +19,28 @@ use splitbrain::protocol::PROTOCOLS;
 use splitbrain::realtime::engine::FatalError;
 use splitbrain::realtime::options::NodeOptions;
 
-/// A client of a replicated key-value store, with a console.
+/// Run a client of a replicated key-value store, with an interactive console.
 ///
-/// Start servers first or last, as you like. Keys and values are words or literals of Python: `put color blue`,
-/// `put 'alice' {'phone': '111'}`. Type `help` at the console. docs/by-hand.md is a guided tour.
+/// You can start the servers before or after the client. Keys and values are plain words or Python literals: `put color
+/// blue`, `put 'alice' {'phone': '111'}`. Type `help` at the console. See docs/by-hand.md for a tutorial.
 ///
-/// Without an id it speaks the node protocol on standard input and output, as a host of it expects (docs/node-protocol.md).
+/// Without an ID, the client speaks the node protocol on standard input and output (see docs/node-protocol.md).
 #[derive(Parser)]
 #[command(name = "client", version, term_width = HELP_WIDTH, after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
 struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
-    /// Which client this is: each that is running needs an id of its own
+    /// Number of this client; each running client needs a different one
     #[arg(value_name = "ID", value_parser = console::client_number)]
     id: Option<u32>,
     #[command(flatten)]
     cluster: ClusterArguments,
     #[command(flatten)]
     debug: DebugArguments,
-    /// Write down everything that this client is given and puts out; `master replay FILE` carries it out again
+    /// Record all inputs and outputs of this client in FILE, for `master replay FILE`
     #[arg(long, value_name = "FILE", requires = "id")]
     record: Option<PathBuf>,
-    /// Leave with exit code 5 when an operation has no answer after so long; without it a client waits for ever
+    /// Exit with code 5 if an operation gets no response within this time [default: wait forever]
     #[arg(long, value_name = "SECONDS", requires = "id", allow_negative_numbers = true, value_parser = whole_number::<u64>(1..=LONGEST_TIMEOUT))]
     timeout: Option<u64>,
 }
@@ -50,7 +50,7 @@ const LONGEST_TIMEOUT: u64 = 1_000_000;
 
 #[derive(Subcommand)]
 enum Command {
-    /// Puts load on a cluster: how many operations a second, and how long each takes
+    /// Measure the throughput and latency of a cluster
     #[command(after_help = load::EXAMPLES)]
     Bench(load::BenchArguments),
 }
@@ -59,15 +59,15 @@ const EXAMPLES: &str = "\
 Examples:
   client 1                               a client of three local servers
   printf 'put a 1\\nget a\\n' | client 1   prints `success` and `1`
-  client bench --clients 64              load, and what came of it
+  client bench --clients 64              run a benchmark with 64 clients
 
 Exit codes:
-  0    it was told to leave, or its input has ended
-  1    an operation of a load failed
-  2    a mistake on the command line, or in a line of piped input
-  3    a server sends it away
-  4    its terminal or a file failed
-  5    no answer within --timeout
+  0    normal exit, or end of input
+  1    a benchmark operation failed
+  2    invalid command line or piped input
+  3    a server rejected the client
+  4    terminal or file error
+  5    no response within --timeout
   130  interrupted";
 
 /// Prints what is wrong with the command line, and exits. Users may type commands of the console there, which clap
@@ -75,7 +75,7 @@ Exit codes:
 fn refuse_arguments(error: &clap::Error) -> ! {
     match (error.kind(), error.get(ContextKind::InvalidSubcommand)) {
         (ErrorKind::ArgumentConflict, Some(ContextValue::String(typed))) if typed != "bench" => {
-            let text = format!("`{typed}` is typed at the client's console, or piped: echo \"{typed} ...\" | client 1");
+            let text = format!("type `{typed}` at the client console, or pipe it: echo \"{typed} ...\" | client 1");
             Arguments::command().error(ErrorKind::ArgumentConflict, text).exit()
         }
         _ => exit_with(error),
@@ -94,7 +94,7 @@ fn main() -> ExitCode {
             console::exit(options.and_then(console::run_client))
         }
         (None, None) if std::io::stdin().is_terminal() => {
-            Arguments::command().error(ErrorKind::MissingRequiredArgument, "which client is this? `client 1`").exit()
+            Arguments::command().error(ErrorKind::MissingRequiredArgument, "missing client ID; try `client 1`").exit()
         }
         (None, None) => {
             let protocol = arguments.cluster.protocol().unwrap_or(&PROTOCOLS[0]);

@@ -38,11 +38,11 @@ pub fn setting(load: &Load) -> String {
 
 fn verdict(figures: &LoadFigures) -> String {
     let LoadFigures { errors, unanswered, was_interrupted, .. } = *figures;
-    let counts = format!("{}, {unanswered} not answered", counted(errors, "error"));
+    let counts = format!("{}, {unanswered} unanswered", counted(errors, "error"));
     let (class, text) = match (was_interrupted, errors, unanswered) {
         (true, 0, _) => ("", format!("interrupted: {counts}")),
         (true, _, _) => ("loss", format!("✗ interrupted: {counts}")),
-        (false, 0, 0) => ("good", "✓ all operations were answered, without errors".to_owned()),
+        (false, 0, 0) => ("good", "✓ all operations completed without errors".to_owned()),
         (false, _, _) => ("loss", format!("✗ {counts}")),
     };
     format!("<p class=\"verdict {class}\">{text}</p>")
@@ -50,7 +50,7 @@ fn verdict(figures: &LoadFigures) -> String {
 
 fn table(figures: &LoadFigures) -> String {
     if figures.operations == 0 {
-        return "<p>No operation was answered.</p>\n".to_owned();
+        return "<p>No operation got a response.</p>\n".to_owned();
     }
     let LatencyPercentiles { p50, p90, p99, p999, max } = figures.latency_us;
     let totals = [
@@ -69,10 +69,10 @@ fn table(figures: &LoadFigures) -> String {
 pub fn destination(file: PathBuf) -> io::Result<PathBuf> {
     let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty());
     if let Some(folder) = folder.filter(|folder| !folder.is_dir()) {
-        return Err(io::Error::other(format!("there is no folder {}", folder.display())));
+        return Err(io::Error::other(format!("directory {} does not exist", folder.display())));
     }
     if file.is_dir() {
-        return Err(io::Error::other("this is a folder; name a file in it"));
+        return Err(io::Error::other("expected a file, found a directory"));
     }
     refuse_foreign(&file).map(|()| file)
 }
@@ -89,5 +89,5 @@ fn refuse_foreign(file: &Path) -> io::Result<()> {
     if may_be_replaced(file, PAGE_MARK) {
         return Ok(());
     }
-    Err(io::Error::other("the file is there, and no page of splitbrain; choose another name"))
+    Err(io::Error::other("the file exists and is not a splitbrain report; choose another name"))
 }

@@ -20,28 +20,28 @@ pub use run::{FormatArguments, RunArguments, ShownPackets};
 pub use shared::{ReportFormat, TIME_MODES, WallLimits};
 pub use test::{Format, TestArguments};
 
-/// Runs a distributed program as real processes on a network, a clock and a disk that a short script controls. The same
-/// script prints the same bytes every time.
+/// Test a distributed system: run its nodes as real processes while a short script controls their network, clocks and
+/// disks. In virtual time, a script prints the same output on every run.
 #[derive(Parser)]
 #[command(name = "master", version, term_width = HELP_WIDTH)]
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
 #[command(after_help = "Examples:
-  master scripts/gossip/heal.txt        what the script prints
-  master -v scripts/gossip/heal.txt     everything that happens, with its time
-  master test                           every script against its golden
+  master scripts/gossip/heal.txt        run a script and print its output
+  master -v scripts/gossip/heal.txt     print a timestamped transcript
+  master test                           compare scripts with their golden files
 
-`master help commands` lists what a script may say.
+`master help commands` lists the commands that a script can use.
 
 Exit codes:
   0    passed
-  1    an expectation, a golden or a check failed
-  2    a mistake in the script, or in how it was used; nothing was started
-  3    a node died unasked, or broke the protocol
-  4    the machine failed: a file, a process, a closed standard output
-  5    no verdict: a limit was reached, or with --strict an answer is missing
+  1    an expectation, a golden file comparison or a check failed
+  2    invalid script or command line; nothing was started
+  3    a node exited unexpectedly or violated the node protocol
+  4    system error: a file or process operation failed, or stdout was closed
+  5    undecided: a limit was reached, or --strict found unanswered operations
   130  interrupted
-The record of a run that failed stays for a while, and the last line shows it;
---out keeps it always (docs/record.md).")]
+A failed run is saved temporarily; the last line of output says how to view it.
+Use --out to save any run permanently (see docs/record.md).")]
 pub struct MasterArguments {
     #[command(subcommand)]
     pub command: Option<MasterCommand>,
@@ -51,41 +51,41 @@ pub struct MasterArguments {
 
 #[derive(Subcommand)]
 pub enum MasterCommand {
-    /// Runs a script: the same as `master` without a subcommand.
+    /// Run a script (the default subcommand).
     Run(RunArguments),
-    /// Writes a script in its canonical form, in lines or in YAML, on standard output or in place.
+    /// Format a script, or convert it between the line format and YAML.
     Fmt(FormatArguments),
-    /// Holds the transcripts of scripts against their goldens, or writes these.
+    /// Compare script output with golden files, or update them.
     Test(TestArguments),
-    /// Gives points to the programs of students: runs scripts on each submission, in a box.
+    /// Grade student submissions by running scripts on each in a sandbox.
     Grade(GradeArguments),
-    /// Carries the same script out under several protocols, and prints their figures side by side.
+    /// Run one script with several protocols and compare their metrics.
     Compare(CompareArguments),
-    /// Carries the trace of a record out again: every node is given what it got, and must do what it did.
+    /// Replay a recorded run and check that each node produces the same output.
     Replay(ReplayArguments),
-    /// Draws a run: who said what to whom, what was lost, and what changed.
+    /// Show a run as a diagram of messages, losses and state changes.
     Show(ShowArguments),
-    /// Looks for schedules of faults under which servers break a promise, and saves the shortest script that shows it.
+    /// Search for a fault schedule that fails a check, and shrink it to a short script.
     Explore(ExploreArguments),
-    /// Judges histories of clients, from a record, Jepsen or Maelstrom: is every answer possible?
+    /// Check a recorded run, or a Jepsen or Maelstrom history, for consistency violations.
     Check(CheckArguments),
-    /// Writes the operations of a record in EDN, for Knossos or Elle.
+    /// Export the operations of a recorded run as EDN, for Knossos or Elle.
     History(HistoryArguments),
-    /// Runs programs for Maelstrom as it does, in virtual time.
+    /// Run Maelstrom workloads against a program, in virtual time.
     #[command(subcommand)]
     Maelstrom(MaelstromCommand),
-    /// Explains: `help commands`, `help commands NAME`, `help yaml`.
+    /// Show help: `help commands`, `help commands NAME` or `help yaml`.
     Help {
-        /// `commands`, `yaml`, or a subcommand.
+        /// Help topic: `commands`, `yaml` or a subcommand.
         topic: Option<String>,
-        /// The name of a command of scripts; at a console some have two words.
+        /// Script command to explain (some console commands are two words).
         name: Vec<String>,
     },
-    /// Prints the completions of a shell.
+    /// Print a shell completion script.
     #[command(after_help = "Example:
   master completions bash > ~/.local/share/bash-completion/completions/master")]
     Completions {
-        /// The shell.
+        /// Shell to generate completions for.
         shell: Shell,
     },
 }

@@ -40,7 +40,7 @@ enum Promise {
 /// Judges each history, and prints the verdicts with their reasons. Returns the worst verdict.
 pub fn check(arguments: &CheckArguments) -> Result<Verdict, Failure> {
     if let Some(parent) = arguments.parent {
-        follow_parent(parent).map_err(SystemError::while_trying(|| "end with `master check`".to_owned()))?;
+        follow_parent(parent).map_err(SystemError::while_trying(|| "watch the parent `master check`".to_owned()))?;
         return judge_for_parent(arguments);
     }
     let interruption = listen()?;
@@ -52,7 +52,7 @@ pub fn check(arguments: &CheckArguments) -> Result<Verdict, Failure> {
         let limit = arguments.limits.limit(&interruption)?;
         let checking = interruption.begin_wait(|| match path.is_file() {
             true => format!("the check of {name}"),
-            false => format!("the end of the history {name}, and its check"),
+            false => format!("the history {name} to be read and checked"),
         });
         let judged = process.next(&interruption)?;
         // The time limit is for one history. The next one gets a limit of its own.
@@ -114,7 +114,7 @@ fn history_in(path: &Path) -> PathBuf {
 
 fn read(path: &Path) -> Result<String, String> {
     if path.is_dir() {
-        return Err(format!("there is no history in this folder, which would be called {}", HISTORIES.join(", ")));
+        return Err(format!("no history file in this directory; expected one of {}", HISTORIES.join(", ")));
     }
     let mut bytes = Vec::new();
     let result = match is_standard_input(Some(path)) {
@@ -127,7 +127,7 @@ fn read(path: &Path) -> Result<String, String> {
         Err(error) if error.kind() == io::ErrorKind::OutOfMemory => {
             std::alloc::handle_alloc_error(std::alloc::Layout::new::<u8>())
         }
-        Err(error) => Err(format!("it cannot be read: {error}")),
+        Err(error) => Err(format!("cannot read the file: {error}")),
     }
 }
 
@@ -184,7 +184,8 @@ impl<'a> CheckOptions<'a> {
                 None => None,
                 Some(Promise::Operations(_)) => {
                     return Err(
-                        "--consistency: this is for single operations, and the history is of a workload".to_owned()
+                        "--consistency: this model applies to single operations, but the history is from a \
+                         workload".to_owned()
                     );
                 }
             };
@@ -192,7 +193,7 @@ impl<'a> CheckOptions<'a> {
             parts.push(HistoryVerdict::new(verdict, text));
         }
         if parts.is_empty() && self.workload.is_some() {
-            return Err("--model: the history has no operation of that kind".to_owned());
+            return Err("--model: the history has no operations for this model".to_owned());
         }
         let calls = &history.calls;
         if calls.is_empty() {
@@ -202,7 +203,7 @@ impl<'a> CheckOptions<'a> {
             Some(Promise::Operations(guarantee)) => guarantee,
             None => Guarantee::default(),
             Some(Promise::Transactions(_)) => {
-                return Err("--consistency: this is for transactions, and the history has none".to_owned());
+                return Err("--consistency: this model applies to transactions, but the history has none".to_owned());
             }
         };
         let folder = path.parent().filter(|folder| history.is_own && folder.join(TRACE).is_file());

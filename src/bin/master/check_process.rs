@@ -46,7 +46,7 @@ impl<'a> CheckProcess<'a> {
 
     /// Returns the verdicts on the next history; `None` if a signal has interrupted the check.
     pub fn next(&mut self, interruption: &Interruption) -> Result<Option<Judged>, SystemError> {
-        self.wait(interruption).map_err(SystemError::while_trying(|| "check a history in a process".to_owned()))
+        self.wait(interruption).map_err(SystemError::while_trying(|| "check a history in a subprocess".to_owned()))
     }
 
     fn wait(&mut self, interruption: &Interruption) -> io::Result<Option<Judged>> {
@@ -73,15 +73,15 @@ impl<'a> CheckProcess<'a> {
         let said = String::from_utf8_lossy(&end.stderr);
         let reason = match (end.status.signal(), self.arguments.limits.run) {
             (_, Some(seconds)) if is_late || end.status.code() == Some(Verdict::Undecided.exit_code().into()) => {
-                format!("the check took {seconds} s of wall time, which is its limit (--wall-limit)")
+                format!("the check reached its limit of {seconds} s of real time (--wall-limit)")
             }
             (Some(SIGINT | SIGTERM | SIGHUP), _) => return Ok(None),
-            (Some(SIGKILL), _) => "the check was killed, as happens when the machine runs out of memory".to_owned(),
+            (Some(SIGKILL), _) => "the check was killed, possibly because the machine ran out of memory".to_owned(),
             // With these words Rust ends a process whose allocation has failed.
             _ if said.contains("memory allocation of") => {
-                "the check ran out of memory; give it more, or a shorter history".to_owned()
+                "the check ran out of memory; allow more memory, or check a shorter history".to_owned()
             }
-            _ => return Err(io::Error::other(format!("it ended with {}\n{}", end.status, said.trim_end()))),
+            _ => return Err(io::Error::other(format!("the subprocess ended with {}\n{}", end.status, said.trim_end()))),
         };
         Ok(Some(Judged { warnings: Vec::new(), parts: Ok(vec![(Verdict::Undecided, reason)]) }))
     }

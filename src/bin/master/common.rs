@@ -84,7 +84,7 @@ pub fn read_source(
     if !can_be_read_again(path) {
         announce(&waits)?;
     }
-    let _wait = waits.begin(|| format!("the end of the script from {name}; there is no limit"));
+    let _wait = waits.begin(|| format!("the end of the script from {name} (no time limit)"));
     let result = match path.filter(|path| !is_standard_input(Some(path))) {
         Some(path) if !path.exists() => return Err(missing(&name)),
         Some(path) if path.is_dir() => return Err(folder(path)),
@@ -123,16 +123,16 @@ fn missing(name: &str) -> Failure {
     let command = MasterArguments::command();
     let meant = nearest(name, command.get_subcommands().filter(|one| !one.is_hide_set()).map(clap::Command::get_name));
     let meant = meant.map_or_else(String::new, |meant| format!("; did you mean `master {meant}`?"));
-    Failure::Mistake(format!("error: there is no script {name}{meant}"))
+    Failure::Mistake(format!("error: script {name} does not exist{meant}"))
 }
 
 /// Returns the mistake that a folder was named in place of a script, with the subcommand that takes this folder.
 fn folder(path: &Path) -> Failure {
     let advice = match path.join(TRACE).exists() {
-        true => format!("it is the record of a run, which `{}` shows", ShellCommand::new("master show").path(path)),
-        false => format!("name a script in it, or run all with `{}`", test_command(path)),
+        true => format!("it is a recorded run; view it with `{}`", ShellCommand::new("master show").path(path)),
+        false => format!("name a script in it, or run all its scripts with `{}`", test_command(path)),
     };
-    Failure::Mistake(format!("error: {} is a folder, and no script; {advice}", path.display()))
+    Failure::Mistake(format!("error: {} is a directory, not a script; {advice}", path.display()))
 }
 
 /// Returns the command that runs all scripts in a directory. `master test` takes paths only below its scripts directory.
@@ -155,7 +155,7 @@ pub fn warn_of_words(script: &Script) {
 pub fn warn_of(script: &Script) {
     warn_of_words(script);
     if script.statements.is_empty() {
-        tell(format_args!("warning: {}: the script holds no command", script.source_name));
+        tell(format_args!("warning: {}: the script contains no commands", script.source_name));
     }
 }
 

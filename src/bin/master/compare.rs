@@ -58,7 +58,7 @@ fn refuse_impossible(source: &Source, script: &Script, protocols: &[&'static Pro
     }
     if !possible.is_empty() {
         let possible = possible.join(",");
-        texts.push(format!("help: this script can be carried out with `--protocols {possible}`"));
+        texts.push(format!("help: this script can be run with `--protocols {possible}`"));
     }
     Err(Failure::Mistake(texts.join("\n")))
 }
@@ -89,7 +89,7 @@ fn carry_out_once(
     script: &Script,
     (protocol, interruption): (&'static Protocol, &Interruption),
 ) -> Result<ProtocolResult, SystemError> {
-    let nodes = tempfile::tempdir().map_err(SystemError::while_trying(|| "make a temporary folder".to_owned()))?;
+    let nodes = tempfile::tempdir().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
     let _removal = remove_at_exit(nodes.path(), interruption);
     let nodes = nodes.path().to_owned();
     let (statistics, said) = (Statistics::default(), Memory::default());

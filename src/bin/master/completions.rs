@@ -30,7 +30,7 @@ fn help<'a>(subcommands: impl Iterator<Item = &'a Command>) -> Command {
     let commands = TABLE
         .commands()
         .flat_map(|command| command.names().map(|name| described(name.to_owned(), Some(command.summary.to_owned()))));
-    let commands = described("commands".to_owned(), Some("What a script may say".to_owned())).subcommands(commands);
+    let commands = described("commands".to_owned(), Some("List the script commands".to_owned())).subcommands(commands);
     Command::new("help").disable_help_subcommand(true).subcommands(topics).subcommand(commands)
 }
 

@@ -44,7 +44,7 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, Failure> {
         announce(interruption.waits())?;
     }
     let _limit = arguments.wall_limit.map(|seconds| WallLimit::start(seconds, &interruption)).transpose()?;
-    let folder = tempfile::tempdir().map_err(SystemError::while_trying(|| "make a temporary folder".to_owned()))?;
+    let folder = tempfile::tempdir().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
     let removal = remove_at_exit(folder.path(), &interruption);
     let explored = match program_schedule(arguments)? {
         Some(schedule) => Explored::Program { schedule, folder: folder.path() },
@@ -60,10 +60,10 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, Failure> {
     let report = report?;
     print_report(&report, arguments.format)?;
     if report.schedules == 0 && interruption.early_end().is_some() && !interruption.happened() {
-        tell("warning: no schedule came to its end within --wall-limit, so nothing is known; allow more time");
+        tell("warning: no schedule finished within --wall-limit, so there is no result; raise the limit");
     } else if interruption.early_end().is_some() && arguments.shard.is_none() && report.schedules < report.seeds() {
         let (next, last) = (report.first + report.schedules, report.last);
-        tell(format_args!("notice: the search was ended early; `--seeds {next}..{last}` goes on"));
+        tell(format_args!("notice: the search stopped early; continue it with `--seeds {next}..{last}`"));
     }
     Ok(match verdict_of(&report) {
         Verdict::Passed | Verdict::Undecided if interruption.happened() => Verdict::Interrupted,
@@ -74,7 +74,7 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, Failure> {
 /// Warns of options without an effect, and of a script that judges nothing.
 fn warn_of_useless(arguments: &ExploreArguments, explored: &Explored<'_>) {
     if arguments.guided {
-        tell("notice: --guided has no effect, and can be left out");
+        tell("notice: --guided has no effect and can be omitted");
     }
     let options_of_run = [
         ("--servers", arguments.servers.is_some()),
@@ -90,8 +90,8 @@ fn warn_of_useless(arguments: &ExploreArguments, explored: &Explored<'_>) {
         }
         Explored::Program { schedule, .. } if !schedule.has_check() => {
             tell(
-                "warning: the script judges nothing after the faults, so only a server that dies is found; faults follow its \
-                 last `workload`, or else its last line: add `workload` before the checks",
+                "warning: the script checks nothing after the faults, so only server crashes can be found; faults are \
+                 inserted after the last `workload`, or else at the end, so add `workload` before the checks",
             );
         }
         Explored::Protocol { .. } | Explored::Program { .. } => {}
@@ -244,7 +244,8 @@ impl Explored<'_> {
         };
         if interruption.early_end().is_some() {
             tell(format_args!(
-                "warning: the search has ended before the script of seed {seed} was as short as it can be; `--seeds {seed}` does only that"
+                "warning: the search stopped before the script for seed {seed} was fully shrunk; rerun with `--seeds \
+                 {seed}` to shrink it"
             ));
         }
         if let Err(error) = self.confirm(&found, interruption) {
@@ -253,7 +254,7 @@ impl Explored<'_> {
         let found = ReportedSchedule::new(found, repeated);
         let saved = match self.save(&arguments.out, &found) {
             Err(Failure::Environment(error)) => {
-                tell(format_args!("warning: the script of seed {seed} is only printed: {error}"));
+                tell(format_args!("warning: the script for seed {seed} was not saved: {error}"));
                 None
             }
             saved => Some(saved?),
@@ -275,8 +276,8 @@ impl Explored<'_> {
         if !is_same && interruption.early_end().is_none() {
             let seed = found.seed;
             tell(format_args!(
-                "warning: seed {seed}: with servers as processes the same script does something else. That is a mistake in \
-                 splitbrain: please report it with the script"
+                "warning: seed {seed}: the script behaves differently when the servers run as separate processes; \
+                 this is a bug in splitbrain, please report it with the script"
             ));
         }
         Ok(())
@@ -316,7 +317,7 @@ fn check_start(schedule: &ProgramSchedule, found: &FailingSchedule, runner: &mut
     // If several servers fail, any of them may be reported first. A single server gives the same message every time.
     for tried in schedule.with_one_server().iter().chain([schedule]) {
         if let Some(flaw) = runner.run(&tried.start_script()) {
-            return Err(Failure::Mistake(format!("error: the program does not start: {}", flaw.text)));
+            return Err(Failure::Mistake(format!("error: the program failed to start: {}", flaw.text)));
         }
     }
     Ok(())
@@ -342,7 +343,7 @@ fn shorten_for_program(
     let shorter = found.shortened_for_program(schedule, &mut new_runner()?.0, &|| progress.note_attempt());
     if shorter.is_none() && interruption.early_end().is_none() {
         let seed = found.seed;
-        tell(format_args!("warning: seed {seed} has failed once, and not again: runs of its program differ"));
+        tell(format_args!("warning: seed {seed} failed once but not when rerun: the program is nondeterministic"));
     }
     Ok((shorter.unwrap_or_else(|| found.completed(schedule)), None))
 }
@@ -354,11 +355,11 @@ fn search_failure(Flaw { kind, text }: &Flaw) -> Option<Failure> {
         let prefix = if text.starts_with("error: ") { "" } else { "error: " };
         return Some(Failure::Mistake(format!("{prefix}{text}")));
     }
-    let failed = || SystemError { attempt: "carry out a schedule".to_owned(), source: io::Error::other(text.clone()) };
+    let failed = || SystemError { attempt: "run a schedule".to_owned(), source: io::Error::other(text.clone()) };
     (kind == Verdict::Environment.name()).then(|| failed().into())
 }
 
 /// Creates a folder for the nodes of one thread.
 fn folder_in(outer: &Path) -> Result<TempDir, SystemError> {
-    tempfile::tempdir_in(outer).map_err(SystemError::while_trying(|| "make a temporary folder".to_owned()))
+    tempfile::tempdir_in(outer).map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))
 }

@@ -56,7 +56,7 @@ pub fn explore_scope(scope: Scope, arguments: &ExploreArguments) -> Result<Verdi
 fn saved(found: &FailingSchedule, servers: ServersUnderTest, folder: &Path) -> Result<ReportedSchedule, Failure> {
     let mut found = ReportedSchedule::new(found.clone(), None);
     match save_found(folder, Path::new(&file_name(servers, &found, "scope")), &found) {
-        Err(Failure::Environment(error)) => tell(format_args!("warning: the script is only printed: {error}")),
+        Err(Failure::Environment(error)) => tell(format_args!("warning: the script was not saved: {error}")),
         path => found.saved = Some(path?),
     }
     Ok(found)

@@ -35,7 +35,7 @@ fn text_of(report: &SearchReport) -> String {
     let text_of_flaw = |found: &ReportedSchedule| text_of_finding(&format!("seed {}: ", found.seed), found, plant);
     let mut text: String = report.found.iter().map(text_of_flaw).collect();
     if !report.found_later.is_empty() {
-        text.push_str("Shards that went on have found more:\n\n");
+        text.push_str("Shards that kept searching found more failures:\n\n");
         text.extend(report.found_later.iter().map(text_of_flaw));
     }
     let SearchReport { schedules, states, .. } = report;
@@ -49,7 +49,7 @@ fn text_of(report: &SearchReport) -> String {
     match report.undecided {
         Some(reason) => text += &prose(&format!("undecided: {reason}\n")),
         None if unjudged > schedules / 2 => {
-            text += &format!("warning: {unjudged} of {schedules} schedules judged nothing\n");
+            text += &format!("warning: {unjudged} of {schedules} schedules had nothing to check\n");
         }
         None => {}
     }
@@ -60,11 +60,12 @@ fn text_of(report: &SearchReport) -> String {
 /// the planted bug, if there is one.
 pub fn text_of_finding(label: &str, found: &ReportedSchedule, plant: Option<&str>) -> String {
     let ReportedSchedule { text, script, repeated, saved, .. } = found;
-    let repeated = repeated.map(|count| format!("It has failed in {count}: its program runs by the wall clock.\n"));
+    let repeated =
+        repeated.map(|count| format!("The script failed in {count}; results vary because it runs in real time.\n"));
     let repeated = repeated.unwrap_or_default();
     let kills_program = script.contains("\nrun ") && script.contains("\nkill ");
     let hint = if kills_program {
-        "The script kills servers. `--faults network` spares a program that saves nothing.\n"
+        "The script kills servers. If the program does not persist its state, use `--faults network`.\n"
     } else {
         ""
     };
@@ -100,7 +101,7 @@ pub fn check_out(folder: &Path) -> Result<(), Failure> {
     if folder.is_dir() || !folder.exists() {
         return Ok(());
     }
-    let text = format!("error: --out {} is a file; found scripts are saved in a folder", folder.display());
+    let text = format!("error: --out {} is a file; expected a directory for the failing scripts", folder.display());
     Err(Failure::Mistake(text))
 }
 
@@ -114,7 +115,7 @@ pub fn save_found(folder: &Path, name: &Path, found: &ReportedSchedule) -> Resul
     let repeated = repeated.map(|count| format!(" Fails in {count}.")).unwrap_or_default();
     let is_planted = name.extension().is_some_and(|ending| ending == "planted");
     let repeated =
-        if is_planted { repeated + " Only the planted bug fails: see `master show --plant`." } else { repeated };
+        if is_planted { repeated + " Fails only with the planted bug: see `master show --plant`." } else { repeated };
     save_new(folder, name, &format!("# {}.{repeated}\n{script}", claim.join(" ").trim_end_matches(['.', ':'])))
 }
 
@@ -127,7 +128,7 @@ fn save_new(folder: &Path, name: &Path, text: &str) -> Result<PathBuf, Failure> 
         1 => folder.join(name),
         _ => folder.join(format!("{stem}-{number}.{ending}")),
     };
-    fs::create_dir_all(folder).map_err(SystemError::while_trying(|| format!("make {}", folder.display())))?;
+    fs::create_dir_all(folder).map_err(SystemError::while_trying(|| format!("create {}", folder.display())))?;
     for number in 1.. {
         let path = path_of(number);
         let created = File::create_new(&path).and_then(|mut file| file.write_all(text.as_bytes()));

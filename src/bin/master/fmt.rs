@@ -20,7 +20,8 @@ pub fn fmt(arguments: &FormatArguments) -> Result<Verdict, Failure> {
     if let Some(path) = path.filter(|path| bytes.is_empty() && is_standard_output(path)) {
         let (write, path) = (ShellCommand::new("master fmt --write").path(path), path.display());
         return Err(Failure::Mistake(format!(
-            "error: {path} is empty: the shell has emptied it for the output; `{write}` writes in place"
+            "error: {path} is empty: the shell's output redirection truncated it; use `{write}` to format a file in \
+             place"
         )));
     }
     let script = parse_checked(&source, |_| Vec::new())?;

@@ -50,8 +50,8 @@ pub fn grade(arguments: &GradeArguments) -> Result<Verdict, Failure> {
         GradingEvent::LeftOut(names) => {
             erase_progress();
             tell(format_args!(
-                "warning: the reports of the course now lack {} graded earlier, such as {}; name all submissions, of which \
-                 unchanged ones take no time",
+                "warning: the course reports now omit {} graded earlier, such as {}; list all submissions to include \
+                 them (unchanged ones are not graded again)",
                 counted(names.len() as u64, "submission"),
                 names[0]
             ));
@@ -59,7 +59,7 @@ pub fn grade(arguments: &GradeArguments) -> Result<Verdict, Failure> {
     })?;
     drop(progress);
     let Some(book) = book else {
-        tell(format_args!("interrupted after {done} of {}; --resume goes on", counted(all, "run")));
+        tell(format_args!("interrupted after {done} of {}; use --resume to continue", counted(all, "run")));
         return Ok(Verdict::Interrupted);
     };
     tell(format_args!("written: {}", arguments.out.join("index.html").display()));
@@ -73,7 +73,7 @@ pub fn grade(arguments: &GradeArguments) -> Result<Verdict, Failure> {
     }
     let ungraded = book.submissions.iter().filter(|marks| marks.earned().is_none()).count() as u64;
     if ungraded > 0 {
-        tell(format_args!("error: no grade for {}; --resume tries again", counted(ungraded, "submission")));
+        tell(format_args!("error: could not grade {}; use --resume to retry", counted(ungraded, "submission")));
     }
     printed.map(|()| if ungraded > 0 { Verdict::Environment } else { Verdict::Passed })
 }
@@ -90,7 +90,7 @@ fn course(arguments: &GradeArguments) -> Result<Course, Failure> {
     let GradeArguments { scripts, snapshots, program, .. } = arguments;
     let (first, last) = arguments.seeds;
     if last - first >= MOST_SEEDS {
-        return Err(Failure::Mistake(format!("error: --seeds: a script is run with at most {MOST_SEEDS} seeds")));
+        return Err(Failure::Mistake(format!("error: --seeds: too many seeds; the maximum is {MOST_SEEDS}")));
     }
     let shared = arguments.share.iter().map(|folder| existing("--share", folder)).collect::<Result<_, _>>()?;
     let goldens = snapshots.as_deref().map(|folder| existing("--snapshots", folder)).transpose()?;
@@ -119,6 +119,9 @@ fn course(arguments: &GradeArguments) -> Result<Course, Failure> {
 fn existing(option: &str, folder: &Path) -> Result<PathBuf, Failure> {
     let found = folder.canonicalize().ok().filter(|folder| folder.is_dir() && folder.parent().is_some());
     found.ok_or_else(|| {
-        Failure::Mistake(format!("error: {option}: there is no folder {}, or it is /", folder.display()))
+        Failure::Mistake(format!(
+            "error: {option}: expected an existing directory other than /, found {}",
+            folder.display()
+        ))
     })
 }

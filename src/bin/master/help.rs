@@ -22,11 +22,11 @@ pub fn help(topic: Option<&str>, name: &str) -> Result<Verdict, Failure> {
         (Some(text), _) => print(format!("{}\n", text.trim_end())),
         (None, Some("commands")) => {
             let near = nearest_command(name).map_or_else(String::new, |near| format!("did you mean `{near}`? "));
-            let text = format!("error: there is no command `{name}`; {near}`master help commands` lists them");
+            let text = format!("error: unknown command `{name}`; {near}`master help commands` lists all commands");
             Err(Failure::Mistake(text))
         }
         (None, topic) => Err(Failure::Mistake(format!(
-            "error: there is no help on `{}`; try `master help`, `master help commands` or `master help yaml`",
+            "error: unknown help topic `{}`; try `master help`, `master help commands` or `master help yaml`",
             topic.unwrap_or_default()
         ))),
     }

@@ -30,7 +30,7 @@ pub fn history(arguments: &HistoryArguments) -> Result<Verdict, Failure> {
     calls.retain(|call| matches!(call.request, Request::Operation(_)));
     if calls.is_empty() {
         return Err(mistake(
-            "no client did a put, get or cas; what a workload did is judged by `master check`".to_owned(),
+            "the history has no put, get or cas; to check the history of a workload, use `master check`".to_owned(),
         ));
     }
     let keys: BTreeSet<_> = calls.iter().map(|call| call.operation().key().clone()).collect();
@@ -38,10 +38,10 @@ pub fn history(arguments: &HistoryArguments) -> Result<Verdict, Failure> {
     let is_chosen = |known: &Value| key.as_ref().is_none_or(|key| *key == known.canonical().to_string());
     let chosen = keys.iter().filter(|key| is_chosen(key)).count();
     if let Some(key) = key.as_ref().filter(|_| chosen == 0) {
-        return Err(mistake(format!("no operation has the key {key}; there are {}", known())));
+        return Err(mistake(format!("no operation uses the key {key}; the keys are {}", known())));
     }
     if *checker == HistoryChecker::Knossos && chosen > 1 {
-        return Err(mistake(format!("Knossos checks one key at a time; say which with --key: {}", known())));
+        return Err(mistake(format!("Knossos checks one key at a time; choose one with --key: {}", known())));
     }
     calls.retain(|call| is_chosen(call.operation().key()));
     print(match checker {

@@ -41,8 +41,8 @@ pub fn maelstrom(arguments: &MaelstromArguments) -> Result<Verdict, Failure> {
 fn in_words(verdict: Verdict) -> &'static str {
     match verdict {
         Verdict::Passed | Verdict::Failed | Verdict::Undecided | Verdict::Interrupted => verdict.name(),
-        Verdict::NodeFault => "failed, a node died or broke the protocol",
-        Verdict::Environment | Verdict::Mistake => "none, the test could not be carried out",
+        Verdict::NodeFault => "failed, a node exited unexpectedly or violated the protocol",
+        Verdict::Environment | Verdict::Mistake => "none, the test could not be run",
     }
 }
 
@@ -87,11 +87,11 @@ fn node_numbers(arguments: &MaelstromArguments) -> Result<Range<u32>, Failure> {
     let is_usual = |(number, name): (u32, &&str)| *name == format!("n{number}");
     let count = u32::try_from(names.len()).unwrap_or(u32::MAX);
     if count > limits::CLUSTER_SERVERS {
-        return Err(Failure::Mistake(format!("error: there may be {} nodes", limits::CLUSTER_SERVERS)));
+        return Err(Failure::Mistake(format!("error: too many nodes; the maximum is {}", limits::CLUSTER_SERVERS)));
     }
     if !(first..).zip(&names).all(is_usual) {
-        let hint = format!("say --node-count {count}, or names such as n1,n2,n3");
-        return Err(Failure::Mistake(format!("error: nodes are numbered: {hint}")));
+        let hint = format!("use --node-count {count}, or names such as n1,n2,n3");
+        return Err(Failure::Mistake(format!("error: nodes must be numbered consecutively; {hint}")));
     }
     Ok(first..first + count)
 }
@@ -105,8 +105,8 @@ fn script_of(arguments: &MaelstromArguments, seed: u64) -> Result<String, Failur
     let is_here = !bin.contains('/') && Path::new(bin).is_file();
     let bin = if is_here { format!("./{bin}") } else { bin.clone() };
     if let Some((program, rest)) = bin.split_once(' ').filter(|_| !Path::new(&bin).exists()) {
-        let hint = format!("arguments stand at the end: --bin {program} -- {rest}");
-        return Err(Failure::Mistake(format!("error: --bin: there is no file `{bin}`\n  = help: {hint}")));
+        let hint = format!("put the program's arguments at the end: --bin {program} -- {rest}");
+        return Err(Failure::Mistake(format!("error: --bin: file `{bin}` does not exist\n  = help: {hint}")));
     }
     let program = std::iter::once(bin.as_str()).chain(program_arguments.iter().map(String::as_str));
     let program = shlex::try_join(program).map_err(|error| Failure::Mistake(format!("error: --bin: {error}")))?;
@@ -145,10 +145,10 @@ fn script_of(arguments: &MaelstromArguments, seed: u64) -> Result<String, Failur
     let (faults, missing) = nemesis(arguments, seed, &servers);
     script.push_str(&faults);
     for fault in missing {
-        let nodes = if fault == NemesisFault::Partition { "more nodes, and " } else { "" };
+        let nodes = if fault == NemesisFault::Partition { "more nodes and " } else { "" };
         let name = fault.name();
         tell(format_args!(
-            "warning: with this seed no {name} begins in time; with {nodes}a lower --nemesis-interval, one does"
+            "warning: with this seed, no {name} occurs within the time limit; use {nodes}a lower --nemesis-interval"
         ));
     }
     match arguments.availability.as_deref() {

@@ -129,7 +129,7 @@ fn advice_on_script(error: &clap::Error) -> Option<String> {
         let path = Path::new(word);
         return (path.extension().is_some() || path.is_file()).then(|| {
             format!(
-                "a script to explore follows an option: `{}`",
+                "pass the script to explore with --script: `{}`",
                 ShellCommand::new("master explore").option("--script", path)
             )
         });
@@ -142,8 +142,7 @@ fn advice_on_script(error: &clap::Error) -> Option<String> {
     let is_subcommand = MasterArguments::command().get_subcommands().any(|known| known.get_name() == word);
     (error.kind() == ErrorKind::ArgumentConflict && follows_script && !is_subcommand).then(|| {
         format!(
-            "master runs one script, and `{word}` is a second one; run each by itself, or all below a folder with \
-             `master test`"
+            "unexpected second script `{word}`; run one script at a time, or a whole directory with `master test`"
         )
     })
 }
@@ -154,7 +153,7 @@ fn run(arguments: &RunArguments) -> Result<Verdict, Failure> {
     if is_standard_input(arguments.script.as_deref()) && io::stdin().is_terminal() {
         let for_scripts = [("--wall-limit", arguments.limits.run.is_some()), ("--strict", arguments.strict)];
         if let Some((option, _)) = for_scripts.iter().find(|(_, is_given)| *is_given) {
-            return Err(Failure::Mistake(format!("error: {option} is for scripts, and this is a prompt")));
+            return Err(Failure::Mistake(format!("error: {option} cannot be used at the interactive prompt")));
         }
         return recorded(arguments, mode, (RunSource::Prompt, None), |recording| {
             prompt(options(arguments, recording), recording.readers()?, recording.record.script())
@@ -186,7 +185,7 @@ fn run_parsed(
     let own_program = own_program(&script.statements);
     if let Some(own) = own_program.filter(|_| arguments.in_process) {
         return Err(Failure::Mistake(format!(
-            "error: {}:{}: `run` starts a process, and --in-process starts none; leave out one of them",
+            "error: {}:{}: `run` starts a separate process, so it cannot be used with --in-process",
             script.source_name, own.place.line
         )));
     }
@@ -276,7 +275,7 @@ fn create_capture(path: &Path) -> Result<Sink, Failure> {
     if !(may_be_replaced(path, WRITTEN_BY) && may_be_replaced(path, "\n\r\r\n")) {
         let path = path.display();
         return Err(Failure::Mistake(format!(
-            "error: {path} is there, and no file of an earlier --pcap; name another one"
+            "error: {path} exists and is not a capture written by --pcap; choose another name"
         )));
     }
     Ok(create(path)?)
@@ -330,7 +329,7 @@ fn recorded(
     run: impl FnOnce(&Recording) -> Result<Verdict, SystemError>,
 ) -> Result<Verdict, Failure> {
     if let Some(parent) = arguments.parent {
-        follow_parent(parent).map_err(SystemError::while_trying(|| "end with `master test`".to_owned()))?;
+        follow_parent(parent).map_err(SystemError::while_trying(|| "watch the parent `master test`".to_owned()))?;
     }
     let orphans = if arguments.in_process { None } else { Some(Orphans::adopt()?) };
     // The signal handlers come before the temporary folder, so that a signal does not leave it behind.
@@ -380,7 +379,7 @@ fn recorded(
     match recording.record.conclude(evidence) {
         Ok(Some(record)) => {
             if !record.is_whole {
-                tell(format_args!("the record leaves out the middle; all of it: {}", record_line(arguments)));
+                tell(format_args!("the record omits part of the run; to record it all: {}", record_line(arguments)));
             }
             tell(record);
         }

@@ -56,8 +56,8 @@ impl Observer for MemoryWatch {
         if has_room(used, used / 4) {
             return Ok(());
         }
-        let text = format!("memory runs out at {} MB; give the master more, or make the run shorter", used / 1_000_000);
-        Err(SystemError { attempt: "go on with the run".to_owned(), source: io::Error::other(text) })
+        let text = format!("out of memory at {} MB; allow more memory, or use a shorter run", used / 1_000_000);
+        Err(SystemError { attempt: "continue the run".to_owned(), source: io::Error::other(text) })
     }
 }
 

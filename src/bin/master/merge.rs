@@ -48,7 +48,7 @@ fn results_of(name: &str, text: &str) -> Vec<(String, String)> {
 fn read_results(folder: &Path) -> Result<Vec<(String, String)>, Failure> {
     if !folder.is_dir() {
         let text = format!(
-            "error: {} is no folder; merge takes the one that the results of all shards are in",
+            "error: {} is not a directory; expected the directory that contains the results of all shards",
             folder.display()
         );
         return Err(Failure::Mistake(text));

@@ -130,7 +130,7 @@ struct Words<I: Iterator<Item = OsString>>(Peekable<I>);
 
 impl<I: Iterator<Item = OsString>> Words<I> {
     fn next(&mut self) -> io::Result<OsString> {
-        self.0.next().ok_or_else(|| mistake("a word is missing at its end"))
+        self.0.next().ok_or_else(|| mistake("an argument is missing at the end"))
     }
 
     /// Returns the argument after an option, if the option comes next.
@@ -187,9 +187,9 @@ fn read<T: FromStr>(word: &OsStr) -> io::Result<T> {
 }
 
 fn unknown(word: &str) -> io::Error {
-    mistake(format_args!("it does not know `{word}`"))
+    mistake(format_args!("invalid argument `{word}`"))
 }
 
 fn mistake(what: impl std::fmt::Display) -> io::Error {
-    io::Error::new(ErrorKind::InvalidInput, format!("`master node` is for the master alone: {what}"))
+    io::Error::new(ErrorKind::InvalidInput, format!("`master node` is for internal use only: {what}"))
 }

@@ -70,7 +70,7 @@ impl Write for WatchedTrace {
             self.file.flush()?;
             self.watch.try_beginning(&self.path, self.written);
         }
-        if self.watch.is_too_high() { Err(io::Error::other("the picture is too high")) } else { Ok(bytes.len()) }
+        if self.watch.is_too_high() { Err(io::Error::other("the SVG diagram is too tall")) } else { Ok(bytes.len()) }
     }
 
     fn flush(&mut self) -> io::Result<()> {

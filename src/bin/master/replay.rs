@@ -21,7 +21,8 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, Failure> {
     let _limit = arguments.limits.limit(&interruption)?;
     let attempt = |time: TimeMode, assumed| {
         let file = open_trace(&path)?;
-        let nodes = tempfile::tempdir().map_err(SystemError::while_trying(|| "make a temporary folder".to_owned()))?;
+        let nodes =
+            tempfile::tempdir().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
         let _removal = remove_at_exit(nodes.path(), &interruption);
         let folder = nodes.path().to_owned();
         let mut spawner = spawner(arguments.in_process, folder, &arguments.limits, (time, &interruption));
@@ -45,7 +46,7 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, Failure> {
         Ok(Replayed::Run(TraceReplay { steps: 0, ending: Ending::Stopped(reason), .. })) => {
             print_undecided(&name, &format!("the run stopped before its first step: {reason}"))
         }
-        Ok(Replayed::Run(TraceReplay { steps: 0, .. })) => print_undecided(&name, "the trace has no step"),
+        Ok(Replayed::Run(TraceReplay { steps: 0, .. })) => print_undecided(&name, "the trace has no steps"),
         Ok(Replayed::Recording(RecordingReplay { inputs: 0, .. })) => {
             print_undecided(&name, "the recording has no input")
         }
@@ -55,18 +56,18 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, Failure> {
             let (end, verdict) = match ending {
                 Ending::End => (String::new(), Verdict::Passed),
                 Ending::Stopped(reason) => {
-                    (format!("\nthe run stopped there, in a step that is not in the trace: {reason}"), Verdict::Passed)
+                    (format!("\nthe run then stopped in a step that is not in the trace: {reason}"), Verdict::Passed)
                 }
                 Ending::Omitted => (
-                    "\nthis record leaves out what came then; `master --out DIR SCRIPT` records all of a run"
+                    "\nthis record omits the steps that followed; `master --out DIR SCRIPT` records a whole run"
                         .to_owned(),
                     Verdict::Undecided,
                 ),
                 Ending::Missing => {
-                    ("\nthe trace has no end: what came after is not there".to_owned(), Verdict::Undecided)
+                    ("\nthe trace is truncated: the rest of the run is missing".to_owned(), Verdict::Undecided)
                 }
             };
-            print(prose(&format!("{name}: {steps} of {nodes}, the same again{end}\n")))?;
+            print(prose(&format!("{name}: replayed {steps} of {nodes} with identical output{end}\n")))?;
             Ok(verdict)
         }
         Err(stop) => {
@@ -86,12 +87,12 @@ fn print_recording(name: &impl Display, recording: RecordingReplay) -> Result<Ve
     let how = match &end {
         RecordingEnd::Whole => String::new(),
         RecordingEnd::Unanswered => {
-            "\nthe node was killed at the last input, or before what came of it was written".to_owned()
+            "\nthe node was killed during the last input, or before its output was recorded".to_owned()
         }
-        RecordingEnd::Refused(why) => format!("\nthe node refuses the last input, as it did: {why}"),
-        RecordingEnd::Panicked => "\nthe node's own code fails at the last input".to_owned(),
+        RecordingEnd::Refused(why) => format!("\nthe node rejected the last input, as in the recording: {why}"),
+        RecordingEnd::Panicked => "\nthe node panicked on the last input".to_owned(),
     };
     let node = node.in_words();
-    print(prose(&format!("{name}: {inputs} inputs and {outputs} outputs of {node}, the same again{how}\n")))?;
+    print(prose(&format!("{name}: replayed {inputs} inputs and {outputs} outputs of {node} identically{how}\n")))?;
     Ok(if end == RecordingEnd::Panicked { Verdict::NodeFault } else { Verdict::Passed })
 }

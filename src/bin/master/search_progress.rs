@@ -106,7 +106,7 @@ impl SearchProgress {
             .filter(|left| !left.is_zero() && *attempts == 0)
             .map(|left| format!("about {} left", in_words(left)));
         let shortening =
-            if *attempts > 0 { format!(" (shortened in {})", counted(*attempts, "run")) } else { String::new() };
+            if *attempts > 0 { format!(" (shrinking: {})", counted(*attempts, "run")) } else { String::new() };
         let first = [format!("{schedules} of {} schedules", self.seeds), format!("found: {found}{shortening}")];
         first.into_iter().chain(left).chain([format!("{rate:.0}/s"), format!("states: {states}")]).collect()
     }

@@ -56,7 +56,7 @@ pub fn show(arguments: &ShowArguments) -> Result<Verdict, Failure> {
     let _orphans = Orphans::adopt()?;
     // The signal handlers come before the temporary folder, so that a signal does not leave it behind.
     let interruption = listen()?;
-    let folder = tempfile::tempdir().map_err(SystemError::while_trying(|| "make a temporary folder".to_owned()))?;
+    let folder = tempfile::tempdir().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
     let _removal = remove_at_exit(folder.path(), &interruption);
     let mut drawn = Vec::new();
     for (place, run) in runs.iter().enumerate() {
@@ -108,9 +108,10 @@ fn show_one(
 }
 
 fn too_high(height: impl std::fmt::Display) -> Failure {
-    let hint = "--html FILE shows all; --why, --around, --from and --to, --node or --type a part";
+    let hint =
+        "use --html FILE for the whole run, or select a part with --why, --around, --from, --to, --node or --type";
     Failure::Mistake(format!(
-        "error: the picture would be {height} pixels high, and the limit is {MOST_PICTURE_HEIGHT}; {hint}"
+        "error: the SVG diagram would be {height} pixels high, but the limit is {MOST_PICTURE_HEIGHT}; {hint}"
     ))
 }
 
@@ -144,7 +145,7 @@ fn chosen_runs(arguments: &ShowArguments) -> Result<Vec<ChosenRun<'_>>, Failure>
     let sources: Vec<_> = std::iter::once(source).chain(other).collect();
     let count = sources.len().max(seed.len()).max(protocol.len());
     if count > 2 {
-        return Err(Failure::Mistake("error: two runs at most are shown side by side".to_owned()));
+        return Err(Failure::Mistake("error: at most two runs can be shown side by side".to_owned()));
     }
     let for_one = [
         ("--svg", arguments.svg.is_some()),
@@ -152,7 +153,7 @@ fn chosen_runs(arguments: &ShowArguments) -> Result<Vec<ChosenRun<'_>>, Failure>
         ("--why", arguments.why.is_some()),
     ];
     if let Some((option, _)) = for_one.iter().find(|(_, is_given)| *is_given && count == 2) {
-        return Err(Failure::Mistake(format!("error: {option} is for one run, and two are chosen")));
+        return Err(Failure::Mistake(format!("error: {option} cannot be used when comparing two runs")));
     }
     let planted = planted_bug(arguments).map(|bug| &bug.protocol);
     // An option that is given once is used for both runs.
@@ -183,7 +184,7 @@ fn draw(
             (trace, Verdict::Passed)
         }
         None => {
-            fs::create_dir(folder).map_err(SystemError::while_trying(|| format!("make {}", folder.display())))?;
+            fs::create_dir(folder).map_err(SystemError::while_trying(|| format!("create {}", folder.display())))?;
             let trace = folder.join(TRACE);
             let verdict = record(run, (arguments, errors.clone(), watch.as_ref()), (&trace, folder), interruption)?;
             (trace, verdict)
@@ -235,7 +236,7 @@ fn record(
     let in_process = own_program(&script.statements).is_none();
     if !in_process && arguments.plant.is_some() {
         return Err(Failure::Mistake(
-            "error: --plant is for the included servers, and the script has `run`".to_owned(),
+            "error: --plant works only with the built-in servers, but the script uses `run`".to_owned(),
         ));
     }
     let nodes = folder.join("nodes");
@@ -298,7 +299,7 @@ fn add_states(
     let (states, stop) = under_matching_revision(attempt, |(_, stop)| stop.as_ref())?;
     diagram.states = states;
     if let Some(stop) = stop {
-        let text = format!("what servers held is not known to the end: {stop}");
+        let text = format!("server states are available for only part of the run: {stop}");
         tell(format_args!("warning: {text}"));
         diagram.missing.get_or_insert(text);
     }
@@ -308,7 +309,8 @@ fn add_states(
 /// Returns a mistake if a file would be replaced that is not a drawing of splitbrain.
 fn refuse_foreign(file: &Path) -> Result<(), Failure> {
     if ![PAGE_MARK, PICTURE_MARK].iter().any(|mark| may_be_replaced(file, mark)) {
-        let text = format!("error: {} is there, and no drawing; choose another name", file.display());
+        let text =
+            format!("error: {} exists and is not a splitbrain report or diagram; choose another name", file.display());
         return Err(Failure::Mistake(text));
     }
     Ok(())
@@ -337,18 +339,19 @@ fn view(arguments: &ShowArguments, diagrams: &[&Diagram]) -> Result<View, Failur
     let mut view = chosen_part(arguments);
     let end = diagrams.iter().map(|diagram| diagram.end).max().unwrap_or_default();
     if view.from > end {
-        return Err(Failure::Mistake(format!("error: --from: the run ends at {end} s")));
+        return Err(Failure::Mistake(format!("error: --from is after the end of the run, which is at {end} s")));
     }
     let is_known = |node: &NodeName| diagrams.iter().any(|diagram| diagram.nodes.contains(node));
     if let Some(node) = view.nodes.iter().find(|node| !is_known(node)) {
         let known: Vec<_> = diagram.nodes.iter().map(ToString::to_string).collect();
-        return Err(Failure::Mistake(format!("error: --node: there is no {node}; there are {}", known.join(", "))));
+        return Err(Failure::Mistake(format!("error: --node: unknown node {node}; the nodes are {}", known.join(", "))));
     }
     let mut types: Vec<_> = diagrams.iter().flat_map(|diagram| message_types(diagram)).collect();
     if let Some(unknown) = view.types.iter().find(|one| !types.contains(&one.as_str())) {
         types.sort_unstable();
         types.dedup();
-        let text = format!("error: --type: there is no message `{unknown}`; there are {}", types.join(", "));
+        let text =
+            format!("error: --type: the run has no message of type `{unknown}`; its types are {}", types.join(", "));
         return Err(Failure::Mistake(text));
     }
     if let Some(text) = &arguments.around {
@@ -395,7 +398,10 @@ fn find_operation(diagram: &Diagram, text: &str, option: &str) -> Result<usize, 
     };
     find(&is_written_so).or_else(|| find(&has_values)).ok_or_else(|| {
         let known = diagram.operations.iter().take(10).map(|one| format!("\n  {} {}", one.client, one.text));
-        Failure::Mistake(format!("error: {option}: no client did `{text}`; there are:{}", known.collect::<String>()))
+        Failure::Mistake(format!(
+            "error: {option}: no operation matches `{text}`; the operations include:{}",
+            known.collect::<String>()
+        ))
     })
 }
 

@@ -45,7 +45,7 @@ impl FinishedRun<'_> {
         let is_collected =
             self.arguments.outcome.is_some() && matches!(self.verdict, Verdict::Failed | Verdict::Undecided);
         if self.verdict != Verdict::Passed && !is_collected {
-            tell("accepted: nothing, for the run did not pass");
+            tell("accepted: nothing, because the run did not pass");
         } else if self.snapshots.in_order().is_empty() {
             tell("accepted: nothing, because the run took no snapshot");
         } else {

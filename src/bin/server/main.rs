@@ -20,60 +20,59 @@ use splitbrain::realtime::options::NodeOptions;
 use splitbrain::realtime::server::ServerOptions;
 use splitbrain::wire::control::{PreVoteMode, ProtocolOptions, ReadMode};
 
-/// A server of a replicated key-value store, with a console.
+/// Run one server of a replicated key-value store, with an interactive console.
 ///
-/// `server 1`, `server 2`, `server 3` and `client 1`, each in a terminal of its own, are a cluster. Type `help` at the
-/// console. docs/by-hand.md is a guided tour.
+/// To start a cluster, run `server 1`, `server 2`, `server 3` and `client 1` in separate terminals. Type `help` at the
+/// console. See docs/by-hand.md for a tutorial.
 ///
-/// Without an id it speaks the node protocol on standard input and output, as a host of it expects (docs/node-protocol.md).
+/// Without an ID, the server speaks the node protocol on standard input and output (see docs/node-protocol.md).
 #[derive(Parser)]
 #[command(name = "server", version, term_width = HELP_WIDTH, after_help = EXAMPLES)]
 struct Arguments {
-    /// Which server this is
+    /// Number of this server in the cluster
     #[arg(value_name = "ID", value_parser = console::server_number)]
     id: Option<u32>,
     #[command(flatten)]
     cluster: ClusterArguments,
-    /// Where to listen, if not where the others reach this server: `0.0.0.0` for all addresses of this machine, with another
-    /// port as `0.0.0.0:9001`
+    /// Address to listen on, if it differs from the one that other nodes connect to: `0.0.0.0` for all interfaces, or
+    /// `0.0.0.0:9001` to also change the port
     #[arg(long, value_name = "ADDRESS", requires = "id")]
     listen: Option<String>,
-    /// The folder for this server's data [default: data/server-ID; without an id the one in SPLITBRAIN_DATA, or none]
+    /// Data directory [default: data/server-ID; without an ID, SPLITBRAIN_DATA if it is set, otherwise none]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// How a get is answered: as a block, from its place in the chain; or from the store, once a majority has confirmed the
+    /// How to serve a get: `chain` commits it as a block; `index` reads the store after a majority has confirmed the
     /// leader
     #[arg(long, value_name = "WAY", value_parser = ReadMode::names(), default_value = "chain")]
     reads: String,
-    /// Under raft, whether a server asks if it would be elected before it raises its term
+    /// Raft pre-vote: a server checks that it could win an election before it increments its term
     #[arg(long, value_name = "ON", value_parser = PreVoteMode::names(), default_value = "on")]
     prevote: String,
-    /// Found the cluster when a majority is there; without it, when all are. Only for a cluster that never ran: who is not
-    /// there then will only learn, for good
+    /// Bootstrap a new cluster as soon as a majority of the servers is up, instead of waiting for all. Servers that are
+    /// absent at that time become permanent non-voting learners
     #[arg(long, requires = "id")]
     found: bool,
     #[command(flatten)]
     debug: DebugArguments,
-    /// Write down everything that this server is given and puts out; `master replay FILE` carries it out again
+    /// Record all inputs and outputs of this server in FILE, for `master replay FILE`
     #[arg(long, value_name = "FILE", requires = "id")]
     record: Option<PathBuf>,
 }
 
 const EXAMPLES: &str = "\
 Examples:
-  server 1                                one of three here, at port 8001
-  server 2 --servers 5 --protocol raft    one of five, with Raft
-  server 1 --cluster lab.txt --delay 2s   one of those in a file, slowed down
+  server 1                                one of three local servers, port 8001
+  server 2 --servers 5 --protocol raft    one of five Raft servers
+  server 1 --cluster lab.txt --delay 2s   addresses from a file, with a delay
 
-Exit codes: 0 it was told to leave; 2 a mistake on the command line, or in a line of piped input; 4 its disk, its port or \
-its terminal failed; 130 interrupted.";
+Exit codes: 0 normal exit; 2 invalid command line or piped input; 4 disk, port or terminal error; 130 interrupted.";
 
 fn main() -> ExitCode {
     let arguments = Arguments::try_parse().map_err(with_suggestion).unwrap_or_else(|error| exit_with(&error));
     match arguments.id {
         Some(id) => console::exit(serve(id, arguments)),
         None if std::io::stdin().is_terminal() => {
-            Arguments::command().error(ErrorKind::MissingRequiredArgument, "which server is this? `server 1`").exit()
+            Arguments::command().error(ErrorKind::MissingRequiredArgument, "missing server ID; try `server 1`").exit()
         }
         None => speak_node_protocol(arguments.cluster.protocol(), arguments.data.as_deref()),
     }

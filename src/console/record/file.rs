@@ -59,7 +59,7 @@ impl RecordFile {
     /// Creates the file. Its first `beginning` bytes are kept; with `u64::MAX` a full disk is an error.
     pub fn create(path: &Path, beginning: u64) -> Result<Self, SystemError> {
         let file = File::create_new(path)
-            .map_err(SystemError::while_trying(|| format!("make the file {} of the record", path.display())))?;
+            .map_err(SystemError::while_trying(|| format!("create the record file {}", path.display())))?;
         let contents = Contents {
             file: BufWriter::with_capacity(GATHERED_BYTES, file),
             room: beginning,

@@ -58,8 +58,8 @@ pub enum RecordDestination {
 pub enum RecordError {
     /// The folder that the user has named is not empty.
     #[error(
-        "--out {}: the folder is not empty, it holds `{entry}`; name one that is absent or empty, or say --force, which \
-         replaces the record of an earlier run and leaves other files alone",
+        "--out {}: the directory is not empty (it contains `{entry}`); choose a new or empty directory, or use \
+         --force to replace an earlier record and keep other files",
         path.display()
     )]
     NotEmpty {
@@ -70,8 +70,7 @@ pub enum RecordError {
     },
     /// The path that the user has named is not a folder.
     #[error(
-        "--out {}: this is no folder, and a record is one; name one that is absent (it is made, with its parents) or \
-         empty",
+        "--out {}: not a directory; choose an empty directory, or a new one (it is created along with its parents)",
         path.display()
     )]
     NotAFolder {
@@ -80,7 +79,8 @@ pub enum RecordError {
     },
     /// The folder contains files of the user with the names of those of a record.
     #[error(
-        "--out {}: `{entry}` is not of a record, so --force does not replace it; name another folder, or move the file",
+        "--out {}: `{entry}` is not part of a record, so --force will not replace it; choose another directory, or \
+         move the file",
         path.display()
     )]
     NotARecord {
@@ -123,14 +123,14 @@ pub(super) fn prepare(place: &RecordDestination) -> Result<(PathBuf, Option<Temp
 fn make_temporary() -> Result<TempDir, SystemError> {
     let made = tempfile::Builder::new().prefix("splitbrain-").tempdir();
     made.map_err(SystemError::while_trying(|| {
-        format!("make a folder for the record of the run in {}", std::env::temp_dir().display())
+        format!("create a directory for the record of the run in {}", std::env::temp_dir().display())
     }))
 }
 
 /// Creates a folder and its missing parents. The folder may exist already.
 pub(super) fn make(path: &Path) -> Result<(), SystemError> {
     fs::create_dir_all(path)
-        .map_err(SystemError::while_trying(|| format!("make the folder {} for the record", path.display())))
+        .map_err(SystemError::while_trying(|| format!("create the record directory {}", path.display())))
 }
 
 /// Creates the folder if it is absent, and fails if the path is something else.
@@ -155,7 +155,7 @@ fn expect_empty(path: &Path) -> Result<(), RecordError> {
 fn entries(path: &Path) -> Result<Vec<String>, SystemError> {
     let name = |entry: io::Result<fs::DirEntry>| Ok(entry?.file_name().to_string_lossy().into_owned());
     let names: io::Result<Vec<_>> = fs::read_dir(path).and_then(|folder| folder.map(name).collect());
-    let mut names = names.map_err(SystemError::while_trying(|| format!("read the folder {}", path.display())))?;
+    let mut names = names.map_err(SystemError::while_trying(|| format!("read the directory {}", path.display())))?;
     names.sort();
     Ok(names)
 }
@@ -257,7 +257,7 @@ fn or_absent(removed: io::Result<()>, path: &Path) -> Result<(), SystemError> {
     match removed {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         removed => removed.map_err(SystemError::while_trying(|| {
-            format!("remove {}, of the record of an earlier run", path.display())
+            format!("remove {} from the earlier record", path.display())
         })),
     }
 }

@@ -30,7 +30,7 @@ const LOG_END: u64 = 1024 * 1024;
 
 /// The error of a limit in the environment that is no number.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the environment variable {variable} is `{value}`: {why}")]
+#[error("invalid value `{value}` for the environment variable {variable}: {why}")]
 pub struct BadLimit {
     variable: &'static str,
     value: String,
@@ -135,7 +135,7 @@ impl KeptRecords {
         }
         let found = fs::symlink_metadata(&self.folder)?;
         let is_own = found.is_dir() && found.uid() == rustix::process::geteuid().as_raw();
-        if is_own { Ok(()) } else { Err(io::Error::other("it is not a folder of yours")) }
+        if is_own { Ok(()) } else { Err(io::Error::other("it is not a directory that you own")) }
     }
 
     /// Makes a record small enough to be kept, if it is not: disks of nodes go first, then the beginnings of their
@@ -150,7 +150,7 @@ impl KeptRecords {
         match size_of(record) {
             size if size <= most => Ok(size),
             size => Err(io::Error::other(format!(
-                "it has {} MB, and there is room for {}; --out keeps it in another place",
+                "the record is {} MB, but the limit is {} MB; use --out to save it elsewhere",
                 size.div_ceil(MEGABYTE),
                 most / MEGABYTE
             ))),
@@ -288,7 +288,7 @@ mod tests {
         let first = keep(&records, temporary.path(), 3).unwrap();
         assert!(first.join("trace.jsonl").exists() && !first.join("nodes/s1/data").exists());
         let refused = keep(&records, temporary.path(), 5).unwrap_err().to_string();
-        assert_eq!(refused, "it has 6 MB, and there is room for 4; --out keeps it in another place");
+        assert_eq!(refused, "the record is 6 MB, but the limit is 4 MB; use --out to save it elsewhere");
         assert!(first.exists(), "nothing is removed in vain");
     }
 

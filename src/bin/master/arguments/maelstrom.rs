@@ -13,7 +13,7 @@ use crate::arguments::shared::{WallLimits, possible_model, time_modes, workloads
 
 #[derive(Subcommand)]
 pub enum MaelstromCommand {
-    /// Runs a workload against a program, and prints its figures, the same run as a script, and the verdict.
+    /// Run a workload against a program, then print the metrics, an equivalent script and the verdict.
     Test(MaelstromArguments),
 }
 
@@ -24,93 +24,93 @@ pub enum MaelstromCommand {
   master maelstrom test -w broadcast --bin ./broadcast.py --node-count 5 \\
     --time-limit 20 --rate 10 --nemesis partition")]
 pub struct MaelstromArguments {
-    /// What clients ask, and what must hold.
+    /// Workload to run and check.
     #[arg(long, short, value_name = "NAME", default_value = "lin-kv", value_parser = workloads())]
     pub workload: String,
-    /// The program that each node runs.
+    /// Program that each node runs.
     #[arg(long, value_name = "FILE")]
     pub bin: String,
-    /// How many nodes there are.
+    /// Number of nodes.
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = whole_number::<u32>(1..=limits::CLUSTER_SERVERS.into()))]
     pub node_count: u32,
-    /// The names of the nodes, with commas between them: n1,n2,n3.
+    /// Comma-separated node names, such as n1,n2,n3.
     #[arg(long, value_name = "NAMES", value_delimiter = ',', conflicts_with = "node_count")]
     pub nodes: Vec<String>,
-    /// The name of a node, for each node.
+    /// Node name; repeat the option for each node.
     #[arg(long, short, value_name = "NAME", conflicts_with_all = ["node_count", "nodes"])]
     pub node: Vec<String>,
-    /// A file with a name in each line.
+    /// File with one node name per line.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["node_count", "nodes", "node"])]
     pub nodes_file: Option<PathBuf>,
-    /// How many seconds requests are made.
+    /// How long clients send requests, in seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = whole_number::<u64>(1..=100_000))]
     pub time_limit: u64,
-    /// How many requests are made in a second, about.
+    /// Approximate number of requests per second.
     #[arg(long, value_name = "RATE", default_value = "5", value_parser = rate)]
     pub rate: String,
-    /// How many clients there are: a number, or one such as 2n, which is twice as many as nodes.
+    /// Number of clients; a suffix `n` multiplies it by the number of nodes, as in 2n.
     #[arg(long, value_name = "N", default_value = "1n", value_parser = concurrency)]
     pub concurrency: Concurrency,
-    /// The faults, separated by commas: partition, kill, pause.
+    /// Comma-separated faults to inject: partition, kill, pause.
     #[arg(long, value_name = "FAULTS", value_delimiter = ',', value_parser = nemesis_fault)]
     pub nemesis: Vec<NemesisFault>,
-    /// How many seconds lie between a fault and its end, on average.
+    /// Average time between the start and the end of a fault, in seconds.
     #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = milliseconds)]
     pub nemesis_interval: u64,
-    /// How many milliseconds a message between nodes takes, on average. With 0 it takes one.
+    /// Average latency of messages between nodes, in milliseconds; 0 is treated as 1.
     #[arg(long, value_name = "MILLISECONDS", default_value_t = 0, value_parser = whole_number::<u64>(0..=1_000_000))]
     pub latency: u64,
-    /// How these times are distributed.
+    /// Distribution of message latencies.
     #[arg(long, value_enum, value_name = "NAME", default_value_t = LatencyDistribution::Constant)]
     pub latency_dist: LatencyDistribution,
-    /// Who is whose neighbour, in the workload broadcast; by default grid.
+    /// Network topology for the broadcast workload [default: grid].
     #[arg(long, value_name = "NAME", value_parser = PossibleValuesParser::new(Topology::ALL.map(|(name, _)| name)))]
     pub topology: Option<String>,
-    /// What transactions must keep to, with commas between them.
+    /// Comma-separated consistency models that transactions must satisfy.
     #[arg(long, value_name = "MODELS", value_delimiter = ',', value_parser = consistency_models())]
     pub consistency_models: Vec<String>,
-    /// How many keys transactions and logs use at a time.
+    /// Number of keys in use at a time in transaction and log workloads.
     #[arg(long, value_name = "N", value_parser = whole_number::<u64>(1..=100_000))]
     pub key_count: Option<u64>,
-    /// How many steps a transaction has at most.
+    /// Maximum number of operations in a transaction.
     #[arg(long, value_name = "N", value_parser = whole_number::<u64>(1..=100_000))]
     pub max_txn_length: Option<u64>,
-    /// How often a key is written before another takes its place.
+    /// Maximum number of writes to a key before a new key replaces it.
     #[arg(long, value_name = "N", value_parser = whole_number::<u64>(1..=100_000))]
     pub max_writes_per_key: Option<u64>,
-    /// The part of all requests that must succeed: a number from 0 to 1, or `total`.
+    /// Fraction of requests that must succeed: a number from 0 to 1, or `total`.
     #[arg(long, value_name = "PART", value_parser = availability)]
     pub availability: Option<String>,
-    /// How time passes: virtually, by the wall, or virtually as long as the program can.
+    /// Clock mode: `virtual`, `wall` (real time) or `auto` (virtual if the program supports it).
     #[arg(long, value_name = "HOW", default_value = "auto", value_parser = time_modes())]
     pub time: TimeMode,
-    /// Prints what the nodes write to their standard error, at the end.
+    /// Print each node's standard error after the run.
     #[arg(long)]
     pub log_stderr: bool,
-    /// Prints each message that a node sends, with its time, on standard error.
+    /// Log each message that a node sends, with its time, to standard error.
     #[arg(long)]
     pub log_net_send: bool,
-    /// Prints each message that a node receives.
+    /// Log each message that a node receives to standard error.
     #[arg(long)]
     pub log_net_recv: bool,
-    /// The seed of everything that is drawn.
+    /// Random seed.
     #[arg(long, default_value_t = 1, value_parser = whole_number::<u64>(0..=limits::GREATEST_SEED))]
     pub seed: u64,
-    /// How many tests are run at most, each with the next seed. The first that does not pass is the last.
+    /// Number of tests to run, with consecutive seeds; stops at the first test that does not pass.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = whole_number::<u64>(1..=1_000_000))]
     pub test_count: u64,
-    /// Prints the transcript of the run.
+    /// Print the transcript of the run.
     #[arg(long, short = 'v')]
     pub transcript: bool,
-    /// Keeps the record of the run in this folder, which must be absent or empty.
+    /// Save a record of the run in this directory, which must be new or empty.
     #[arg(long, value_name = "DIR", conflicts_with = "test_count")]
     pub out: Option<PathBuf>,
-    /// Replaces the record of an earlier run in that folder; other files in it are left alone.
+    /// Replace an earlier record in the --out directory; other files are kept.
     #[arg(long, requires = "out")]
     pub force: bool,
     #[command(flatten)]
     pub limits: WallLimits,
-    /// Arguments for the program. Those that begin with `-` come after `--`.
+    /// Arguments for the program; put them after `--` if any starts with `-`.
     pub arguments: Vec<String>,
 }
 
@@ -203,7 +203,7 @@ fn thousandths(text: &str) -> Result<u64, String> {
     let digits = if digits.starts_with('.') { format!("0{digits}") } else { digits.to_owned() };
     let factor = exponent.parse().ok().and_then(|exponent| 10_u64.checked_pow(exponent));
     let number = parse_decimal(&digits, 3).zip(factor).and_then(|(number, factor)| number.checked_mul(factor));
-    number.ok_or_else(|| "expected a number with at most three places behind the point".to_owned())
+    number.ok_or_else(|| "expected a number with at most three decimal places".to_owned())
 }
 
 fn rate(text: &str) -> Result<String, String> {
@@ -230,7 +230,7 @@ fn availability(text: &str) -> Result<String, String> {
     let part =
         thousandths(kept).ok().filter(|_| is_number).map(|part| part + u64::from(more.contains(|digit| digit != '0')));
     let part = part.filter(|part| *part <= 1_000).map(|part| decimal(part, 3));
-    part.ok_or_else(|| "expected a number from 0 to 1, or total".to_owned())
+    part.ok_or_else(|| "expected a number from 0 to 1, or `total`".to_owned())
 }
 
 fn consistency_models() -> PossibleValuesParser {

@@ -14,26 +14,25 @@ use crate::arguments::shared::{ReportFormat, WallLimits, possible_model};
 
 #[derive(Args)]
 #[command(after_help = "Examples:
-  master compare scripts/consensus/chained.txt       every protocol of its kind
-  master compare SCRIPT --protocols raft,gossip      these, in this order
-  master compare SCRIPT --in-process --format json   for programs
+  master compare scripts/consensus/chained.txt       all comparable protocols
+  master compare SCRIPT --protocols raft,gossip      these two, in this order
+  master compare SCRIPT --in-process --format json   machine-readable output
 
-docs/comparing.md says what each figure means, and the fields of --format json.")]
+docs/comparing.md explains the metrics and the fields of --format json.")]
 pub struct CompareArguments {
-    /// The script; `-` or nothing is standard input. What it prints is not shown.
+    /// Script to run; its own output is not shown. If omitted or `-`, read standard input.
     pub script: Option<PathBuf>,
-    /// The protocols, with commas between them. By itself those that the script lists; if it lists no two, all that come to
-    /// terms by consensus if the script's own does,
-    /// else all.
+    /// Comma-separated protocols to compare [default: those that the script lists]. If the script lists fewer than two,
+    /// a consensus script is run with all consensus protocols, and any other script with all protocols.
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = Protocol::names())]
     pub protocols: Vec<String>,
-    /// The seed of everything that is drawn; wins over the script's.
+    /// Random seed; overrides the seed in the script.
     #[arg(long, allow_negative_numbers = true, value_parser = whole_number::<u64>(0..=limits::GREATEST_SEED))]
     pub seed: Option<u64>,
-    /// Runs the nodes in the master's own memory: no processes, the same bytes.
+    /// Run the nodes inside the master process instead of as separate processes; the output is the same.
     #[arg(long)]
     pub in_process: bool,
-    /// Whom the comparison is for: people, or programs (one object).
+    /// Output format; `json` prints a single object.
     #[arg(long, value_enum, default_value_t = ReportFormat::Human)]
     pub format: ReportFormat,
     #[command(flatten)]
@@ -41,10 +40,21 @@ pub struct CompareArguments {
 }
 
 #[derive(Args)]
+#[command(after_help = "Exit codes:
+  0    every node produced the same output
+  1    a node in a recorded run diverged
+  2    cannot replay: the file is unreadable, is not a trace or lacks steps,
+       or a program fails to start, uses sockets or ran in real time
+  3    the node in a standalone recording (--record) diverged or panicked
+  5    the trace is incomplete or has no steps, or the recording has no input
+  130  interrupted
+
+See docs/record.md for details.")]
 pub struct ReplayArguments {
-    /// The folder of a record (see --out), or a trace.jsonl.
+    /// Directory of a recorded run (see `master --out`), a trace.jsonl file, or a recording made with `server --record`
+    /// or `client --record`.
     pub record: PathBuf,
-    /// Runs the nodes in the master's own memory: no processes, the same bytes.
+    /// Run the nodes inside the master process instead of as separate processes; the output is the same.
     #[arg(long)]
     pub in_process: bool,
     #[command(flatten)]
@@ -54,53 +64,55 @@ pub struct ReplayArguments {
 #[derive(Args)]
 #[command(after_help = "Examples:
   master show SCRIPT --node s1,s2 --from 3s
-  master show SCRIPT --why 'get c1 x'         what led to the answer
-  master show SCRIPT --html run.html          a page for any browser
-  master show SCRIPT --seed 1,2               two runs side by side")]
+  master show SCRIPT --why 'get c1 x'         show what led to the response
+  master show SCRIPT --html run.html          write an HTML report
+  master show SCRIPT --seed 1,2               show two runs side by side")]
 pub struct ShowArguments {
-    /// A script, or the folder of a record (see --out).
+    /// Script to run, or the directory of a recorded run (see `master --out`).
     #[arg(value_name = "SCRIPT|DIR")]
     pub source: PathBuf,
-    /// A second one: both runs are shown side by side, with the first event that differs.
+    /// Second script or recorded run; shows both runs side by side and marks the first event that differs.
     #[arg(value_name = "OTHER", conflicts_with_all = ["svg", "around", "why"])]
     pub other: Option<PathBuf>,
-    /// Writes a page for browsers: the verdict, the run, and what servers held at any moment; or two runs side by side.
+    /// Write an HTML report with the verdict, the diagram and the server states over time, or with two runs side by
+    /// side.
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,
-    /// Writes a picture in SVG, of a short run or a part of one.
+    /// Write an SVG diagram of a short run, or of part of a run.
     #[arg(long, value_name = "FILE")]
     pub svg: Option<PathBuf>,
-    /// Shows only these nodes, with commas between them.
+    /// Show only these nodes (comma-separated).
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     pub node: Vec<NodeName>,
-    /// Shows only messages of these types, with commas between them.
+    /// Show only messages of these types (comma-separated).
     #[arg(long = "type", value_name = "TYPES", value_delimiter = ',')]
     pub message_type: Vec<String>,
-    /// Shows nothing that came before, such as 3s or 1500ms.
+    /// Hide events before this time, such as 3s or 1500ms.
     #[arg(long, value_name = "TIME")]
     pub from: Option<Span>,
-    /// Shows nothing that came after.
+    /// Hide events after this time.
     #[arg(long, value_name = "TIME")]
     pub to: Option<Span>,
-    /// Shows what happened during an operation, such as 'put c1 x 1'.
+    /// Show only the time span of an operation, such as 'put c1 x 1'.
     #[arg(long, value_name = "OPERATION", conflicts_with_all = ["from", "to"])]
     pub around: Option<String>,
-    /// Shows only what could have caused the answer to an operation.
+    /// Show only the events that could have influenced the response to an operation.
     #[arg(long, value_name = "OPERATION", conflicts_with_all = ["around", "node", "message_type"])]
     pub why: Option<String>,
-    /// The seed of everything that is drawn; wins over the script's. Two, with a comma, are two runs side by side.
+    /// Random seed; overrides the seed in the script. Give two, separated by a comma, to compare two runs.
     #[arg(long, value_name = "SEED", value_delimiter = ',', value_parser = whole_number::<u64>(0..=limits::GREATEST_SEED))]
     pub seed: Vec<u64>,
-    /// What servers run; wins over the script's. Two, with a comma, are two runs side by side.
+    /// Protocol that the servers run; overrides the protocol in the script. Give two, separated by a comma, to compare
+    /// two runs.
     #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = Protocol::names())]
     pub protocol: Vec<String>,
-    /// Runs the script with a known bug, as `master explore --plant` does.
+    /// Run the script with a known bug planted, as `master explore --plant` does.
     #[arg(long, value_name = "NAME", conflicts_with = "protocol", hide_possible_values = true, value_parser = PossibleValuesParser::new(BUGS.iter().map(|bug| bug.name)))]
     pub plant: Option<String>,
-    /// The name of the run, in place of its path: for `master test`.
+    /// Title to show instead of the path (used by `master test`).
     #[arg(long, value_name = "TEXT", hide = true)]
     pub title: Option<String>,
-    /// Why the test of the run has failed: for `master test`.
+    /// Reason why the test failed (used by `master test`).
     #[arg(long, value_name = "TEXT", hide = true)]
     pub failed_test: Option<String>,
     #[command(flatten)]
@@ -108,30 +120,30 @@ pub struct ShowArguments {
 }
 
 #[derive(Args)]
-#[command(after_help = "Exit codes: 0 every answer is possible, 1 one is not, 5 undecided, 2 unreadable.
+#[command(after_help = "Exit codes: 0 no violation, 1 violation, 2 unreadable history, 5 undecided.
 
 Examples:
-  master check DIR                            the record of a run (see --out)
-  master check jepsen.log history.edn         what other tools have written")]
+  master check DIR                            check a run saved with --out
+  master check jepsen.log history.edn         check histories from other tools")]
 pub struct CheckArguments {
-    /// Records, or files: a history.jsonl, EDN of Jepsen or Maelstrom, or the log of Jepsen.
+    /// Directories of recorded runs, or history files: history.jsonl, Jepsen or Maelstrom EDN, or a Jepsen log.
     #[arg(required = true, value_name = "FILE|DIR")]
     pub histories: Vec<PathBuf>,
-    /// What a key is, or of which workload the history is; without this what fits the operations.
+    /// Data type of each key, or the workload that produced the history [default: inferred from the operations].
     #[arg(long, value_name = "NAME", value_parser = history_models())]
     pub model: Option<String>,
-    /// What every key holds at first, as the history writes it; without this nothing.
+    /// Initial value of every key, in the notation of the history [default: no value].
     #[arg(long, value_name = "VALUE")]
     pub initial: Option<String>,
-    /// What is promised to clients; without this the strictest that there is.
+    /// Consistency model to check [default: the strictest that applies].
     #[arg(long, value_name = "NAME", value_parser = promises())]
     pub consistency: Option<String>,
-    /// Prints an order of the operations that explains all answers, where there is one.
+    /// Print an order of the operations that explains all responses, if one exists.
     #[arg(long)]
     pub order: bool,
     #[command(flatten)]
     pub limits: WallLimits,
-    /// The process for which this one judges the histories, and with which it ends.
+    /// Check the histories for the process with this pid, and exit when it exits (internal).
     #[arg(long, value_name = "PROCESS", hide = true)]
     pub parent: Option<i32>,
 }
@@ -144,12 +156,13 @@ pub struct CheckArguments {
   master history DIR --for elle > all.edn
   elle-cli --model rw-register all.edn")]
 pub struct HistoryArguments {
-    /// The folder of a record (see --out), or a history.jsonl.
+    /// Directory of a recorded run (see `master --out`), or a history.jsonl file.
     pub record: PathBuf,
-    /// Who reads it: Knossos one key, as a register; Elle all keys, each operation as a transaction.
+    /// Checker to export for: `knossos` takes one key as a register; `elle` takes all keys, with each operation as a
+    /// transaction.
     #[arg(long = "for", value_enum, value_name = "CHECKER", default_value_t = HistoryChecker::Knossos)]
     pub checker: HistoryChecker,
-    /// Only the operations of this key.
+    /// Export only the operations on this key.
     #[arg(long)]
     pub key: Option<String>,
 }

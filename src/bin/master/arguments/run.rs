@@ -14,75 +14,76 @@ use crate::arguments::shared::{WallLimits, time_modes};
 
 #[derive(Args, Default)]
 pub struct RunArguments {
-    /// The script; `-` or nothing is standard input, and on a terminal a prompt.
+    /// Script to run. If omitted or `-`, read standard input, or open an interactive prompt on a terminal.
     pub script: Option<PathBuf>,
-    /// The seed of everything that is drawn; wins over the script's.
+    /// Random seed; overrides the seed in the script.
     #[arg(long, allow_negative_numbers = true, value_parser = whole_number::<u64>(0..=limits::GREATEST_SEED))]
     pub seed: Option<u64>,
-    /// What servers run; wins over the script's.
+    /// Protocol that the servers run; overrides the protocol in the script.
     #[arg(long, value_parser = Protocol::names())]
     pub protocol: Option<String>,
-    /// Prints the transcript: every command with its time, its answer, and what it did.
+    /// Print the transcript: every command with its time, result and effects.
     #[arg(long, short = 'v')]
     pub transcript: bool,
-    /// Prints the hash of everything that happened on standard error.
+    /// Print a hash of the run's trace to standard error.
     #[arg(long)]
     pub trace_hash: bool,
-    /// Runs the nodes in the master's own memory: no processes, the same bytes.
+    /// Run the nodes inside the master process instead of as separate processes; the output is the same.
     #[arg(long)]
     pub in_process: bool,
-    /// How time passes: virtually, by the wall, or virtually as long as every program can.
+    /// Clock mode: `virtual`, `wall` (real time) or `auto` (virtual if every program supports it).
     #[arg(long, value_name = "HOW", default_value = "auto", value_parser = time_modes(), conflicts_with = "in_process")]
     pub time: TimeMode,
-    /// Keeps the record of the run in this folder, which must be absent or empty: output, trace, history, logs.
+    /// Save a record of the run (output, trace, history, logs) in this directory, which must be new or empty.
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
-    /// Replaces the record of an earlier run in that folder; other files in it are left alone.
+    /// Replace an earlier record in the --out directory; other files are kept.
     #[arg(long, requires = "out")]
     pub force: bool,
-    /// How the script is written; by default it is YAML if its name ends in .yaml, .yml or .json, or if its first line
-    /// that is no comment begins with a key, a list, `{`, `---` or `%YAML`.
+    /// Format of the input script. By default it is read as YAML if the file name ends in .yaml, .yml or .json, or if
+    /// the first non-comment line starts with a key, a list, `{`, `---` or `%YAML`.
     #[arg(long, value_parser = notations())]
     pub format: Option<Notation>,
-    /// Leaves out the rest of the script where an expectation fails, or anything else is found.
+    /// Stop the script at the first failed expectation or other failure.
     #[arg(long)]
     pub fail_fast: bool,
-    /// Ends with exit code 5 if an operation was not answered, and the script does not expect that (`!`, `expect`); with 1 if
-    /// an answer cannot be.
+    /// Exit with 5 if an operation is unanswered and the script does not expect that (with `!` or `expect`), and with 1
+    /// if a response violates consistency.
     #[arg(long)]
     pub strict: bool,
-    /// Compares each snapshot NAME with the file NAME.txt in this folder; nothing of it is printed then.
+    /// Compare each snapshot NAME with the file NAME.txt in this directory instead of printing it.
     #[arg(long, value_name = "DIR")]
     pub snapshots: Option<PathBuf>,
-    /// Writes the snapshots of a run that passes into that folder, instead of comparing them. Not where the environment
-    /// variable CI is set.
+    /// If the run passes, write its snapshots to the --snapshots directory instead of comparing them. Refused if the
+    /// environment variable CI is set.
     #[arg(long, requires = "snapshots", visible_aliases = ["bless", "update"])]
     pub accept: bool,
-    /// Fails if golden files match only under the protocol rules of an earlier release.
+    /// Fail if golden files match only under the protocol rules of an earlier release.
     #[arg(long, requires = "snapshots")]
     pub no_earlier_rules: bool,
-    /// Writes the packets of programs that talk TCP or UDP into this file, for Wireshark. Only a file of an earlier run is replaced.
+    /// Capture the packets of TCP and UDP programs in this file, for Wireshark. An existing file is overwritten only if
+    /// it is an earlier capture.
     #[arg(long, value_name = "FILE")]
     pub pcap: Option<PathBuf>,
-    /// Prints at the end, on standard error, which TCP connections programs had with each other, and what became of them.
+    /// After the run, print the TCP connections between programs and their outcomes to standard error.
     #[arg(long)]
     pub connections: bool,
-    /// The process with which this one ends: for `master test`.
+    /// Exit when the process with this pid exits (used by `master test`).
     #[arg(long, value_name = "PROCESS", hide = true)]
     pub parent: Option<i32>,
-    /// Writes what commands print into this file, too: for `master test`.
+    /// Also write the output of commands to this file (used by `master test`).
     #[arg(long, value_name = "FILE", hide = true)]
     pub printed: Option<PathBuf>,
-    /// Writes what came of the script into this file, as JSON: for `master test`.
+    /// Write the outcome of the script to this file as JSON (used by `master test`).
     #[arg(long, value_name = "FILE", hide = true)]
     pub outcome: Option<PathBuf>,
-    /// Writes how many messages of each type were sent into this file, as JSON: for `master test`.
+    /// Write message counts by type to this file as JSON (used by `master test`).
     #[arg(long, value_name = "FILE", hide = true)]
     pub sent: Option<PathBuf>,
-    /// Writes the record that a failed run leaves into this folder, however the run ends: for `master test`.
+    /// Write the temporary record to this directory even if the run passes (used by `master test`).
     #[arg(long, value_name = "DIR", hide = true, conflicts_with = "out")]
     pub record: Option<PathBuf>,
-    /// Runs the built-in servers with the rules of an earlier release: for `master test`.
+    /// Run the built-in servers with the rules of an earlier release (used by `master test`).
     #[arg(long, value_name = "NAME", hide = true, requires = "record", value_parser = earlier_revisions())]
     pub revision: Option<Revision>,
     /// What is printed of messages.
@@ -101,16 +102,16 @@ pub struct ShownPackets {
 
 #[derive(Args)]
 pub struct FormatArguments {
-    /// The script; `-` or nothing is standard input.
+    /// Script to format. If omitted or `-`, read standard input.
     pub script: Option<PathBuf>,
-    /// Writes the script in place, if that changes it.
+    /// Rewrite the file in place instead of printing the result.
     #[arg(long, short = 'w', visible_alias = "in-place", requires = "script")]
     pub write: bool,
-    /// The form to write; without it, the one in which it is written.
+    /// Output format [default: same as the input].
     #[arg(long, value_parser = notations())]
     pub to: Option<Notation>,
-    /// How the script is written; by default it is YAML if its name ends in .yaml, .yml or .json, or if its first line
-    /// that is no comment begins with a key, a list, `{`, `---` or `%YAML`.
+    /// Format of the input script. By default it is read as YAML if the file name ends in .yaml, .yml or .json, or if
+    /// the first non-comment line starts with a key, a list, `{`, `---` or `%YAML`.
     #[arg(long, value_parser = notations())]
     pub format: Option<Notation>,
 }

@@ -19,7 +19,7 @@ pub(super) fn first_and_last(text: &str) -> Result<(u64, u64), String> {
     let seeds = number(first).zip(number(last)).filter(|(first, last)| first <= last);
     seeds.ok_or_else(|| {
         let greatest = limits::GREATEST_SEED;
-        format!("seeds are written FIRST..LAST, such as 1..1000, or 17 for one; the greatest is {greatest}")
+        format!("expected a range such as 1..1000 or a single seed such as 17; the maximum is {greatest}")
     })
 }
 
@@ -35,7 +35,7 @@ pub(super) fn possible_model(model: &ConsistencyModel) -> PossibleValue {
 /// How long a run may take.
 #[derive(Args)]
 pub struct WallLimits {
-    /// How many seconds of wall time a node may take for one step.
+    /// Real-time limit for a node to handle one input, in seconds.
     #[arg(
         long = "step-limit",
         value_name = "SECONDS",
@@ -44,7 +44,7 @@ pub struct WallLimits {
         value_parser = whole_number::<u64>(1..=u64::MAX)
     )]
     pub step: u64,
-    /// How many seconds of wall time a run may take; it then ends with exit code 5. Each run, where there are several.
+    /// Real-time limit for each run, in seconds; a run that exceeds it ends with exit code 5.
     #[arg(
         long = "wall-limit",
         value_name = "SECONDS",

@@ -13,64 +13,65 @@ use crate::arguments::shared::WallLimits;
 
 #[derive(Args)]
 #[command(after_help = "Examples:
-  master test                                   every script against its golden
-  master test scripts/gossip --filter heal      those with `heal` in their path
-  master test scripts/gossip/heal.txt --accept  write its golden; then read it
+  master test                                   run all scripts
+  master test scripts/gossip --filter heal      only paths that contain `heal`
+  master test scripts/gossip/heal.txt --accept  write its golden file for review
 
 docs/golden-tests.md says more about golden files, and docs/ci.md about CI.")]
 pub struct TestArguments {
-    /// Scripts, and folders of scripts; nothing is all scripts.
+    /// Scripts or directories of scripts to run [default: all scripts].
     pub paths: Vec<PathBuf>,
-    /// Writes the goldens of runs that passed. Never where CI is set.
+    /// Write or update the golden files of passing runs. Refused if the environment variable CI is set.
     #[arg(long, visible_aliases = ["bless", "update"])]
     pub accept: bool,
-    /// What new goldens hold: everything, only printed lines, or nothing, so that only expectations count. A golden that is
-    /// there keeps its kind.
+    /// What new golden files contain: the whole transcript, only printed output, or nothing (only expectations are
+    /// checked). Existing golden files keep their kind.
     #[arg(long, value_name = "KIND", requires = "accept", value_parser = golden_kinds())]
     pub golden: Option<GoldenKind>,
-    /// How many scripts are run at once; nothing is as many as there are processors.
+    /// Number of scripts to run in parallel [default: number of CPUs].
     #[arg(long, short, value_name = "N", allow_negative_numbers = true, value_parser = whole_number::<NonZeroUsize>(1..=u64::MAX))]
     pub jobs: Option<NonZeroUsize>,
-    /// Only scripts that have this in their path; may be given several times.
+    /// Run only scripts whose path contains TEXT; can be repeated.
     #[arg(long, value_name = "TEXT")]
     pub filter: Vec<String>,
-    /// Only this protocol: the case of it of scripts for several, and scripts for it alone.
+    /// Run only the test cases that use this protocol.
     #[arg(long, value_parser = Protocol::names())]
     pub protocol: Option<String>,
-    /// Runs each script so often, and every time must be the same.
+    /// Run each script N times and require identical results.
     #[arg(long, value_name = "N", default_value = "1", allow_negative_numbers = true, value_parser = whole_number::<NonZeroU32>(1..=u32::MAX.into()))]
     pub repeat: NonZeroU32,
-    /// Fails runs with an operation that was not answered, unless the script expects that (`!`, `expect`).
+    /// Fail a run that has an unanswered operation, unless the script expects it (with `!` or `expect`).
     #[arg(long)]
     pub strict: bool,
-    /// Fails if golden files match only under the protocol rules of an earlier release.
+    /// Fail if golden files match only under the protocol rules of an earlier release.
     #[arg(long)]
     pub no_earlier_rules: bool,
-    /// Only the I-th of N parts, for machines that share the work.
+    /// Run only shard I of N, to split the tests across machines.
     #[arg(long, value_name = "I/N")]
     pub shard: Option<Shard>,
-    /// Writes a report in the XML of JUnit, too.
+    /// Also write a JUnit XML report to this file.
     #[arg(long, value_name = "FILE")]
     pub junit: Option<PathBuf>,
-    /// The name of the suite in that report, where several jobs write one.
+    /// Test suite name in the JUnit report, to distinguish the reports of several CI jobs.
     #[arg(long, value_name = "NAME", requires = "junit")]
     pub suite: Option<String>,
-    /// Writes a page for the whole run into this folder, too, and a page for each run that failed.
+    /// Also write HTML reports to this directory: a summary, and one report per failed run.
     #[arg(long, value_name = "DIR")]
     pub html: Option<PathBuf>,
-    /// Appends a summary in Markdown to this file; with --format github, to $GITHUB_STEP_SUMMARY by itself.
+    /// Append a Markdown summary to this file [default with --format github: $GITHUB_STEP_SUMMARY].
     #[arg(long, value_name = "FILE")]
     pub summary: Option<PathBuf>,
-    /// Whom the report is for: people, programs (one object a line), or people and GitHub Actions.
+    /// Output format: `json` prints one object per line; `github` adds GitHub Actions annotations to the `human`
+    /// format.
     #[arg(long, value_enum, default_value_t = Format::Human)]
     pub format: Format,
-    /// Whether the report has colours. By itself it has them on a terminal, unless NO_COLOR is set.
+    /// When to use colours; `auto` uses them on a terminal unless NO_COLOR is set.
     #[arg(long, value_enum, value_name = "WHEN", default_value_t = ColorChoice::Auto)]
     pub color: ColorChoice,
-    /// The folder of all scripts.
+    /// Root directory of the scripts.
     #[arg(long, value_name = "DIR", default_value = SCRIPTS)]
     pub scripts: PathBuf,
-    /// The folder of all goldens.
+    /// Root directory of the golden files.
     #[arg(long, value_name = "DIR", default_value = SNAPSHOTS)]
     pub snapshots: PathBuf,
     #[command(flatten)]
