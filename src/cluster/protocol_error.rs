@@ -212,8 +212,10 @@ pub enum LineProblem {
     #[error("sent a line that is not a valid node protocol message: {0}")]
     Malformed(String),
     /// The message is for a node that does not exist.
-    #[error("sent a message to unknown destination `{0}`; expected a node that has joined, `clock`, `disk` or \
-        `master`")]
+    #[error(
+        "sent a message to unknown destination `{0}`; expected a node that has joined, `clock`, `disk` or \
+        `master`"
+    )]
     UnknownDestination(String),
     /// The message is for a service that the command `services` has excluded.
     #[error("sent a message to the service {0}, which the script does not allow")]

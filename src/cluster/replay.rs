@@ -297,8 +297,10 @@ fn beginning_in(line: &str) -> serde_json::Result<Beginning> {
 /// Reads the line of a step, and passes its input to `take`. The error says why the line is no step.
 fn with_input<T>(line: &str, take: impl FnOnce(StepHeader, StepInput<'_>) -> T) -> Result<T, String> {
     let down: LineToNode<'_> = serde_json::from_str(line).map_err(|error| error.to_string())?;
-    let header = down.now.zip(down.step).map(|(now, step)| StepHeader { now, step }).ok_or("the line is not a valid \
-        step")?;
+    let header = down.now.zip(down.step).map(|(now, step)| StepHeader { now, step }).ok_or(
+        "the line is not a valid \
+        step",
+    )?;
     let kind = kind_of(down.body).map_err(|error| error.to_string())?;
     StepInput::read(&down, &kind, |input| take(header, input)).map_err(|error| error.to_string())
 }
@@ -512,7 +514,8 @@ impl NodeByHand {
                 let take = |header: StepHeader, input: StepInput<'_>| match input {
                     StepInput::Input(input) => self.step(header.now, input),
                     StepInput::Init(_) | StepInput::DiskSpace(_) => Err("a standalone node never receives this \
-                        line".to_owned()),
+                        line"
+                        .to_owned()),
                 };
                 with_input(line, take).and_then(|taken| taken)
             }

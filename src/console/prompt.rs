@@ -343,8 +343,7 @@ impl Session {
                 self.err.line("expected `verbose on` (full transcript) or `verbose off` (short results)")?;
             }
             [word, ..] if MEANT_AS_VERBOSE.contains(word) => {
-                self.err
-                    .line(format_args!("unknown command `{word}`; use `verbose on` to print the transcript"))?;
+                self.err.line(format_args!("unknown command `{word}`; use `verbose on` to print the transcript"))?;
             }
             _ => return Ok(false),
         }

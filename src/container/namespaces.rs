@@ -87,7 +87,10 @@ pub(super) fn start_in_namespaces(place: &NetworkPlace, words: &[String]) -> io:
     let relay = if place.outside.is_empty() { None } else { Some(RelayHandle::start(&place.outside)?) };
     let (_, mut kept) = receive_descriptors(&master, &mut [0])?;
     let started = make_namespaces(place, kept.pop()).and_then(|(device, directories)| {
-        relay.iter().try_for_each(RelayHandle::open).map_err(while_trying("set up forwarding to `outside` services"))?;
+        relay
+            .iter()
+            .try_for_each(RelayHandle::open)
+            .map_err(while_trying("set up forwarding to `outside` services"))?;
         let (first, to_first) = start_first_process(words)?;
         Ok((device, directories, first, to_first))
     });
@@ -253,7 +256,8 @@ pub(super) fn start_loopback() -> io::Result<()> {
 /// Starts the first process of the new process namespace, and waits until it has mounted `/proc`. Returns it with a socket to
 /// it.
 fn start_first_process(words: &[String]) -> io::Result<(Child, UnixStream)> {
-    let (first, mut ours) = spawn_first_process(words).map_err(while_trying("start a process in the new namespaces"))?;
+    let (first, mut ours) =
+        spawn_first_process(words).map_err(while_trying("start a process in the new namespaces"))?;
     let mut answer = [0];
     ours.read_exact(&mut answer)?;
     if answer == MOUNTED {

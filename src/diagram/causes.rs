@@ -122,10 +122,9 @@ impl DrawnFinding {
         let with_element: Vec<_> = to_lacking.filter(|message| carries(message, &[element])).collect();
         let is_lost = |message: &&DrawnMessage| matches!(message.fate, Fate::Lost(_));
         let DrawnMessage { kind, from, to, fate: Fate::Lost(reason), .. } = with_element.last()? else { return None };
-        with_element
-            .iter()
-            .all(is_lost)
-            .then(|| format!("the `{kind}` message that carried it from {from} to {to} was lost ({reason}) and never resent"))
+        with_element.iter().all(is_lost).then(|| {
+            format!("the `{kind}` message that carried it from {from} to {to} was lost ({reason}) and never resent")
+        })
     }
 }
 

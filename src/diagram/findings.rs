@@ -61,7 +61,11 @@ impl DrawnFinding {
             (Some(Exhibit::Elements { lost, more, .. }), _) if !lost.is_empty() => {
                 let lacking: Vec<_> = lost[0].lacking.iter().map(ToString::to_string).collect();
                 let count = counted((lost.len() + more) as u64, "element");
-                format!("{count} missing at the end; the first is {}, missing from {}", lost[0].element, lacking.join(", "))
+                format!(
+                    "{count} missing at the end; the first is {}, missing from {}",
+                    lost[0].element,
+                    lacking.join(", ")
+                )
             }
             (Some(Exhibit::Cycle { steps, anomaly, .. }), _) => {
                 let count = steps.len();

@@ -333,8 +333,10 @@ impl Runner {
             self.run_followed_by(statement, next)?;
             if let (OnFinding::SkipRest, Verdict::Failed, Some(next)) = (on_finding, self.verdict(), next) {
                 let (script, line) = (&self.script_name, next.place.line);
-                return Ok(err.line(format_args!("stopped: {script}:{line}: skipping the rest of the script \
-                    (--fail-fast)"))?);
+                return Ok(err.line(format_args!(
+                    "stopped: {script}:{line}: skipping the rest of the script \
+                    (--fail-fast)"
+                ))?);
             }
         }
         Ok(())

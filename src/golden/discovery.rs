@@ -113,7 +113,10 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Disc
     refuse_shared_goldens(&selected, &script_cases)?;
     let mut cases: Vec<_> = selected.iter().flat_map(|script| script.cases(*protocol)).collect();
     if let (Some(protocol), []) = (protocol, cases.as_slice()) {
-        return Err(DiscoveryError::Selection(format!("none of the selected scripts lists the protocol `{}`", protocol.name)));
+        return Err(DiscoveryError::Selection(format!(
+            "none of the selected scripts lists the protocol `{}`",
+            protocol.name
+        )));
     }
     let mut position = 0..;
     cases.retain(|_| shard.is_none_or(|shard| position.next().is_some_and(|position| shard.holds(position))));

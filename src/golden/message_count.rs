@@ -59,8 +59,13 @@ pub(super) fn explain_count(difference: &mut TextDiff, sent: &TypeCounts) -> Opt
     let change = match gained {
         Some(0) => return None,
         None => format!("{messages} fewer than in the golden file"),
-        Some(_) if new.is_empty() => format!("{messages} more than in the golden file; no single new message type explains the increase"),
-        Some(_) => format!("{messages} more than in the golden file; the increase equals the number of {} messages", in_words(&new)),
+        Some(_) if new.is_empty() => {
+            format!("{messages} more than in the golden file; no single new message type explains the increase")
+        }
+        Some(_) => format!(
+            "{messages} more than in the golden file; the increase equals the number of {} messages",
+            in_words(&new)
+        ),
     };
     let mut counts: Vec<_> = sent.iter().map(|(kind, count)| (count, kind)).collect();
     // A long line is cut at its end, and the rare types say most.
@@ -95,9 +100,17 @@ mod tests {
             TypeCounts::from([("ack", 2), ("hello", 1), ("write", 2)].map(|(kind, count)| (kind.to_owned(), count)));
         let end = |count: u64| format!("0.5 end: {}, 0 lost, 0 in flight\n", counted(count, "message"));
         for (golden, remark) in [
-            (end(4), Some("1 message more than in the golden file; the increase equals the number of `hello` messages")),
-            (end(3), Some("2 messages more than in the golden file; the increase equals the number of `ack` or \
-                `write` messages")),
+            (
+                end(4),
+                Some("1 message more than in the golden file; the increase equals the number of `hello` messages"),
+            ),
+            (
+                end(3),
+                Some(
+                    "2 messages more than in the golden file; the increase equals the number of `ack` or \
+                `write` messages",
+                ),
+            ),
             (end(1), Some("4 messages more than in the golden file; no single new message type explains the increase")),
             (end(7), Some("2 messages fewer than in the golden file")),
             (end(5).replace("0 lost", "1 lost"), None),

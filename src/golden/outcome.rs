@@ -274,7 +274,11 @@ impl GoldenFault {
 
 /// Returns the end of the advice for a golden file that cannot be read.
 fn or_accept(has_comments: bool) -> &'static str {
-    if has_comments { " manually, because --accept would discard its wildcards and `#` lines" } else { ", or rerun with --accept" }
+    if has_comments {
+        " manually, because --accept would discard its wildcards and `#` lines"
+    } else {
+        ", or rerun with --accept"
+    }
 }
 
 /// How two runs differ.

@@ -135,7 +135,10 @@ impl fmt::Display for SnapshotMismatch {
         let path = path.display();
         match what {
             FindingKind::Missing { .. } => {
-                write!(formatter, "the snapshot `{name}` has no golden file: {path} does not exist; use --accept to create it")
+                write!(
+                    formatter,
+                    "the snapshot `{name}` has no golden file: {path} does not exist; use --accept to create it"
+                )
             }
             FindingKind::Differs(difference) => {
                 let difference = difference.to_string();
@@ -195,9 +198,7 @@ mod tests {
         let after = snapshots(["s1: x\n", "s1: y\nz"]);
         assert_eq!(
             messages(&after, &goldens),
-            [
-                "8: the snapshot `b` differs from DIR/b.txt\n@@ -1,1 +1,2 @@\n s1: y\n+z\n\\ No newline at end of file"
-            ]
+            ["8: the snapshot `b` differs from DIR/b.txt\n@@ -1,1 +1,2 @@\n s1: y\n+z\n\\ No newline at end of file"]
         );
         assert_eq!(accept_snapshots(&after, &goldens).unwrap(), [goldens.join("b.txt")]);
         // No partial file is left beside the golden files.

@@ -80,7 +80,8 @@ pub fn grade(
 ) -> Result<Option<Gradebook>, GradeError> {
     let submissions = name_submissions(course)?;
     let temporary = tempfile::tempdir().and_then(|folder| Ok((folder.path().canonicalize()?, folder)));
-    let (temporary, _folder) = temporary.map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
+    let (temporary, _folder) =
+        temporary.map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
     let _removal = interruption.remove_at_exit(&temporary, "/proc/self/exe".into());
     let mut starter = JobStarter { rules: course.rules.clone(), temporary, processes: ChildProcesses::default() };
     let processes = starter.processes.clone();
@@ -112,8 +113,11 @@ fn name_submissions(course: &Course) -> Result<Vec<Submission>, GradeError> {
     let given = course.submissions.iter().filter(|given| results.is_none() || given.canonicalize().ok() != results);
     let named = given.map(|given| {
         let Some(folder) = given.canonicalize().ok().filter(|folder| folder.is_dir()) else {
-            let hint =
-                if given.exists() { "unpack each archive into its own directory" } else { "each submission must be a directory" };
+            let hint = if given.exists() {
+                "unpack each archive into its own directory"
+            } else {
+                "each submission must be a directory"
+            };
             return mistake(format_args!("{} is not a directory; {hint}", given.display()));
         };
         let name = given.file_name().or(folder.file_name()).unwrap_or_default().display().to_string();

@@ -110,7 +110,8 @@ pub fn do_job(file: &Path) -> Option<String> {
 
 impl Job {
     fn grade(&self) -> Result<Option<RunResult>, SystemError> {
-        follow_parent(self.parent).map_err(SystemError::while_trying(|| "arrange to exit together with `master grade`".to_owned()))?;
+        follow_parent(self.parent)
+            .map_err(SystemError::while_trying(|| "arrange to exit together with `master grade`".to_owned()))?;
         if self.rules.is_on {
             enter_own_mounts().map_err(SystemError::while_trying(|| "create a sandbox".to_owned()))?;
         }
@@ -160,7 +161,9 @@ fn failed(reason: &str) -> RunGrade {
 fn grade_of_report(report: SandboxReport, subject: &str, limits: &ResourceLimits) -> RunGrade {
     match report {
         SandboxReport::Refused(reason) | SandboxReport::Failed(reason) => RunGrade::NotGraded { reason },
-        SandboxReport::Exceeded(limit) => failed(&format!("{subject} {}, which exceeds the limit", limits.in_words(limit))),
+        SandboxReport::Exceeded(limit) => {
+            failed(&format!("{subject} {}, which exceeds the limit", limits.in_words(limit)))
+        }
     }
 }
 

@@ -46,7 +46,9 @@ impl ResultFolder {
                 ));
             }
             (false, false, _) => {
-                return mistake(format_args!("--out: {shown} exists and is not a results directory; choose another name"));
+                return mistake(format_args!(
+                    "--out: {shown} exists and is not a results directory; choose another name"
+                ));
             }
         }
         let opened = fs::create_dir_all(path.join(SAVED))

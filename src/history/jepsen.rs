@@ -108,9 +108,7 @@ impl<'t> Events<'t> {
                     Err(error) => return Err(located(text, error)),
                 },
                 Some(LogLine::Unassigned) => {
-                    let text = || {
-                        "ignoring what looks like an event: its process or type cannot be parsed".to_owned()
-                    };
+                    let text = || "ignoring what looks like an event: its process or type cannot be parsed".to_owned();
                     self.pairing.warnings.add(HistoryDoubt::Unassigned, line, text);
                 }
                 Some(LogLine::Start) | None => {}
@@ -184,8 +182,7 @@ impl<'t> Events<'t> {
             }
             self.waiting.iter_mut().for_each(JepsenEvent::split_pair);
         } else if let (Some((line, true)), Some(_)) = (self.writes, self.first_plain) {
-            let text =
-                "assuming that pairs are plain values; if they are `[key value]`, invoke reads with `[key nil]`";
+            let text = "assuming that pairs are plain values; if they are `[key value]`, invoke reads with `[key nil]`";
             self.pairing.warnings.add(HistoryDoubt::Keys, line, || text.to_owned());
         }
         self.flush()?;

@@ -91,7 +91,9 @@ impl ClusterAddresses {
         let mut addresses = BTreeMap::new();
         for (number, line) in (1..).zip(text.lines()) {
             let wrong = |what: &str| {
-                AddressError(format!("{place}:{number}: {what}; expected a line like `server 1 127.0.0.1:8001` or `cluster NAME`"))
+                AddressError(format!(
+                    "{place}:{number}: {what}; expected a line like `server 1 127.0.0.1:8001` or `cluster NAME`"
+                ))
             };
             let words: Vec<_> = line.split('#').next().unwrap_or_default().split_whitespace().collect();
             match words.as_slice() {
@@ -99,7 +101,9 @@ impl ClusterAddresses {
                 ["cluster", new] => {
                     let is_short = (1..=NAME_BYTES).contains(&new.len());
                     if name.replace((*new).to_owned()).is_some() || !is_short {
-                        return Err(wrong(&format!("the cluster name must be set only once and have at most {NAME_BYTES} bytes")));
+                        return Err(wrong(&format!(
+                            "the cluster name must be set only once and have at most {NAME_BYTES} bytes"
+                        )));
                     }
                 }
                 ["server", id, address] => {
@@ -159,7 +163,9 @@ impl ServerAddress {
         let address = match (text.parse::<SocketAddr>(), text.rsplit_once(':')) {
             (Ok(address), _) => address.into(),
             (Err(_), Some((host, port))) if is_name(host) => {
-                let port = port.parse().map_err(|_| format!("`{text}` is not a valid address: `{port}` is not a port number"))?;
+                let port = port
+                    .parse()
+                    .map_err(|_| format!("`{text}` is not a valid address: `{port}` is not a port number"))?;
                 Self { host: host.to_owned(), port }
             }
             (Err(error), _) => return Err(format!("`{text}` is not a valid address: {error}")),
@@ -298,7 +304,10 @@ mod tests {
             ("server 1 lab-1:http", "lab:1: `lab-1:http` is not a valid address: `http` is not a port number"),
             ("server 1 http://lab-1:80", "lab:1: `http://lab-1:80` is not a valid address"),
             ("server 1 127.0.0.1:1\nserver 1 127.0.0.1:2", "lab:2: server 1 is listed twice"),
-            ("server 1 127.0.0.1:1\nserver 2 127.0.0.1:1", "lab:2: another server already uses the address 127.0.0.1:1"),
+            (
+                "server 1 127.0.0.1:1\nserver 2 127.0.0.1:1",
+                "lab:2: another server already uses the address 127.0.0.1:1",
+            ),
             ("cluster a\ncluster b", "lab:2: the cluster name must be set only once"),
             ("# nothing", "lab: a cluster must have 1 to 100 servers, not 0"),
         ];

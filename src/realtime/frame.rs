@@ -384,7 +384,10 @@ mod tests {
     fn an_end_within_a_frame_is_an_end_like_any_other() {
         let bytes = Frame::Exchange(300).to_bytes();
         for length in 0..bytes.len() {
-            assert_eq!(read_all(bytes[..length].to_vec(), 2), (Vec::new(), "the peer closed the connection".to_owned()));
+            assert_eq!(
+                read_all(bytes[..length].to_vec(), 2),
+                (Vec::new(), "the peer closed the connection".to_owned())
+            );
         }
     }
 

@@ -67,7 +67,9 @@ const RANDOM_BITS: u32 = 22;
 /// # Errors
 /// The operating system provides no random numbers.
 pub fn unique_number() -> Result<u64, SystemError> {
-    getrandom::u64().map_err(io::Error::other).map_err(SystemError::while_trying(|| "generate a random number".to_owned()))
+    getrandom::u64()
+        .map_err(io::Error::other)
+        .map_err(SystemError::while_trying(|| "generate a random number".to_owned()))
 }
 
 /// Returns the number of a new client session. It begins with the time, so it is greater than those of the client's

@@ -495,7 +495,9 @@ impl<A> LineParser<A> {
         let name = typed.name.text;
         if let Some(node) = meant_console(name) {
             let example = if node.is_server() { "printStore" } else { "get 'a'" };
-            return format!("to send a command to a node's console, start the line with `{node}:`\nexample: {node}: {example}");
+            return format!(
+                "to send a command to a node's console, start the line with `{node}:`\nexample: {node}: {example}"
+            );
         }
         if name == "-" || name.strip_suffix(':').is_some_and(|name| !name.is_empty()) {
             return "this looks like YAML; start the script with `cluster:`, `network:` or `steps:`, give it the \

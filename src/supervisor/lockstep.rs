@@ -196,8 +196,7 @@ impl Output {
                 Ok(ExitCode::FAILURE)
             }
             End::Endless(reason) => {
-                let advice =
-                    "in virtual time no other thread runs meanwhile, so a loop that spins on a variable needs --time \
+                let advice = "in virtual time no other thread runs meanwhile, so a loop that spins on a variable needs --time \
                      wall";
                 // With a limit of processor time the result must not depend on the load, as a run by the wall clock does.
                 let may_run_otherwise = processor_limit_ms().is_none();

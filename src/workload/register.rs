@@ -86,9 +86,7 @@ impl Workload for Registers {
                     report.unknown.push(format!("key {key} cannot be checked: clients outside the workload used it"));
                 }
                 Explanation::TooLarge => {
-                    report
-                        .unknown
-                        .push(format!("key {key}: too many concurrent operations to check linearizability"));
+                    report.unknown.push(format!("key {key}: too many concurrent operations to check linearizability"));
                 }
                 Explanation::NoneUpTo(_) => {
                     let text = format!("key {key} is not linearizable: no order of operations explains all results");

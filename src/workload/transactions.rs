@@ -223,9 +223,9 @@ impl Transactions {
         }
         match find_order(&dependencies, level, &open) {
             Search::Found => {}
-            Search::TooLong => report.unknown.push(
-                "there are too many possible version orders to check whether one explains all reads".to_owned(),
-            ),
+            Search::TooLong => report
+                .unknown
+                .push("there are too many possible version orders to check whether one explains all reads".to_owned()),
             Search::Contradiction { key, cases } => {
                 let mut text =
                     format!("{NO_ORDER}: two writes to key {} cause a cycle in either order", observations.key(key));

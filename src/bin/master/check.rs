@@ -183,10 +183,9 @@ impl<'a> CheckOptions<'a> {
                 Some(Promise::Transactions(level)) => Some(level),
                 None => None,
                 Some(Promise::Operations(_)) => {
-                    return Err(
-                        "--consistency: this model applies to single operations, but the history is from a \
-                         workload".to_owned()
-                    );
+                    return Err("--consistency: this model applies to single operations, but the history is from a \
+                         workload"
+                        .to_owned());
                 }
             };
             let (verdict, text) = workload.judge(level);

@@ -81,7 +81,9 @@ impl<'a> CheckProcess<'a> {
             _ if said.contains("memory allocation of") => {
                 "the check ran out of memory; allow more memory, or check a shorter history".to_owned()
             }
-            _ => return Err(io::Error::other(format!("the subprocess ended with {}\n{}", end.status, said.trim_end()))),
+            _ => {
+                return Err(io::Error::other(format!("the subprocess ended with {}\n{}", end.status, said.trim_end())));
+            }
         };
         Ok(Some(Judged { warnings: Vec::new(), parts: Ok(vec![(Verdict::Undecided, reason)]) }))
     }

@@ -44,7 +44,8 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, Failure> {
         announce(interruption.waits())?;
     }
     let _limit = arguments.wall_limit.map(|seconds| WallLimit::start(seconds, &interruption)).transpose()?;
-    let folder = tempfile::tempdir().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
+    let folder =
+        tempfile::tempdir().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
     let removal = remove_at_exit(folder.path(), &interruption);
     let explored = match program_schedule(arguments)? {
         Some(schedule) => Explored::Program { schedule, folder: folder.path() },

@@ -141,9 +141,7 @@ fn advice_on_script(error: &clap::Error) -> Option<String> {
     };
     let is_subcommand = MasterArguments::command().get_subcommands().any(|known| known.get_name() == word);
     (error.kind() == ErrorKind::ArgumentConflict && follows_script && !is_subcommand).then(|| {
-        format!(
-            "unexpected second script `{word}`; run one script at a time, or a whole directory with `master test`"
-        )
+        format!("unexpected second script `{word}`; run one script at a time, or a whole directory with `master test`")
     })
 }
 

@@ -56,7 +56,8 @@ pub fn show(arguments: &ShowArguments) -> Result<Verdict, Failure> {
     let _orphans = Orphans::adopt()?;
     // The signal handlers come before the temporary folder, so that a signal does not leave it behind.
     let interruption = listen()?;
-    let folder = tempfile::tempdir().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
+    let folder =
+        tempfile::tempdir().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
     let _removal = remove_at_exit(folder.path(), &interruption);
     let mut drawn = Vec::new();
     for (place, run) in runs.iter().enumerate() {
@@ -344,7 +345,10 @@ fn view(arguments: &ShowArguments, diagrams: &[&Diagram]) -> Result<View, Failur
     let is_known = |node: &NodeName| diagrams.iter().any(|diagram| diagram.nodes.contains(node));
     if let Some(node) = view.nodes.iter().find(|node| !is_known(node)) {
         let known: Vec<_> = diagram.nodes.iter().map(ToString::to_string).collect();
-        return Err(Failure::Mistake(format!("error: --node: unknown node {node}; the nodes are {}", known.join(", "))));
+        return Err(Failure::Mistake(format!(
+            "error: --node: unknown node {node}; the nodes are {}",
+            known.join(", ")
+        )));
     }
     let mut types: Vec<_> = diagrams.iter().flat_map(|diagram| message_types(diagram)).collect();
     if let Some(unknown) = view.types.iter().find(|one| !types.contains(&one.as_str())) {

@@ -30,9 +30,8 @@ pub fn server_number(text: &str) -> Result<u32, String> {
 /// The text is not the number of a client, or the number is out of range. The error says what would be right.
 pub fn client_number(text: &str) -> Result<u32, String> {
     let number = number_of(NodeKind::Client, text).filter(|number| CLIENTS.contains(number));
-    number.ok_or_else(|| {
-        format!("expected a client id from {} to {}, as in `client 1`", CLIENTS.start(), CLIENTS.end())
-    })
+    number
+        .ok_or_else(|| format!("expected a client id from {} to {}, as in `client 1`", CLIENTS.start(), CLIENTS.end()))
 }
 
 fn number_of(kind: NodeKind, text: &str) -> Option<u32> {

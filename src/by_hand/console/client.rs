@@ -37,8 +37,7 @@ pub fn run_client(options: NodeOptions) -> Result<Verdict, FatalError> {
     Ok(match result {
         Ok(ClientExit { verdict, unanswered }) => {
             for (operation, was_sent) in unanswered {
-                let fate =
-                    if was_sent { "got no response: it may or may not take effect" } else { "was never sent" };
+                let fate = if was_sent { "got no response: it may or may not take effect" } else { "was never sent" };
                 printer.remark(&format!("`{}` {fate}", printed::typed(&operation)));
             }
             verdict
@@ -73,7 +72,8 @@ impl ClientConsole {
         let (outlet, client) = (printer.clone(), handle.clone());
         let print = move || print_answers(pending, &outlet, &client);
         let thread = thread::Builder::new().name("answers".to_owned()).spawn(print);
-        let thread = thread.map_err(SystemError::while_trying(|| "start the thread that prints responses".to_owned()))?;
+        let thread =
+            thread.map_err(SystemError::while_trying(|| "start the thread that prints responses".to_owned()))?;
         Ok(Self { handle, printer, patience, answers: Some((answers, thread)) })
     }
 

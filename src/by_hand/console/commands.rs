@@ -139,7 +139,13 @@ impl ConsoleReader {
             ConsoleRequest::Attach(server) => ConsoleCommand::Attach(server),
             ConsoleRequest::Nominate(servers) => match servers_of(statement, servers)?.as_slice() {
                 [server] => ConsoleCommand::Nominate(*server),
-                _ => return Err(refuse(statement, "takes exactly one server", "name the server that should become leader")),
+                _ => {
+                    return Err(refuse(
+                        statement,
+                        "takes exactly one server",
+                        "name the server that should become leader",
+                    ));
+                }
             },
             ConsoleRequest::Fail => ConsoleCommand::Fail,
             ConsoleRequest::Leave => ConsoleCommand::Leave,
@@ -155,7 +161,11 @@ impl ConsoleReader {
     /// Returns the servers at the other ends of the selected links.
     fn others(&self, statement: &Statement, links: &LinkSelector) -> Result<BTreeSet<NodeName>, Box<Diagnostic>> {
         if links.ways == LinkWays::One {
-            return Err(refuse(statement, "always affects both directions on a standalone server", "remove the arrow; only scripts support one-way links"));
+            return Err(refuse(
+                statement,
+                "always affects both directions on a standalone server",
+                "remove the arrow; only scripts support one-way links",
+            ));
         }
         if !statement.roles.is_empty() {
             return Err(refuse_roles(statement));
@@ -223,7 +233,8 @@ fn help(kind: NodeKind, topic: &str) -> Result<String, String> {
         return Err(format!("`{topic}` is only available at a {elsewhere} console: {}", console.summary));
     }
     let near = nearest(topic, entries(kind).flat_map(|(_, console)| console.names.iter().copied()));
-    let near = near.map_or_else(|| "type `help` for a list of commands".to_owned(), |near| format!("did you mean `{near}`?"));
+    let near =
+        near.map_or_else(|| "type `help` for a list of commands".to_owned(), |near| format!("did you mean `{near}`?"));
     Err(format!("unknown {kind} command `{topic}`; {near}"))
 }
 

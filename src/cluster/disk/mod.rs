@@ -172,10 +172,12 @@ impl NodeDisk {
     }
 
     fn file(&self, file: &FileName) -> Result<&FileLength, DiskError> {
-        self.lengths
-            .get(file)
-            .ok_or_else(|| DiskError::FalseReport(format!("the file `{file}` does not exist: nothing was appended to \
-                it")))
+        self.lengths.get(file).ok_or_else(|| {
+            DiskError::FalseReport(format!(
+                "the file `{file}` does not exist: nothing was appended to \
+                it"
+            ))
+        })
     }
 
     /// Records the end of a sync. From now on a loss of power leaves the first `length` bytes of the file, unless the

@@ -54,9 +54,17 @@ fn reason_of(error: &serde_json::Error) -> String {
     let reason = reason.replace("invalid type: map, ", "invalid type: object, ");
     let Some((found, expected)) = reason.rsplit_once(", expected ") else { return reason };
     let expected = expected.replace("a sequence", "an array").replace("a map", "an object");
-    let expected = expected.replace("u64", "a non-negative integer below \
-        2^64").replace("u32", "a non-negative integer below \
-        2^32");
+    let expected = expected
+        .replace(
+            "u64",
+            "a non-negative integer below \
+        2^64",
+        )
+        .replace(
+            "u32",
+            "a non-negative integer below \
+        2^32",
+        );
     format!("{}, expected {expected}", found.replace("invalid type: sequence", "invalid type: array"))
 }
 

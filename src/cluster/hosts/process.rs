@@ -227,8 +227,11 @@ impl Processes {
             let data = folder.join("data");
             make_folder(&data)?;
             // Absolute, because a program may change its working directory.
-            Some(std::path::absolute(data).map_err(SystemError::while_trying(|| "resolve a directory \
-                path".to_owned()))?)
+            Some(std::path::absolute(data).map_err(SystemError::while_trying(|| {
+                "resolve a directory \
+                path"
+                    .to_owned()
+            }))?)
         } else {
             None
         };

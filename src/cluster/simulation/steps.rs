@@ -313,8 +313,12 @@ impl SimulatedCluster {
                 self.show_sync(name);
             }
             DelayedEffect::Effect(effect, message) => {
-                self.apply_effect(name, message, effect, || Quoted::new(b"(an input that was delayed by the slow \
-                    disk)"))?;
+                self.apply_effect(name, message, effect, || {
+                    Quoted::new(
+                        b"(an input that was delayed by the slow \
+                    disk)",
+                    )
+                })?;
             }
         }
         crash.map_or(Ok(()), |_| self.die(name, Death::CrashedWaiting))

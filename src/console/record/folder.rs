@@ -256,8 +256,8 @@ fn remove_file(path: &Path) -> Result<(), SystemError> {
 fn or_absent(removed: io::Result<()>, path: &Path) -> Result<(), SystemError> {
     match removed {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        removed => removed.map_err(SystemError::while_trying(|| {
-            format!("remove {} from the earlier record", path.display())
-        })),
+        removed => {
+            removed.map_err(SystemError::while_trying(|| format!("remove {} from the earlier record", path.display())))
+        }
     }
 }

@@ -54,8 +54,7 @@ pub trait Message: Any + Debug {
         let message = Self::decode(&kind, body.get()).ok_or_else(|| {
             DecodeError(format!("unknown message type `{kind}`; known types: {}", Self::kinds().join(", ")))
         })?;
-        message
-            .map_err(|error| DecodeError(format!("malformed `{kind}` message: {error}")))
+        message.map_err(|error| DecodeError(format!("malformed `{kind}` message: {error}")))
     }
 }
 

@@ -134,10 +134,7 @@ pub fn read_term<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::E
     if term <= limits::GREATEST_TERM {
         Ok(term)
     } else {
-        Err(D::Error::custom(format!(
-            "the term {term} is greater than the maximum, {}",
-            limits::GREATEST_TERM
-        )))
+        Err(D::Error::custom(format!("the term {term} is greater than the maximum, {}", limits::GREATEST_TERM)))
     }
 }
 

@@ -263,7 +263,9 @@ impl<'de> Visitor<'de> for JsonVisitor {
     }
 
     fn visit_u64<E: Error>(self, integer: u64) -> Result<Value, E> {
-        i64::try_from(integer).map(Value::Integer).map_err(|_| E::custom("the integer does not fit into a signed 64-bit integer"))
+        i64::try_from(integer)
+            .map(Value::Integer)
+            .map_err(|_| E::custom("the integer does not fit into a signed 64-bit integer"))
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut object: A) -> Result<Value, A::Error> {

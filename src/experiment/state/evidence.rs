@@ -161,16 +161,15 @@ impl RunNotes {
         for (to, kind, DeliveryCounts { sent, arrived, lost }) in self.counts() {
             let gone = arrived + lost;
             if gone > *sent {
-                return Some(format!("{to} received {arrived} `{kind}` messages and {lost} more were lost, but only \
-                    {sent} were sent to it"));
+                return Some(format!(
+                    "{to} received {arrived} `{kind}` messages and {lost} more were lost, but only \
+                    {sent} were sent to it"
+                ));
             }
             left += sent - gone;
         }
-        (left != under_way).then(|| {
-            format!(
-                "{left} sent messages were neither delivered nor lost, but {under_way} are in flight"
-            )
-        })
+        (left != under_way)
+            .then(|| format!("{left} sent messages were neither delivered nor lost, but {under_way} are in flight"))
     }
 
     fn counts(&self) -> impl Iterator<Item = (&NodeName, &String, &DeliveryCounts)> {

@@ -154,12 +154,9 @@ pub static BUGS: LazyLock<Vec<PlantedBug>> = LazyLock::new(|| {
             RAFT,
             SendsBeforeSync(None),
         ),
-        servers(
-            "raft-deaf-after-restart",
-            "servers ignore all messages after a restart",
-            RAFT,
-            |setup| deaf_after_restart(RAFT, setup),
-        ),
+        servers("raft-deaf-after-restart", "servers ignore all messages after a restart", RAFT, |setup| {
+            deaf_after_restart(RAFT, setup)
+        }),
         raft("raft-votes-twice", "servers vote for every candidate that asks", RaftBug::VotesTwice),
         raft(
             "raft-votes-for-old-logs",
@@ -253,12 +250,9 @@ pub static BUGS: LazyLock<Vec<PlantedBug>> = LazyLock::new(|| {
             PAXOS,
             SendsBeforeSync(None),
         ),
-        servers(
-            "paxos-deaf-after-restart",
-            "servers ignore all messages after a restart",
-            PAXOS,
-            |setup| deaf_after_restart(PAXOS, setup),
-        ),
+        servers("paxos-deaf-after-restart", "servers ignore all messages after a restart", PAXOS, |setup| {
+            deaf_after_restart(PAXOS, setup)
+        }),
         paxos("paxos-reuses-ballot", "leaders reuse their old ballot after a restart", PaxosBug::ReusesBallot),
         paxos(
             "paxos-renumbers-adopted",

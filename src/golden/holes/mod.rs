@@ -65,7 +65,8 @@ pub(super) fn accepted(golden: &str, found: &str) -> Result<String, HoleFault> {
     if Header::of(&text).has_holes && compare(&text, found) == Ok(None) {
         return Ok(text);
     }
-    let what = "cannot accept this run without losing wildcards; edit the golden file manually, or remove it".to_owned();
+    let what =
+        "cannot accept this run without losing wildcards; edit the golden file manually, or remove it".to_owned();
     Err(HoleFault { line: 1, what })
 }
 

@@ -80,8 +80,10 @@ impl HumanReporter {
         let count = self.new_types.len();
         let common = self.new_types.iter().cloned().reduce(|common, next| &common & &next)?;
         let types = (count > 1 && !common.is_empty()).then(|| in_words(&common))?;
-        Some(format!("{count} transcripts differ only in a higher message count; in each, the increase equals the \
-            number of {types} messages"))
+        Some(format!(
+            "{count} transcripts differ only in a higher message count; in each, the increase equals the \
+            number of {types} messages"
+        ))
     }
 
     /// Returns a text with `margin` before each of its lines. Paths are not divided.

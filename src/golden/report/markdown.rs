@@ -66,7 +66,9 @@ impl MarkdownReporter {
         }
         if left_out > 0 {
             let failures = counted(left_out as u64, "failure");
-            text.push_str(&format!("\nOmitted because of the size limit: {failures}. See the output of `master test`.\n"));
+            text.push_str(&format!(
+                "\nOmitted because of the size limit: {failures}. See the output of `master test`.\n"
+            ));
         }
         text
     }

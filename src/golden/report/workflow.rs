@@ -88,7 +88,8 @@ impl Reporter for WorkflowReporter {
 
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
         for path in &summary.unreferenced {
-            let (properties, end) = (",title=unreferenced".to_owned(), "no script produces this golden file".to_owned());
+            let (properties, end) =
+                (",title=unreferenced".to_owned(), "no script produces this golden file".to_owned());
             self.annotate(Annotation { path: path.clone(), properties, explanation: String::new(), end })?;
         }
         let mut waiting = std::mem::take(&mut self.waiting);
@@ -96,7 +97,9 @@ impl Reporter for WorkflowReporter {
             && !hidden.is_empty()
         {
             let more = counted(hidden.len() as u64, "more failure");
-            last.end.push_str(&format!("\n… and {more}; see the log of this step (GitHub shows only {ANNOTATIONS_SHOWN} annotations)"));
+            last.end.push_str(&format!(
+                "\n… and {more}; see the log of this step (GitHub shows only {ANNOTATIONS_SHOWN} annotations)"
+            ));
         }
         waiting.into_iter().try_for_each(|annotation| self.write(annotation))?;
         self.out.flush()

@@ -124,7 +124,9 @@ impl RunningServer {
         let missing = servers_in_words(&founders.missing());
         (self.remarks)(&match founders.quorum {
             Quorum::All => format!("waiting for {missing}: all servers must be connected to bootstrap the cluster"),
-            Quorum::Majority => format!("waiting for a majority to bootstrap the cluster; not connected yet: {missing}"),
+            Quorum::Majority => {
+                format!("waiting for a majority to bootstrap the cluster; not connected yet: {missing}")
+            }
         });
     }
 
@@ -142,8 +144,5 @@ impl RunningServer {
 
 /// Returns the reason for which a client is refused if a later session has its name.
 fn replaced(client: NodeName) -> String {
-    format!(
-        "another process has connected as {}; each running client needs a unique id",
-        client.in_words()
-    )
+    format!("another process has connected as {}; each running client needs a unique id", client.in_words())
 }

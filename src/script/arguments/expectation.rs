@@ -272,7 +272,8 @@ impl<'r> ArgumentReader<'r> {
     }
 
     fn output_pattern(&mut self, word: &Word<'_>, text: &str) -> Option<OutputPattern> {
-        OutputPattern::new(text).map_or_else(|reason| self.refuse(word, "is not a valid regular expression", &reason), Some)
+        OutputPattern::new(text)
+            .map_or_else(|reason| self.refuse(word, "is not a valid regular expression", &reason), Some)
     }
 
     /// Parses `leader count == N` or `leader == S`.

@@ -69,9 +69,12 @@ impl ArgumentReader<'_> {
     pub(super) fn report_misnamed(&mut self, typed: NodeKind, joined: &JoinedNode, word: &Word<'_>) {
         let (kind, number) = (joined.name.kind, joined.name.number);
         self.report(word.range.clone(), |_, place| {
-            Diagnostic::new(format!("{} names a {typed}, but node {number} is a {kind}", in_backquotes(word.text)), place)
-                .label(format!("write this {kind} as {number} or {}{number}", kind.letter()))
-                .also(joined.place, format!("{number} joined as a {kind} here"))
+            Diagnostic::new(
+                format!("{} names a {typed}, but node {number} is a {kind}", in_backquotes(word.text)),
+                place,
+            )
+            .label(format!("write this {kind} as {number} or {}{number}", kind.letter()))
+            .also(joined.place, format!("{number} joined as a {kind} here"))
         });
     }
 
@@ -179,8 +182,11 @@ impl ArgumentReader<'_> {
             };
             let left = || reader.not_given().filter(|left| left.key().is_some());
             let shown: Vec<_> = left().map(Parameter::called).collect();
-            let label =
-                if shown.is_empty() { "not expected here".to_owned() } else { format!("expected {}", shown.join(" or ")) };
+            let label = if shown.is_empty() {
+                "not expected here".to_owned()
+            } else {
+                format!("expected {}", shown.join(" or "))
+            };
             Diagnostic::new(message, place).label(label).did_you_mean(nearest(key, left().filter_map(Parameter::key)))
         });
     }
@@ -221,7 +227,8 @@ impl ArgumentReader<'_> {
             let typed = reader.line.text[reader.behind_name..].trim_start_matches([' ', '\t', '(']);
             let typed = typed.split([' ', '\t', ',']).next().unwrap_or_default();
             if reader.console.is_some() && typed.parse::<NodeName>().is_ok() {
-                return mistake.more_help(&format!("omit `{typed}`: commands in this console always apply to its own node"));
+                return mistake
+                    .more_help(&format!("omit `{typed}`: commands in this console always apply to its own node"));
             }
             let last = reader.command.parameters.last().map(Parameter::called);
             let takes_several = last.is_some_and(|last| last == "SERVERS" || last == "NODES");
@@ -266,10 +273,10 @@ impl ArgumentReader<'_> {
             WordError::SurplusAfterParenthesis => {
                 ("only a space and a comment may follow the closing parenthesis", "not expected here")
             }
-            WordError::MissingWord => ("an argument is missing between the parentheses", "expected an argument before this"),
-            WordError::MissingComma => {
-                ("a comma is missing between the parentheses", "expected a comma before this")
+            WordError::MissingWord => {
+                ("an argument is missing between the parentheses", "expected an argument before this")
             }
+            WordError::MissingComma => ("a comma is missing between the parentheses", "expected a comma before this"),
             WordError::MissingQuote => ("the closing quote is missing", "the string starts here"),
             WordError::MissingBlank => ("a space must follow the closing quote", "add a space before this"),
             WordError::UnknownEscape => {

@@ -250,13 +250,20 @@ impl<A> LineParser<A> {
             let message = format!("{} is a node name, but this console only controls {node}", in_backquotes(name));
             (message, "expected a command", help)
         } else if let Some(other) = self.named_elsewhere(name, kind) {
-            let message =
-                format!("`{name}` is a {} console command, but this is the console of {node}", other.form.of);
+            let message = format!("`{name}` is a {} console command, but this is the console of {node}", other.form.of);
             let of = other.form.of;
-            (message, "not known here", format!("use the console of a {of}; to start one, run `{of} 1` in another terminal"))
+            (
+                message,
+                "not known here",
+                format!("use the console of a {of}; to start one, run `{of} 1` in another terminal"),
+            )
         } else if let Some(command) = self.table.find(name) {
             let help = if command.phase == Phase::End { "use `exit` to quit" } else { HELP_LISTS };
-            (format!("`{name}` is a script command and is not available in a console"), "not known here", help.to_owned())
+            (
+                format!("`{name}` is a script command and is not available in a console"),
+                "not known here",
+                help.to_owned(),
+            )
         } else {
             let near = written_apart(typed, self.names_at(kind).map(|known| known.name));
             let near = near.or_else(|| nearest_name(name, self.names_at(kind)));
@@ -331,8 +338,11 @@ fn report_second_word(
         let one_word = || nearest(&format!("{name}{}", word.text), names.iter().copied()).map(str::to_owned);
         let meant = nearest(word.text, known.iter().copied()).map(|near| format!("{name} {near}")).or_else(one_word);
         let meant = meant.map_or_else(String::new, |meant| format!("did you mean `{meant}`? "));
-        Diagnostic::new(format!("`{name}` has no subcommand {}", in_backquotes(word.text)), line.place(word.range.clone()))
-            .label("invalid value")
-            .help(format!("{meant}`{name}` must be followed by one of {listed}"))
+        Diagnostic::new(
+            format!("`{name}` has no subcommand {}", in_backquotes(word.text)),
+            line.place(word.range.clone()),
+        )
+        .label("invalid value")
+        .help(format!("{meant}`{name}` must be followed by one of {listed}"))
     });
 }

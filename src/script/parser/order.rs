@@ -130,8 +130,10 @@ impl ScriptOrder {
                 diagnostics.add(|| {
                     Diagnostic::new(format!("`{name}` is not allowed inside `{block}`"), place)
                         .label("all commands in the block start at the same time")
-                        .help("the block can contain client operations, `exec` and commands that take no time; close \
-                            it with `end`")
+                        .help(
+                            "the block can contain client operations, `exec` and commands that take no time; close \
+                            it with `end`",
+                        )
                         .also(begin, format!("`{block}` begins here"))
                 });
             }
@@ -145,9 +147,7 @@ impl Diagnostic {
     /// run helps.
     fn too_late_at(self, line: SourceLine<'_>) -> Self {
         match line.is_at_prompt() {
-            true => {
-                self.label("too late in this run").help("to start over, quit with `exit` and run `master` again")
-            }
+            true => self.label("too late in this run").help("to start over, quit with `exit` and run `master` again"),
             false => self,
         }
     }
@@ -171,7 +171,10 @@ impl OuterCommand {
         diagnostics.add(|| {
             let takes = match (kind, command.phase) {
                 (Nested::Instant, Phase::Operation) => {
-                    format!("commands that take no time; use `async NAME = {} ...` to start this one without waiting", command.name)
+                    format!(
+                        "commands that take no time; use `async NAME = {} ...` to start this one without waiting",
+                        command.name
+                    )
                 }
                 (Nested::Instant, _) => "commands that take no time".to_owned(),
                 (Nested::Fallible, _) => {
@@ -200,7 +203,9 @@ impl OuterCommand {
                 let kind = node.name.kind;
                 Diagnostic::new(format!("`{}` cannot add a new {kind}", self.name), place)
                     .label(format!("{node} has not joined before"))
-                    .help(format!("later lines could not rely on the node having joined; add {node} on an earlier line"))
+                    .help(format!(
+                        "later lines could not rely on the node having joined; add {node} on an earlier line"
+                    ))
             });
         }
     }

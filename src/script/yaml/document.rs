@@ -164,8 +164,10 @@ impl<'t> Reader<'_, 't> {
                 // Only the first anchor is reported: removing them is one correction.
                 Event::Anchor(_, name) => {
                     if !std::mem::replace(&mut self.had_anchor, true) {
-                        let what =
-                            format!("the YAML anchor {} is not allowed in a script", in_backquotes(&format!("&{name}")));
+                        let what = format!(
+                            "the YAML anchor {} is not allowed in a script",
+                            in_backquotes(&format!("&{name}"))
+                        );
                         let label = "remove it, and replace each alias with the full value";
                         self.refuse(self.lines.place(&span), &what, label);
                     }
@@ -235,7 +237,11 @@ impl<'t> Reader<'_, 't> {
         let key = match node.content {
             Content::Text(key) if key.text != "<<" => key,
             Content::Text(_) => {
-                self.refuse(place, "the YAML merge key `<<` is not allowed in a script", "write the merged keys explicitly");
+                self.refuse(
+                    place,
+                    "the YAML merge key `<<` is not allowed in a script",
+                    "write the merged keys explicitly",
+                );
                 return None;
             }
             Content::Refused => return None,
@@ -277,7 +283,11 @@ impl<'t> Reader<'_, 't> {
                 true
             }
             _ => {
-                self.refuse(place, &format!("the YAML tag {} is not allowed in a script", in_backquotes(tag)), "remove it");
+                self.refuse(
+                    place,
+                    &format!("the YAML tag {} is not allowed in a script", in_backquotes(tag)),
+                    "remove it",
+                );
                 false
             }
         }

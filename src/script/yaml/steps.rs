@@ -530,7 +530,8 @@ impl<A> StepWriter<'_, A> {
     fn refuse_key(&mut self, of: &str, key: &Text, known: &[&str], help: &str) {
         let near = nearest(&key.text, known.iter().copied());
         let near = near.map_or_else(String::new, |near| format!("did you mean `{near}`?\n"));
-        let label = if known.is_empty() { "not expected here".to_owned() } else { format!("expected {}", known.join(" or ")) };
+        let label =
+            if known.is_empty() { "not expected here".to_owned() } else { format!("expected {}", known.join(" or ")) };
         self.refuse(key.place, format!("{of} has no key {}", in_backquotes(&key.text)), &label, near + help);
     }
 

@@ -50,12 +50,16 @@ fn in_words(kind: &ErrorKind) -> (String, &'static str, &'static str) {
         | Kind::TabAtBlockScalarStart
         | Kind::TabInIndentation
         | Kind::TabInPlainScalar => (said("found a tab where YAML allows only spaces"), TAB, INDENTED),
-        Kind::RecursionLimitExceeded => {
-            (format!("nested deeper than {} levels", limits::YAML_DEPTH), "exceeds the nesting limit", "reduce the nesting of lists and mappings")
-        }
-        Kind::DirectiveDisallowed => {
-            (said("YAML directives are not allowed in a script"), "remove this line", "a line that starts with % is a directive")
-        }
+        Kind::RecursionLimitExceeded => (
+            format!("nested deeper than {} levels", limits::YAML_DEPTH),
+            "exceeds the nesting limit",
+            "reduce the nesting of lists and mappings",
+        ),
+        Kind::DirectiveDisallowed => (
+            said("YAML directives are not allowed in a script"),
+            "remove this line",
+            "a line that starts with % is a directive",
+        ),
         Kind::UnexpectedEofFlowSequence | Kind::ExpectedFlowSequenceSeparator => {
             (said("a comma or ] is missing"), "one of them is expected here", ENDS)
         }
@@ -106,18 +110,18 @@ fn in_words(kind: &ErrorKind) -> (String, &'static str, &'static str) {
         Kind::BlockEntryInFlowCollection
         | Kind::BlockSequenceEntryNotAllowed
         | Kind::InvalidBlockEntryWhitespace
-        | Kind::PlainScalarStartsWithDashFlowIndicator => (
-            said("unexpected `- `; a list item cannot start here"),
-            "put it on a line of its own, or in quotes",
-            LISTS,
-        ),
+        | Kind::PlainScalarStartsWithDashFlowIndicator => {
+            (said("unexpected `- `; a list item cannot start here"), "put it on a line of its own, or in quotes", LISTS)
+        }
         Kind::UnexpectedCharacter { character } => {
             (format!("unexpected character {character:?}"), "not expected here", QUOTED)
         }
         Kind::CommentInterceptedScalar | Kind::CommentNotSeparated => {
             (said("a comment is not allowed here"), "add a space before #, or quote the string", QUOTED)
         }
-        Kind::ExpectedDocumentStart => (said("unexpected content after the YAML document"), "not expected here", INDENTED),
+        Kind::ExpectedDocumentStart => {
+            (said("unexpected content after the YAML document"), "not expected here", INDENTED)
+        }
         // The other kinds are rare in scripts, and the message of the YAML parser is sufficient.
         other => (format!("invalid YAML: {other}"), "parsing stopped here", ""),
     }

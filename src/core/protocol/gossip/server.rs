@@ -83,8 +83,9 @@ impl GossipServer {
         match GossipRecord::decode(record).map_err(|error| error.to_string())? {
             GossipRecord::Life { incarnation } => {
                 // The setup may name a smaller incarnation than the disk does. No stamp must be issued twice.
-                let next =
-                    incarnation.next().ok_or_else(|| format!("incarnation {} is already the maximum", incarnation.0))?;
+                let next = incarnation
+                    .next()
+                    .ok_or_else(|| format!("incarnation {} is already the maximum", incarnation.0))?;
                 self.incarnation = self.incarnation.max(next);
             }
             GossipRecord::Write { entry, hash } => {

@@ -133,8 +133,7 @@ impl<S: ProtocolUnderTest> Checker<S> {
         check(Invariant::DecidedIsFinal, same >= before.decided && now.decided >= before.decided, || {
             format!(
                 "{of} had {} decided entries, but kept {same} entries and now has {} decided",
-                before.decided,
-                now.decided
+                before.decided, now.decided
             )
         })?;
         check(Invariant::DecidedIsFinal, now.decided <= now.log.len(), || {

@@ -32,9 +32,7 @@ pub(super) fn judge_availability(experiment: &mut Experiment, _evidence: &Eviden
     }
     let groups = groups_of_clients(experiment);
     if groups.is_empty() {
-        return Ok(RunVerdict::nothing(
-            "no idle, connected client can reach a fault-free majority of the servers",
-        ));
+        return Ok(RunVerdict::nothing("no idle, connected client can reach a fault-free majority of the servers"));
     }
     let (begin, limit) = (experiment.cluster.now(), limit_of_elections(experiment));
     for (client, group) in &groups {
