@@ -60,7 +60,7 @@ impl LoadTimeline {
     }
 
     fn add_leader(&mut self, server: NodeName, at: Time) {
-        self.timeline.add_leader(at, &format!("{} leads", server.in_words()));
+        self.timeline.add_leader(at, &format!("{} is leader", server.in_words()));
     }
 
     fn add_absence(&mut self, server: NodeName, from: Time, to: Time) {
@@ -85,9 +85,9 @@ mod tests {
         let chart = timeline.until(Time(9_000_000), 0).chart(Time(9_000_000));
         let items = chart.split("<li>").skip(1).filter_map(|item| item.split_once("</i>")?.1.split('<').next());
         let expected = [
-            "0 s: server 1 leads",
+            "0 s: server 1 is leader",
             "2–5 s: server 1 not connected",
-            "4 s: server 2 leads",
+            "4 s: server 2 is leader",
             "7–9 s: server 3 not connected",
         ];
         assert_eq!(items.collect::<Vec<_>>(), expected);

@@ -175,8 +175,9 @@ fn judge_keys(
             }
             KeyVerdict::NoneUpTo(place) => {
                 let text = format!(
-                    "{name} is not linearizable: no order of operations explains all results up to {}; the search for \
-                     the first invalid result ran out of time or memory",
+                    "{name} is not linearizable: no order of operations explains all results up to {}{}; the search \
+                     for the first invalid result ran out of time or memory",
+                    if operations[place].command.is_some() { "" } else { "line " },
                     operations[place].ended_text()
                 );
                 evidence.violated.push(text.into());

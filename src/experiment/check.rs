@@ -144,15 +144,8 @@ fn check_session(statement: &Statement, takes_requests: bool) -> Option<Diagnost
 /// leader.
 fn check_leader_command(statement: &Statement) -> Option<Diagnostic> {
     let asking = statement.and_nested().find(|one| needs_leader(one))?;
-    let mistake = Diagnostic::new(
-        "cannot determine the \
-        leader",
-        asking.place,
-    )
-    .label(
-        "these servers do not report their \
-        role",
-    );
+    let mistake =
+        Diagnostic::new("cannot determine the leader", asking.place).label("these servers do not report their role");
     Some(mistake.help("add `role \"COMMAND\"` before this line, with a command that exits with 0 only on the leader"))
 }
 
@@ -165,10 +158,8 @@ pub(super) fn needs_leader(statement: &Statement) -> bool {
 /// Refuses a command that needs nodes with a network of their own, if there are none.
 fn check_network(statement: &Statement) -> Option<Diagnostic> {
     let running = statement.and_nested().find(|one| one.action.needs_network())?;
-    let mistake = Diagnostic::new("no node has an IP network", running.place).label(
-        "this command requires \
-        `network=ip`",
-    );
+    let mistake =
+        Diagnostic::new("no node has an IP network", running.place).label("this command requires `network=ip`");
     Some(mistake.help("add `run \"COMMAND\" network=ip` before the servers start"))
 }
 

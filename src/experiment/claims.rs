@@ -61,7 +61,7 @@ pub fn check_claim(
         // `expectations.rs` checks these claims itself, because they take time.
         Claim::Get { .. } | Claim::Exec { .. } => unreachable!("it takes time"),
         Claim::LeaderCount(_) | Claim::Leader(_) if !can_see_roles(experiment) => {
-            Ok(CheckResult::unknown("no server that can report its role: that takes the node protocol"))
+            Ok(CheckResult::unknown("no server that reports its role (this requires the node protocol)"))
         }
         Claim::LeaderCount(wanted) => Ok(check_leader_count(experiment, *wanted)),
         Claim::Leader(server) => Ok(check_leader(experiment, server.name)),
@@ -150,7 +150,7 @@ fn reported_roles(experiment: &Experiment) -> Vec<String> {
     let role = |&server: &NodeName| match experiment.cluster.reported_status(server) {
         _ if !experiment.cluster.is_alive(server) => format!("{server}: {}", describe_death(experiment, server)),
         ReportedStatus { role: Some(role), term, .. } => format!("{server}: {role}, term {}", term.unwrap_or(0)),
-        ReportedStatus { role: None, .. } => format!("{server}: tells no part that it plays"),
+        ReportedStatus { role: None, .. } => format!("{server}: reports no role"),
     };
     experiment.servers.iter().map(role).collect()
 }
@@ -161,8 +161,8 @@ fn describe_death(experiment: &Experiment, server: NodeName) -> String {
     let how = match death {
         Death::Killed => "was killed",
         Death::Crashed | Death::CrashedAfter { .. } | Death::CrashedWaiting => "crashed",
-        Death::Refused => "ended by itself because of its disk",
-        Death::Ended => "ended",
+        Death::Refused => "exited because of a disk fault",
+        Death::Ended => "exited",
     };
     format!("dead: it {how} at {at}")
 }
@@ -172,25 +172,28 @@ fn describe_death(experiment: &Experiment, server: NodeName) -> String {
 fn check_answered(experiment: &Experiment, name: &str) -> CheckResult {
     let completion = match experiment.operations.named.get(name) {
         // The `async` command stands in a `when` command whose condition has not been true yet.
-        None => return CheckResult::new(false, "it has not begun"),
+        None => return CheckResult::new(false, "that it has not started"),
         Some(NamedOperation::Awaited(completion)) => completion,
-        Some(NamedOperation::AwaitedAtNodes) => return CheckResult::new(true, "it has ended"),
+        Some(NamedOperation::AwaitedAtNodes) => return CheckResult::new(true, "that it has finished"),
         Some(NamedOperation::AtNodes(commands)) => {
             let mut tickets = commands.tickets.iter();
             let have_ended = tickets.all(|(_, ticket)| experiment.node_commands.has_ended(*ticket));
-            return CheckResult::new(have_ended, if have_ended { "it has ended" } else { "it has not ended" });
+            return CheckResult::new(
+                have_ended,
+                if have_ended { "that it has finished" } else { "that it has not finished" },
+            );
         }
         Some(NamedOperation::Pending(ticket, _)) => match experiment.operations.answer(*ticket) {
-            None => return CheckResult::new(false, "it has not ended"),
+            None => return CheckResult::new(false, "that it has not finished"),
             Some(completion) => completion,
         },
     };
     match completion {
-        Completion::Ok(_) => CheckResult::new(true, "it was answered: success"),
+        Completion::Ok(_) => CheckResult::new(true, "the response: success"),
         Completion::Error(error) => {
             let has_answer = ![ErrorCode::TIMEOUT, ErrorCode::NO_SERVER].contains(&error.code);
             let word = error.code.err_name();
-            CheckResult::new(has_answer, if has_answer { format!("it was answered: {word}") } else { word })
+            CheckResult::new(has_answer, if has_answer { format!("the response: {word}") } else { word })
         }
     }
 }
@@ -222,8 +225,8 @@ fn check_equal<T: PartialEq>(
         Err(unknown) => return unknown,
     };
     match &*shown {
-        [] => CheckResult::unknown("no server that lives"),
-        [(servers, _)] => CheckResult::new(true, format!("one {what} at {}", names(servers))),
+        [] => CheckResult::unknown("no running server"),
+        [(servers, _)] => CheckResult::new(true, format!("the same {what} on {}", names(servers))),
         shown => {
             let (state, unit) = describe(shown);
             CheckResult::new(false, format!("{} different {what}s", shown.len())).with_state(state, unit)
@@ -262,7 +265,7 @@ fn differing_keys(stores: &[(Vec<NodeName>, StoreEntries)]) -> Vec<String> {
         if values.len() > 1 {
             let in_words = |(servers, value): &(Vec<NodeName>, Option<&Value>)| {
                 let value = value.map_or_else(|| "nothing".to_owned(), |value| quoted(&value.canonical().to_string()));
-                format!("{value} at {}", names(servers))
+                format!("{value} on {}", names(servers))
             };
             lines.push(format!("{}: {}", quoted(key), values.iter().map(in_words).collect::<Vec<_>>().join("; ")));
         }
@@ -279,9 +282,9 @@ fn differing_blocks(chains: &[(Vec<NodeName>, Vec<BlockRecord>)]) -> Vec<String>
     if let Some(height) = (0..longest).find(differs) {
         let at_height = chains.iter().map(|(servers, chain)| (servers, chain.get(height)));
         lines.extend(at_height.map(|(servers, block)| match block {
-            Some(block) => format!("{} at {}", quoted(&block_in_words(block)), names(servers)),
+            Some(block) => format!("{} on {}", quoted(&block_in_words(block)), names(servers)),
             // Heights count from 1, and places in a chain from 0.
-            None => format!("no block {} at {}", height + 1, names(servers)),
+            None => format!("no block {} on {}", height + 1, names(servers)),
         }));
     }
     lines

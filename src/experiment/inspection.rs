@@ -21,7 +21,7 @@ impl<T> Inspected<T> {
     pub fn shown(self) -> Result<T, &'static str> {
         match self {
             Self::Shown(part) => Ok(part),
-            Self::NotShown => Err("shows none"),
+            Self::NotShown => Err("does not report this state"),
             Self::Paused => Err("is paused"),
             Self::Dead => Err("is dead"),
         }

@@ -65,7 +65,7 @@ fn doubt(word: &str) -> Option<(Doubt, String)> {
     if let Some(last) = word.chars().next_back().filter(|last| word.len() > 1 && [';', ','].contains(last)) {
         return Some((
             Doubt::Separator,
-            format!("{} is stored with the `{last}` at its end; blanks separate words", stored()),
+            format!("{} is stored with its trailing `{last}`; arguments are separated by spaces", stored()),
         ));
     }
     let is_quoted = ['"', '\''].iter().any(|&quote| word.len() > 1 && word.starts_with(quote) && word.ends_with(quote));

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use clap::builder::{PathBufValueParser, TypedValueParser as _};
 use clap::{Args, ValueEnum};
 use indicatif::{ProgressBar, ProgressStyle};
-use splitbrain::base::{NodeName, Span, SystemError, Verdict, whole_number};
+use splitbrain::base::{NodeName, Span, SystemError, Verdict, counted, whole_number};
 use splitbrain::by_hand::console::ClusterArguments;
 use splitbrain::by_hand::load::{CLIENTS, LatencyPercentiles, Load, LoadEnd, LoadFigures, put_load as put};
 use splitbrain::realtime::engine::FatalError;
@@ -120,10 +120,12 @@ fn in_words(figures: &LoadFigures) -> String {
     let latencies = [("p50", p50), ("p90", p90), ("p99", p99), ("p99.9", p999), ("max", max)];
     let shown: Vec<_> = latencies.iter().map(|(name, value)| format!("{name} {}", milliseconds(*value))).collect();
     format!(
-        "{operations} operations from {clients} clients in {}.{:03} s: {operations_per_second} per second, {errors} \
-         errors, {unanswered} unanswered\n{}",
+        "{} from {} in {}.{:03} s: {operations_per_second} per second, {}, {unanswered} unanswered\n{}",
+        counted(*operations, "operation"),
+        counted(u64::from(*clients), "client"),
         elapsed_us / 1_000_000,
         elapsed_us / 1000 % 1000,
+        counted(*errors, "error"),
         shown.join(", ")
     )
 }

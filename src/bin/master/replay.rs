@@ -92,7 +92,7 @@ fn print_recording(name: &impl Display, recording: RecordingReplay) -> Result<Ve
         RecordingEnd::Refused(why) => format!("\nthe node rejected the last input, as in the recording: {why}"),
         RecordingEnd::Panicked => "\nthe node panicked on the last input".to_owned(),
     };
-    let node = node.in_words();
-    print(prose(&format!("{name}: replayed {inputs} inputs and {outputs} outputs of {node} identically{how}\n")))?;
+    let (node, inputs, outputs) = (node.in_words(), counted(inputs, "input"), counted(outputs, "output"));
+    print(prose(&format!("{name}: replayed {inputs} and {outputs} of {node} identically{how}\n")))?;
     Ok(if end == RecordingEnd::Panicked { Verdict::NodeFault } else { Verdict::Passed })
 }

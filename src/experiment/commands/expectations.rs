@@ -278,11 +278,11 @@ fn await_outputs(
     wanted: bool,
     deadline: Option<Time>,
 ) -> Result<CheckResult, RunError> {
-    let mut last = CheckResult::unknown("no node where it could run");
+    let mut last = CheckResult::unknown("no node on which to run the command");
     for &node in nodes {
         last = await_output(experiment, (node, words, output), wanted, deadline)?;
         if nodes.len() > 1 {
-            last.found = format!("{} at {node}", last.found);
+            last.found = format!("{} on {node}", last.found);
         }
         if last.holds != Some(wanted) {
             break;
@@ -304,7 +304,7 @@ fn await_output(
         let limit = left.unwrap_or(limits::COMMAND);
         let order = CommandOrder { words, errors: ErrorStream::Apart, limit };
         let Some(command) = run_at(experiment, node, order)? else {
-            return Ok(CheckResult::unknown("that it cannot run"));
+            return Ok(CheckResult::unknown("that the command cannot run"));
         };
         // The deadline has ended this attempt, so its output is incomplete. The result is that of the attempt before.
         if let Some(wrong) = wrong.filter(|_| matches!(command.end, CommandEnd::TimedOut(_))) {
@@ -338,13 +338,13 @@ fn output_in_words(command: &EndedCommand) -> String {
         parts.push(format!("{} on standard error", quoted(errors)));
     }
     if parts.is_empty() {
-        parts.push("nothing".to_owned());
+        parts.push("no output".to_owned());
     }
     parts.extend(match command.end {
         CommandEnd::Exited(0) => None,
-        CommandEnd::Exited(code) => Some(format!("the exit code {code}")),
-        CommandEnd::TimedOut(_) => Some("no end".to_owned()),
-        CommandEnd::NodeDied => Some("the death of its node".to_owned()),
+        CommandEnd::Exited(code) => Some(format!("the command exited with code {code}")),
+        CommandEnd::TimedOut(_) => Some("the command did not finish".to_owned()),
+        CommandEnd::NodeDied => Some("the node died".to_owned()),
     });
     parts.join(", and ")
 }
@@ -376,7 +376,7 @@ fn await_value(
             Some(deadline) => await_answer_until(experiment, ticket, deadline)?,
         };
         let Some(completion) = completion else {
-            return Ok(wrong.unwrap_or_else(|| CheckResult::unknown("no answer in that time")));
+            return Ok(wrong.unwrap_or_else(|| CheckResult::unknown("no response in that time")));
         };
         let found = value_in_words(&completion);
         let result = match found == value || rules_out(&completion, value) {

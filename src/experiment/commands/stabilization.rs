@@ -76,8 +76,8 @@ pub fn stabilize(experiment: &mut Experiment) -> Result<(), RunError> {
 /// Returns how a server reports its digest, as the end of a sentence.
 pub fn how_to_report_digest(experiment: &Experiment) -> &'static str {
     match experiment.settings.has_own_machine() {
-        true => "by a `digest` in `Machine::take_changes`, also when it starts (docs/library.md)",
-        false => "by a `digest` in its `done` (docs/node-protocol.md)",
+        true => "by reporting a `digest` in `Machine::take_changes`, including at startup (docs/library.md)",
+        false => "by including a `digest` in its `done` message (docs/node-protocol.md)",
     }
 }
 

@@ -282,7 +282,7 @@ fn judge_promises(experiment: &mut Experiment, evidence: &Evidence) -> Result<()
         Some(Verdict::Passed) if lacks_evidence => {
             tell(experiment, ALL, &RunVerdict::undecided("no operation succeeded, so only the network was checked"))?;
         }
-        None => tell(experiment, ALL, &RunVerdict::undecided("nothing has happened that could be checked"))?,
+        None => tell(experiment, ALL, &RunVerdict::undecided("nothing happened that could be checked"))?,
         Some(Verdict::Passed) => {
             let (checks, exercised) = (counted(verdicts.len() as u64, "check"), evidence.notes().exercised());
             tell(experiment, ALL, &RunVerdict::holds(format!("{checks}; the run had {exercised}")))?;

@@ -99,7 +99,7 @@ fn words_that_were_probably_meant_otherwise_are_stored_with_a_warning() {
     let canonical: String = script.statements.iter().map(|statement| statement.canonical() + "\n").collect();
     assert!(canonical.starts_with(text.split_once("c2:").unwrap().0), "{canonical}");
     insta::assert_snapshot!(script.warnings.lines("a.txt").collect::<Vec<_>>().join("\n"), @r"
-    warning: a.txt:5: `1;` is stored with the `;` at its end; blanks separate words (and 1 more like it)
+    warning: a.txt:5: `1;` is stored with its trailing `;`; arguments are separated by spaces (and 1 more like it)
     warning: a.txt:6: `'b'` is stored with its quotes, which are ordinary characters here (and 1 more like it)
     warning: a.txt:7: `c d` is stored with a no-break space (U+00A0) in it
     ");

@@ -74,9 +74,6 @@ pub struct ExploreArguments {
     /// Number of schedules to run in parallel [default: number of CPUs].
     #[arg(long, short, value_name = "N", allow_negative_numbers = true, value_parser = whole_number::<NonZeroUsize>(1..=u64::MAX))]
     pub jobs: Option<NonZeroUsize>,
-    /// Fail if golden files match only under the protocol rules of an earlier release.
-    #[arg(long)]
-    pub no_earlier_rules: bool,
     /// Run only shard I of N, to split the search across machines; `master explore merge` combines the results.
     #[arg(long, value_name = "I/N")]
     pub shard: Option<Shard>,

@@ -43,9 +43,10 @@ pub struct CompareArguments {
 #[command(after_help = "Exit codes:
   0    every node produced the same output
   1    a node in a recorded run diverged
-  2    cannot replay: the file is unreadable, is not a trace or lacks steps,
+  2    cannot replay: the file is not a trace or lacks steps,
        or a program fails to start, uses sockets or ran in real time
   3    the node in a standalone recording (--record) diverged or panicked
+  4    the file cannot be read
   5    the trace is incomplete or has no steps, or the recording has no input
   130  interrupted
 

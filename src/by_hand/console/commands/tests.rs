@@ -119,7 +119,7 @@ fn where_ports_are_known_they_name_the_servers_that_listen_there() {
         "nobody listens there: as in the courses"
     );
     // Two servers on different machines have the same port, so the port names neither.
-    assert!(read("failLink 7003").unwrap_err().starts_with("error: no server 7003 is in the cluster"));
+    assert!(read("failLink 7003").unwrap_err().starts_with("error: server 7003 is not in the cluster"));
 }
 
 #[test]

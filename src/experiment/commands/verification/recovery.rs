@@ -45,7 +45,7 @@ pub(super) fn judge_convergence(experiment: &mut Experiment, evidence: &Evidence
             let text = format!("the servers did not converge within {limit}: {difference}");
             let judged = unless_disturbed(experiment, evidence, begin, text);
             let kind = FailureKind::Divergence { difference: difference.to_string() };
-            return Ok(RunVerdict { kind: difference.has_different_states().then_some(kind), ..judged });
+            return Ok(RunVerdict { kind: Some(kind), ..judged });
         }
         Some(_) | None => {}
     }
