@@ -38,8 +38,9 @@ fn refused_use(arguments: &[&str], script: impl Into<Vec<u8>>) -> String {
 fn a_program_is_no_script() {
     let program = std::fs::read(env!("CARGO_BIN_EXE_client")).expect("it is built");
     let said = refused(program);
-    let sentence = "error: this is a binary file, or text in another encoding; a script is text in UTF-8\n --> standard input:1:1\n";
-    assert!(said.contains(&format!("{sentence}\n1 mistake; nothing was started\n")), "{said}");
+    let sentence =
+        "error: the file is binary or uses another encoding; a script must be UTF-8 text\n --> standard input:1:1\n";
+    assert!(said.contains(&format!("{sentence}\n1 error; nothing was started\n")), "{said}");
 }
 
 #[test]
@@ -593,7 +594,7 @@ fn a_negative_number_is_refused_as_a_value() {
 fn a_script_in_utf_16() {
     let encoded = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
     assert!(refused(encoded("\u{feff}joinServer 0\r\nheel\r\n")).contains("did you mean `heal`?"));
-    assert!(refused(encoded("joinServer 0\r\n")).contains("text in another encoding"), "without a mark it is UTF-8");
+    assert!(refused(encoded("joinServer 0\r\n")).contains("uses another encoding"), "without a mark it is UTF-8");
 }
 
 // What is too long.
@@ -634,7 +635,7 @@ fn more_mistakes_than_are_shown() {
 fn a_script_that_is_a_directory() {
     insta::assert_snapshot!(refused_use(&["."], ""));
     for words in [&["show", "scripts"][..], &["fmt", "scripts"], &["explore", "--script", "scripts"]] {
-        assert!(refused_use(words, "").contains("scripts is a folder, and no script"), "{words:?}");
+        assert!(refused_use(words, "").contains("scripts is a directory, not a script"), "{words:?}");
     }
 }
 

@@ -87,14 +87,15 @@ fn a_script_is_written_in_place() {
     let mut command = master_in(folder.path());
     let output = command.args(["fmt", "a.txt"]).stdout(fs::File::create(&path).unwrap()).output().unwrap();
     assert_eq!(output.status.code(), Some(2));
-    assert!(golden(&output).contains("`master fmt --write a.txt` writes in place"), "{}", golden(&output));
+    let said = golden(&output);
+    assert!(said.contains("use `master fmt --write a.txt` to format a file in place"), "{said}");
 }
 
 #[test]
 fn what_a_script_is_written_in_can_be_said() {
     // `--format` has priority over the form that the text seems to have. As lines, this document is a mistake.
     let said = |arguments: &[&str]| golden(&Run::start(arguments, "steps: [stabilize]\n").end());
-    assert!(said(&["--format", "lines"]).contains("there is no command `steps:`"));
+    assert!(said(&["--format", "lines"]).contains("unknown command `steps:`"));
     assert!(said(&["--format", "yaml"]).contains("exit code: 0"), "{}", said(&["--format", "yaml"]));
     let said = said(&["-v", "--format", "yaml"]);
     assert!(said.contains("repeat: master --transcript --format yaml"), "{said}");

@@ -59,7 +59,7 @@ fn what_is_for_scripts_alone_is_refused() {
         let said = type_at_the_prompt(options, "");
         assert_eq!(
             said,
-            (String::new(), format!("error: {} is for scripts, and this is a prompt\n", options[0]), Some(2))
+            (String::new(), format!("error: {} cannot be used at the interactive prompt\n", options[0]), Some(2))
         );
     }
 }
@@ -70,7 +70,7 @@ fn a_line_may_be_typed_at_the_console_of_a_node() {
                  c1: get 'b'\ns1: print kv\ns1: print depth\nexit\n";
     let (out, err, code) = type_at_the_prompt(&[], lines);
     assert_eq!(printed(&out), ["success", "{'x': 1}", "KEY_DOES_NOT_EXIST", "a:{'x': 1}", "3"], "{out}");
-    assert!(err.contains("4 | c1: get [a]\n") && err.contains("write 'a' for the text"), "{err}");
+    assert!(err.contains("4 | c1: get [a]\n") && err.contains("write 'a' if you mean a string"), "{err}");
     assert_eq!(code, Some(0));
 }
 
@@ -96,13 +96,13 @@ fn an_interruption_drops_the_line_that_is_typed_and_says_how_to_leave() {
             seen.wait_for("> ");
         }
         seen.press("prnitSt\u{3}");
-        seen.wait_for("prnitSt^C  (Ctrl-D or `exit` leaves)");
+        seen.wait_for("prnitSt^C  (press Ctrl-D or type `exit` to quit)");
         seen.press("printStore s1\r");
         seen.wait_for("a:1\r\n");
         seen.wait_for("> ");
         // On an empty line, only the second one in a row leaves.
         seen.press("\u{3}");
-        seen.wait_for("the cluster stays; Ctrl-C again");
+        seen.wait_for("the cluster is still running; Ctrl-C again");
         seen.wait_for("> ");
         seen.press(last);
         seen.assert_left(code);
@@ -119,21 +119,21 @@ fn an_interruption_drops_an_open_block_and_says_so() {
         ("cluster servers=1 clients=1", "started"),
         ("par", ""),
         ("put c1 a 1", ""),
-        ("putt", "no command"),
+        ("putt", "unknown command"),
         ("# why", ""),
     ];
     converse(&mut seen, &lines);
     seen.wait_for("par> ");
     seen.press("kill s1\u{3}");
-    seen.wait_for("kill s1^C  (Ctrl-C on an empty line drops the block)");
+    seen.wait_for("kill s1^C  (Ctrl-C on an empty line discards the block)");
     seen.wait_for("par> ");
     seen.press("\u{3}");
-    seen.wait_for("the block is dropped; nothing of it was carried out\r\n");
+    seen.wait_for("the block was discarded; none of its commands were run\r\n");
     converse(&mut seen, &[("get c1 a", "a:ERR_KEY\r\n"), ("par", "")]);
     seen.wait_for("par> ");
     // A signal from outside drops the open block too.
     seen.signal("TERM");
-    seen.wait_for("the block is dropped");
+    seen.wait_for("the block was discarded");
     assert_eq!(seen.end().code(), Some(130));
     let script = fs::read_to_string(folder.path().join("typed/script.txt")).expect("a script");
     assert_eq!(script, "cluster servers=1 clients=1\n# par\n# put c1 a 1\n# putt\n# why\nget c1 a\n# par\n");
@@ -160,7 +160,7 @@ fn every_command_is_answered_in_a_line_or_two() {
         ("protocol raft", "ok\r\n"),
         ("cluster servers=3 clients=1", "started s1 s2 s3 c1\r\n"),
         ("put c1 a 1", "success\r\ns1 leads; a:1 at s1 s2 s3\r\n"),
-        ("wait 2s", "it is 2.330490 s now\r\n"),
+        ("wait 2s", "the time is now 2.330490 s\r\n"),
         ("partition s1 | s2 s3", "partition: s1 | s2 s3\r\n"),
         ("cut s2 -> s3", "cut: s2 -> s3\r\n"),
         ("heal", "all links are open\r\n"),
@@ -178,7 +178,7 @@ fn every_command_is_answered_in_a_line_or_two() {
 /// the prompt.
 #[test]
 fn hints_at_the_prompt_name_what_can_be_done_there() {
-    let anew = "= help: to begin anew, leave with `exit` and start `master` again\r\n";
+    let anew = "= help: to start over, quit with `exit` and run `master` again\r\n";
     let lines = [
         ("protocol raft", "ok\r\n"),
         ("protocol gossip", anew),
@@ -186,7 +186,7 @@ fn hints_at_the_prompt_name_what_can_be_done_there() {
         ("cluster servers=2", anew),
         ("protocol gossip", anew),
         ("frobnicate", "= help: `help` lists the commands\r\n"),
-        ("help commands", "`help NAME` says more about one."),
+        ("help commands", "Use `help NAME` for details."),
         ("exit", ""),
     ];
     let mut seen = master_seen();
@@ -240,11 +240,11 @@ fn the_transcript_can_be_switched_on_and_off() {
     let mut seen = Seen::start("xterm", master.current_dir(folder.path()).args(["--out", "typed"]));
     let lines = [
         ("cluster servers=1 clients=1", "started s1 c1\r\n"),
-        ("verbose on", "`verbose off` ends that\r\n"),
+        ("verbose on", "use `verbose off` to stop\r\n"),
         ("put c1 a 1", "0.000000 put c1 a 1\r\n         | success\r\n         = s1 a:1\r\n"),
-        ("verbose off", "a line or two\r\n"),
+        ("verbose off", "only a short result\r\n"),
         ("get c1 a", "a:1\r\n"),
-        ("--verbose", "`verbose on` shows all that a command did\r\n"),
+        ("--verbose", "use `verbose on` to print the transcript\r\n"),
         ("exit", ""),
     ];
     converse(&mut seen, &lines);
@@ -369,10 +369,10 @@ fn help_comes_from_the_table() {
     let mut seen = Seen::start("xterm", &Command::new(env!("CARGO_BIN_EXE_master")));
     for (line, answer) in [
         ("help", "help TOPIC"),
-        ("help network", "Cuts all links of a node, both ways."),
+        ("help network", "Cut all links of a node, in both directions."),
         ("help commands", "cut A [->] B"),
-        ("help get", "Lets a client ask what a key maps to"),
-        ("help nothing", "there is no command `nothing`"),
+        ("help get", "Read KEY through a client"),
+        ("help nothing", "unknown command `nothing`"),
     ] {
         seen.wait_for("> ");
         seen.press(&format!("{line}\r"));
@@ -396,7 +396,7 @@ fn a_block_begins_when_it_is_ended() {
     let lines = "cluster servers=1 clients=2\npar\nput c1 x 1\nwait 1s\nget c2 y\nend\nget c1 x\nexit\n";
     let (out, err, code) = type_at_the_prompt(&[], lines);
     assert_eq!(printed(&out), ["y:ERR_KEY", "x:1"], "{out}");
-    assert!(err.starts_with("error: `wait` cannot stand within `par`\n"), "{err}");
+    assert!(err.starts_with("error: `wait` is not allowed inside `par`\n"), "{err}");
     assert_eq!(code, Some(0));
 }
 
@@ -411,7 +411,7 @@ fn a_block_that_is_left_open_is_carried_out() {
 #[test]
 fn a_part_that_nobody_plays_is_explained_and_not_carried_out() {
     let (out, err, code) = type_at_the_prompt(&["-v"], "cluster servers=2\ncrash leader\ncrash random\nexit\n");
-    assert!(err.starts_with("error: nobody is `leader` under gossip\n2 | crash leader\n"), "{err}");
+    assert!(err.starts_with("error: the role `leader` does not exist in gossip\n2 | crash leader\n"), "{err}");
     assert!(!out.contains("crash leader") && out.contains("crash random"), "{out}");
     assert_eq!(code, Some(0));
 }
@@ -458,7 +458,7 @@ fn a_run_that_stops_at_the_prompt_leaves_its_record() {
     assert_eq!(code, Some(3), "{err}");
     let folder = err.lines().last().and_then(|line| line.strip_prefix("show: master show ")).expect("it is named last");
     let trace = fs::read_to_string(format!("{folder}/trace.jsonl")).expect("a trace");
-    let stopped = r#""kind":"stopped","text":"s0: it died: exit status 7","stop":{"kind":"node_died","node":"s0"}}"#;
+    let stopped = r#""kind":"stopped","text":"s0 died: exit status 7","stop":{"kind":"node_died","node":"s0"}}"#;
     assert!(trace.trim_end().ends_with(stopped), "{trace}");
     fs::remove_dir_all(folder).expect("it is ours");
 }

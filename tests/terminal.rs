@@ -45,6 +45,13 @@ fn enter(seen: &mut Seen, line: &str, answer: &str) {
     seen.wait_for(answer);
 }
 
+/// Waits for a phrase that may be broken between any two of its words.
+fn wait_for_words(seen: &mut Seen, phrase: &str) {
+    for word in phrase.split(' ') {
+        seen.wait_for(word);
+    }
+}
+
 #[test]
 fn messages_are_broken_between_words_on_a_terminal_and_nowhere_else() {
     const COLUMNS: usize = 50;
@@ -119,12 +126,12 @@ fn a_long_wait_says_what_it_waits_for() {
     ]);
     let waits = [
         ("exec $0 --step-limit 900 hangs.txt", "s1 to finish a step; the limit is 900 s (--step-limit)"),
-        ("exec $0 --time wall deaf.txt", "n0 to answer `init`; the limit is 60s"),
+        ("exec $0 --time wall deaf.txt", "n0 to respond to `init`; the limit is 60s"),
         (
             "exec $0 --in-process --wall-limit 900 long.txt",
             "`wait 600000s` (long.txt:2); the limit is 900 s (--wall-limit)",
         ),
-        ("mkfifo pipe; exec $0 <> pipe", "the end of the script from standard input; there is no limit"),
+        ("mkfifo pipe; exec $0 <> pipe", "the end of the script from standard input (no time limit)"),
     ];
     // All wait at the same time.
     for (mut seen, awaited) in waits.map(|(line, awaited)| (on_a_terminal(100, folder.path(), line), awaited)) {
@@ -143,7 +150,7 @@ fn ctrl_c_ends_a_wait_and_the_cluster_stays() {
     enter(&mut seen, "put c1 a 1", "success");
     enter(&mut seen, "wait 10000min", "note: waiting for ");
     seen.press(CTRL_C);
-    seen.wait_for("the cluster keeps running");
+    wait_for_words(&mut seen, "the cluster keeps running");
     enter(&mut seen, "kill s1", "killed s1");
     enter(&mut seen, "restart s1", "restarted s1");
     enter(&mut seen, "get c1 a", "a:1\r\n");
@@ -165,14 +172,14 @@ fn after_ctrl_c_in_another_command_the_script_says_that_it_does_not_repeat_the_r
     enter(&mut seen, "workload lin-kv time=10000min", "ok\r\n");
     enter(&mut seen, "require ok > 1", "note: waiting for ");
     seen.press(CTRL_C);
-    seen.wait_for("the cluster keeps running");
+    wait_for_words(&mut seen, "the cluster keeps running");
     enter(&mut seen, "put c1 a 1", "success");
     seen.wait_for("> ");
     seen.signal("TERM");
     assert_eq!(seen.end().code(), Some(130));
     let script = fs::read_to_string(folder.path().join("typed/script.txt")).expect("a script");
-    assert!(script.contains("\nrequire ok > 1  # Ctrl-C ended this after "), "{script}");
-    assert!(script.ends_with(": the script does not repeat the run\nput c1 a 1\n"), "{script}");
+    assert!(script.contains("\nrequire ok > 1  # interrupted after "), "{script}");
+    assert!(script.ends_with(": this script will not reproduce the run\nput c1 a 1\n"), "{script}");
 }
 
 #[test]
@@ -190,9 +197,9 @@ exec sleep 1000
     enter(&mut seen, "cluster servers=1 clients=1", "started");
     enter(&mut seen, "put c1 a 1", "note: waiting for s1 to finish a step");
     seen.press(CTRL_C);
-    seen.wait_for("Ctrl-C again ends the run");
+    seen.wait_for("press Ctrl-C again to end the run");
     seen.press(CTRL_C);
-    seen.wait_for("error: interrupted: every node was ended");
+    seen.wait_for("error: interrupted: all nodes were stopped");
     seen.assert_left(130);
     let process = fs::read_to_string(process).expect("the node has written it");
     assert!(!Path::new("/proc").join(process.trim()).exists(), "the node is left");
