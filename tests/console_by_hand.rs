@@ -112,9 +112,9 @@ fn on_a_pipe_what_cannot_be_read_is_explained_and_the_rest_is_carried_out() {
     assert_eq!(
         err,
         [
-            "1: the line is not text in UTF-8, and is not carried out",
-            "3: the line is longer than 1048576 bytes, and is not carried out",
-            "error: there is no command `putt`",
+            "1: the line is not valid UTF-8 and was not executed",
+            "3: the line is longer than 1048576 bytes and was not executed",
+            "error: unknown command `putt`",
             "4 | putt",
         ]
     );

@@ -127,7 +127,7 @@ fn an_output_that_is_missing_or_too_many_is_told() {
     let text = recording("gossip");
     let flushed = text.lines().nth(2).unwrap();
     let (others, last) = flushed.strip_suffix("]}").unwrap().rsplit_once(r#",{"src""#).unwrap();
-    let (last, nothing) = (format!(r#"{{"src"{last}"#), "nothing more".to_owned());
+    let (last, nothing) = (format!(r#"{{"src"{last}"#), "no more output".to_owned());
     assert_eq!(difference(&with_line(&text, 3, &format!("{others}]}}"))), (3, nothing.clone(), last.clone()));
     assert_eq!(difference(&with_line(&text, 3, &format!("{others},{last},{last}]}}"))), (3, last, nothing));
 }
@@ -141,7 +141,7 @@ fn a_refusal_is_compared_like_an_output() {
         assert!(matches!(replay(&text).unwrap().end, RecordingEnd::Refused(_)));
         let lines = text.lines().count();
         assert_eq!(difference(&text.replace("means nothing", "means little")).0, lines);
-        assert_eq!(difference(&with_line(&text, lines - 1, "")).2, "it does not");
+        assert_eq!(difference(&with_line(&text, lines - 1, "")).2, "the input is accepted");
     }
 }
 
@@ -241,9 +241,9 @@ fn what_cannot_be_replayed_is_told() {
     let error = |text: String| replay(text).unwrap_err().to_string();
     let (new, old) = (recording("gossip"), released("a-server"));
     let newer = error(new.replacen("\"version\":2", "\"version\":3", 1));
-    assert_eq!(newer, "line 1: the recording's format is 3, and this release reads 2");
-    assert!(error(old.replacen("\"format\":1", "\"format\":2", 1)).contains("format is 2"));
-    assert!(error(new.replacen("gossip", "rumour", 1)).starts_with("line 2: there is no protocol `rumour`"));
+    assert_eq!(newer, "line 1: the recording has format version 3, but this release reads version 2");
+    assert!(error(old.replacen("\"format\":1", "\"format\":2", 1)).contains("has format version 2"));
+    assert!(error(new.replacen("gossip", "rumour", 1)).starts_with("line 2: unknown protocol `rumour`"));
     for text in [new, old] {
         assert!(error(with_line(&text, 3, "hello")).starts_with("line 3: expected value"));
         assert_eq!(error(with_line(&text, 2, "")), "line 3: the node was never started");

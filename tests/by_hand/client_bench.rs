@@ -57,7 +57,7 @@ fn every_operation_of_a_load_is_counted_and_stands_in_the_chain_once() {
     let output = bench(&cluster, &["--operations", "10", "--clients", "2"]);
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(
-        text.starts_with("10 operations of 2 clients in ") && text.contains(", 0 errors, 0 not answered\np50 "),
+        text.starts_with("10 operations from 2 clients in ") && text.contains(", 0 errors, 0 unanswered\np50 "),
         "{text}"
     );
     assert_eq!(output.status.code(), Some(0));
@@ -98,7 +98,7 @@ fn an_interrupted_load_prints_what_there_was() {
     // Without servers it waits, and says for what.
     let nobody = Cluster::planned(Plan::by_port(PAXOS));
     let command = nobody.client_command(&["bench", "--clients", "2", "--format", "json"]);
-    let report = interrupted(command, |load| load.wait_for_remark("waits: no server is there, at 127.0.0.1:"));
+    let report = interrupted(command, |load| load.wait_for_remark("is waiting: no server is reachable at 127.0.0.1:"));
     assert_eq!(report["operations"], 0);
 }
 
@@ -119,7 +119,8 @@ fn the_page_of_a_load_shows_the_lost_leader_and_the_next() {
     });
     let page = fs::read_to_string(&file).unwrap();
     let operations = format!("<dt>operations</dt><dd>{}</dd>", report["operations"]);
-    let marks = [format!("server {old} leads"), format!("server {old} not connected"), format!("server {new} leads")];
+    let marks =
+        [format!("server {old} is leader"), format!("server {old} not connected"), format!("server {new} is leader")];
     for text in marks.iter().map(String::as_str).chain([&operations, "interrupted"]) {
         assert!(page.contains(text), "{text}");
     }
@@ -137,9 +138,9 @@ fn a_page_that_has_no_place_is_refused_before_the_load() {
     let notes = cluster.path("notes.html");
     fs::write(&notes, "my notes on splitbrain").unwrap();
     for (file, reason) in [
-        (notes.clone(), "no page of splitbrain"),
-        (cluster.path(""), "a folder"),
-        (cluster.path("missing/load.html"), "no folder"),
+        (notes.clone(), "is not a splitbrain report"),
+        (cluster.path(""), "found a directory"),
+        (cluster.path("missing/load.html"), "missing does not exist"),
     ] {
         let output = bench(&cluster, &["--html", file.to_str().unwrap()]);
         assert_eq!(output.status.code(), Some(2), "{output:?}");
@@ -173,9 +174,9 @@ fn a_load_ends_after_its_duration_without_a_majority() {
     cluster.kill(3);
     let output = bench(&cluster, &["--duration", "300ms", "--clients", "2"]);
     assert_eq!(output.status.code(), Some(1), "{output:?}");
-    assert_eq!(String::from_utf8_lossy(&output.stdout), "no operation was answered; 2 wait\n");
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "no operation got a response; 2 still pending\n");
     // The client says every two seconds what it waits for.
-    assert!(String::from_utf8_lossy(&output.stderr).matches(" waits: ").count() < 5, "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stderr).matches(" is waiting: ").count() < 5, "{output:?}");
 }
 
 #[test]

@@ -115,7 +115,7 @@ fn another_program_at_a_servers_port_is_told_of() {
     let _other = TcpListener::bind(("127.0.0.1", cluster.port(1))).expect("it is free");
     let output = ended(cluster.server_command(&["1"]), "");
     let said = shown(&cluster, "", &output);
-    assert!(said.contains("could not listen at 127.0.0.1:[port + 1] (is another server 1 running"), "{said}");
+    assert!(said.contains("could not listen on 127.0.0.1:[port + 1] (is server 1 already running"), "{said}");
     assert_eq!(output.status.code(), Some(4));
 }
 
@@ -128,7 +128,7 @@ fn a_server_listens_where_it_is_told_to() {
         let mut server =
             Console::start(format!("server at {listen}"), &mut cluster.server_command(&["1", "--listen", listen]));
         server.type_line("");
-        server.wait_for_remark(&format!("server 1 listens at {place}; "));
+        server.wait_for_remark(&format!("server 1 is listening on {place}; "));
         fs::write(cluster.path("elsewhere.txt"), format!("cluster lab\nserver 1 {place}\n")).expect("a file");
         let mut client = Command::new(env!("CARGO_BIN_EXE_client"));
         client.args(["1", "--protocol", "raft", "--cluster"]).arg(cluster.path("elsewhere.txt"));
@@ -157,7 +157,7 @@ fn a_machine_that_nobody_knows_yet_keeps_no_other_from_working() {
     cluster.start_with(2, &["--found"]);
     let mut client = cluster.client(1);
     assert_eq!(client.ask("put 'a' 1"), "success");
-    client.console.wait_for_remark("cannot find the machine of server 3 yet: ");
+    client.console.wait_for_remark("cannot resolve the host name of server 3 yet: ");
 }
 
 /// Two clients with one id: the later one stays.
@@ -170,6 +170,6 @@ fn of_two_clients_with_one_id_the_earlier_is_sent_away() {
     // Its input has not ended.
     assert_eq!(first.console.wait_until_it_leaves().1, Some(3));
     let said = first.console.remarks().join("\n");
-    let expected = "client 1 has been started again elsewhere; each client that is running needs an id of its own";
-    assert!(said.contains("sends this client away") && said.contains(expected), "{said}");
+    let expected = "another process has connected as client 1; each running client needs a unique id";
+    assert!(said.contains("rejected this client") && said.contains(expected), "{said}");
 }

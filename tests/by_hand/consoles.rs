@@ -64,7 +64,7 @@ fn links_are_cut_and_mended_in_every_form() {
     assert!(cluster.ask(1, "reconnect 2").is_empty());
     assert_eq!(cluster.ask(1, "print brokenLinks"), broken);
     cluster.ask(1, "failLink 2");
-    cluster.server(1).wait_for_remark("the link s1 s2 is cut already");
+    cluster.server(1).wait_for_remark("the link s1 s2 is already cut");
     cluster.ask(1, "fixLink 3");
     cluster.server(1).wait_for_remark("the link s1 s3 is not cut");
 }
@@ -74,17 +74,17 @@ fn a_mistake_at_a_console_is_explained_and_the_next_line_is_carried_out() {
     let mut cluster = Cluster::running(&Plan::of("raft"));
     let mut client = cluster.client(1);
     for (line, sentence) in [
-        ("gte 'a'", "there is no command `gte`"),
-        ("get [a]", "`a` is a name, and no literal"),
-        ("put 'a'", "`put` lacks VALUE"),
-        ("reconnect 7", "no server 7 is in the cluster"),
+        ("gte 'a'", "unknown command `gte`"),
+        ("get [a]", "`a` is a name, not a literal"),
+        ("put 'a'", "`put` is missing VALUE"),
+        ("reconnect 7", "server 7 is not in the cluster"),
     ] {
         client.console.ask(line);
         client.console.wait_for_remark(sentence);
     }
     assert_eq!(client.ask("put 'a' 1"), "success");
     cluster.ask(2, "failLink(1, 3)");
-    cluster.server(2).wait_for_remark("changes the links of s2 only");
+    cluster.server(2).wait_for_remark("can only change the links of s2,");
     assert!(cluster.ask(2, "help").iter().any(|line| line.starts_with("failProcess")));
 }
 

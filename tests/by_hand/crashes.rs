@@ -14,7 +14,7 @@ fn fail_process_is_a_crash_and_the_server_comes_back_with_what_it_had() {
         assert_eq!((answers, code), (Vec::new(), None), "a signal ends it, and it says nothing");
         assert_eq!(client.ask("put 'a' 2"), "success");
         cluster.start(3);
-        cluster.server(3).wait_for_remark("server 3 begins again, with what is on its disk");
+        cluster.server(3).wait_for_remark("server 3 restarted with the data on its disk");
         assert_eq!(client.ask("get 'a'"), "2");
         check(&client.history(), &cluster.equal_chains());
     });

@@ -7,7 +7,7 @@ use test_needs::needs;
 
 use super::harness::{Cluster, Load, Plan, check, ended, under_both, violations};
 
-const ONLY_LEARNS: &str = "only learns what the others decide";
+const ONLY_LEARNS: &str = "is a non-voting learner";
 
 /// This loss is unavoidable; the test shows that the checker reports it.
 #[test]
@@ -38,11 +38,11 @@ fn who_lost_its_disk_learns_for_good_and_when_two_have_nothing_is_decided_any_mo
         cluster.wipe(3);
         load.wait_for_progress(5);
         cluster.start(3);
-        cluster.server(3).wait_for_remark(&format!("server 3 {ONLY_LEARNS}: it did not begin with the data in /"));
+        cluster.server(3).wait_for_remark(&format!("server 3 {ONLY_LEARNS} because /"));
         load.wait_for_progress(10);
         cluster.wait_for_role(3, "learner");
         cluster.ask(3, "nominate");
-        let why = "server 3 only learns what the others decide: it was not asked to lead";
+        let why = "cannot nominate server 3: it is a non-voting learner";
         cluster.server(3).wait_for_remark(why);
         let mut nominating = cluster.client(9);
         nominating.console.ask("nominate 3");
@@ -63,10 +63,10 @@ fn who_lost_its_disk_learns_for_good_and_when_two_have_nothing_is_decided_any_mo
         cluster.server(2).wait_for_remark(ONLY_LEARNS);
         let mut client = cluster.client(3);
         client.begin("put 'a' 1");
-        client.console.wait_for_remark("`put 'a' 1` waits: ");
+        client.console.wait_for_remark("`put 'a' 1` is waiting: ");
         let depths: Vec<_> = (1..=3).map(|server| cluster.depth(server)).collect();
         assert!(depths.iter().all(|known| *known <= depth), "{depths:?} after {depth}");
-        let why = "no majority can decide: servers 2, 3 lost their disks, and only learn";
+        let why = "no quorum: servers 2, 3 lost their disks and are non-voting learners";
         assert!(client.console.remarks().iter().any(|line| line.contains(why)), "{:?}", client.console.remarks());
     });
 }
@@ -85,8 +85,8 @@ fn a_learner_leaves_no_majority_where_another_server_is_down() {
         let mut client = cluster.client(2);
         client.begin("put 'a' 2");
         client.console.wait_for_remark(
-            "`put 'a' 2` waits: no majority can decide: at most 2 of 3 servers are with each other, and server 3 lost its disk, \
-             and only learns",
+            "`put 'a' 2` is waiting: no quorum: at most 2 of 3 servers can reach each other, and server 3 lost its \
+             disk and is a non-voting learner",
         );
     });
 }
@@ -105,7 +105,7 @@ fn a_server_needs_little_room_and_says_where_a_folder_cannot_be_synced() {
         let mut command = cluster.server_command(&["1"]);
         command.env("LD_PRELOAD", &library);
         cluster.start_as(1, command);
-        cluster.server(1).wait_for_remark("data/server-1 cannot be synced");
+        cluster.server(1).wait_for_remark("data/server-1 does not support fsync");
         assert_eq!(client.ask(&format!("put {count} '{}'", "x".repeat(100_000))), "success");
         assert_eq!(client.ask("get 0").len(), 100_000);
         assert!(fs::metadata(cluster.data(1).join("log")).expect("it has one").len() < 2_000_000);
@@ -134,7 +134,7 @@ fn a_server_whose_log_was_cut_short_does_not_begin() {
         let refused = ended(cluster.server_command(&["2"]), "");
         let said = String::from_utf8_lossy(&refused.stderr);
         assert_eq!(refused.status.code(), Some(4), "{said}");
-        assert!(said.contains("its end was cut off or damaged since. Nothing was changed"), "{said}");
+        assert!(said.contains("its end has been truncated or damaged. Nothing was changed"), "{said}");
         assert!(fs::read(&log).expect("it is there") == whole[..used / 2]);
         // With a good copy it is a member as before.
         fs::write(&log, &whole).expect("nobody has it");

@@ -9,16 +9,18 @@ fn nodes_are_started_in_any_order_the_client_first() {
         let mut client = cluster.client(1);
         client.begin("put 'a' 1");
         cluster.start(3);
-        cluster.server(3).wait_for_remark("waits for server 1, 2: a cluster is founded when all its servers are there");
+        let waiting = "waiting for servers 1, 2: all servers must be connected to bootstrap the cluster";
+        cluster.server(3).wait_for_remark(waiting);
         cluster.start(1);
         for (server, missing) in [(1, 2), (3, 2)] {
-            cluster.server(server).wait_for_remark(&format!("waits for server {missing}: a cluster is founded"));
+            let waiting = format!("waiting for server {missing}: all servers must be connected");
+            cluster.server(server).wait_for_remark(&waiting);
         }
-        client.console.wait_for_remark("the cluster is not founded yet; server 2 is missing");
+        client.console.wait_for_remark("the cluster is not bootstrapped yet; waiting for server 2");
         assert!(cluster.ask(1, "print depth").is_empty());
-        cluster.server(1).wait_for_remark("there is nothing to show: the cluster is not founded yet");
+        cluster.server(1).wait_for_remark("nothing to show: the cluster is not bootstrapped yet");
         cluster.ask(1, "nominate");
-        cluster.server(1).wait_for_remark("the cluster is not founded yet: server 1 was not asked to lead");
+        cluster.server(1).wait_for_remark("cannot nominate server 1: the cluster is not bootstrapped yet");
         cluster.start(2);
         assert_eq!(client.answer(), "success");
         check(&client.history(), &cluster.equal_chains());

@@ -38,13 +38,13 @@ fn who_chooses_another_server_loses_no_answer() {
 #[test]
 fn nobody_leads_and_no_request_waits() {
     let mut cluster = start();
-    let nobody = "under this protocol nobody leads: server 2 was not asked to";
+    let nobody = "cannot nominate server 2: this protocol has no leader";
     cluster.ask(2, "nominate");
     cluster.server(2).wait_for_remark(nobody);
     let mut client = cluster.client(1);
     client.console.ask("nominate 2");
     client.console.wait_for_remark(nobody);
-    let nothing = "there is nothing to show: servers under gossip have no such part";
+    let nothing = "nothing to show: gossip servers do not keep this kind of state";
     for (line, count) in [("printQueue", 1), ("printLog", 2), ("printRole", 3)] {
         assert!(cluster.ask(1, line).is_empty());
         eventually(&format!("{line} shows nothing"), || {

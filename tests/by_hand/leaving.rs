@@ -15,7 +15,7 @@ fn at_the_end_of_its_input_a_client_waits_for_all_answers() {
             client.console.type_line(line);
         }
         client.console.end_input();
-        client.console.wait_for_remark("`put 'a' 1` waits");
+        client.console.wait_for_remark("`put 'a' 1` is waiting");
         for server in 1..=3 {
             cluster.start(server);
         }
@@ -35,7 +35,7 @@ fn no_answer_is_lost_when_the_input_has_ended_long_before() {
         client.console.end_input();
     }
     for client in &clients {
-        client.console.wait_for_remark("`put 'a' 1` waits");
+        client.console.wait_for_remark("`put 'a' 1` is waiting");
     }
     for server in 1..=3 {
         cluster.start(server);
@@ -71,7 +71,7 @@ fn who_is_told_to_leave_leaves_and_can_be_started_at_once() {
             };
             assert_eq!(console.wait_until_it_leaves(), (Vec::new(), Some(expected)));
             cluster.start(server);
-            cluster.server(server).wait_for_remark("begins again, with what is on its disk");
+            cluster.server(server).wait_for_remark("restarted with the data on its disk");
         }
         let mut client = cluster.client(2);
         assert_eq!(client.ask("get 'a'"), "1");
@@ -92,7 +92,7 @@ fn a_client_that_is_interrupted_says_what_was_not_answered() {
     for signal in [Signal::SIGINT, Signal::SIGTERM] {
         let mut client = cluster.client(1);
         client.begin("put 'a' 1");
-        client.console.wait_for_remark("`put 'a' 1` waits: no server is there");
+        client.console.wait_for_remark("`put 'a' 1` is waiting: no server is reachable");
         client.console.signal(signal);
         assert_eq!(client.console.wait_until_it_leaves(), (Vec::new(), Some(130)));
         client.console.wait_for_remark("`put 'a' 1` was never sent");
@@ -105,7 +105,8 @@ fn a_client_with_a_timeout_does_not_wait_for_ever() {
     let mut client = cluster.client_with(1, &["--timeout", "1"]);
     client.begin("get 'a'");
     assert_eq!(client.console.wait_until_it_leaves(), (Vec::new(), Some(5)));
-    client.console.wait_for_remark("no answer in time (--timeout): no server is there, at 127.0.0.1:");
+    let why = "timed out waiting for a response (--timeout): no server is reachable at 127.0.0.1:";
+    client.console.wait_for_remark(why);
     client.console.wait_for_remark("`get 'a'` was never sent");
     // It counts from the operation on, and not from the start.
     let mut client = cluster.client_with(1, &["--timeout", "5"]);
@@ -121,7 +122,7 @@ fn a_server_without_any_input_goes_on() {
     let mut cluster = Cluster::planned(Plan { servers: 1, ..Plan::of("raft") });
     let mut console = Console::start("server 1".to_owned(), &mut cluster.server_command(&["1"]));
     console.end_input();
-    console.wait_for_remark("server 1 begins");
+    console.wait_for_remark("server 1 started");
     let mut client = cluster.client(1);
     assert_eq!(client.ask("put 'a' 1"), "success");
     console.signal(Signal::SIGTERM);
@@ -140,7 +141,7 @@ fn a_server_under_nohup_goes_on_when_its_terminal_is_closed() {
     for (mut command, goes_on) in [(nohup, true), (server, false)] {
         let mut console = Console::start("server 1".to_owned(), &mut command);
         console.end_input();
-        console.wait_for_remark("server 1 begins");
+        console.wait_for_remark("server 1 started");
         console.signal(Signal::SIGHUP);
         if goes_on {
             assert_eq!(cluster.answers(1, "put 'a' 1\nget 'a'\n"), ["success", "1"]);

@@ -149,18 +149,18 @@ fn introductions_that_do_not_fit_are_refused_with_the_reason() {
     let standing = DiskStanding { disk: DiskNumber(1), founding: None };
     let server = |number| Introduction::of_server(PAXOS, number, standing.clone());
     let cases = [
-        (Introduction { version: 2, ..client.clone() }, "it speaks version 2"),
-        (Introduction { product: "etcd".to_owned(), ..client.clone() }, "it does not speak as servers and clients"),
+        (Introduction { version: 2, ..client.clone() }, "the peer uses version 2"),
+        (Introduction { product: "etcd".to_owned(), ..client.clone() }, "is not a splitbrain server or client"),
         (Introduction { cluster: "lab".to_owned(), ..client.clone() }, "it belongs to the cluster \"lab\""),
         (Introduction { protocol: "raft".to_owned(), ..client.clone() }, "it was started with --protocol raft"),
         (Introduction { protocol: "\u{1b}[2Jraft\n".to_owned(), ..client.clone() }, "--protocol \\u{1b}[2Jraft\\n,"),
-        (Introduction { servers: Vec::new(), ..client.clone() }, "it was started with no servers"),
-        (Introduction { standing: Some(standing.clone()), ..client.clone() }, "its introduction contradicts itself"),
-        (Introduction { session: None, ..client.clone() }, "its introduction contradicts itself"),
-        (Introduction { session: Some(1), ..server(3) }, "its introduction contradicts itself"),
+        (Introduction { servers: Vec::new(), ..client.clone() }, "its member list has no servers"),
+        (Introduction { standing: Some(standing.clone()), ..client.clone() }, "its handshake is inconsistent"),
+        (Introduction { session: None, ..client.clone() }, "its handshake is inconsistent"),
+        (Introduction { session: Some(1), ..server(3) }, "its handshake is inconsistent"),
         (server(4), "which is not in the cluster"),
-        (server(2), "and so does server 2"),
-        (server(1), "the one with the greater number connects"),
+        (server(2), "but server 2 is already running"),
+        (server(1), "the server with the higher id must open the connection"),
         (Introduction { delay: Span(u64::MAX), ..server(3) }, "use the same --delay for all servers"),
     ];
     for (introduction, expected) in cases {
@@ -180,7 +180,7 @@ fn introductions_that_do_not_fit_are_refused_with_the_reason() {
     assert_closed(&mut first);
     let mut late = connect(leader);
     say(&mut late, &of_session(9).bytes());
-    assert!(matches!(hear(&mut late), Some(Frame::Refused(why)) if why.contains("started again elsewhere")));
+    assert!(matches!(hear(&mut late), Some(Frame::Refused(why)) if why.contains("another process has connected")));
     let mut again = introduced(leader, &of_session(11));
     assert_closed(&mut second);
     let request = get(1, "a").bytes();
@@ -445,7 +445,7 @@ fn a_founding_record_from_outside_changes_nothing_of_one_that_is_there() {
         let mut stream = connect(cluster.port(1));
         say(&mut stream, &Introduction::of_server(PAXOS, 3, standing).bytes());
         match hear(&mut stream) {
-            Some(Frame::Refused(why)) => assert!(why.contains("another founding of the cluster"), "{why}"),
+            Some(Frame::Refused(why)) => assert!(why.contains("a separately bootstrapped cluster"), "{why}"),
             other => panic!("{other:?}"),
         }
         assert_closed(&mut stream);

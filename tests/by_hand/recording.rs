@@ -64,7 +64,7 @@ fn assert_replayed(protocol: &'static str) {
         let output = replay(&file);
         let said = String::from_utf8_lossy(&output.stdout).into_owned();
         assert_eq!((output.status.code(), output.stderr.as_slice()), (Some(0), [].as_slice()), "{output:?}");
-        assert!(said.contains(", the same again"), "{said}");
+        assert!(said.contains(" identically"), "{said}");
         let was_killed = name == format!("server-{killed}");
         assert!(was_killed || !said.contains("was killed"), "{name} left when it was told to: {said}");
         assert_cut_off(&file);
@@ -141,7 +141,7 @@ fn a_recording_is_a_new_file() {
         let output = ended(command, "e\n");
         assert_eq!(output.status.code(), Some(4), "{output:?}");
         let said = String::from_utf8_lossy(&output.stderr);
-        assert!(said.contains("could not make the recording notes, which must be a new file"), "{said}");
+        assert!(said.contains("could not create the recording notes (the file must not exist yet)"), "{said}");
     }
     assert_eq!(fs::read_to_string(cluster.path("notes")).expect("a file"), "mine");
 }

@@ -16,7 +16,7 @@ struct Otherwise {
 fn delayed() -> Otherwise {
     Otherwise {
         plan: Plan { arguments: &["--delay", "2s"], ..Plan::of("raft") },
-        why: "it delays messages by 2s, and server 1 by 0s: use the same --delay for all servers",
+        why: "it delays messages by 2s, but server 1 delays them by 0s; use the same --delay for all servers",
     }
 }
 
@@ -24,14 +24,16 @@ fn delayed() -> Otherwise {
 fn foreign() -> [Otherwise; 3] {
     let right = Plan::of("raft");
     [
-        Otherwise { plan: Plan::of("gossip"), why: "it was started with --protocol gossip, and server 1 with raft" },
+        Otherwise { plan: Plan::of("gossip"), why: "it was started with --protocol gossip, but server 1 uses raft" },
         Otherwise {
             plan: Plan { servers: 2, ..right.clone() },
-            why: "it was started with servers 1, 2, and server 1 with servers 1, 2, 3: use the same --servers or --cluster everywhere",
+            why: "its member list has servers 1, 2, but that of server 1 has servers 1, 2, 3; \
+                  use the same --servers or --cluster on all nodes",
         },
         Otherwise {
             plan: Plan { addresses: Addresses::File { name: "other" }, ..right },
-            why: "it belongs to the cluster \"other\", and server 1 to \"lab\": use the same --cluster everywhere",
+            why: "it belongs to the cluster \"other\", but server 1 belongs to \"lab\"; \
+                  use the same --cluster on all nodes",
         },
     ]
 }
@@ -49,7 +51,7 @@ fn a_server_that_was_started_otherwise_is_refused() {
         cluster.kill(2);
         cluster.wipe(2);
         cluster.start(2);
-        cluster.server(1).wait_for_remark("connected with server 2");
+        cluster.server(1).wait_for_remark("connected to server 2");
     }
 }
 
@@ -67,9 +69,9 @@ fn a_client_that_was_started_otherwise_is_refused() {
     let mut command = cluster.client_command_of(&Plan::of("gossip"), &["1", "--timeout", "3"]);
     let mut client = Console::start("client 1".to_owned(), &mut command);
     client.type_line("put 'a' 1");
-    let why = "server 1 refused client 1: it was started with --protocol gossip, and server 1 with raft";
-    client.wait_for_remark(&format!("`put 'a' 1` waits: {why}"));
-    client.wait_for_remark(&format!("no answer in time (--timeout): {why}"));
+    let why = "server 1 refused client 1: it was started with --protocol gossip, but server 1 uses raft";
+    client.wait_for_remark(&format!("`put 'a' 1` is waiting: {why}"));
+    client.wait_for_remark(&format!("timed out waiting for a response (--timeout): {why}"));
     assert_eq!(client.wait_until_it_leaves().1, Some(5));
     assert_eq!(cluster.client(1).ask("put 'a' 1"), "success");
 }
@@ -90,14 +92,14 @@ fn the_folder_and_the_port_of_another_server_are_refused() {
         let taken = TcpListener::bind((Ipv4Addr::LOCALHOST, cluster.port(2))).expect("nobody listens there");
         let (code, remarks) = start(&mut cluster.server_command(&["2"]));
         assert_eq!(code, Some(4), "{remarks}");
-        assert!(remarks.contains("is another server 2 running, or another program at that port?"), "{remarks}");
+        assert!(remarks.contains("is server 2 already running, or is another program using the port?"), "{remarks}");
         drop(taken);
         cluster.wipe(2);
         cluster.kill(1);
         fs::rename(cluster.data(1), cluster.data(2)).unwrap();
         let (code, remarks) = start(&mut cluster.server_command(&["2"]));
         assert_eq!(code, Some(4), "{remarks}");
-        assert!(remarks.contains("it belongs to server 1 of the cluster \"lab\""), "{remarks}");
+        assert!(remarks.contains("this file belongs to server 1 of the cluster \"lab\""), "{remarks}");
         let (code, remarks) = start(&mut cluster.server_command(&["7"]));
         assert_eq!(code, Some(2), "{remarks}");
         assert!(remarks.contains("server 7 is not in the cluster, which has servers 1, 2, 3"), "{remarks}");

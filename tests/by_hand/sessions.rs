@@ -21,9 +21,9 @@ fn a_client_asks_the_server_to_which_it_is_reconnected_and_goes_on_without_it() 
         }
         cluster.kill(2);
         assert_eq!(client.ask("put 'a' 5"), "success");
-        client.console.wait_for_remark("lost server 2");
+        client.console.wait_for_remark("lost the connection to server 2");
         client.console.ask("reconnect s2");
-        client.console.wait_for_remark("server 2 is not there; it is asked first when it is");
+        client.console.wait_for_remark("server 2 is not connected; the client will try it first once it is");
         assert_eq!(client.ask("get 'a'"), "5");
         cluster.start(2);
         check(&client.history(), &cluster.equal_chains());
@@ -45,8 +45,8 @@ fn a_chosen_server_that_says_nothing_counts_as_absent_after_a_while() {
     let mut client = cluster.client(1);
     client.console.type_line("reconnect 1");
     client.console.type_line("nominate 1");
-    client.console.wait_for_remark("server 1 is not there; it is asked first when it is");
-    client.console.wait_for_remark("server 1 is not there: nobody was asked to lead");
+    client.console.wait_for_remark("server 1 is not connected; the client will try it first once it is");
+    client.console.wait_for_remark("cannot nominate server 1: it is not connected");
     drop(silent.join());
 }
 
@@ -72,9 +72,9 @@ fn who_is_nominated_leads() {
         cluster.ask(second, &format!("nominate {first}"));
         leads(&mut cluster, first);
         cluster.kill(third);
-        cluster.server(first).wait_for_remark(&format!("lost server {third}"));
+        cluster.server(first).wait_for_remark(&format!("lost the connection to server {third}"));
         cluster.ask(first, &format!("nominate {third}"));
-        cluster.server(first).wait_for_remark(&format!("server {third} is not there: nobody was asked to lead"));
+        cluster.server(first).wait_for_remark(&format!("cannot nominate server {third}: it is not connected"));
         assert_eq!(client.ask("get 'a'"), "2");
         check(&client.history(), &cluster.equal_chains());
     });
@@ -97,7 +97,7 @@ fn a_client_may_be_started_again_and_of_two_at_once_the_later_one_stays() {
         assert_eq!(first.ask("get 'a'"), "1");
         let mut second = cluster.client(1);
         assert_eq!(second.ask("put 'a' 2"), "success");
-        first.console.wait_for_remark("client 1 has been started again elsewhere");
+        first.console.wait_for_remark("another process has connected as client 1");
         let (_, code) = first.console.wait_until_it_leaves();
         assert_eq!(code, Some(3));
         assert_eq!(second.ask("get 'a'"), "2");

@@ -34,7 +34,7 @@ fn a_connection_that_has_gone_silent_is_closed_and_opened_anew() {
             relays.iter().for_each(Relay::fall_silent);
             assert_eq!(client.ask(&format!("put 'a' {count}")), "success");
         }
-        let why = "nothing has arrived from it for 5s";
+        let why = "nothing was received for 5s";
         client.console.wait_for_remark(why);
         // Of two servers the one that notices first closes the connection, and the other is told of that.
         eventually("a server notices", || {

@@ -48,7 +48,7 @@ fn with_server(arguments: &[&str]) -> (Cluster, Seen) {
 fn a_server_has_a_prompt_that_completes_and_shows_what_it_holds() {
     let (_cluster, mut seen) = with_server(&[]);
     // The remark came while the prompt was shown, and stands above it.
-    seen.wait_for("connected with server 2");
+    seen.wait_for("connected to server 2");
     seen.wait_for("server 1> ");
     press_until(&mut seen, "print depth", "\n1\r\n", "\n0\r\n");
     seen.wait_for("server 1> ");
@@ -56,7 +56,7 @@ fn a_server_has_a_prompt_that_completes_and_shows_what_it_holds() {
     seen.wait_for("a:1\r\n");
     seen.wait_for("server 1> ");
     seen.press("putt\r");
-    seen.wait_for("there is no command `putt`");
+    seen.wait_for("unknown command `putt`");
     seen.wait_for("server 1> ");
     seen.press("e\r");
     seen.assert_left(0);
@@ -94,7 +94,7 @@ fn an_interruption_drops_the_line_that_is_typed_and_says_how_to_leave() {
     let cluster = Cluster::planned(Plan::by_port("multi-paxos"));
     for (mut seen, prompt) in [(server(&cluster, &[]), "server 1> "), (client(&cluster), "client 1> ")] {
         seen.press(&format!("failProcess{CTRL_C}"));
-        seen.wait_for("failProcess^C  (Ctrl-D or `exit` leaves)");
+        seen.wait_for("failProcess^C  (press Ctrl-D or type `exit` to quit)");
         seen.wait_for(prompt);
         // What is typed ahead is kept.
         seen.press(&format!("fail{CTRL_C}helpp\u{7f} nominate\r"));
@@ -120,7 +120,7 @@ fn an_answer_that_comes_late_stands_above_the_prompt() {
     let mut cluster = Cluster::planned(Plan::by_port("multi-paxos"));
     let mut seen = client(&cluster);
     seen.press(&format!("get 'late'{TAB}\r"));
-    seen.wait_for("`get 'late'` waits: no server is there, at 127.0.0.1:");
+    seen.wait_for("`get 'late'` is waiting: no server is reachable at 127.0.0.1:");
     seen.wait_for("client 1> ");
     seen.press("put 'b' ");
     seen.wait_for("put 'b' ");
@@ -134,7 +134,7 @@ fn an_answer_that_comes_late_stands_above_the_prompt() {
     seen.wait_for("\n2\r\n");
     seen.wait_for("client 1> ");
     seen.press("get [b]\r");
-    seen.wait_for("write 'b' for the text");
+    seen.wait_for("write 'b' if you mean a string");
     seen.wait_for("client 1> ");
     seen.press(CTRL_D);
     seen.assert_left(0);
@@ -144,7 +144,7 @@ fn an_answer_that_comes_late_stands_above_the_prompt() {
 fn an_operation_that_waits_can_be_interrupted() {
     let cluster = Cluster::planned(Plan::by_port("multi-paxos"));
     // ^C works while the client waits for an answer, and at the prompt.
-    for is_told in [None, Some("waits: no server is there")] {
+    for is_told in [None, Some("is waiting: no server is reachable")] {
         let mut seen = client(&cluster);
         seen.press("put 'a' 1\r");
         seen.wait_for("\n");

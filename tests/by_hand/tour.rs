@@ -103,7 +103,7 @@ impl Tour {
 }
 
 fn is_remark(line: &str) -> bool {
-    line.starts_with("server ") || line.starts_with("waits ")
+    line.starts_with("server ") || line.starts_with("waiting ")
 }
 
 #[test]

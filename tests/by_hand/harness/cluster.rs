@@ -170,7 +170,7 @@ impl Cluster {
 }
 
 fn wait_until_it_listens(server: &Console) -> Result<(), PortTaken> {
-    match server.wait_for_one_of(&[" listens at ", "could not listen at "]) {
+    match server.wait_for_one_of(&[" is listening on ", "could not listen on "]) {
         Some(0) => Ok(()),
         Some(_) => Err(PortTaken),
         None => panic!("a server leaves at once: {:?}", server.remarks()),
