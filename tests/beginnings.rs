@@ -42,7 +42,7 @@ fn a_server_that_goes_into_the_background_is_told_to_stay() {
     }
     let stopped = "run \"sh -c 'sleep 1'\" port=80\ncluster servers=1\n";
     let said = golden(&Run::start(&["--time", "virtual"], stopped).end());
-    assert!(said.contains("ended by itself: exit status 0") && !said.contains("foreground"), "{said}");
+    assert!(said.contains("exited unexpectedly: exit status 0") && !said.contains("foreground"), "{said}");
 }
 
 /// An ordinary container refuses namespaces. The master loses the right to make them here.

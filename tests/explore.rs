@@ -373,7 +373,7 @@ fn it_is_said_how_often_a_script_fails_by_the_wall_clock() {
     let output = Run::start(&[&search[..], &[out.to_str().expect("UTF-8")]].concat(), "").end();
     assert_eq!(output.status.code(), Some(1), "{}", golden(&output));
     let said = String::from_utf8_lossy(&output.stdout);
-    assert!(said.contains("It has failed in 10 of 10 runs"), "{said}");
+    assert!(said.contains("The script failed in 10 of 10 runs"), "{said}");
     let saved = fs::read_to_string(out.join("echo-1.txt")).expect("a script was saved");
     assert!(saved.starts_with("# ") && saved.contains(". Fails in 10 of 10 runs.\n"), "{saved}");
 }
@@ -441,7 +441,7 @@ fn a_program_that_saves_nothing_is_found_and_one_that_saves_passes_the_script() 
     assert_eq!(spared.status.code(), Some(0), "{}", golden(&spared));
     let found = explore(&["--seeds", "7"]);
     assert!(
-        found.status.code() == Some(1) && golden(&found).contains("`--faults network` spares"),
+        found.status.code() == Some(1) && golden(&found).contains("its state, use `--faults network`"),
         "{}",
         golden(&found)
     );
@@ -492,7 +492,7 @@ fn a_script_that_judges_nothing_is_a_warning() {
         fs::write(&path, script).expect("it is saved");
         golden(&Run::start(&["explore", "--script", path.to_str().expect("UTF-8"), "--seeds", "1"], "").end())
     };
-    assert!(explore("cluster servers=2 clients=1\n").contains("warning: the script judges nothing"));
+    assert!(explore("cluster servers=2 clients=1\n").contains("warning: the script checks nothing"));
     let judged = explore("cluster servers=2 clients=1 seed=5 protocol=raft\nworkload lin-kv rate=10 time=4s\n");
     assert!(judged.starts_with("exit code: 0\n") && !judged.contains("warning"), "{judged}");
 }

@@ -359,7 +359,7 @@ fn correct_servers_hold_with_the_same_count_on_any_number_of_threads() {
     for Protocol { name, .. } in PROTOCOLS {
         let with = |jobs| explored(&format!("--protocol {name} --scope servers=2,operations=1,faults=1 --jobs {jobs}"));
         let alone = with(1);
-        assert!(alone.starts_with("exit code: 0") && alone.contains(" schedules of this scope hold\n"), "{alone}");
+        assert!(alone.starts_with("exit code: 0") && alone.contains(" schedules in this scope passed\n"), "{alone}");
         assert_eq!(alone, with(3));
     }
 }
@@ -392,18 +392,18 @@ fn a_finding_is_the_same_on_any_number_of_threads() {
 #[test]
 fn a_search_that_ends_early_claims_nothing() {
     let said = explored("--scope servers=5,operations=4,faults=4 --wall-limit 1 --jobs 1");
-    assert!(said.starts_with("exit code: 5") && said.contains("the rest was not tried"), "{said}");
+    assert!(said.starts_with("exit code: 5") && said.contains("the rest were not run"), "{said}");
     assert!(!said.contains("all "), "{said}");
 }
 
 #[test]
 fn what_is_no_scope_is_refused() {
     for (arguments, reason) in [
-        ("--scope servers=6", "a scope has 1 to 5 servers"),
-        ("--scope operations=0", "a scope has 1 to 4 operations"),
-        ("--scope faults=999", "a scope has 0 to 4 faults"),
+        ("--scope servers=6", "the number of servers in a scope must be between 1 and 5"),
+        ("--scope operations=0", "the number of operations in a scope must be between 1 and 4"),
+        ("--scope faults=999", "the number of faults in a scope must be between 0 and 4"),
         ("--scope faults=1,faults=2", "`faults` is given twice"),
-        ("--scope clients=2", "`clients=2` is no bound"),
+        ("--scope clients=2", "invalid bound `clients=2`"),
         ("--scope --seeds 1..9", "cannot be used with '--seeds"),
         ("--scope --shard 1/2", "cannot be used with '--shard"),
         ("--scope --run true", "cannot be used with '--run"),
@@ -504,9 +504,9 @@ fn a_search_of_the_library_says_why_it_is_incomplete() {
         ScopeEnd::Incomplete(reason) => reason,
         end => panic!("{end:?}"),
     };
-    assert_eq!(reason(careful_notebooks(), scope(9, 1, 0)), "a scope has 1 to 5 servers");
+    assert_eq!(reason(careful_notebooks(), scope(9, 1, 0)), "the number of servers in a scope must be between 1 and 5");
     let soliloquy = Cluster::new(|setup| Diarist { others: vec![setup.name], inputs: Vec::new(), hops: 0 });
-    assert!(reason(soliloquy, scope(1, 1, 0)).contains("sends a message to itself"));
+    assert!(reason(soliloquy, scope(1, 1, 0)).contains("sent a message to itself"));
     let endless = Cluster::new(|_| Echo { has_begun: false }).with_debug_state::<Echo>();
-    assert!(reason(endless, scope(2, 1, 0)).contains("without end"));
+    assert!(reason(endless, scope(2, 1, 0)).contains("exchange messages endlessly"));
 }

@@ -172,7 +172,7 @@ fn a_failed_run_draws_its_own_machine_and_offers_no_other() {
     let text = drawing.text();
     assert!(text.starts_with("✗ not linearizable: c2 get x → ERR_KEY, but the key held 1\n"), "{text}");
     // The servers of `master` would have told each other of the write. And the states were replayed without a remark.
-    assert!(!text.contains("s1 → s2") && !text.contains("not all is here"), "{text}");
+    assert!(!text.contains("s1 → s2") && !text.contains("incomplete: "), "{text}");
     assert!(outcome.reported.contains("what led to it: `.drawing().why()`"), "{}", outcome.reported);
     let why = drawing.why().unwrap();
     assert!(why.text().lines().count() < text.lines().count(), "{why}");
@@ -207,7 +207,7 @@ fn the_verdict_of_a_drawing_is_that_of_the_run() {
 /// Returns the page that the message of a failed assertion names, and removes its file.
 fn page_of_failure(assertion: impl FnOnce()) -> String {
     let message = *catch_unwind(AssertUnwindSafe(assertion)).unwrap_err().downcast::<String>().unwrap();
-    let path = message.lines().last().and_then(|line| line.strip_prefix("the run as a page: ")).expect(&message);
+    let path = message.lines().last().and_then(|line| line.strip_prefix("HTML report of the run: ")).expect(&message);
     let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("splitbrain");
     assert!(path.starts_with(folder.to_str().unwrap()), "{path}");
     let page = fs::read_to_string(path).unwrap();
@@ -244,7 +244,7 @@ impl Machine for Fragile {
 #[test]
 fn a_schedule_in_which_a_server_panics_is_drawn() {
     let found = Cluster::new(|_| Fragile::default()).without_checks(ScheduleCheck::ALL).explore(1..=50).unwrap();
-    assert!(found.drawing().text().starts_with("✗ a server panics: one write is enough\n"), "{}", found.drawing());
+    assert!(found.drawing().text().starts_with("✗ a server panicked: one write is enough\n"), "{}", found.drawing());
     assert!(catch_unwind(|| panic!("other panics are still printed")).is_err());
 }
 

@@ -118,8 +118,8 @@ fn with_an_observer_of_lines_its_messages_are_written_as_lines() {
 fn what_it_refuses_ends_the_run_with_its_sentence() {
     let Run { verdict, err, .. } = run_alone("joinServer 0\njoinServer 1\n");
     assert_eq!(verdict, Verdict::NodeFault);
-    assert!(err.contains("error: s0: it died: throwers only throw"), "{err}");
-    assert!(err.contains("while carrying out script:2: joinServer 1"), "{err}");
+    assert!(err.contains("error: s0 died: throwers only throw"), "{err}");
+    assert!(err.contains("while executing script:2: joinServer 1"), "{err}");
 }
 
 #[test]
@@ -128,15 +128,15 @@ fn balls_without_delay_reach_a_bound_and_no_verdict() {
     let script = format!("{ONE_WAY}delay 0 1 0s\nput 2 a 1\n");
     let Run { verdict, err, .. } = run_alone(&script);
     assert_eq!(verdict, Verdict::Undecided);
-    assert!(err.contains("1000000 steps without time moving on"), "{err}");
+    assert!(err.contains("1000000 steps without time advancing"), "{err}");
 }
 
 #[test]
 fn waiting_longer_than_a_run_can_be_reaches_a_bound_and_no_verdict() {
     let Run { verdict, err, .. } = run_alone("wait 1000000s\nwait 1us\n");
     assert_eq!(verdict, Verdict::Undecided);
-    assert!(err.contains("the run would go on after 1000000s of virtual time"), "{err}");
-    assert!(err.contains("while carrying out script:2: wait 1us"), "{err}");
+    assert!(err.contains("the run would exceed the limit of 1000000s of virtual time"), "{err}");
+    assert!(err.contains("while executing script:2: wait 1us"), "{err}");
 }
 
 /// A server of a wrong election: the first server leads and sends heartbeats, and any other one leads as soon as it

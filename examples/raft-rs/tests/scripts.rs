@@ -81,7 +81,7 @@ fn a_disk_that_loses_what_was_acknowledged_ends_its_server_with_a_sentence() {
     let outcome = run_twice(&cluster(), script);
     assert_eq!(outcome.verdict, Verdict::NodeFault);
     let sentence =
-        "s2: it died: s1 knows that it holds 3 entries, and it holds 2: its disk has lost what it had acknowledged";
+        "s2 died: s1 knows that it holds 3 entries, and it holds 2: its disk has lost what it had acknowledged";
     assert!(outcome.reported.contains(sentence), "{}", outcome.reported);
 }
 
