@@ -86,7 +86,7 @@ impl Rows<'_> {
         let ended = self.master(4_000, "check history --wall-limit 1");
         self.row("check with a limit of 1 s", &ended, 2, ended.said.contains("history: undecided"));
         let ended = self.master(300, "check history");
-        self.row("check in too little memory", &ended, 10, ended.said.contains("ran out of memory"));
+        self.row("check in too little memory", &ended, 10, ended.said.contains("the check ran out of memory"));
     }
 
     fn workloads(&mut self) {
