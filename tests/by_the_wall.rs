@@ -78,7 +78,8 @@ fn nodes_that_work_side_by_side_do_what_the_trace_says() {
     let ran = Run::start(&["--time", "wall", "--out", &record], script.concat()).end();
     assert!(ran.status.success(), "{}", golden(&ran));
     let replayed = golden(&Run::start(&["replay", &record], "").end());
-    assert!(replayed.starts_with("exit code: 0\n") && replayed.contains("of 23 nodes, the same again"), "{replayed}");
+    assert!(replayed.starts_with("exit code: 0\n"), "{replayed}");
+    assert!(replayed.contains("of 23 nodes with identical output"), "{replayed}");
 }
 
 /// Only consecutive operations are given to their clients together. Any other command first lets them begin.

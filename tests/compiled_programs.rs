@@ -93,7 +93,7 @@ fn a_loop_that_waits_for_a_variable_is_ended_and_named() {
     let script = format!("run \"{program}\"\nnodes 1\ncall n0 {{\"type\":\"wait\",\"how\":\"variable\"}}\n");
     let said = golden(&Run::start(&["--step-limit", "2"], script).end());
     assert!(said.starts_with("exit code: 3\n"), "{said}");
-    assert!(said.contains("error: n0: it computes without waiting, in wait_for_variable of "), "{said}");
+    assert!(said.contains("error: n0 is computing without ever blocking, in wait_for_variable of "), "{said}");
 }
 
 /// The ids and the order of the answers depend on chance and on threads. Both are equal in each run with a seed, and
@@ -189,7 +189,7 @@ fn a_record_of_a_program_with_a_shim_is_replayed() {
         assert!(ran.status.success(), "{}", golden(&ran));
         let replayed = golden(&Run::start(&["replay", &record], "").end());
         assert!(
-            replayed.starts_with("exit code: 0\n") && replayed.contains(" of 1 node, the same again"),
+            replayed.starts_with("exit code: 0\n") && replayed.contains(" of 1 node with identical output"),
             "{time}: {replayed}"
         );
     }

@@ -349,8 +349,8 @@ fn a_server_that_ends_without_a_word_because_of_its_disk_is_told_so() {
 fn a_file_that_is_shorter_than_it_was_said_to_be_is_found_when_its_server_dies() {
     let write = r#"printf abc >log; disk append log '"length":4'; answer"#;
     let server = run_line(&["sh", "tests/nodes/files.sh", write]);
-    run(&format!("{server}joinServer 0\njoinClient 1 0\nput 1 a 1\nkill 0\n"))
-        .assert(3, "s0: its files are not what it said: it said that its file `log` has 4 bytes, and it has 3");
+    let sentence = "s0 has files that do not match what it reported: it reported 4 bytes for `log`, but the file has 3";
+    run(&format!("{server}joinServer 0\njoinClient 1 0\nput 1 a 1\nkill 0\n")).assert(3, sentence);
 }
 
 /// The node has caused the failure, and not the machine.
@@ -358,7 +358,7 @@ fn a_file_that_is_shorter_than_it_was_said_to_be_is_found_when_its_server_dies()
 fn a_folder_that_stands_in_the_way_of_a_rename_is_the_nodes_doing() {
     let server = run_line(&["sh", "tests/nodes/files.sh", "mkdir vote; append log a; rename log vote; answer"]);
     run(&format!("{server}joinServer 0\njoinClient 1 0\nput 1 a 1\n"))
-        .assert(3, "its file `log` cannot be renamed to `vote`: ");
+        .assert(3, "cannot rename `log` to `vote`: ");
 }
 
 #[test]
@@ -370,8 +370,9 @@ fn what_is_no_file_is_none_of_a_servers_files() {
         assert_eq!(files_after(&empty, "", "put 1 a 1\nkill 0\n"), "", "{place}");
         let write = format!("append log a; rm log; {place}; answer");
         let server = run_line(&["sh", "tests/nodes/files.sh", &write]);
-        run(&format!("{server}{put}disk 0 flip 0\nkill 0\n"))
-            .assert(3, "s0: its files are not what it said: it said that its file `log` has 1 bytes, and it has 0");
+        let sentence =
+            "s0 has files that do not match what it reported: it reported 1 bytes for `log`, but the file has 0";
+        run(&format!("{server}{put}disk 0 flip 0\nkill 0\n")).assert(3, sentence);
     }
 }
 
@@ -701,28 +702,28 @@ fn what_breaks_the_protocol_is_refused_with_the_line() {
     let done = line("clock", r#"{"type":"done","step":1}"#);
     let (first, later, after) = (vec![], vec![init_ok.as_str()], vec![init_ok.as_str(), done.as_str()]);
     let cases = [
-        (&first, "hello".to_owned(), "a line that is no message of the node protocol"),
+        (&first, "hello".to_owned(), "a line that is not a valid node protocol message"),
         (&first, r#"["s0","master",{"type":"init_ok","in_reply_to":1}]"#.to_owned(), "JSON object"),
         (&later, line("s0", r#"["write"]"#), "JSON object"),
         (&later, line("s0", r#"{"kind":"write"}"#), "missing field `type`"),
         (&first, done.clone(), "before `init_ok`"),
-        (&first, line("master", r#"{"type":"init_ok","in_reply_to":7,"lockstep":1}"#), "it answered 7,"),
+        (&first, line("master", r#"{"type":"init_ok","in_reply_to":7,"lockstep":1}"#), "responded to `msg_id` 7,"),
         (&later, later[0].to_owned(), "only once"),
-        (&later, line("clock", r#"{"type":"done","step":2}"#), "names step 2, and this is step 1"),
-        (&later, line("clock", r#"{"type":"alarm"}"#), "and not `alarm`"),
+        (&later, line("clock", r#"{"type":"done","step":2}"#), "for step 2, but the current step is 1"),
+        (&later, line("clock", r#"{"type":"alarm"}"#), "unknown type `alarm` for `clock`"),
         (&later, line("clock", r#"{"type":"set_timer","id":"a","after":0.5}"#), "invalid type"),
-        (&later, line("master", r#"{"type":"answer"}"#), "and not `answer`"),
-        (&later, line("s9", r#"{"type":"x"}"#), "neither a node that was joined"),
-        (&later, line("nobody", r#"{"type":"x"}"#), "neither a node that was joined"),
-        (&later, line("s0", r#"{"type":"x"}"#).replacen("s0", "s1", 1), "in the name of `s1`"),
-        (&later, line("master", r#"{"type":"invoke_ok","in_reply_to":5}"#), "it answered 5,"),
+        (&later, line("master", r#"{"type":"answer"}"#), "unexpected type `answer` for `master`"),
+        (&later, line("s9", r#"{"type":"x"}"#), "expected a node that has joined"),
+        (&later, line("nobody", r#"{"type":"x"}"#), "expected a node that has joined"),
+        (&later, line("s0", r#"{"type":"x"}"#).replacen("s0", "s1", 1), "with `src` set to `s1`"),
+        (&later, line("master", r#"{"type":"invoke_ok","in_reply_to":5}"#), "responded to `msg_id` 5,"),
         (&after, line("s0", r#"{"type":"late"}"#), "after `done`"),
-        (&later, line("disk", r#"{"type":"write","file":"log"}"#), "and not `write`"),
-        (&later, line("disk", r#"{"type":"sync","file":"../log"}"#), "is no name of a file"),
-        (&later, line("disk", r#"{"type":"append","file":"log","length":0}"#), "it appended to the file `log`"),
-        (&later, line("disk", r#"{"type":"sync","file":"log"}"#), "it has no file `log`"),
-        (&later, line("disk", r#"{"type":"rename","file":"log","to":"old"}"#), "it has no file `log`"),
-        (&later, line("disk", r#"{"type":"truncate","file":"log","length":0}"#), "it has no file `log`"),
+        (&later, line("disk", r#"{"type":"write","file":"log"}"#), "unknown type `write` for `disk`"),
+        (&later, line("disk", r#"{"type":"sync","file":"../log"}"#), "is not a valid file name"),
+        (&later, line("disk", r#"{"type":"append","file":"log","length":0}"#), "an append changed the length of `log`"),
+        (&later, line("disk", r#"{"type":"sync","file":"log"}"#), "`log` does not exist"),
+        (&later, line("disk", r#"{"type":"rename","file":"log","to":"old"}"#), "`log` does not exist"),
+        (&later, line("disk", r#"{"type":"truncate","file":"log","length":0}"#), "`log` does not exist"),
         (&later, line("s0", r#"{"type":"x"}"#).replacen(r#""body""#, r#""early":1,"body""#, 1), "expected a boolean"),
     ];
     let says = |lines: &[&str]| {
@@ -732,7 +733,7 @@ fn what_breaks_the_protocol_is_refused_with_the_line() {
     for (before, refused, sentence) in &cases {
         let run = says(&[before.as_slice(), &[refused, &done]].concat());
         run.assert(3, sentence);
-        assert!(run.err.contains("error: s0: ") && run.err.contains(&format!("\n  line: {refused}\n")), "{run:?}");
+        assert!(run.err.contains("error: s0 ") && run.err.contains(&format!("\n  line: {refused}\n")), "{run:?}");
     }
     assert_eq!(says(&after).code, Some(0), "the node that breaks nothing passes");
 }
@@ -743,30 +744,30 @@ fn what_breaks_the_protocol_is_refused_with_the_line() {
 fn how_a_node_fails_is_said() {
     let leave = format!("{SERVER}; exit 4");
     let cases = [
-        ("exit 3", "it died: exit status 3\n  when it was to take: {\"src\":\"master\""),
-        ("kill -9 $$", "it died: killed by signal 9 (SIGKILL)"),
+        ("exit 3", "s0 died: exit status 3\n  while handling: {\"src\":\"master\""),
+        ("kill -9 $$", "s0 died: killed by signal 9 (SIGKILL)"),
         // Signals that a guard might catch or ignore, and one without a name.
-        ("ulimit -c 0; kill -SEGV $$", "it died: killed by signal 11 (SIGSEGV)"),
-        ("kill -PIPE $$", "it died: killed by signal 13 (SIGPIPE)"),
-        ("kill -USR1 $$", "it died: killed by signal 10 (SIGUSR1)"),
-        ("kill -34 $$", "it died: killed by signal 34 (an unknown signal)"),
-        ("read -r line; printf '{'", "it put out half a line, without a line break; then it died: exit status 0"),
-        ("exec >&-; exec sleep 600", "it closed its standard output, and lives on"),
+        ("ulimit -c 0; kill -SEGV $$", "s0 died: killed by signal 11 (SIGSEGV)"),
+        ("kill -PIPE $$", "s0 died: killed by signal 13 (SIGPIPE)"),
+        ("kill -USR1 $$", "s0 died: killed by signal 10 (SIGUSR1)"),
+        ("kill -34 $$", "s0 died: killed by signal 34 (an unknown signal)"),
+        ("read -r line; printf '{'", "wrote an incomplete line (no trailing newline), and then died: exit status 0"),
+        ("exec >&-; exec sleep 600", "s0 closed its standard output but did not exit"),
         (". tests/nodes/node.sh; read -r line; accept; yes \"$(say s0 '{\"type\":\"x\"}')\"", "more than 100000 lines"),
         ("echo last words >&2; exit 1", "the last lines of its log:\n  | last words\n"),
-        (leave.as_str(), "with exit status 0, and died: exit status 4"),
+        (leave.as_str(), "with status 0 at the end of its input, but died: exit status 4"),
     ];
     for (line, sentence) in cases {
         let script = run_line(&["sh", "-c", line]) + "joinServer 0\n";
         run(&script).assert(3, sentence);
     }
     let silent = run_line(&["sleep", "600"]) + "joinServer 0\n";
-    let given = "it did not end its answer within 1 s (--step-limit)\n  it was given: {\"src\":\"master\"";
+    let given = "s0 did not finish its step within 1 s (--step-limit)\n  input: {\"src\":\"master\"";
     run_with(&["--step-limit", "1"], &silent).assert(3, given);
     let half = run_line(&["sh", "-c", "read -r line; printf '{}'; read -r line"]) + "joinServer 0\n";
     let half = run_with(&["--step-limit", "1"], &half);
-    half.assert(3, "it put out half a line");
-    assert!(!half.err.contains("it put out nothing"), "{half:?}");
+    half.assert(3, "s0 wrote an incomplete line");
+    assert!(!half.err.contains("it wrote no output"), "{half:?}");
 }
 
 /// The time limit also applies to steps after one that a node did not end because of a disk fault.
@@ -774,14 +775,14 @@ fn how_a_node_fails_is_said() {
 fn a_node_that_falls_silent_is_found_after_another_has_ended_because_of_its_disk() {
     let silent = run_line(&["sleep", "600"]);
     let script = format!("joinServer 0\njoinClient 1 0\ndisk 0 full\nput 1 a 1\n{silent}joinServer 2\n");
-    run_with(&["--step-limit", "1"], &script).assert(3, "s2: it did not end its answer within 1 s");
+    run_with(&["--step-limit", "1"], &script).assert(3, "s2 did not finish its step within 1 s");
 }
 
 #[test]
 fn an_answer_to_inspect_without_the_part_that_was_asked_for_is_no_empty_store() {
     let script = format!("{TWO_SERVERS}printStore 0\n");
-    run(&edited(r#"s/"store":\(.*"more"\)/"stock":\1/"#, &script)).assert(3, "has no field `store`");
-    run(&edited(r#"s/"store":.*"more":false/"store":[],"more":true/"#, &script)).assert(3, "shows nothing of it");
+    run(&edited(r#"s/"store":\(.*"more"\)/"stock":\1/"#, &script)).assert(3, "without the requested field `store`");
+    run(&edited(r#"s/"store":.*"more":false/"store":[],"more":true/"#, &script)).assert(3, "either no entries");
 }
 
 /// The client is an included one, so the node that sent the line is to blame.
@@ -789,7 +790,7 @@ fn an_answer_to_inspect_without_the_part_that_was_asked_for_is_no_empty_store() 
 fn a_node_that_dies_of_a_line_is_reported_with_the_line() {
     let no_value = r#"s/\("type":"read_ok",.*"value":\)"1"/\1null/"#;
     let run = run(&edited(no_value, &format!("{TWO_SERVERS}get 2 a\n")));
-    run.assert(3, "s0: it sent c2 what that cannot take: a message of the type `read_ok` has not the shape of one");
+    run.assert(3, "s0 sent a message that c2 cannot accept: malformed `read_ok` message");
     assert!(run.err.contains(r#""type":"read_ok""#), "{run:?}");
 }
 
@@ -809,7 +810,7 @@ fn the_longest_line_is_carried_and_one_byte_more_is_not() {
     };
     let longest = script(limits::LINE_BYTES);
     assert_eq!(longest.code, Some(0), "{longest:?}");
-    script(limits::LINE_BYTES + 1).assert(3, "s1: it put out a line of more than 16777216 bytes");
+    script(limits::LINE_BYTES + 1).assert(3, "s1 sent a line longer than 16777216 bytes");
 }
 
 #[test]
@@ -823,7 +824,7 @@ fn a_process_that_a_node_leaves_behind_does_not_hold_up_the_end_of_the_run() {
 #[ignore = "slow"]
 fn a_node_that_stays_at_the_end_of_its_input_is_ended() {
     let run = run(&(run_line(&["sh", "tests/nodes/stay.sh", SERVER]) + "joinServer 0\n"));
-    run.assert(3, "s0: it did not leave within 5 s of the end of its input, and was ended by SIGTERM");
+    run.assert(3, "s0 did not exit within 5 s of the end of its input, and was terminated with SIGTERM");
 }
 
 /// The master keeps a store as a list of entries. A map would hide that a key occurs twice.

@@ -167,7 +167,7 @@ fn programs_signal_only_themselves_and_what_they_have_started() {
                  call n0 {\"type\":\"look\"}\ncall n0 {\"type\":\"end\"}\n";
     let answers = "exit code: 3\nstdout:\n{\"type\":\"signal_ok\"}\n{\"type\":\"signal_later_ok\"}\n\
                    {\"id\":10001,\"others\":false,\"parent\":9999,\"priority\":true,\"run\":true,\"type\":\"look_ok\"}\n\
-                   stderr:\nerror: n0: it died: killed by signal 15 (SIGTERM)\n";
+                   stderr:\nerror: n0 died: killed by signal 15 (SIGTERM)\n";
     for (interpreter, program) in [("python3", "signals.py"), ("node", "signals.js")] {
         let script = format!("run \"{interpreter} tests/maelstrom/{program}\"\nnodes 2\n{calls}");
         let run = || golden(&Run::start(&["--trace-hash"], script.as_str()).end());
@@ -218,7 +218,8 @@ fn a_server_that_refuses_its_log_keeps_it() {
                       disk s1 flip 20\nrestart s1\nrestart s1\n";
     let said = printed(script);
     assert!(said.starts_with("exit code: 0\n"), "{said}");
-    assert_eq!(said.matches("ended by itself").count(), 2, "it refuses the same log again: {said}");
+    let exits = said.matches("exited because of the contents of its disk").count();
+    assert_eq!(exits, 2, "it refuses the same log again: {said}");
 }
 
 #[needs(python3)]

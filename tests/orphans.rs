@@ -282,7 +282,7 @@ fn an_interrupted_master_leaves_nothing() {
 fn a_run_that_fails_leaves_nothing() {
     let midway = Midway::with("starts_a_daemon", "");
     kill(midway.cluster.process("sh sh tests/nodes/stalls.sh"), "ALRM");
-    assert!(midway.end(3).contains("error: s3: it died: killed by signal 14 (SIGALRM)\n"));
+    assert!(midway.end(3).contains("error: s3 died: killed by signal 14 (SIGALRM)\n"));
 }
 
 /// The processes below a killed guard become children of the master, which ends them with the run.
@@ -291,7 +291,7 @@ fn a_guard_that_is_killed_leaves_nothing() {
     let midway = Midway::with("starts_a_daemon", "");
     kill(midway.cluster.process("s2 "), "KILL");
     kill(midway.cluster.process("s3 "), "KILL");
-    assert!(midway.end(3).contains("error: s3: it died: killed by signal 9 (SIGKILL)\n"));
+    assert!(midway.end(3).contains("error: s3 died: killed by signal 9 (SIGKILL)\n"));
 }
 
 /// A guard can end its processes only while it runs, so the master continues a stopped one.

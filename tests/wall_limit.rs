@@ -23,8 +23,8 @@ fn a_long_run_ends_and_says_what_it_was_at() {
         let said = limited(place, LONG);
         assert!(
             said.contains(
-                "error: the run took 1 s of wall time, which is its limit (--wall-limit); give it more, or look with -v at what \
-                 takes long\n  while carrying out standard input:3: wait 900000s\n"
+                "error: the run reached its limit of 1 s of real time (--wall-limit); raise the limit, or use -v to \
+                 see what is slow\n  while executing standard input:3: wait 900000s\n"
             ),
             "{said}"
         );
@@ -36,8 +36,8 @@ fn a_node_that_hangs_is_named() {
     let said = limited(&[], "run \"sh tests/nodes/mute.sh\"\njoinServer 0\n");
     assert!(
         said.contains(
-            "which is its limit (--wall-limit), and waited for s0; --step-limit ends a node that hangs sooner, and shows what it \
-             was given\n  while carrying out standard input:2: joinServer 0\n"
+            "of real time (--wall-limit) while waiting for s0; use --step-limit to stop a hung node sooner and see \
+             its last input\n  while executing standard input:2: joinServer 0\n"
         ),
         "{said}"
     );
@@ -61,7 +61,7 @@ fn a_replay_ends_too() {
     let output = Run::start(&["--out", &at("record")], script).end();
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
     let said = limited(&["replay", &at("record")], "");
-    assert!(said.contains("the run took 1 s of wall time"), "{said}");
+    assert!(said.contains("the run reached its limit of 1 s of real time"), "{said}");
 }
 
 /// The master blocks on a full pipe, and so cannot check the limit itself.

@@ -20,14 +20,14 @@ fn run(arguments: &[&str], mistake: &str, rest: &str) -> String {
 #[test]
 fn each_mistake_is_named() {
     for (mistake, code, told) in [
-        ("raises", 1, "\n  n0 wrote to its log: KeyError: 'offsets' (wrong.py:24)\n"),
-        ("no-id", 1, " without `in_reply_to`, which must be the request's `msg_id` 1: {"),
-        ("same-id", 1, " with `in_reply_to` 1, which must be the request's `msg_id` 2: {"),
-        ("never-flushes", 1, "\n  no message came from n0 n1; is standard output flushed after each line?\n"),
-        ("no-newline", 3, "error: n0: it waits after a line without a newline at its end"),
-        ("indents", 3, "error: n0: it put out JSON over several lines"),
-        ("always-n0", 3, "error: n1: it put out a message in the name of `n0`; `src` must be its own"),
-        ("swaps", 3, ": it put out a message in the name of `c"),
+        ("raises", 1, "\n  n0 logged an exception: KeyError: 'offsets' (wrong.py:24)\n"),
+        ("no-id", 1, " without `in_reply_to`; `in_reply_to` must be the request's `msg_id`, 1: {"),
+        ("same-id", 1, " with `in_reply_to` 1; `in_reply_to` must be the request's `msg_id`, 2: {"),
+        ("never-flushes", 1, "\n  received no message from n0 n1; is standard output flushed after each line?\n"),
+        ("no-newline", 3, "error: n0 blocked after writing a line without a trailing newline"),
+        ("indents", 3, "error: n0 sent JSON that spans several lines"),
+        ("always-n0", 3, "error: n1 sent a message with `src` set to `n0`; `src` must be its own"),
+        ("swaps", 3, " sent a message with `src` set to `c"),
     ] {
         let said = run(&[], mistake, WORKLOAD);
         assert!(said.starts_with(&format!("exit code: {code}\n")) && said.contains(told), "{mistake}: {said}");
@@ -47,8 +47,8 @@ fn a_second_answer_is_no_mistake() {
 #[ignore = "slow"]
 fn a_run_that_passes_has_hints_on_standard_error_only() {
     for (mistake, told) in [
-        ("raises", "warning: standard input: n0 wrote to its log: KeyError: 'offsets' (wrong.py:24)\n"),
-        ("storms", " has sent 2000 `gossip` between 0.000000 s and 0.079000 s"),
+        ("raises", "warning: standard input: n0 logged an exception: KeyError: 'offsets' (wrong.py:24)\n"),
+        ("storms", " sent 2000 `gossip` messages between 0.000000 s and 0.079000 s"),
     ] {
         let said = run(&["--transcript"], mistake, "nodes 2\ncall n0 {\"type\":\"echo\"}\nwait 90ms\n");
         let (transcript, errors) = said.split_once("stderr:\n").expect("both streams");
@@ -67,7 +67,7 @@ fn a_loop_is_ended_by_processor_time_and_its_line_is_named() {
     supervisor.args(options.split(' ')).arg(program).env("SPLITBRAIN_TURN_SECONDS", "1");
     let init = r#"{"src":"c0","dest":"n0","now":0,"step":1,"body":{"type":"init","msg_id":1}}"#;
     let said = golden(&Run::begin(&mut supervisor, format!("{init}\n")).end());
-    assert!(said.contains(r#""reason":"it computes without waiting, at wrong.py:18 in handle""#), "{said}");
+    assert!(said.contains(r#""reason":"is computing without ever blocking, at wrong.py:18 in handle""#), "{said}");
     assert!(said.ends_with("stderr:\n"), "the log has no dump: {said}");
 }
 
@@ -76,7 +76,8 @@ fn a_loop_is_ended_by_processor_time_and_its_line_is_named() {
 #[ignore = "slow"]
 fn a_loop_is_the_first_line_of_the_error() {
     let said = run(&["--step-limit", "8"], "loops-in-echo", "nodes 1\ncall n0 {\"type\":\"echo\"}\n");
-    assert!(said.contains("stderr:\nerror: n0: it computes without waiting, at wrong.py:18 in handle\n"), "{said}");
+    let first_line = "stderr:\nerror: n0 is computing without ever blocking, at wrong.py:18 in handle\n";
+    assert!(said.contains(first_line), "{said}");
 }
 
 #[needs(python3, ptrace)]
