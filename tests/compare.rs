@@ -145,8 +145,9 @@ fn a_protocol_that_is_named_twice_is_refused() {
 fn a_script_that_is_a_mistake_under_one_protocol_is_carried_out_under_none() {
     let script = "cluster servers=3\nprintLeader\n";
     let said = compared(&["--protocols", "multi-paxos,gossip"], script);
-    assert!(said.starts_with("exit code: 2\nstdout:\nstderr:\nunder gossip:\nerror: `printLeader` has no"), "{said}");
-    assert!(said.ends_with("help: this script can be carried out with `--protocols multi-paxos`\n"), "{said}");
+    let beginning = "exit code: 2\nstdout:\nstderr:\nunder gossip:\nerror: `printLeader` does not apply to gossip";
+    assert!(said.starts_with(beginning), "{said}");
+    assert!(said.ends_with("help: this script can be run with `--protocols multi-paxos`\n"), "{said}");
 }
 
 #[test]
@@ -223,6 +224,6 @@ fn an_interrupted_comparison_prints_no_table_and_leaves_nothing_behind() {
     let told = golden(&run.end());
     // The signal may arrive while nodes are being started, or later.
     let (told, place) = told.trim_end().rsplit_once('\n').expect("several lines");
-    assert!(place.starts_with("  while carrying out standard input:"), "{place}");
+    assert!(place.starts_with("  while executing standard input:"), "{place}");
     insta::assert_snapshot!(told);
 }

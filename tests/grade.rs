@@ -113,20 +113,20 @@ impl Desk {
 fn each_mistake_costs_its_script_and_is_named() {
     let cases = [
         ("right-with-threads", "18", "2 of 2", ""),
-        ("never-retries", "45", "1 of 2", "was lost (cut), and nobody sent it again"),
-        ("raises-in-handler", "18", "1 of 2 8-kafka 0/1", "n0 wrote KeyError: 'offset' (server.py:113), and ended"),
+        ("never-retries", "45", "1 of 2", "was lost (cut) and never resent"),
+        ("raises-in-handler", "18", "1 of 2 8-kafka 0/1", "n0 logged KeyError: 'offset' (server.py:113), and exited"),
         (
             "raises-in-thread",
             "12",
             "1 of 2 1-echo 0/1",
-            "n0 wrote KeyError: 'text' (server.py:50), and did not answer `echo`",
+            "n0 logged KeyError: 'text' (server.py:50), and did not respond to `echo`",
         ),
         ("never-waits", "17", "1 of 2 7-counter 0/1", "at server.py:"),
-        ("omits-in-reply-to", "1", "0 of 1", "n0 answered `echo` of c1 without `in_reply_to`"),
+        ("omits-in-reply-to", "1", "0 of 1", "n0 responded to `echo` from c1 without `in_reply_to`"),
         ("sends-too-much", "46", "1 of 2 6-broadcast-efficient 0/1", "msgs-per-op"),
-        ("repeats-ids", "12", "1 of 2 2-unique-ids 0/1", "was given out by"),
-        ("has-syntax-error", "1", "0 of 1", "n0 wrote SyntaxError: "),
-        ("indents-json", "1", "0 of 1", "n0 put out JSON over several lines"),
+        ("repeats-ids", "12", "1 of 2 2-unique-ids 0/1", "duplicate ID "),
+        ("has-syntax-error", "1", "0 of 1", "n0 logged SyntaxError: "),
+        ("indents-json", "1", "0 of 1", "n0 sent JSON that spans several lines"),
         ("no-program", "1", "0 of 1", "can't open file '/submission/server.py'"),
     ];
     for (name, scripts, points, reason) in cases {
@@ -145,11 +145,12 @@ fn the_solution_has_all_points_and_a_failed_run_can_be_repeated_at_home() {
     assert!(["right 8 of 8", "right 1 of 1"].contains(&&*marks[0]), "{marks:?}");
     let evidence = "5-broadcast-partition/seed-3";
     assert!(desk.read("grades/never-retries/report.txt").contains(&format!("master {evidence}/script.txt --seed 3\n")));
-    assert!(desk.read(&format!("grades/never-retries/{evidence}/run.html")).contains("elements missing in the end"));
+    assert!(desk.read(&format!("grades/never-retries/{evidence}/run.html")).contains("elements missing at the end"));
     let mut at_home = desk.master(&[&format!("../grades/never-retries/{evidence}/script.txt"), "--seed", "3"]);
     let at_home = at_home.current_dir(desk.path("never-retries")).output().expect("the master");
-    let lacks =
-        |text: &str| text.lines().filter(|line| line.contains(" lacks ")).map(str::to_owned).collect::<Vec<_>>();
+    let lacks = |text: &str| {
+        text.lines().filter(|line| line.contains("the final read from ")).map(str::to_owned).collect::<Vec<_>>()
+    };
     let in_box = lacks(&desk.read(&format!("grades/never-retries/{evidence}/output.txt")));
     assert!(!in_box.is_empty() && in_box == lacks(&String::from_utf8_lossy(&at_home.stderr)), "{at_home:?}");
 }
@@ -236,10 +237,10 @@ fn a_program_over_a_limit_loses_its_run_and_nobody_else_does() {
         &[
             ("forks", "0 of 1", "a server had more than 40 processes and threads"),
             ("fills-disk", "0 of 1", "a server wrote more than 16 MB of files"),
-            ("takes-memory", "0 of 1", "a server took more than 400 MB of memory"),
-            ("prints-much", "0 of 1", "a server put out more than 2 MB"),
-            ("logs-much", "0 of 1", "a server put out more than 2 MB"),
-            ("computes", "0 of 1", "a server took more than 4 s of processor time"),
+            ("takes-memory", "0 of 1", "a server used more than 400 MB of memory"),
+            ("prints-much", "0 of 1", "a server wrote more than 2 MB of output"),
+            ("logs-much", "0 of 1", "a server wrote more than 2 MB of output"),
+            ("computes", "0 of 1", "a server used more than 4 s of CPU time"),
             ("right", "1 of 1", ""),
         ],
     );
@@ -276,7 +277,7 @@ fn a_build_runs_once_in_a_box_and_its_program_replaces_that_of_the_scripts() {
         &["--build", build, "--program", "python3 'my server.py' echo"],
         &[
             ("right", "3 of 3", ""),
-            ("broken", "0 of 3 a 0/1", "the build ended with the exit code 2: error: no server.py"),
+            ("broken", "0 of 3 a 0/1", "the build exited with code 2: error: no server.py"),
         ],
     );
     assert_eq!(desk.read("grades/broken/build.log"), "error: no server.py\n");
@@ -294,7 +295,7 @@ fn golden_files_decide_where_a_script_has_no_check() {
     assert!(golden(&desk.grade(&["saves"])).contains("get.txt checks nothing"));
     for (line, points, reason) in [
         ("a:1", "1 of 1", ""),
-        ("a:2", "0 of 1", "differs from its golden file in line 2: expected `a:2`, found `a:1`"),
+        ("a:2", "0 of 1", "differs from its golden file at line 2: expected `a:2`, found `a:1`"),
     ] {
         desk.write("goldens/get/transcript.txt", &format!("# printed lines only\n{line}\n"));
         desk.assert_marks(&["--snapshots", "goldens", "--resume"], &[("saves", points, reason)]);
@@ -344,7 +345,7 @@ fn resuming_grades_only_what_has_changed_and_keeps_the_files_of_the_teacher() {
     desk.submit("repeats-ids");
     desk.marks(&["right", "repeats-ids"]);
     let (first, evidence) = (desk.read("grades/grades.csv"), "grades/repeats-ids/2-unique-ids/seed-1");
-    assert!(golden(&desk.grade(&["right"])).contains("--resume keeps those that still hold"));
+    assert!(golden(&desk.grade(&["right"])).contains("use --resume to keep those that are still valid"));
     desk.write(&format!("{evidence}/remarks.txt"), "mine");
     desk.write(&format!("{evidence}/output.txt"), "not run again");
     desk.marks(&["--resume", "right", "repeats-ids"]);
@@ -368,7 +369,7 @@ fn resuming_with_less_removes_old_evidence_and_says_who_is_left_out() {
     let has_evidence = |seed: u8| desk.path(&format!("grades/repeats-ids/2-unique-ids/seed-{seed}")).exists();
     assert!(has_evidence(2));
     assert!(
-        golden(&desk.grade(&["--resume", "repeats-ids"])).contains("lack 1 submission graded earlier, such as right")
+        golden(&desk.grade(&["--resume", "repeats-ids"])).contains("omit 1 submission graded earlier, such as right")
     );
     assert!(has_evidence(1) && !has_evidence(2));
 }

@@ -84,14 +84,14 @@ fn what_is_no_trace_is_refused_with_its_line() {
     let trace = trace_in_memory("joinServer 0\n");
     let header = trace.lines().next().expect("a header");
     let stop = |text: String| replayed(&text).unwrap_err().to_string();
-    let no_header = "its first line is not that of a splitbrain trace of version 1";
+    let no_header = "not a splitbrain trace of version 1: the first line is not a valid header";
     assert_eq!(stop(String::new()), no_header);
     assert_eq!(stop("joinServer 0\n".to_owned()), no_header);
     assert_eq!(stop(header.replace("\"version\":1", "\"version\":2")), no_header);
-    assert!(stop(format!("{header}\nnonsense\n")).starts_with("its line 2 is no event: "));
+    assert!(stop(format!("{header}\nnonsense\n")).starts_with("line 2 is not a valid event: "));
     let step = trace.lines().find(|line| line.contains(r#""kind":"step""#)).expect("a step");
     let alone = stop(format!("{header}\n{step}\n"));
-    assert!(alone.ends_with("is not one of a run: the node was never started"), "{alone}");
+    assert!(alone.ends_with("of the trace is invalid: the node was never started"), "{alone}");
 }
 
 /// A trace may come from somebody else, so a replay must not touch files other than those of its nodes.
@@ -107,7 +107,7 @@ fn a_trace_reaches_no_file_but_those_of_its_nodes() {
     fs::write(&forged, trace).expect("a file");
     let output = master(&["replay", &forged.display().to_string()], "");
     assert_eq!((output.status.code(), fs::read_to_string(&file).unwrap().as_str()), (Some(2), "not to be touched"));
-    assert!(text(&output.stderr).contains("is no name of a file"), "{output:#?}");
+    assert!(text(&output.stderr).contains("is not a valid file name"), "{output:#?}");
 }
 
 #[test]
@@ -144,7 +144,8 @@ fn a_record_is_done_again_on_processes_and_in_memory() {
     let file = format!("{path}/trace.jsonl");
     for arguments in [vec!["replay", &path], vec!["replay", &path, "--in-process"], vec!["replay", &file]] {
         let output = master(&arguments, "");
-        assert_eq!(text(&output.stdout), format!("{path}/trace.jsonl: {steps} steps of 4 nodes, the same again\n"));
+        let expected = format!("{path}/trace.jsonl: replayed {steps} steps of 4 nodes with identical output\n");
+        assert_eq!(text(&output.stdout), expected);
         assert_eq!((output.status.code(), text(&output.stderr).as_str()), (Some(0), ""));
     }
 }
@@ -187,14 +188,15 @@ fn a_trace_that_breaks_off_passes_for_no_verdict_and_one_that_stopped_says_why()
     fs::write(&broken, without_end).expect("a file");
     let output = master(&["replay", &broken.display().to_string()], "");
     assert_eq!(output.status.code(), Some(5));
-    assert!(text(&output.stdout).ends_with("\nthe trace has no end: what came after is not there\n"), "{output:#?}");
+    let remark = "\nthe trace is truncated: the rest of the run is missing\n";
+    assert!(text(&output.stdout).ends_with(remark), "{output:#?}");
 
     let stopped = folder.path().join("stopped").display().to_string();
     let run = master(&["--out", &stopped], "run \"sh tests/nodes/refuses.sh\"\njoinServer 0\n");
     assert_eq!(run.status.code(), Some(3), "{run:#?}");
     let output = master(&["replay", &stopped], "");
     assert_eq!(output.status.code(), Some(0), "{output:#?}");
-    assert!(text(&output.stdout).contains("the run stopped there, in a step that is not in the trace: s0: "));
+    assert!(text(&output.stdout).contains("the run then stopped in a step that is not in the trace: s0 "));
 }
 
 #[test]
@@ -203,10 +205,9 @@ fn a_node_that_hides_an_input_is_named_with_the_event() {
     let output = master(&["replay", &path], "");
     let err = text(&output.stderr);
     assert_eq!(output.status.code(), Some(1), "{err}");
-    let sentence = "s0 does not do again what it did: it was given the same lines, up to event ";
-    assert!(err.contains(sentence), "{err}");
-    assert!(err.contains("\n  given: {\"src\":\"master\",\"dest\":\"s0\""), "{err}");
-    assert!(err.contains("\n  then:  ") && err.contains("\n  now:   "), "{err}");
+    assert!(err.contains("s0 diverged at event ") && err.contains(": same input, different output; "), "{err}");
+    assert!(err.contains("\n  input:    {\"src\":\"master\",\"dest\":\"s0\""), "{err}");
+    assert!(err.contains("\n  recorded: ") && err.contains("\n  now:      "), "{err}");
 }
 
 #[test]

@@ -50,7 +50,7 @@ fn a_request_of_a_workload_is_found_by_its_values() {
     let found = why("write key=0 value=1");
     assert!(found.contains("c2 write key=0 value=1: "), "{found}");
     assert_eq!(why("write 1"), found);
-    assert!(why("write 1 2").contains("no client did `write 1 2`"));
+    assert!(why("write 1 2").contains("no operation matches `write 1 2`"));
 }
 
 /// A lost message has not led to the answer, but it usually explains a wrong one.
@@ -116,7 +116,7 @@ fn a_picture_of_the_past_of_an_answer_has_the_verdict_and_the_fault_and_nothing_
 #[ignore = "slow"]
 fn the_picture_of_a_long_run_is_refused_by_its_beginning() {
     let script = "cluster servers=3 protocol=raft\nworkload lin-kv rate=200 time=5s\nwait 6s\nkill s1\nkill s1\n";
-    let refusal = "stderr:\nerror: the picture would be more than 10000 pixels high";
+    let refusal = "stderr:\nerror: the SVG diagram would be more than 10000 pixels high";
     let refused = picture(script, &[]);
     assert!(refused.starts_with("exit code: 2\n") && refused.contains(refusal), "{refused}");
     assert!(picture(script, &["--from", "4s", "--to", "4050ms"]).starts_with("<svg "));
@@ -228,7 +228,7 @@ fn marks_are_only_on_operations_that_were_judged() {
 #[test]
 fn a_run_with_an_undecided_check_has_not_passed() {
     let verdict = diagram_of("cluster servers=1 clients=1\nverify linearizable\n").verdict();
-    assert_eq!(verdict, "? no verdict: linearizable: undecided: no client has asked for a key");
+    assert_eq!(verdict, "? no verdict: linearizable: undecided: no client has invoked an operation");
 }
 
 /// The record that a failed run leaves has only its beginning and its end.
@@ -352,13 +352,13 @@ fn a_record_that_is_cut_off_is_shown_as_far_as_it_goes() {
     let (whole, omission) = (trace.lines().count(), "{\"kind\":\"omitted\",\"lines\":7}\n");
     let middle = trace.match_indices('\n').nth(whole / 2).expect("a line").0 + 1;
     for (text, reason) in [
-        (trace[..middle + 40].to_owned(), "the record ends before the run"),
-        (trace[..middle].to_owned(), "the record ends before the run"),
-        ([&trace[..middle], omission, &trace[middle..]].concat(), "the record leaves out 7 events"),
+        (trace[..middle + 40].to_owned(), "the record stops before the end of the run"),
+        (trace[..middle].to_owned(), "the record stops before the end of the run"),
+        ([&trace[..middle], omission, &trace[middle..]].concat(), "the record omits 7 events"),
     ] {
         fs::write(record.join("trace.jsonl"), text).unwrap();
         let said = said(&["show", record.to_str().unwrap()]);
         assert!(said.starts_with("exit code: 0\n"), "{said}");
-        assert!(said.contains(&format!("not all is here: {reason}\n")), "{said}");
+        assert!(said.contains(&format!("incomplete: {reason}\n")), "{said}");
     }
 }

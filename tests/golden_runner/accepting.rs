@@ -26,8 +26,8 @@ fn goldens_that_a_script_makes_no_more_are_removed() {
         let said = folder.test(&[]);
         assert_eq!(said.code, 1);
         for sentence in [
-            "snapshots/a/after.txt: there is no golden yet",
-            "snapshots/a/before.txt: the script makes no such snapshot any more",
+            "snapshots/a/after.txt: there is no golden file yet",
+            "snapshots/a/before.txt: the script no longer takes this snapshot",
         ] {
             assert!(said.out.contains(sentence), "{}", said.out);
         }
@@ -70,7 +70,8 @@ fn what_is_no_golden_is_neither_replaced_nor_removed() {
     folder.write("snapshots/a/notes.txt", "buy milk\n");
     let said = folder.test(&["--accept"]);
     assert_eq!(said.code, 1, "{}", said.out);
-    assert!(said.out.contains("snapshots/a/notes.txt: this file is no golden, and is left as it is"), "{}", said.out);
+    let sentence = "snapshots/a/notes.txt: this file is not a golden file and was left unchanged";
+    assert!(said.out.contains(sentence), "{}", said.out);
     folder.write("scripts/a.txt", with_snapshot("notes"));
     assert_eq!(folder.test(&["--accept"]).code, 1);
     assert_eq!(folder.read("snapshots/a/notes.txt"), "buy milk\n");
@@ -78,11 +79,11 @@ fn what_is_no_golden_is_neither_replaced_nor_removed() {
     let golden = "snapshots/a/transcript.txt";
     folder.write(golden, "# with a hole\n*\n");
     let said = folder.test(&["--accept"]);
-    assert!(said.out.contains("line 1 what is nearly `# with holes`; write exactly that"), "{}", said.out);
+    assert!(said.out.contains("directive at line 1; expected exactly `# with holes`"), "{}", said.out);
     assert_eq!(folder.read(golden), "# with a hole\n*\n");
     folder.write(golden, "# of the first lab\n*\n");
     let said = folder.test(&["--accept"]);
-    assert!(said.out.contains("let its first line be `# with holes`"), "{}", said.out);
+    assert!(said.out.contains("the header `# with holes`; make that the first line"), "{}", said.out);
     assert_eq!(folder.read(golden), "# of the first lab\n*\n");
 }
 
@@ -227,8 +228,8 @@ fn a_folder_that_somebody_holds_for_too_long_is_named() {
     let (_lock, runner) = runner_that_waits(&folder);
     let said = folder.said(&runner.wait_with_output().unwrap());
     assert_eq!(said.code, 4, "{said:?}");
-    let sentence = "could not make and lock the folder snapshots/a: another process has held a lock on it for 10 s; accept again \
-                    when that has ended";
+    let sentence = "could not create and lock the directory snapshots/a: another process has held a lock on it for \
+                    10 s; retry when it has finished";
     assert!(said.out.contains(sentence), "{}", said.out);
     assert_eq!(folder.names("snapshots/a"), [".transcript.txt.begun.partial"]);
 }

@@ -76,7 +76,7 @@ fn an_interrupted_runner_leaves_no_process_and_no_file() {
         crate::binary::kill(runner.id().cast_signed(), signal);
         let said = waiting.folder.said(&runner.wait_with_output().unwrap());
         assert_eq!(said.code, 130, "{said:?}");
-        assert!(said.out.contains("2 scripts: 1 accepted, interrupted, 1 not told of"), "{}", said.out);
+        assert!(said.out.contains("2 scripts: 1 accepted, interrupted, 1 without a result"), "{}", said.out);
         assert_eq!(waiting.processes(), [""; 0]);
         assert!(!waiting.folder.has("snapshots/waits"));
     }

@@ -59,7 +59,7 @@ fn by_expectations_alone_a_run_passes_whatever_it_prints() {
 fn expectations_alone_check_nothing_where_a_script_has_none() {
     let folder = Folder::with(&[("a.txt", SMALL)]);
     let sentence =
-        "snapshots/a/transcript.txt: `# expectations only` checks nothing here, for the script expects nothing";
+        "snapshots/a/transcript.txt: `# expectations only` checks nothing here, because the script has no expectations";
     let accepted = folder.test(&["--accept", "--golden", "expectations"]);
     assert!(accepted.code == 1 && accepted.out.contains(sentence), "{}", accepted.out);
     assert!(!folder.has("snapshots"));
@@ -82,7 +82,8 @@ fn a_slip_in_the_first_line_is_told() {
     ] {
         folder.write(GOLDEN, format!("{line}\na:1\n"));
         let said = folder.test(&[]);
-        let sentence = format!("{GOLDEN}: golden says at line 1 what is nearly `{meant}`; write exactly that\n");
+        let sentence =
+            format!("{GOLDEN}: golden file has a misspelled directive at line 1; expected exactly `{meant}`\n");
         assert!(said.code == 1 && said.out.contains(&sentence) && !said.out.contains("accept: "), "{}", said.out);
     }
 }

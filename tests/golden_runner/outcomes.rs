@@ -13,7 +13,7 @@ fn a_script_without_a_golden_is_new_until_it_is_accepted() {
     new       a/small  [time]
 
     new: scripts/a/small.txt
-      snapshots/a/small/transcript.txt: there is no golden yet; it would have 8 lines
+      snapshots/a/small/transcript.txt: there is no golden file yet; it would have 8 lines
       accept: master test scripts/a/small.txt --accept
       repeat: master test scripts/a/small.txt
 
@@ -52,7 +52,7 @@ fn what_differs_is_shown_with_the_commands_that_accept_and_repeat() {
     ok        b  [time]
 
     differs: scripts/a.txt
-      snapshots/a/transcript.txt: golden (-) and run (+) differ
+      snapshots/a/transcript.txt: golden file (-) and actual output (+) differ
       @@ -1,8 +1,8 @@
        0.000000 joinServer 0
        0.000000 joinClient 1 0
@@ -82,7 +82,7 @@ fn what_cannot_be_seen_in_a_golden_is_shown() {
     folder.write("snapshots/a/transcript.txt", golden.replace("a:1\n", "a:1 \x1b[2J \n").trim_end());
     let said = folder.test(&[]).out;
     assert!(said.contains("\n  -         = s0 a:1 \\u{1b}[2J·\n"), "{said}");
-    assert!(said.contains("\\ no line break at the end of the file\n"), "{said}");
+    assert!(said.contains("\\ No newline at end of file\n"), "{said}");
     assert!(!said.contains('\x1b'));
 }
 
@@ -96,9 +96,10 @@ fn a_golden_that_cannot_be_compared_says_why_and_where() {
     let said = folder.test(&[]);
     assert_eq!(said.code, 1);
     for sentence in [
-        "snapshots/conflict/transcript.txt: golden has conflict markers at line 9; resolve them, or accept anew\n",
-        "snapshots/crlf/transcript.txt: golden has CRLF line ends, and is the same otherwise; ",
-        "snapshots/latin/transcript.txt: golden is not UTF-8 at byte 9, in line 2; ",
+        "snapshots/conflict/transcript.txt: golden file has conflict markers at line 9; resolve them, or rerun with \
+         --accept\n",
+        "snapshots/crlf/transcript.txt: golden file differs only by its CRLF line endings; ",
+        "snapshots/latin/transcript.txt: golden file is not valid UTF-8 at byte 9 (line 2); ",
     ] {
         assert!(said.out.contains(sentence), "{sentence}\n{}", said.out);
     }
@@ -165,11 +166,11 @@ fn what_nobody_answers_is_told_before_it_becomes_a_golden() {
 fn a_run_that_hangs_ends_at_its_limit() {
     let folder = Folder::with(&[("hangs.txt", "run \"sleep 100\"\njoinServer 0\n"), ("ok.txt", SMALL)]);
     for (option, status, words) in [
-        ("--step-limit", "node fault", "s0: it did not end its answer within 1 s (--step-limit)"),
+        ("--step-limit", "node fault", "s0 did not finish its step within 1 s (--step-limit)"),
         (
             "--wall-limit",
             "undecided",
-            "the run took 1 s of wall time, which is its limit (--wall-limit), and waited for s0",
+            "the run reached its limit of 1 s of real time (--wall-limit) while waiting for s0",
         ),
     ] {
         let said = folder.test(&[option, "1"]).out;
@@ -193,7 +194,9 @@ fn runs_that_differ_from_each_other_are_not_deterministic() {
     let said = folder.test(&["--repeat", "2", "--accept"]);
     assert_eq!(said.code, 1, "{said:?}");
     assert!(
-        said.out.contains("scripts/b.txt: run 1 and run 2 differ: the one ended with the exit code 0, the other ended with the exit code 3"),
+        said.out.contains(
+            "scripts/b.txt: run 1 and run 2 differ: the first exited with code 0, and the second exited with code 3"
+        ),
         "{}",
         said.out
     );
@@ -242,7 +245,8 @@ fn a_golden_with_holes_matches_what_is_free_and_nothing_else() {
     folder.write("snapshots/a/transcript.txt", golden.replace("# end\n", ""));
     let said = folder.test(&["--accept"]);
     assert_eq!(said.code, 1);
-    assert!(said.out.contains("golden with holes, line 7: `# unordered` without `# end` behind it"), "{}", said.out);
+    let sentence = "golden file with wildcards, line 7: `# unordered` has no matching `# end`";
+    assert!(said.out.contains(sentence), "{}", said.out);
 }
 
 #[test]
@@ -252,8 +256,8 @@ fn nobody_is_told_to_accept_what_would_lose_holes() {
         folder.write("snapshots/a/transcript.txt", golden);
         for arguments in [&[][..], &["--accept"]] {
             let said = folder.test(arguments);
-            assert!(said.code == 1 && said.out.contains(" by hand, "), "{said:?}");
-            assert!(!said.out.contains("accept anew") && !said.out.contains("accept: "), "{said:?}");
+            assert!(said.code == 1 && said.out.contains(" manually, "), "{said:?}");
+            assert!(!said.out.contains("rerun with --accept") && !said.out.contains("accept: "), "{said:?}");
         }
         assert_eq!(std::fs::read(folder.path().join("snapshots/a/transcript.txt")).unwrap(), golden);
     }

@@ -91,10 +91,10 @@ fn nothing_is_run_if_a_report_would_replace_a_file_or_cannot_be_written() {
     folder.write("linked/other", "");
     symlink("other", folder.path().join("linked/index.html")).unwrap();
     for (option, path, code, error) in [
-        ("--html", "site", 2, "--html site/index.html: this file is there, and is no report"),
-        ("--html", "notes", 2, "--html notes/failure-07-x.html: this file is there"),
-        ("--html", "linked", 2, "--html linked/index.html: this file is there"),
-        ("--html", "site/index.html", 4, "could not make the folder site/index.html: "),
+        ("--html", "site", 2, "--html site/index.html: the file exists and is not a `master test` report"),
+        ("--html", "notes", 2, "--html notes/failure-07-x.html: the file exists"),
+        ("--html", "linked", 2, "--html linked/index.html: the file exists"),
+        ("--html", "site/index.html", 4, "could not create the directory site/index.html: "),
         ("--summary", "site/index.html/summary.md", 4, "could not write site/index.html/summary.md: "),
     ] {
         let said = folder.test(&[option, path, "--accept"]);
@@ -137,17 +137,17 @@ fn many_long_failures_stay_within_the_bounds() {
     let names = folder.names("report");
     assert_eq!((names.len(), names[19].as_str()), (21, "failure-20-29.html"));
     let index = folder.read("report/index.html");
-    let parts = ["Left out: the pages of 2 runs", "Left out: the details of 6 failures", "failure-20-29.html"];
+    let parts = ["Omitted: the HTML reports of 2 runs", "Omitted: the details of 6 failures", "failure-20-29.html"];
     assert_in_order(&index, &parts);
-    assert_in_order(&index, &["31<p", "No page: only the first 20 runs get a page", "… 102 more lines"]);
+    assert_in_order(&index, &["31<p", "No HTML report: only the first 20 runs get an HTML report", "… 102 more lines"]);
     assert!(index.len() < 2_020_000, "{}", index.len());
     let summary = folder.read("summary.md");
-    assert!(summary.len() <= 256 * 1024 && summary.contains("Left out for lack of room: 14 failures."));
+    assert!(summary.len() <= 256 * 1024 && summary.contains("Omitted because of the size limit: 14 failures."));
 
     folder.write("summary.md", "x".repeat(1_000_000));
     folder.test(&["--summary", "summary.md", "--filter", "/1"]);
     let summary = folder.read("summary.md");
-    assert!(summary.len() <= 1024 * 1024 && summary.contains("Left out for lack of room: 9 failures."));
+    assert!(summary.len() <= 1024 * 1024 && summary.contains("Omitted because of the size limit: 9 failures."));
 }
 
 #[test]
@@ -170,11 +170,11 @@ fn a_golden_without_a_script_fails_the_suite_and_an_empty_shard_does_not() {
     folder.write("snapshots/gone/transcript.txt", "");
     folder.test(&["--html", "report", "--summary", "summary.md"]);
     for report in ["report/index.html", "summary.md"] {
-        let parts = ["✗ 1 golden that no script makes", "remove: rm snapshots/gone/transcript.txt"];
+        let parts = ["✗ 1 golden file that no script produces", "remove: rm snapshots/gone/transcript.txt"];
         assert_in_order(&folder.read(report), &parts);
     }
     assert_eq!(folder.test(&["--html", "report", "--shard", "2/2"]).code, 0);
-    assert!(folder.read("report/index.html").contains(">✓ No case to run (shard 2/2)</h1>"));
+    assert!(folder.read("report/index.html").contains(">✓ No cases to run (shard 2/2)</h1>"));
 }
 
 #[test]

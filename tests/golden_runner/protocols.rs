@@ -62,7 +62,7 @@ fn what_is_said_of_a_case_names_its_protocol() {
     differs   x (gossip)       [time]
 
     differs: scripts/x.txt (gossip)
-      snapshots/x/gossip/transcript.txt: golden (-) and run (+) differ
+      snapshots/x/gossip/transcript.txt: golden file (-) and actual output (+) differ
       @@ -3,7 +3,7 @@
        0.000000 joinClient 1 0
        0.000000 put 1 a 1
@@ -119,7 +119,8 @@ fn a_protocol_chooses_its_cases() {
     assert_eq!(told(&folder, &["--protocol", "gossip", "--filter", "both"]), ["both/x (gossip)"]);
     assert_eq!(told(&folder, &["--shard", "2/2"]), ["both/x (gossip)", "own"]);
     let said = folder.test(&["scripts/named.txt", "--protocol", "gossip"]);
-    assert_eq!((said.code, said.err.as_str()), (2, "error: no script that is meant is for gossip\n"));
+    let error = "error: none of the selected scripts lists the protocol `gossip`\n";
+    assert_eq!((said.code, said.err.as_str()), (2, error));
 }
 
 #[test]
@@ -129,7 +130,7 @@ fn a_script_with_mistakes_is_one_case_and_keeps_its_goldens() {
     assert_eq!(told(&folder, &["--protocol", "gossip"]), ["both/x", "unnamed"], "it may be for any");
     let said = folder.test(&[]);
     assert_eq!(said.code, 2);
-    assert!(!said.out.contains("no script makes"), "{}", said.out);
+    assert!(!said.out.contains("no script produces"), "{}", said.out);
 }
 
 #[test]
@@ -140,7 +141,7 @@ fn goldens_of_a_protocol_that_is_no_longer_listed_are_nobodys() {
     let said = folder.test(&[]).out;
     assert!(
         said.contains(
-            "goldens that no script makes:\n  snapshots/both/x/gossip/transcript.txt\n  \
+            "golden files that no script produces:\n  snapshots/both/x/gossip/transcript.txt\n  \
              snapshots/both/x/multi-paxos/transcript.txt\n"
         ),
         "{said}"
@@ -150,7 +151,8 @@ fn goldens_of_a_protocol_that_is_no_longer_listed_are_nobodys() {
     folder.write("scripts/both/x.txt", small("multi-paxos gossip"));
     folder.test(&["--accept", "scripts/both"]);
     let said = folder.test(&[]).out;
-    assert!(said.contains("goldens that no script makes:\n  snapshots/both/x/transcript.txt\n  remove: "), "{said}");
+    let listed = "golden files that no script produces:\n  snapshots/both/x/transcript.txt\n  remove: ";
+    assert!(said.contains(listed), "{said}");
 }
 
 #[test]
@@ -162,8 +164,8 @@ fn a_script_that_is_named_as_the_protocol_of_another_one_shares_a_golden() {
         assert_eq!((said.code, said.out.as_str()), (2, ""), "{arguments:?}: nothing is run");
         assert_eq!(
             said.err,
-            "error: scripts/both/x.txt is for several protocols, and under gossip would have the golden \
-             snapshots/both/x/gossip, as scripts/both/x/gossip.txt has; rename one of them\n"
+            "error: scripts/both/x.txt lists several protocols, and its gossip case would share the golden directory \
+             snapshots/both/x/gossip with scripts/both/x/gossip.txt; rename one of them\n"
         );
     }
     assert_eq!(folder.test(&["scripts/named.txt"]).code, 0, "those that are not meant may");

@@ -48,18 +48,20 @@ fn workflow_commands_stand_beside_the_report_for_people() {
     let [differs, wrong, orphan] = commands.as_slice() else { panic!("{said}") };
     assert!(
         differs.starts_with(
-            "::error file=scripts/b/differs.txt,title=differs::snapshots/b/differs/transcript.txt:3: golden (-) and run (+) "
+            "::error file=scripts/b/differs.txt,title=differs::snapshots/b/differs/transcript.txt:3: \
+             golden file (-) and actual output (+) "
         ),
         "{differs}"
     );
     let commands = "accept: master test scripts/b/differs.txt --accept%0Arepeat: master test scripts/b/differs.txt";
     assert!(differs.ends_with(&format!("%0A{commands}")), "{differs}");
     assert!(differs.contains("%0A+0.000000 put 1 a 100%25,\u{e9}%0A"), "{differs}");
-    let why = "error: there is no command `putt`%0A";
+    let why = "error: unknown command `putt`%0A";
     assert!(wrong.starts_with(&format!("::error file=scripts/wrong.txt,line=2,title=mistake::{why}")), "{wrong}");
-    assert_eq!(wrong.matches("there is no command").count(), 1, "{wrong}");
+    assert_eq!(wrong.matches("unknown command").count(), 1, "{wrong}");
     assert!(orphan.starts_with("::error file=snapshots/orphan.txt,title=unreferenced::"), "{orphan}");
-    assert!(said.contains("3 scripts: 1 passed, 1 differs, 1 mistake, 1 golden that no script makes"), "{said}");
+    let totals = "3 scripts: 1 passed, 1 differs, 1 mistake, 1 golden file that no script produces";
+    assert!(said.contains(totals), "{said}");
 }
 
 #[test]
@@ -75,7 +77,7 @@ fn the_xml_of_junit_stands_in_a_file_beside_another_report() {
         "<testcase name=\"differs\" classname=\"b\" ",
         "<failure message=\"differs: snapshots/b/differs/transcript.txt: line 3: expected `0.000000 put 1 a 1`, found `0.0",
         "<testcase name=\"wrong\" classname=\"splitbrain\" ",
-        "<error message=\"mistake: error: there is no command ",
+        "<error message=\"mistake: error: unknown command ",
         "<testcase name=\"snapshots/orphan.txt\" classname=\"unreferenced\"",
     ] {
         assert!(xml.contains(part), "{part}\n{xml}");
@@ -106,7 +108,7 @@ fn an_annotation_says_why_first_and_has_room_for_the_commands() {
     let said = folder.test(&["--format", "github"]).out;
     for (begin, command) in [
         ("::error file=scripts/a.txt,line=5,title=failed::scripts/a.txt:5: expected get 1 a == x; found 1%0A", "a"),
-        ("::error file=scripts/b.txt,line=2,title=node fault::SyntaxError: no (s0: it died: exit status 1)%0A", "b"),
+        ("::error file=scripts/b.txt,line=2,title=node fault::SyntaxError: no (s0 died: exit status 1)%0A", "b"),
     ] {
         let line = said.lines().find(|line| line.starts_with(begin)).unwrap_or_else(|| panic!("no {begin} in {said}"));
         let message = line.rsplit("::").next().unwrap().replace("%0A", "\n");
@@ -130,7 +132,7 @@ fn the_message_of_junit_is_the_cause_in_the_log_of_a_node() {
     folder.write("scripts/a.txt", format!("run \"sh {}\"\n{SMALL}", folder.path().join("server.sh").display()));
     folder.test(&["--junit", "report.xml", "--suite", "team 7"]);
     let xml = folder.read("report.xml");
-    assert!(xml.contains("<failure message=\"node fault: SyntaxError: no (s0: it died: exit status 1)\""), "{xml}");
+    assert!(xml.contains("<failure message=\"node fault: SyntaxError: no (s0 died: exit status 1)\""), "{xml}");
     assert!(xml.contains("<testsuite name=\"team 7\"") && xml.contains("classname=\"team 7\""), "{xml}");
     assert_eq!(folder.test(&["--junit", "report.xml"]).code, 3, "a report of that name is one, too");
 }
@@ -178,7 +180,8 @@ fn a_report_replaces_reports_alone() {
     folder.write("notes.txt", "mine");
     let said = folder.test(&["--junit", "notes.txt"]);
     assert_eq!((said.code, said.out.as_str()), (2, ""), "nothing is run");
-    assert!(said.err.contains("--junit notes.txt: this file is there, and is no report"), "{}", said.err);
+    let sentence = "--junit notes.txt: the file exists and is not a `master test` report";
+    assert!(said.err.contains(sentence), "{}", said.err);
     assert_eq!(folder.read("notes.txt"), "mine");
     symlink("report.xml", folder.path().join("link.xml")).unwrap();
     for _ in 0..2 {
@@ -221,7 +224,7 @@ fn reports_make_their_folders() {
 
 #[test]
 fn the_tenth_annotation_says_how_many_more_there_are() {
-    for (orphans, more) in [(0, None), (1, Some("1 more failure,")), (3, Some("3 more failures,"))] {
+    for (orphans, more) in [(0, None), (1, Some("1 more failure;")), (3, Some("3 more failures;"))] {
         let folder = Folder::with(&[]);
         (0..10).for_each(|number| folder.write(&format!("scripts/{number}.txt"), "putt\n"));
         (0..orphans).for_each(|number| folder.write(&format!("snapshots/gone{number}/transcript.txt"), ""));
@@ -246,8 +249,11 @@ fn a_new_type_of_message_is_named() {
         folder.write(&path, format!("{before} end: {} {rest}", count.parse::<u64>().unwrap() - new));
     }
     let said = folder.test(&[]).out;
-    assert!(said.contains("\\ 1 message more, as many as there are of `write` or `write_ok`\n"), "{said}");
+    let remark =
+        "\\ 1 message more than in the golden file; the increase equals the number of `write` or `write_ok` messages\n";
+    assert!(said.contains(remark), "{said}");
     assert!(said.contains("\\ the run sent 1 write, 1 write_ok\n"), "{said}");
-    let common = "\n2 transcripts differ only by more messages, each by as many as it has of `write_ok`\n";
+    let common = "\n2 transcripts differ only in a higher message count; in each, the increase equals the number of \
+                  `write_ok` messages\n";
     assert!(said.contains(common), "{said}");
 }

@@ -80,14 +80,14 @@ fn what_names_no_script_is_a_mistake() {
     let folder = Folder::with(&[("a.txt", EMPTY), ("empty/note.md", "")]);
     folder.write("elsewhere/b.txt", EMPTY);
     for (arguments, sentence) in [
-        (&["scripts/b.txt"][..], "scripts/b.txt: there is no such file or folder"),
-        (&["scripts/empty"], "scripts/empty: there is no script; the name of a script ends in .txt, .yaml or .yml"),
-        (&["scripts/empty/note.md"], "scripts/empty/note.md: there is no script"),
-        (&["elsewhere/b.txt"], "elsewhere/b.txt: this is not below scripts"),
+        (&["scripts/b.txt"][..], "scripts/b.txt: no such file or directory"),
+        (&["scripts/empty"], "scripts/empty: no scripts found; script names must end in .txt, .yaml or .yml"),
+        (&["scripts/empty/note.md"], "scripts/empty/note.md: no scripts found"),
+        (&["elsewhere/b.txt"], "elsewhere/b.txt is outside the scripts directory (scripts)"),
         (&["--filter", "nothing", "--filter", "x."], "no script has `nothing` or `x.` in its path"),
-        (&["--scripts", "nowhere"], "nowhere: there is no such folder"),
-        (&["--scripts", "scripts/empty"], "scripts/empty: there is no script"),
-        (&["--shard", "3/2"], "written I/N"),
+        (&["--scripts", "nowhere"], "nowhere: no such directory"),
+        (&["--scripts", "scripts/empty"], "scripts/empty: no scripts found"),
+        (&["--shard", "3/2"], "expected a shard I/N"),
         (&["--repeat", "0"], "--repeat"),
         (&["-j", "0"], "--jobs"),
     ] {
@@ -105,8 +105,8 @@ fn two_scripts_that_differ_only_in_their_ending_share_a_golden() {
         assert_eq!((said.code, said.out.as_str()), (2, ""), "nothing is run");
         assert!(
             said.err.contains(
-                "scripts/a/heal.txt and scripts/a/heal.yaml differ only in their ending, so that both would have the golden \
-                 snapshots/a/heal"
+                "scripts/a/heal.txt and scripts/a/heal.yaml differ only in their extension, so they would share the \
+                 golden directory snapshots/a/heal"
             ),
             "{}",
             said.err
@@ -157,13 +157,13 @@ fn goldens_that_no_script_makes_are_found_when_all_scripts_were_run() {
         assert_eq!(said.code, 1, "{arguments:?}");
         assert!(
             said.out.contains(
-                "goldens that no script makes:\n  snapshots/gone away/transcript.txt\n  snapshots/note.txt\n  \
+                "golden files that no script produces:\n  snapshots/gone away/transcript.txt\n  snapshots/note.txt\n  \
                  remove: rm 'snapshots/gone away/transcript.txt' snapshots/note.txt\n"
             ),
             "{}",
             said.out
         );
-        assert!(said.out.contains(", 2 goldens that no script makes ("), "{}", said.out);
+        assert!(said.out.contains(", 2 golden files that no script produces ("), "{}", said.out);
     }
     assert!(folder.has("snapshots/note.txt"), "they are somebody's to remove");
 }
@@ -179,7 +179,7 @@ fn many_goldens_that_no_script_makes_are_counted() {
         said.out
     );
     assert!(said.out.contains(" snapshots/29/transcript.txt # and 5 more\n"), "{}", said.out);
-    assert!(said.out.contains(", 25 goldens that no script makes ("), "{}", said.out);
+    assert!(said.out.contains(", 25 golden files that no script produces ("), "{}", said.out);
 }
 
 /// In a folder that holds the scripts too, only what stands beside a transcript is a golden.

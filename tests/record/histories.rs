@@ -53,8 +53,8 @@ fn a_history_that_is_not_whole_is_refused_with_the_way_to_all_of_it() {
     let (first, rest) = record.text("history.jsonl").split_once('\n').expect("a first line");
     place.write("out/history.jsonl", &format!("{first}\n{{\"kind\":\"omitted\",\"lines\":4711}}\n{rest}"));
     let output = place.master(&["history", "out"], "");
-    let said = "error: out/history.jsonl: it is not whole, and a checker needs all of it: 4711 lines are left out at its line 2; \
-                `master --out DIR SCRIPT` records all of a run\n";
+    let said = "error: out/history.jsonl: cannot check an incomplete history: 4711 lines are omitted at line 2; \
+                use `master --out DIR SCRIPT` to record the whole run\n";
     assert_eq!((output.stdout.as_slice(), String::from_utf8_lossy(&output.stderr).as_ref()), (&b""[..], said));
     assert_eq!(output.status.code(), Some(2));
 }
@@ -90,9 +90,9 @@ fn a_put_whose_server_dies_of_it_is_unknown() {
     assert_eq!(ends(&record), ["info put at null error null"]);
     let (trace, history) = (record.objects("trace.jsonl"), record.objects("history.jsonl"));
     let (last, end) = (trace.last().expect("a line"), history.last().expect("a line"));
-    assert_eq!((&last["kind"], &last["text"]), (&"stopped".into(), &"s0: it died: exit status 3".into()));
+    assert_eq!((&last["kind"], &last["text"]), (&"stopped".into(), &"s0 died: exit status 3".into()));
     assert_eq!((&end["event"], &end["error"]["text"]), (&last["event"], &"the run stopped".into()));
-    assert!(record.text("transcript.txt").ends_with("         ! stopped: s0: it died: exit status 3\n"));
+    assert!(record.text("transcript.txt").ends_with("         ! stopped: s0 died: exit status 3\n"));
     assert!(record.text("nodes/s0/log").ends_with("request 100000\n"));
 }
 

@@ -94,7 +94,7 @@ fn the_line_that_repeats_a_run_does() {
     let place = Place::new();
     let output = place.master(&["-v", "--out", "my out"], SCRIPT);
     let err = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!(err, "repeat: master --transcript --out 'my out' --force < SCRIPT (it came through a pipe)\n");
+    assert_eq!(err, "repeat: master --transcript --out 'my out' --force < SCRIPT (the script was read from a pipe)\n");
     let record = Record::read(&place.path("my out"));
     assert_eq!(place.master(&["-v", "--out", "my out", "--force"], SCRIPT).stderr, output.stderr);
     assert_eq!(Record::read(&place.path("my out")), record);
@@ -130,7 +130,7 @@ fn force_replaces_nothing_in_a_folder_without_a_record() {
         place.write(name, "mine");
         let folder = &name[..1];
         let said = refused(&place, 2, &["--out", folder, "--force"]);
-        assert!(said.contains("is not of a record, so --force does not replace it"), "{said}");
+        assert!(said.contains("is not part of a record, so --force will not replace it"), "{said}");
     }
     // In a record, too, a link is the user's.
     place.record("e", &[], SCRIPT, 0);
@@ -196,7 +196,8 @@ fn the_environment_says_whether_records_are_kept() {
     assert_eq!(record_of(&run("0")), None);
     assert!(record_of(&run("")).is_some());
     let refused = golden(&run("much"));
-    let sentence = "error: the environment variable SPLITBRAIN_KEEP_MB is `much`: expected a whole number from 0 to";
+    let sentence =
+        "error: invalid value `much` for the environment variable SPLITBRAIN_KEEP_MB: expected an integer from 0 to";
     assert!(refused.starts_with("exit code: 2") && refused.contains(sentence), "{refused}");
 }
 
@@ -248,7 +249,7 @@ fn a_temporary_folder_that_cannot_be_made_is_named() {
     command.args(["--in-process", "-"]).env("TMPDIR", "/no/such/folder").stdin(Stdio::null());
     let output = command.output().expect("it ends");
     assert_eq!(output.status.code(), Some(4));
-    let sentence = "error: could not make a folder for the record of the run in /no/such/folder: No such file";
+    let sentence = "error: could not create a directory for the record of the run in /no/such/folder: No such file";
     assert!(golden(&output).contains(sentence), "{}", golden(&output));
 }
 
@@ -292,7 +293,7 @@ fn an_interrupted_run_keeps_a_chosen_folder() {
     assert_eq!(run.end().status.code(), Some(130));
     let record = Record::read(&place.path("out"));
     let last = record.objects("trace.jsonl").pop().expect("a line");
-    assert_eq!((&last["kind"], &last["text"]), (&"stopped".into(), &"interrupted: every node was ended".into()));
+    assert_eq!((&last["kind"], &last["text"]), (&"stopped".into(), &"interrupted: all nodes were stopped".into()));
 }
 
 /// The same run can be had again, so a long one leaves no more than its beginning and its end, and says how.
@@ -308,7 +309,7 @@ fn a_long_run_that_fails_leaves_its_beginning_and_its_end() {
     let output = command.output().expect("it ends");
     assert_eq!(output.status.code(), Some(4), "{}", golden(&output));
     let err = String::from_utf8_lossy(&output.stderr).into_owned();
-    let hint = "the record leaves out the middle; all of it: master --in-process --out DIR script\nshow: ";
+    let hint = "the record omits part of the run; to record it all: master --in-process --out DIR script\nshow: ";
     assert!(err.contains(hint), "{err}");
 
     let left = fs::read_to_string(record_of(&output).expect("it is named last").join("trace.jsonl")).expect("a trace");
