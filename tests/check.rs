@@ -29,7 +29,8 @@ fn the_record_of_a_run_holds_and_a_changed_one_does_not() {
     let (before, _) = read.split_once("\"value\":").unwrap();
     let changed = history.replace(read, &format!("{before}\"value\":\"another\"}}"));
     let said = said(&changed, &[]);
-    assert!(said.starts_with("exit code: 1\n") && said.contains("nothing explains the answer"), "{said}");
+    let finding = "no order of operations explains the result";
+    assert!(said.starts_with("exit code: 1\n") && said.contains(finding), "{said}");
 }
 
 /// A get may begin at the microsecond at which a put is answered. The order of the events decides that the get is
@@ -215,7 +216,7 @@ fn histories_of_others() {
         log.iter().map(|event| format!("INFO [2026-03-01] jepsen worker 0 jepsen.print: {event}\n")).collect();
     assert!(said(&log, &[]).contains("holds: 2 operations"), "{}", said(&log, &[]));
     let plain = "0\t:invoke\t:write\t1\n:nemesis\t:info\t:start\tnil\n0\t:ok\t:write\t1\n1\t:invoke\t:read\tnil\n1\t:ok\t:read\tnil\n";
-    assert!(said(plain, &[]).contains("nothing explains the answer in line 5"), "{}", said(plain, &[]));
+    assert!(said(plain, &[]).contains("explains the result on line 5"), "{}", said(plain, &[]));
 }
 
 /// The history never ends here, so only the limit can bring a verdict. The next history is judged all the same.
@@ -228,7 +229,8 @@ fn the_wall_limit_ends_a_check_with_a_verdict() {
     let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
     master.args(["check", "-", "history", "--wall-limit", "2"]).current_dir(folder.path()).stdin(input);
     let said = golden(&master.output().expect("the master"));
-    assert!(said.starts_with("exit code: 5\n") && said.contains("-: undecided: the check took 2 s"), "{said}");
+    let verdict = "-: undecided: the check reached its limit of 2 s";
+    assert!(said.starts_with("exit code: 5\n") && said.contains(verdict), "{said}");
     assert!(said.contains("history: holds: 1 operation"), "{said}");
 }
 

@@ -95,7 +95,7 @@ fn fail_fast_leaves_out_what_follows() {
     insta::assert_snapshot!(failed(&["-v", "--fail-fast"], &script));
     // After the last command there is nothing to leave out.
     let last = format!("{NODES}expect not alive 1\n");
-    assert!(!failed(&["--fail-fast"], &last).contains("left out"));
+    assert!(!failed(&["--fail-fast"], &last).contains("skipping the rest"));
 }
 
 /// While a command is executed that must fail, events of other nodes are shown as usual.

@@ -37,7 +37,7 @@ fn by_the_wall_clock_a_workload_says_that_it_has_no_way_to_such_servers() {
     let said = golden(
         &Run::start(&["--time", "wall"], STORE.to_owned() + "cluster servers=1\nworkload lin-kv time=1s\n").end(),
     );
-    assert!(said.starts_with("exit code: 1\n") && said.contains("in virtual time only"), "{said}");
+    assert!(said.starts_with("exit code: 1\n") && said.contains("require virtual time"), "{said}");
 }
 
 /// The lines of the user's script stay, and faults come behind its workload.
@@ -57,7 +57,7 @@ fn faults_are_drawn_within_a_script_of_the_user() {
     insta::assert_snapshot!(saved);
     fs::write(&script, "seed 7\n").expect("it is saved");
     let empty = Run::start(&["explore", "--script", path], "").end();
-    assert!(golden(&empty).contains("it lacks a line such as"), "{}", golden(&empty));
+    assert!(golden(&empty).contains("add a line such as"), "{}", golden(&empty));
 }
 
 /// A store that keeps nothing on its disk loses an acknowledged write with the power, and one that keeps it does not.
@@ -83,6 +83,6 @@ fn a_store_that_forgets_is_found() {
     let right = explore("python3 tests/sockets/store.py {data}/store", "1..10");
     assert_eq!(right.status.code(), Some(0), "{}", golden(&right));
     let ends = golden(&explore("python3 -c 'raise SystemExit(7)'", "1"));
-    let reason = "stderr:\nerror: the program does not start: s1 ended by itself: exit status 7\n";
+    let reason = "stderr:\nerror: the program failed to start: s1 exited unexpectedly: exit status 7\n";
     assert!(ends.starts_with("exit code: 2\n") && ends.contains(reason), "{ends}");
 }

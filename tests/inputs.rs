@@ -105,25 +105,25 @@ proptest! {
 #[test]
 fn ambiguous_and_wrong_forms_are_refused() {
     for (typed, error) in [
-        (r#"put c1 k "a b" c"#, "too many words"),
+        (r#"put c1 k "a b" c"#, "too many arguments"),
         (r#"put c9 k "a b""#, "c9"),
         ("partition s1,,s2 | s3", "a node is missing"),
         ("partition s1,s2|s1", "is named twice"),
-        ("partition s1||s2", "one is empty"),
+        ("partition s1||s2", "has an empty group"),
         ("crash s1,", "a node is missing"),
         ("printStore s1,c1", "must be a server"),
-        ("snapshot .a", "is not a name"),
-        ("snapshot a/b", "is not a name"),
-        ("snapshot Transcript", "the transcript itself"),
-        ("snapshot a\nsnapshot A", "names two snapshots"),
+        ("snapshot .a", "is not a valid snapshot name"),
+        ("snapshot a/b", "is not a valid snapshot name"),
+        ("snapshot Transcript", "reserved for the transcript"),
+        ("snapshot a\nsnapshot A", "two snapshots are named"),
         ("snapshot a parts=HASH", "did you mean `hashes`?"),
         ("partition ring", "did you mean `majorities-ring`?"),
         ("- cut: {from: s1, between: [s1, s2]}", "`from` cannot be combined with `between`"),
         ("- cut: {to: s1, links: s1 s2}", "`to` cannot be combined with `links`"),
-        ("- cut: {between: s1}", "a list of two ends"),
-        ("- cut: {from: s1, type: write}", "has no `type`"),
-        ("- delay: {from: s1, to: s2}", "lacks DELAY"),
-        ("- breakConnection: {from: s1}", "lacks B"),
+        ("- cut: {between: s1}", "a list of two endpoints"),
+        ("- cut: {from: s1, type: write}", "has no key `type`"),
+        ("- delay: {from: s1, to: s2}", "is missing DELAY"),
+        ("- breakConnection: {from: s1}", "is missing B"),
     ] {
         let said = parsed(typed).expect_err(typed);
         assert!(said.contains(error), "{typed}: {said}");
@@ -149,5 +149,5 @@ fn a_part_of_the_name_of_a_protocol_gets_a_suggestion() {
 fn hashes_of_a_server_without_a_blockchain_fail_the_run() {
     let output = Run::start(&[], "run \"python3 \"\nnodes 1\nsnapshot a parts=hashes\n").end();
     assert_eq!(output.status.code(), Some(1), "{}", golden(&output));
-    assert!(golden(&output).contains("needs a blockchain, and there is none on n0"), "{}", golden(&output));
+    assert!(golden(&output).contains("requires a blockchain, but there is none on n0"), "{}", golden(&output));
 }

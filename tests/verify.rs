@@ -107,7 +107,7 @@ fn durable_finds_a_write_that_is_on_one_disk() {
     let wiped = script.replace("verify", "kill s1 s2\ndisk s1 wipe\ndisk s2 wipe\nverify").replace("s1 s2", "s1,s2");
     let (verdict, said) = run(&wiped, &raft::PROTOCOL);
     assert_eq!(verdict, Verdict::Undecided, "{said}");
-    assert!(said.contains("the script has damaged the disk of s1, s2"), "{said}");
+    assert!(said.contains("the script damaged the disk of s1, s2"), "{said}");
 }
 
 const BOTH_SIDES: &str = "cluster servers=2 clients=2\nput c1 x 1\ncut s1 s2\nput c1 x 2\nput c2 y 3\nmend s1 s2\n";

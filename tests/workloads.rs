@@ -43,40 +43,41 @@ fn catches(workload: &str, bug: &str, faults: &str, finding: &str) {
     assert!(checked.starts_with("exit code: 1\n") && checked.contains(finding), "{checked}");
 }
 
+const NOT_LINEARIZABLE: &str = "is not linearizable: no order of operations explains the last result below";
 const PARTITION: &str = "wait 2s\npartition n0 | n1 n2\nwait 4s\nheal\n";
 
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
 fn an_echo_that_trims() {
-    catches("echo", "trims", "", "and echoed \"Please echo");
+    catches("echo", "trims", "", "but echoed \"Please echo");
 }
 
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
 fn ids_that_two_servers_give_out() {
-    catches("unique-ids", "same-ids", "", "the id 1 was given out by");
+    catches("unique-ids", "same-ids", "", "duplicate ID 1: ");
 }
 
 #[needs(python3)]
 #[test]
 fn a_broadcast_that_never_retries() {
-    catches("broadcast", "never-retries", PARTITION, "in the end: ");
+    catches("broadcast", "never-retries", PARTITION, "the final read from n");
 }
 
 #[needs(python3)]
 #[test]
 fn a_set_that_never_retries() {
-    catches("g-set", "never-retries", PARTITION, "in the end: ");
+    catches("g-set", "never-retries", PARTITION, "the final read from n");
 }
 
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
 fn a_counter_that_counts_a_retry_twice() {
-    catches("g-counter", "counts-retries", "loss n0 n1 20%\n", "in the end; the sum is");
-    catches("pn-counter", "counts-retries", "loss n0 n1 20%\n", "in the end; the sum is");
+    catches("g-counter", "counts-retries", "loss n0 n1 20%\n", "; the sum should be");
+    catches("pn-counter", "counts-retries", "loss n0 n1 20%\n", "; the sum should be");
 }
 
 /// What never succeeds was not tested.
@@ -91,7 +92,7 @@ fn servers_that_refuse_every_change() {
 #[needs(python3)]
 #[test]
 fn a_store_that_reads_locally() {
-    catches("lin-kv", "reads-locally", "", "is not linearizable: nothing explains the last of these answers");
+    catches("lin-kv", "reads-locally", "", NOT_LINEARIZABLE);
 }
 
 /// Each key is read a last time, also those that clients had left long before the server lost them.
@@ -100,7 +101,7 @@ fn a_store_that_reads_locally() {
 #[ignore = "slow"]
 fn a_store_that_keeps_nothing_over_a_crash() {
     let crash = "wait 9900ms\nkill n0\nrestart n0\n";
-    catches("lin-kv", "keeps-nothing", crash, "is not linearizable: nothing explains the last of these answers");
+    catches("lin-kv", "keeps-nothing", crash, NOT_LINEARIZABLE);
 }
 
 /// A server that answers no more is found at the end, unless the script has left a fault in force that explains it.
@@ -111,7 +112,7 @@ fn a_server_that_stops_answering() {
     for workload in ["echo", "unique-ids", "lin-kv", "txn-list-append", "broadcast"] {
         let stopped = said(workload, "stops", "");
         assert!(stopped.starts_with("exit code: 1\n"), "{workload}: {stopped}");
-        assert!(stopped.contains("n2 answers no more, and no fault is left that explains it"), "{workload}: {stopped}");
+        assert!(stopped.contains("n2 stopped responding, and no active fault explains it"), "{workload}: {stopped}");
     }
     let cut = said("lin-kv", "stops", "cut n0 n2\n");
     assert!(cut.starts_with("exit code: 0\n"), "{cut}");
@@ -131,35 +132,35 @@ fn elements_that_a_read_repeats_are_a_warning() {
 #[test]
 #[ignore = "slow"]
 fn a_store_that_finds_false_for_a_key_without_a_value() {
-    catches("lin-kv", "reads-false", "", "is not linearizable: nothing explains the last of these answers");
+    catches("lin-kv", "reads-false", "", NOT_LINEARIZABLE);
 }
 
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
 fn transactions_of_which_each_server_has_its_own_order() {
-    catches("txn-list-append", "answers-locally", "", "of which neither begins the other");
-    catches("txn-rw-register", "answers-locally", "", "each of these must come before the next");
+    catches("txn-list-append", "answers-locally", "", "neither is a prefix of the other");
+    catches("txn-rw-register", "answers-locally", "", "each of these transactions must precede the next");
 }
 
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
 fn logs_with_messages_that_a_reader_is_not_given() {
-    catches("kafka", "skips", "", "is passed over");
+    catches("kafka", "skips", "", ", but skipped ");
 }
 
 #[needs(python3)]
 #[test]
 fn transactions_that_are_acknowledged_and_forgotten() {
-    catches("txn-list-append", "forgets", PARTITION, "each of these must come before the next");
+    catches("txn-list-append", "forgets", PARTITION, "each of these transactions must precede the next");
 }
 
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
 fn logs_whose_last_messages_no_reader_is_given() {
-    catches("kafka", "ends-early", PARTITION, "and in the end nobody is given them");
+    catches("kafka", "ends-early", PARTITION, "these offsets are missing from all final polls");
 }
 
 /// One server is dead when the workload begins, and later all are killed at once.
@@ -199,7 +200,7 @@ fn a_figure_may_be_required() {
         failed.starts_with("exit code: 1\n") && failed.contains("expected availability < 0.5; found 1"),
         "{failed}"
     );
-    assert!(failed.contains("echo has no figure `lost`; it has ops, ok, "), "{failed}");
+    assert!(failed.contains("echo has no metric `lost`; its metrics are ops, ok, "), "{failed}");
 }
 
 /// Elements that the servers already have from earlier requests must not count as invented.
@@ -235,7 +236,7 @@ fn any_request_may_be_called() {
     assert_eq!(said, "exit code: 0\nstdout:\n{\"type\":\"read_ok\",\"value\":\"1\"}\nstderr:\n");
     let mistake = golden(&Run::start(&[], "joinServer 0\ncall 0 {\"typ\":1}\ncall 0 {\"type\n").end());
     assert!(
-        mistake.contains("it needs a `type`, which is a text") && mistake.contains("EOF while parsing"),
+        mistake.contains("a `type` field with a string value") && mistake.contains("EOF while parsing"),
         "{mistake}"
     );
 }
@@ -338,7 +339,7 @@ fn takes_the_offer_of_virtual_time(program: &str, workload: &str) {
     let said = |options: &[&str]| golden(&Run::start(options, script.as_str()).end());
     let first = said(&["--trace-hash", "--time", "shims"]);
     assert!(first.starts_with(&format!("exit code: 0\nstdout:\n{workload}: valid\n")), "{first}");
-    assert!(!first.contains("wall clock"), "{first}");
+    assert!(!first.contains("real time"), "{first}");
     assert_eq!(said(&["--trace-hash", "--time", "shims"]), first);
     let by_the_wall = said(&["--time", "wall"]);
     assert!(by_the_wall.starts_with(&format!("exit code: 0\nstdout:\n{workload}: valid\n")), "{by_the_wall}");
@@ -417,7 +418,7 @@ fn options_of_maelstrom_choose_nodes_models_and_what_is_logged() {
     assert_eq!((log.trim().lines().count(), others), (4 * requests, [requests; 3]), "{log}");
     assert!(!test(&["-w", "echo", "--log-net-send"]).contains(" recv "));
     let refused = test(&["-w", "echo", "--nodes", "a,b"]);
-    assert!(refused.starts_with("exit code: 2\n") && refused.contains("say --node-count 2"), "{refused}");
+    assert!(refused.starts_with("exit code: 2\n") && refused.contains("use --node-count 2"), "{refused}");
     for (options, nodes) in [(["--nodes", "n1,n2,n3"].as_slice(), "n1..n3"), (&["-n", "n4", "--node", "n5"], "n4..n5")]
     {
         let said = test(&[&["-w", "echo"], options].concat());

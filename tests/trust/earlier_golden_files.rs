@@ -93,7 +93,7 @@ fn both_commands_follow_one_rule_for_a_failed_expectation() {
         folder.write(SNAPSHOT, format!("{script}{addition}\n"));
         let said = folder.test(&[&[SNAPSHOT], more].concat());
         let (code, error) = master(&folder, &[&["--snapshots", SNAPSHOT_DIRECTORY, SNAPSHOT], more].concat(), "");
-        let notice = format!("the expectation in line {} no longer holds: edit the script", script.lines().count() + 1);
+        let notice = format!("the expectation on line {} no longer holds: edit the script", script.lines().count() + 1);
         assert_eq!((said.code, said.out.contains(&notice)), (code, error.contains(&notice)), "{said:?} {error}");
         (code, error.contains(&notice))
     };

@@ -252,8 +252,8 @@ fn a_trace_with_a_huge_line_is_refused() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("trace.jsonl");
     let header = "{\"format\":\"splitbrain trace\",\"version\":1}\n";
-    let too_large = "its line 2 does not fit into the available memory";
-    for (start, code, error) in [("", 2, "its first line is not"), (header, 4, too_large)] {
+    let too_large = "line 2 does not fit into the available memory";
+    for (start, code, error) in [("", 2, "the first line is not"), (header, 4, too_large)] {
         fs::write(&path, start).unwrap();
         File::options().write(true).open(&path).unwrap().set_len(600_000_000).unwrap();
         for command in ["replay trace.jsonl", "show ."] {

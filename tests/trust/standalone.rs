@@ -23,13 +23,13 @@ enum Change {
 const SAME: &str = "--port {port} --protocol {protocol}";
 
 const CHANGES: &[(&str, Change)] = &[
-    ("`ID`", Change::Refused("2 {same} --data data/server-1", "it belongs to server 1 of")),
+    ("`ID`", Change::Refused("2 {same} --data data/server-1", "file belongs to server 1 of")),
     ("no `ID`", Change::Refused("--protocol {protocol} --data data/server-1", "belongs to a standalone server")),
     ("`--servers`", Change::Refused("1 {same} --servers 2", "but the options name servers 1, 2.")),
     ("`--protocol`", Change::Refused("1 --port {port} --protocol gossip", "which runs gossip. Nothing was changed")),
     ("`server` lines: ids", Change::Refused("1 --cluster ids.txt --protocol {protocol}", "name servers 1, 2, 4.")),
     ("`cluster` line", Change::Refused("1 --cluster name.txt --protocol {protocol}", "of the cluster \"other\"")),
-    ("`--data`: of another server", Change::Refused("1 {same} --data data/server-2", "it belongs to server 2 of")),
+    ("`--data`: of another server", Change::Refused("1 {same} --data data/server-2", "file belongs to server 2 of")),
     ("`--port`", Change::Safe("{id} --port {other} --protocol {protocol}", "--port {other} --protocol {protocol}")),
     ("`--cluster`", Change::Safe("{id} --cluster same.txt --protocol {protocol}", SAME)),
     (
@@ -106,7 +106,7 @@ impl Site {
         self.start(1..=running, arguments);
         assert_eq!(self.ask(client_arguments, "put a 1\n"), "success\n");
         for id in 1..=running {
-            self.cluster.server(id).wait_for_remark(&format!("server {id} begins"));
+            self.cluster.server(id).wait_for_remark(&format!("server {id} started"));
         }
         self.kill_all();
     }
@@ -156,7 +156,7 @@ fn every_option_has_a_documented_and_tested_result() {
     // The error about an unknown line names every kind of line that a cluster file can have.
     fs::write(site.cluster.path("wrong.txt"), "unknown\n").unwrap();
     let error = String::from_utf8(ended(site.command(SERVER, 1, "1 --cluster wrong.txt"), "").stderr).unwrap();
-    let examples = error.split_once("a line is ").unwrap().1.split('`').skip(1).step_by(2);
+    let examples = error.split_once("expected a line like ").unwrap().1.split('`').skip(1).step_by(2);
     names.extend(examples.map(|example| example.split(' ').next().unwrap()));
     assert!(names.contains(&"--servers") && names.contains(&"cluster"), "{names:?}");
     for name in names {
@@ -242,7 +242,7 @@ fn an_interrupted_bootstrap_binds_a_directory_once_another_server_has_seen_it() 
     site.start([1], "{id} {same}");
     site.kill_all();
     site.start(1..=2, "{id} {same} --servers 5");
-    site.cluster.server(1).wait_for_remark("connected with server 2");
+    site.cluster.server(1).wait_for_remark("connected to server 2");
     site.kill_all();
     assert!(site.refusal("1 {same} --servers 2").contains("with --servers 5, "));
 }
@@ -274,7 +274,7 @@ fn directories_without_a_member_list_restart_with_their_set_and_record_it() {
         assert!(site.refusal("1 {same} --servers 5").contains("pass --found again"));
         site.start(1..=founders, &format!("{{id}} {options}{again}"));
         assert_eq!(site.ask(&options, "get a\n"), "1\n");
-        site.cluster.server(1).wait_for_remark("connected with server");
+        site.cluster.server(1).wait_for_remark("connected to server");
         site.kill_all();
         assert!(site.refusal("1 {same} --servers 4 --found").contains(&format!("with --servers {servers}, ")));
     }
@@ -289,9 +289,10 @@ fn a_running_cluster_refuses_an_empty_server_with_another_set_and_a_directory_of
     site.start(1..=2, "{id} {same}");
     assert_eq!(site.ask(SAME, "put a 2\n"), "success\n");
     let foreign = format!("3 {{same}} --data {}", other.cluster.data(3).display());
-    for (arguments, reason) in
-        [("3 {same} --servers 4 --data empty --found", "with servers 1, 2, 3, 4,"), (&foreign, "another founding")]
-    {
+    for (arguments, reason) in [
+        ("3 {same} --servers 4 --data empty --found", "list has servers 1, 2, 3, 4,"),
+        (&foreign, "separately bootstrapped"),
+    ] {
         site.start([3], arguments);
         site.cluster.server(1).wait_for_remark(reason);
         assert_eq!(site.ask(SAME, "get a\n"), "2\n");

@@ -19,7 +19,7 @@ fn run(command: &str, rest: &str) -> Outcome {
 fn a_program_that_cannot_start_fails_the_run() {
     for command in ["sh missing.sh", "sh -c 'exit 7'", "true"] {
         let outcome = run(command, "");
-        assert!(outcome.code == Some(3) && outcome.text.contains("s1: it died"), "{command}: {outcome:?}");
+        assert!(outcome.code == Some(3) && outcome.text.contains("s1 died"), "{command}: {outcome:?}");
     }
 }
 
@@ -35,5 +35,5 @@ fn a_program_that_starts_passes() {
 fn a_program_that_stays_silent_is_named() {
     // Only the first start, which finds out that the program does not know lockstep, answers.
     let outcome = run("sh -c 'mkdir started && exec python3 correct.py; sleep 60'", "");
-    assert!(outcome.code == Some(0) && outcome.text.contains("without an answer to `init` from s1"), "{outcome:?}");
+    assert!(outcome.code == Some(0) && outcome.text.contains("without a response to `init` from s1"), "{outcome:?}");
 }

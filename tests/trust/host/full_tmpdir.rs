@@ -7,8 +7,8 @@ use super::{GRADE, MASTER, Outcome, Workspace};
 const SCRIPT: &str = "run \"sleep 60\" network=ip\ncluster servers=1\nexpect exec s1 \"echo a\" == a";
 
 fn assert_no_advice(outcome: &Outcome) {
-    let is_advised =
-        ["--box off", "--privileged", "takes root", "--share", "its limit"].map(|it| outcome.text.contains(it));
+    let is_advised = ["--box off", "--privileged", "requires root", "--share", "exceeds the limit"]
+        .map(|it| outcome.text.contains(it));
     assert!(outcome.code == Some(4) && outcome.text.contains("No space left"), "{outcome:?}");
     assert_eq!(is_advised, [false; 5], "{}", outcome.text);
 }

@@ -39,8 +39,8 @@ fn run_with(options: &[&str], program: &str, start: &str) -> Outcome {
 }
 
 fn assert_advised(outcome: &Outcome, transport: &str) {
-    let advice = format!("listens on a {transport} port: a server with sockets needs `network=ip`");
-    assert!(outcome.text.contains(&advice) && !outcome.text.contains("flushed"), "{}", outcome.text);
+    let advice = format!("listens on a {transport} port: a server that uses sockets needs `network=ip`");
+    assert!(outcome.text.contains(&advice) && !outcome.text.contains("flush"), "{}", outcome.text);
 }
 
 #[needs(python3, ptrace)]
@@ -59,7 +59,7 @@ fn a_server_that_only_listens_is_stopped_before_the_limit() {
         for (time, start) in [("auto", "cluster servers=3"), ("wall", "nodes 2"), ("shims", "nodes 1")] {
             let outcome = run(program, time, start);
             assert_advised(&outcome, transport);
-            assert!(outcome.code == Some(3) && outcome.text.contains("; it does not answer `init`"), "{outcome:?}");
+            assert!(outcome.code == Some(3) && outcome.text.contains("; it did not respond to `init`"), "{outcome:?}");
         }
     }
 }
@@ -95,8 +95,9 @@ fn a_program_with_a_metrics_port_may_start_slowly() {
 #[ignore = "slow"]
 fn a_server_that_polls_gets_a_warning_and_an_error_at_the_limit() {
     let outcome = run_with(&["--step-limit", "6"], POLLING, "cluster servers=1");
-    assert!(outcome.text.starts_with("warning: s1 has not answered `init` yet, and listens on a TCP"), "{outcome:?}");
-    assert!(outcome.code == Some(3) && outcome.text.contains("s1: it listens on a TCP port"), "{outcome:?}");
+    let warning = "warning: s1 has not responded to `init` yet, and listens on a TCP";
+    assert!(outcome.text.starts_with(warning), "{outcome:?}");
+    assert!(outcome.code == Some(3) && outcome.text.contains("s1 listens on a TCP port"), "{outcome:?}");
 }
 
 #[needs(python3, ptrace)]
@@ -106,7 +107,7 @@ fn a_dead_node_is_not_blamed_for_the_listener_of_another_program() {
     let workspace = Workspace::with(&[("server.py", &METRICS.replace("START", "")), ("script.txt", script)]);
     for time in ["virtual", "wall"] {
         let outcome = workspace.master(&["--time", time, "script.txt"]);
-        let error = outcome.text.split_once("s2: it").unwrap_or_else(|| panic!("{outcome:?}")).1;
+        let error = outcome.text.split_once("s2 died").unwrap_or_else(|| panic!("{outcome:?}")).1;
         assert!(outcome.code == Some(3) && !error.contains("listens"), "{outcome:?}");
     }
 }

@@ -48,7 +48,7 @@ fn a_moved_file_is_saved() {
             ),
         ] {
             let (_workspace, outcome) = run(time, commands);
-            assert!(outcome.text.starts_with("warning: s1 has moved"), "{}", outcome.text);
+            assert!(outcome.text.starts_with("warning: s1 moved"), "{}", outcome.text);
             assert_eq!(saved_file(&outcome, saved), content);
         }
     }
@@ -78,6 +78,6 @@ fn a_passing_test_names_the_saved_file() {
     let workspace = workspace("exec s1 \"mv ada/notes /run\"\nexpect exec s1 \"echo a\" == a");
     fs::copy(workspace.path().join("script.txt"), workspace.path().join("hw/a.txt")).unwrap();
     let outcome = workspace.master(&["test", "--scripts", "hw"]);
-    assert!(outcome.code == Some(0) && outcome.text.contains("notice: s1 has moved 1 file"), "{outcome:?}");
+    assert!(outcome.code == Some(0) && outcome.text.contains("notice: s1 moved 1 file"), "{outcome:?}");
     assert_eq!(saved_file(&outcome, "run/notes"), "only copy\n");
 }

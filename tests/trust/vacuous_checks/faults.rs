@@ -32,7 +32,7 @@ fn assert_refuses_what_needs_reports(start: &str, time: &str) {
     let faults = NEED_REPORTS.join("\n");
     let output = run(&format!("{start}crash s1\n{faults}\nkill s1\n{faults}\n"), time);
     assert_says(&output, 1, "failed");
-    assert_eq!(output.matches("does not report what it writes").count(), 1 + 2 * NEED_REPORTS.len(), "{output}");
+    assert_eq!(output.matches("does not report its writes").count(), 1 + 2 * NEED_REPORTS.len(), "{output}");
 }
 
 /// Changes the clock while the server runs, and again while it is dead.
@@ -110,7 +110,7 @@ fn a_program_with_sockets_in_real_time() {
 #[test]
 fn a_fault_is_refused_when_the_server_changes_to_a_program_that_it_cannot_reach() {
     let script = "joinServer 1\ndisk s1 lie\nkill s1\nrun \"python3 idle.py probe\"\njoinServer 1\n";
-    assert_says(&run(script, "auto"), 1, "does not report what it writes");
+    assert_says(&run(script, "auto"), 1, "does not report its writes");
 }
 
 #[needs(python3)]

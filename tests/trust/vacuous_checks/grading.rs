@@ -11,7 +11,7 @@ const GRADE: &str = "grade --box off --scripts hw --out out eve";
 #[needs(python3)]
 #[test]
 fn only_the_services_that_a_script_allows_can_be_used() {
-    const FORBIDDEN: &str = "it sent a message to the service lin-kv, which the script does not allow";
+    const FORBIDDEN: &str = "n0 sent a message to the service lin-kv, which the script does not allow";
     for (services, code, part) in [
         ("services seq-kv lin-kv\n", 0, "lin-kv: valid"),
         ("services none\nservices all\n", 0, "lin-kv: valid"),
@@ -67,6 +67,6 @@ fn a_storm_is_named_before_the_limit_that_ends_it() {
     directory.write("eve/storm.py", include_str!("../programs/storm.py"));
     directory.write("hw/echo.txt", "run \"python3 storm.py\"\nnodes 2\nworkload echo\n");
     let output = directory.master(&format!("{GRADE} --output-limit 1"));
-    assert_says(&output, 0, "echo 0/1: a storm of messages: n");
+    assert_says(&output, 0, "echo 0/1: message storm: n");
     assert_says(&output, 0, "; then a server ");
 }

@@ -18,7 +18,9 @@ fn a_workload_warns_of_the_options_that_it_does_not_use() {
     let options = "--bin python3 --node-count 1 --time-limit 1 --key-count 2 --topology line idle.py errors";
     for (workload, warnings) in [("echo", 2), ("broadcast", 1), ("kafka", 1), ("txn-list-append", 1)] {
         let output = Directory::with_script("").master(&format!("maelstrom test -w {workload} {options}"));
-        assert_eq!(output.matches(&format!("has no effect on the workload {workload}")).count(), warnings, "{output}");
+        let count = |name: String| output.matches(&format!("has no effect on the {name}")).count();
+        let found = count(format!("workload {workload}")) + count(format!("{workload} workload"));
+        assert_eq!(found, warnings, "{output}");
     }
 }
 
@@ -26,6 +28,6 @@ fn a_workload_warns_of_the_options_that_it_does_not_use() {
 fn a_wiped_disk_is_no_fault_that_can_be_lifted() {
     let script = "cluster servers=1\nworkload lin-kv rate=20 time=1s\nwait 2s\nkill s1\ndisk s1 wipe\nrestart s1\n";
     let output = Directory::with_script(script).master("s.txt");
-    assert_says(&output, 1, "the script has destroyed data on the disk of s1");
-    assert!(!output.contains("still in force"), "{output}");
+    assert_says(&output, 1, "the script destroyed data on the disk of s1");
+    assert!(!output.contains("still active"), "{output}");
 }

@@ -21,9 +21,9 @@ fn a_node_in_real_time_is_refused_and_the_others_are_replayed() {
 fn a_program_that_is_missing_is_not_blamed() {
     let directory = Directory::with_script(SCRIPT);
     directory.master("--out run s.txt");
-    assert_says(&directory.master("replay run"), 0, "the same again");
+    assert_says(&directory.master("replay run"), 0, "with identical output");
     std::fs::remove_file(directory.0.path().join("idle.py")).unwrap();
-    assert_says(&directory.master("replay run"), 2, "does not start as it did in the run");
+    assert_says(&directory.master("replay run"), 2, "did not start as it did in the recorded run");
 }
 
 #[test]
@@ -33,12 +33,12 @@ fn a_trace_that_lacks_a_step_is_refused() {
     let trace = directory.read("run/trace.jsonl");
     let is_write = |line: &&str| line.contains("\"kind\":\"step\",\"node\":\"s1\"") && line.contains("write_ok");
     directory.write("gap.jsonl", &trace.split_inclusive('\n').filter(|line| !is_write(line)).collect::<String>());
-    assert_says(&directory.master("replay gap.jsonl"), 2, "whose next step is");
+    assert_says(&directory.master("replay gap.jsonl"), 2, "but the next step should be");
 }
 
 #[test]
 fn a_run_without_nodes_is_undecided() {
     let directory = Directory::with_script("wait 1s\n");
     directory.master("--out run s.txt");
-    assert_says(&directory.master("replay run"), 5, "nothing was replayed; the trace has no step");
+    assert_says(&directory.master("replay run"), 5, "nothing was replayed; the trace has no steps");
 }

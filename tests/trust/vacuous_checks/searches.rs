@@ -18,7 +18,7 @@ fn shards_that_have_judged_nothing_merge_to_undecided() {
         let output = Run::start_in(directory.0.path(), &arguments, "").end();
         directory.write(&format!("shards/{}.json", &shard[..1]), &String::from_utf8_lossy(&output.stdout));
     }
-    assert_says(&directory.master("explore merge shards"), 5, "undecided: nothing was judged");
+    assert_says(&directory.master("explore merge shards"), 5, "undecided: nothing was checked");
     let json = directory.master("explore merge shards --format json");
     assert_says(&json, 5, r#""unjudged":2},"undecided":"nothing_judged""#);
 }
@@ -52,7 +52,7 @@ fn a_command_that_ends_after_the_faults_is_a_judgment() {
     let script = "run \"sh -c 'echo ready; exec sleep 1000'\" network=ip ready=\"ready\"\ncluster servers=1\n\
                   async a = exec s1 \"sleep 1\"\n";
     let output = Directory::with_script(script).master("explore --script s.txt --seeds 1 --faults network");
-    assert!(output.starts_with("exit code: 0\n") && !output.contains("judge"), "{output}");
+    assert!(output.starts_with("exit code: 0\n") && !output.contains("nothing was checked"), "{output}");
 }
 
 /// A server that never answers.
@@ -67,7 +67,7 @@ impl Machine for Silent {
 }
 
 #[test]
-#[should_panic = "undecided: nothing was judged"]
+#[should_panic = "undecided: nothing was checked"]
 fn servers_that_never_answer_do_not_survive_a_search() {
     Cluster::new(|_| Silent).assert_survives(1..=2);
 }
@@ -84,6 +84,6 @@ fn a_scope_in_which_nothing_is_judged_is_undecided_unless_the_checks_are_off() {
     let (cluster, scope) = (Cluster::new(|_| Silent), Scope { servers: 1, operations: 1, faults: 0 });
     let outcome = cluster.explore_scope(scope);
     assert_eq!(outcome.verdict(), Verdict::Undecided);
-    assert!(outcome.summary().contains("\nundecided: nothing was judged"), "{outcome}");
+    assert!(outcome.summary().contains("\nundecided: nothing was checked"), "{outcome}");
     assert_eq!(cluster.without_checks(ScheduleCheck::ALL).explore_scope(scope).verdict(), Verdict::Passed);
 }
