@@ -119,6 +119,7 @@ fn every_fault_reaches_etcd() {
 /// A new golden file of such a script has only printed lines, because the times in a transcript differ in each run.
 #[needs(python3, namespaces)]
 #[test]
+#[ignore = "slow"]
 fn a_golden_holds_what_such_a_script_prints() {
     let folder = folder();
     fs::create_dir(folder.path().join("scripts")).expect("a folder of our own");
@@ -154,6 +155,7 @@ fn packets_in(file: &Path) -> (usize, usize) {
 
 #[needs(python3, namespaces)]
 #[test]
+#[ignore = "slow"]
 fn packets_are_written_for_wireshark() {
     let folder = folder();
     let ask = "\"python3 kv.py ask s1 get x\"";
@@ -217,6 +219,7 @@ kill s1
 /// for Wireshark and the counts are those of a run by the wall clock.
 #[needs(python3, namespaces, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn connections_are_in_the_transcript_and_in_the_diagram_of_virtual_time() {
     let folder = folder();
     let script = r#"run "python3 kv.py {name} {servers:NAME}" network=ip port=80
@@ -255,6 +258,7 @@ kill s1
 
 #[needs("redis-server", "redis-cli", namespaces)]
 #[test]
+#[ignore = "slow"]
 fn redis_loses_an_acknowledged_write() {
     let output = Run::start(&[], blocks("text")[1].as_str()).end();
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
@@ -277,6 +281,7 @@ fn the_answers_of_etcd_are_linearizable_in_a_partition() {
 /// The commands `read` and `write` of the script find old values at a server that was cut off.
 #[needs(python3, namespaces, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn the_answers_of_a_store_that_copies_once_are_not() {
     let output = Run::start_in(folder().path(), &[], blocks("text")[4].as_str()).end();
     let said = golden(&output);

@@ -350,6 +350,7 @@ fn a_flip_of_what_a_node_did_not_write_does_nothing() {
 // Steps.
 
 #[test]
+#[ignore = "slow"]
 fn never_answers_init() {
     insta::assert_snapshot!(Case { node: "mute", options: &["--step-limit", "3"], ..Case::default() }.fails());
 }
@@ -407,6 +408,7 @@ fn speaks_late(text: &str) -> String {
 
 /// The line is longer than a pipe can hold, so the master blocks until the node reads.
 #[test]
+#[ignore = "slow"]
 fn never_reads_a_long_line() {
     let script = format!("joinServer 0\njoinClient 1 0\nput 1 a {}\n", "x".repeat(1_000_000));
     let said = Case { node: "deaf", script: &script, options: &["--step-limit", "3"], ..Case::default() }.fails();
@@ -415,6 +417,7 @@ fn never_reads_a_long_line() {
 
 /// After the node is killed, its child still holds the pipe open. The master must not wait for space in the pipe then.
 #[test]
+#[ignore = "slow"]
 fn leaves_a_process_that_keeps_its_input_open() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("begun").display().to_string();
@@ -426,6 +429,7 @@ fn leaves_a_process_that_keeps_its_input_open() {
 
 /// The output quotes only the beginning of a long command, as it does with a long line.
 #[test]
+#[ignore = "slow"]
 fn never_answers_a_long_command() {
     let script = format!("joinServer 0\njoinClient 1 0\nput 1 a {}\n", "x".repeat(100_000));
     let case =

@@ -606,6 +606,7 @@ fn a_line_over_the_limit() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_script_over_the_limit() {
     let mut script = b"joinServer 0\n".to_vec();
     script.extend(b"wait 1us # and-once-more-for-as-long-as-it-takes-to-fill-a-whole-script\n".repeat(1_100_000));

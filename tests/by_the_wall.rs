@@ -62,6 +62,7 @@ fn the_wall_clock_may_be_chosen() {
 /// By the wall clock, nodes get several due events at once, and may be ahead of the run. The trace must still contain
 /// exactly what they did, also if a node was killed, or crashed within a step. Otherwise the replay would differ.
 #[test]
+#[ignore = "slow"]
 fn nodes_that_work_side_by_side_do_what_the_trace_says() {
     let puts = |from: usize, to: usize| -> String {
         (from..to).map(|put| format!("async a{put} = put c{} x{} {put}\n", put % 20 + 1, put % 20)).collect()

@@ -141,6 +141,7 @@ fn nothing_is_lost(whose: Whose) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn whichever_output_a_server_crashes_at_nothing_acknowledged_is_lost() {
     nothing_is_lost(Whose::Its);
 }

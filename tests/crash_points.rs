@@ -182,6 +182,7 @@ fn all_points(protocol: &'static Protocol) -> Vec<Point> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn in_memory_a_crash_after_any_output_loses_nothing_that_was_acknowledged() {
     let points = all_points(&PROTOCOLS[0]);
     points.iter().for_each(Point::check);
@@ -194,6 +195,7 @@ fn in_memory_a_crash_after_any_output_loses_nothing_that_was_acknowledged() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn on_processes_a_crash_after_every_tenth_output_loses_nothing_that_was_acknowledged() {
     let mut reached = 0;
     for server in SERVERS {

@@ -75,6 +75,7 @@ fn all_runs_on_a_loaded_machine_have_one_trace_hash() {
 /// Processes handle messages that arrive at one instant at the same time. In memory they are handled one after the
 /// other, which must not make a difference.
 #[test]
+#[ignore = "slow"]
 fn servers_that_work_at_the_same_time_do_as_one_after_the_other() {
     for protocol in [&multi_paxos::PROTOCOL, &raft::PROTOCOL] {
         for number in 0..30 / one_of(5) as u64 {

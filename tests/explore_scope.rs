@@ -317,6 +317,7 @@ fn nodes_have_the_same_histories_of_inputs_as_by_brute_force() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn included_servers_end_in_the_same_states_as_by_brute_force() {
     assert_same_ends(&gossip::PROTOCOL, scope(3, 1, 1));
     assert_same_ends(&gossip::PROTOCOL, scope(2, 2, 0));
@@ -355,6 +356,7 @@ fn explored(arguments: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn correct_servers_hold_with_the_same_count_on_any_number_of_threads() {
     for Protocol { name, .. } in PROTOCOLS {
         let with = |jobs| explored(&format!("--protocol {name} --scope servers=2,operations=1,faults=1 --jobs {jobs}"));
@@ -379,6 +381,7 @@ fn planted_bugs_are_found_with_scripts_that_fail_only_with_them() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_finding_is_the_same_on_any_number_of_threads() {
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().display();

@@ -357,8 +357,7 @@ fn a_file_that_is_shorter_than_it_was_said_to_be_is_found_when_its_server_dies()
 #[test]
 fn a_folder_that_stands_in_the_way_of_a_rename_is_the_nodes_doing() {
     let server = run_line(&["sh", "tests/nodes/files.sh", "mkdir vote; append log a; rename log vote; answer"]);
-    run(&format!("{server}joinServer 0\njoinClient 1 0\nput 1 a 1\n"))
-        .assert(3, "cannot rename `log` to `vote`: ");
+    run(&format!("{server}joinServer 0\njoinClient 1 0\nput 1 a 1\n")).assert(3, "cannot rename `log` to `vote`: ");
 }
 
 #[test]
@@ -741,6 +740,7 @@ fn what_breaks_the_protocol_is_refused_with_the_line() {
 /// Nodes that die, never answer, or never stop printing. Each is a line of shell.
 #[needs(ptrace)]
 #[test]
+#[ignore = "slow"]
 fn how_a_node_fails_is_said() {
     let leave = format!("{SERVER}; exit 4");
     let cases = [

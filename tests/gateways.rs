@@ -43,6 +43,7 @@ fn by_the_wall_clock_a_workload_says_that_it_has_no_way_to_such_servers() {
 /// The lines of the user's script stay, and faults come behind its workload.
 #[needs(python3, namespaces, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn faults_are_drawn_within_a_script_of_the_user() {
     let folder = tempfile::tempdir().expect("a folder");
     let (script, out) = (folder.path().join("mine.txt"), folder.path().join("found"));

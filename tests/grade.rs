@@ -275,10 +275,7 @@ fn a_build_runs_once_in_a_box_and_its_program_replaces_that_of_the_scripts() {
     let build = "test -f server.py || { echo 'error: no server.py'; exit 2; }; cp server.py 'my server.py'";
     desk.assert_marks(
         &["--build", build, "--program", "python3 'my server.py' echo"],
-        &[
-            ("right", "3 of 3", ""),
-            ("broken", "0 of 3 a 0/1", "the build exited with code 2: error: no server.py"),
-        ],
+        &[("right", "3 of 3", ""), ("broken", "0 of 3 a 0/1", "the build exited with code 2: error: no server.py")],
     );
     assert_eq!(desk.read("grades/broken/build.log"), "error: no server.py\n");
 }

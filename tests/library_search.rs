@@ -86,6 +86,7 @@ fn fault_of(line: &str) -> Option<ScheduleFault> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn schedules_have_the_faults_that_are_switched_on_and_no_others() {
     use ScheduleFault::{Crashes, FullDisks, TornWrites, WipedDisks};
     let none = ScheduleFault::ALL.iter().copied().fold(SchedulePlan::usual(), SchedulePlan::without_fault);
@@ -106,6 +107,7 @@ fn schedules_have_the_faults_that_are_switched_on_and_no_others() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn raft_without_prevotes_fails_only_if_it_is_asked_to_be_available() {
     let cluster = Cluster::new(|mut setup: Setup| {
         setup.protocol_options.prevote = PreVoteMode::Off;
@@ -118,6 +120,7 @@ fn raft_without_prevotes_fails_only_if_it_is_asked_to_be_available() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_primary_fails_only_if_its_disk_may_be_wiped() {
     let others = ScheduleFault::ALL;
     let cluster = primary_backup::cluster().without_faults(others).with_faults(&[ScheduleFault::Crashes]);

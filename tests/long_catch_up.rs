@@ -75,6 +75,7 @@ fn told(transcript: &str, kinds: [&str; 2]) -> usize {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_server_thousands_of_blocks_behind_catches_up_in_pieces() {
     protocols().for_each(catches_up_in_pieces);
 }

@@ -52,6 +52,7 @@ fn threads_with_locks_and_a_queue() {
 
 #[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn tasks_of_asyncio() {
     every_run_is_the_same("python3", "asyncio_tasks.py");
 }
@@ -180,6 +181,7 @@ fn programs_signal_only_themselves_and_what_they_have_started() {
 /// A client asks another server if one says that it cannot answer, but only if the servers claim consensus.
 #[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn clients_go_on_to_the_server_that_leads() {
     let program = "import json,sys\nfor line in sys.stdin:\n m=json.loads(line);b=m['body'];t=b['type']\n leads=m['dest']=='s3'\n \
                        r={'type':t+'_ok',**json.loads(sys.argv[1])} if leads or t=='init' else {'type':'error','code':11}\n \

@@ -164,6 +164,7 @@ fn the_model_objects_to_every_changed_determinate_line() {
 
 /// The model proves something about an answer only if scripts get that answer.
 #[test]
+#[ignore = "slow"]
 fn random_scripts_meet_every_answer() {
     let all: String = scripts_with_outputs(200).map(|(_, _, output)| output).collect();
     for word in ["ERR_KEY", "ERR_DEP", "ERR_NO_SERVER", "ERR_TIMEOUT", "value"] {

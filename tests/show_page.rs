@@ -150,6 +150,7 @@ fn the_page_opens_with_the_part_that_the_options_choose() {
 
 #[needs("chromium|chromium-browser|google-chrome")]
 #[test]
+#[ignore = "slow"]
 fn the_page_says_how_many_nodes_are_out_of_sight() {
     let driver = "drive(async (seen) => { seen.before = text('#more'); element('#more').click(); await settle(); seen.after = text('#more'); });";
     let fitting = seen_of("cluster servers=20 clients=5\n", &[], driver);

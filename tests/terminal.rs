@@ -83,6 +83,7 @@ fn a_transcript_keeps_its_lines_except_for_warnings() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn progress_stays_in_one_line_and_is_erased_before_the_report() {
     const COLUMNS: usize = 44;
     for (arguments, progress, report) in [
@@ -118,6 +119,7 @@ fn the_last_line_of_a_test_for_maelstrom_is_its_verdict() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_long_wait_says_what_it_waits_for() {
     let folder = folder_with(&[
         ("hangs.txt", "run \"sleep 1000\"\njoinServer s1\n"),

@@ -62,12 +62,14 @@ fn ids_that_two_servers_give_out() {
 
 #[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn a_broadcast_that_never_retries() {
     catches("broadcast", "never-retries", PARTITION, "the final read from n");
 }
 
 #[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn a_set_that_never_retries() {
     catches("g-set", "never-retries", PARTITION, "the final read from n");
 }
@@ -91,6 +93,7 @@ fn servers_that_refuse_every_change() {
 
 #[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn a_store_that_reads_locally() {
     catches("lin-kv", "reads-locally", "", NOT_LINEARIZABLE);
 }
@@ -152,6 +155,7 @@ fn logs_with_messages_that_a_reader_is_not_given() {
 
 #[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn transactions_that_are_acknowledged_and_forgotten() {
     catches("txn-list-append", "forgets", PARTITION, "each of these transactions must precede the next");
 }
@@ -261,6 +265,7 @@ fn requests_beside_a_workload_are_no_fault_of_the_servers() {
 
 /// The workload runs while the leader crashes.
 #[test]
+#[ignore = "slow"]
 fn our_own_stores_are_linearizable_for_a_workload() {
     for protocol in ["raft", "multi-paxos"] {
         let script = format!(

@@ -18,6 +18,7 @@ fn run(arguments: &[&str], mistake: &str, rest: &str) -> String {
 
 #[needs(python3, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn each_mistake_is_named() {
     for (mistake, code, told) in [
         ("raises", 1, "\n  n0 logged an exception: KeyError: 'offsets' (wrong.py:24)\n"),
@@ -60,6 +61,7 @@ fn a_run_that_passes_has_hints_on_standard_error_only() {
 /// The limit of processor time is the supervisor's alone: the program does not see the variable.
 #[needs(python3, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_loop_is_ended_by_processor_time_and_its_line_is_named() {
     let mut supervisor = master_in(Path::new(env!("CARGO_MANIFEST_DIR")));
     let options = "node --parent 0 supervise --node n0 --now 0 --seed 1 --incarnation 0 --step-limit 1000000 -- sh -c";

@@ -88,7 +88,7 @@ impl HeadlineRecorder {
             }
             ("converged", Violation { reason }) => format!("an acknowledged write was lost: {reason}"),
             ("chains", Violation { reason }) => format!("servers have conflicting chains: {reason}"),
-            ("leaders", Violation { reason }) => return Some(format!("two servers were leader at once: {reason}")),
+            ("leaders", Violation { reason }) => return Some(format!("split brain: {reason}")),
             (_, ReorderedWrite { earlier, later }) => {
                 format!("a write can be overwritten by an older one: `{later}` was issued after `{earlier}`")
             }

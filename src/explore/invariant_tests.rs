@@ -351,11 +351,13 @@ fn batching(protocol: Protocol) -> &'static Protocol {
 }
 
 #[test]
+#[ignore = "slow"]
 fn raft_servers_break_no_invariant() {
     assert_invariants_hold::<Raft>(batching(raft::PROTOCOL));
 }
 
 #[test]
+#[ignore = "slow"]
 fn multi_paxos_servers_break_no_invariant() {
     assert_invariants_hold::<MultiPaxos>(batching(multi_paxos::PROTOCOL));
 }

@@ -189,11 +189,11 @@ mod tests {
             ("sh: 1: pyhton3: not found", "sh: 1: pyhton3: not found"),
         ] {
             let log: String = log.lines().map(|line| format!("\n{OF_LOG}{line}")).collect();
-            let reason = format!("s1: it died: exit status 1\n  the last lines of its log:{log}\n  while x");
+            let reason = format!("s1 died: exit status 1\n  the last lines of its log:{log}\n  while x");
             let stop_reason = Some(StopReason::NodeDied { node: NodeName::server(1) });
             let run = ScriptOutcome { stopped: Some(reason.clone()), stop_reason, ..outcome() };
             let stderr = format!("warning: a.txt:1: w\nerror: {reason}\n");
-            let expected = format!("{cause} (s1: it died: exit status 1)");
+            let expected = format!("{cause} (s1 died: exit status 1)");
             let cause = cause_of_run(Some(&run), Path::new("a.txt"), &stderr).expect("it says why");
             assert_eq!(cause.text, expected);
             let told = with_cause_first(&stderr, &cause);
@@ -201,7 +201,7 @@ mod tests {
                 told.starts_with(&format!("{expected}\nwarning: a.txt:1: w\n  the last lines of its log:\n")),
                 "{told}"
             );
-            assert_eq!(told.matches("it died").count(), 1, "{told}");
+            assert_eq!(told.matches("s1 died").count(), 1, "{told}");
         }
     }
 

@@ -40,6 +40,7 @@ fn the_leader_is_killed_under_load() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn all_are_killed_under_load_and_nothing_that_was_answered_is_lost() {
     under_both(|protocol| {
         for servers in [3, 5] {

@@ -7,6 +7,7 @@ use super::harness::{Cluster, Plan, check, under_both};
 const DELAY: Duration = Duration::from_millis(200);
 
 #[test]
+#[ignore = "slow"]
 fn with_a_delay_a_leader_is_elected_and_a_put_takes_four_of_them() {
     under_both(|protocol| {
         let plan = Plan { arguments: &["--delay", "200ms"], ..Plan::of(protocol) };

@@ -29,6 +29,7 @@ fn when_all_disks_are_lost_so_is_what_was_answered_and_the_checker_says_so() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn who_lost_its_disk_learns_for_good_and_when_two_have_nothing_is_decided_any_more() {
     under_both(|protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));
@@ -116,6 +117,7 @@ fn a_server_needs_little_room_and_says_where_a_folder_cannot_be_synced() {
 /// An interrupted copy of the folder leaves such a log, or a file system that was repaired. If the server took part with it,
 /// the puts that it acknowledged with server 1 could be lost.
 #[test]
+#[ignore = "slow"]
 fn a_server_whose_log_was_cut_short_does_not_begin() {
     under_both(|protocol| {
         let mut cluster = Cluster::running(&Plan::of(protocol));

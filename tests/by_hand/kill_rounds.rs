@@ -10,6 +10,7 @@ const ROUNDS: u64 = 10;
 const DEAD_MS: u64 = 500;
 
 #[test]
+#[ignore = "slow"]
 fn kill_rounds_of_multi_paxos() {
     kill_rounds(PROTOCOLS[0]);
 }

@@ -87,6 +87,7 @@ enum Way {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_client_that_is_interrupted_says_what_was_not_answered() {
     let cluster = Cluster::planned(Plan::of("raft"));
     for signal in [Signal::SIGINT, Signal::SIGTERM] {

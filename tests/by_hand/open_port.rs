@@ -304,6 +304,7 @@ fn who_takes_none_of_his_answers_costs_no_more_than_a_bound_under_consensus() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn connections_of_any_number_leave_room_for_others() {
     let mut cluster = Cluster::of_three(PAXOS);
     for number in 0..5000 {

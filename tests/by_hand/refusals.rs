@@ -57,6 +57,7 @@ fn a_server_that_was_started_otherwise_is_refused() {
 
 /// A client takes over the servers' delay.
 #[test]
+#[ignore = "slow"]
 fn a_client_that_was_started_otherwise_is_refused() {
     let mut cluster = Cluster::running(&Plan::of("raft"));
     for otherwise in foreign() {

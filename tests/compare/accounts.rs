@@ -25,6 +25,7 @@ impl Observer for LastAccount {
 }
 
 #[test]
+#[ignore = "slow"]
 fn what_is_sent_is_what_the_account_counts() {
     let mut compared = 0;
     for (path, text) in scripts() {

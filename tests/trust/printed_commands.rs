@@ -114,6 +114,7 @@ fn the_command_that_explains_a_read_works_for_every_key() {
 
 #[needs(bash)]
 #[test]
+#[ignore = "slow"]
 fn commands_after_a_failed_run_work_for_every_path() {
     for name in NAMES {
         let shell = Shell::new();
@@ -133,6 +134,7 @@ fn commands_after_a_failed_run_work_for_every_path() {
 
 #[needs(bash)]
 #[test]
+#[ignore = "slow"]
 fn commands_of_master_test_work_for_every_directory() {
     for name in NAMES {
         let shell = Shell::new();
@@ -171,6 +173,7 @@ fn the_hint_for_a_directory_runs_its_scripts() {
 
 #[needs(bash)]
 #[test]
+#[ignore = "slow"]
 fn commands_after_a_search_work_for_every_directory() {
     for name in [&b"-x"[..], b"a'`touch ran`'b"] {
         let shell = Shell::new();

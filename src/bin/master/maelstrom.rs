@@ -21,7 +21,7 @@ pub fn maelstrom(arguments: &MaelstromArguments) -> Result<Verdict, Failure> {
     let last = first.saturating_add(test_count - 1).min(limits::GREATEST_SEED);
     // The script warns of the other options that its workload does not use.
     if arguments.topology.is_some() && arguments.workload != "broadcast" {
-        tell(format_args!("warning: --topology has no effect on the workload {}", arguments.workload));
+        tell(format_args!("warning: --topology has no effect on the {} workload", arguments.workload));
     }
     for seed in first..=last {
         if first < last {

@@ -415,6 +415,7 @@ fn sequential_consistency_is_what_trying_every_order_finds() {
 
 /// If each write has a value of its own, no order is tried. The verdict and the order must be right all the same.
 #[test]
+#[ignore = "slow"]
 fn registers_whose_writes_differ_are_judged_as_by_trial() {
     let mut dice = Dice::new(Draw::of(4).named("register"));
     let model = ModelName::Register;

@@ -76,8 +76,7 @@ fn is_object(json: &[u8]) -> bool {
 /// Parses the envelope of a line, and the type of its body. With a `name`, lines of other senders are refused.
 fn parse_envelope<'a>(name: Option<&str>, line: &'a [u8]) -> Result<(LineFromNode<'a>, Cow<'a, str>), ProtocolError> {
     if !is_object(line) {
-        let reason =
-            "a message is a JSON object, and begins with `{`; what people are to read belongs on standard error";
+        let reason = "a message must be a JSON object, starting with `{`; write log output to standard error";
         return Err(malformed(line, reason));
     }
     let text = std::str::from_utf8(line)

@@ -185,8 +185,8 @@ impl RunNotes {
     pub fn rival_leaders(&self) -> Option<Problem> {
         let (term, leaders) = self.leaders.iter().find(|(_, leaders)| leaders.len() > 1)?;
         let at = leaders.values().max().copied();
-        let leaders: Vec<_> = leaders.iter().map(|(server, at)| format!("{server} from {at} s")).collect();
-        Some(Problem { at, ..format!("term {term} had more than one leader: {}", leaders.join(", and ")).into() })
+        let leaders: Vec<_> = leaders.iter().map(|(server, at)| format!("{server} (from {at} s)")).collect();
+        Some(Problem { at, ..format!("{} were each leader in term {term}", leaders.join(" and ")).into() })
     }
 
     /// Returns the number of terms with a leader, and the number of servers that led.
@@ -224,7 +224,7 @@ mod tests {
         notes.leaders.entry(1).or_default().insert(NodeName::server(3), Time(1_000_000));
         assert_eq!(
             notes.rival_leaders().unwrap().text,
-            "term 1 had more than one leader: s1 from 0.000005 s, and s3 from 1.000000 s"
+            "s1 (from 0.000005 s) and s3 (from 1.000000 s) were each leader in term 1"
         );
     }
 }

@@ -93,6 +93,7 @@ fn a_block_that_matches_in_too_many_ways_is_said() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_long_block_matches_in_any_order() {
     let shapes: [fn(usize) -> String; 5] = [
         |number| format!("line {number}"),

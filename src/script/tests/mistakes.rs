@@ -121,7 +121,7 @@ fn a_bad_duration() {
      --> a.txt:5:11
       |
     5 | delay 0 1 50
-      |           ^^ a duration is a number and its unit, us, ms, s or min, such as 50ms or 1.5s
+      |           ^^ a duration must be a number with a unit (us, ms, s or min), such as 50ms or 1.5s
       |
       = help: usage: delay A B DELAY [jitter JITTER] [note "TEXT"]
               example: delay 0 1 50ms jitter 10ms
@@ -130,7 +130,7 @@ fn a_bad_duration() {
      --> a.txt:6:11
       |
     6 | delay 0 1 0.5us
-      |           ^^^^^ the smallest step of time is one microsecond (1us)
+      |           ^^^^^ a duration cannot be more precise than one microsecond (1us)
       |
       = help: usage: delay A B DELAY [jitter JITTER] [note "TEXT"]
               example: delay 0 1 50ms jitter 10ms
@@ -139,7 +139,7 @@ fn a_bad_duration() {
      --> a.txt:7:21
       |
     7 | delay 0 1 1s jitter soon
-      |                     ^^^^ a duration is a number and its unit, us, ms, s or min, such as 50ms or 1.5s
+      |                     ^^^^ a duration must be a number with a unit (us, ms, s or min), such as 50ms or 1.5s
       |
       = help: usage: delay A B DELAY [jitter JITTER] [note "TEXT"]
               example: delay 0 1 50ms jitter 10ms

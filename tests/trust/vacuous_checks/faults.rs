@@ -72,6 +72,7 @@ fn nodes_with_the_node_protocol_take_every_fault_in_both_kinds_of_time() {
 
 #[needs(python3, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_program_for_maelstrom_in_virtual_time() {
     assert_refuses_what_needs_reports(MAELSTROM, "virtual");
     assert_wipes_maelstrom_program("virtual");

@@ -18,8 +18,7 @@ fn a_workload_warns_of_the_options_that_it_does_not_use() {
     let options = "--bin python3 --node-count 1 --time-limit 1 --key-count 2 --topology line idle.py errors";
     for (workload, warnings) in [("echo", 2), ("broadcast", 1), ("kafka", 1), ("txn-list-append", 1)] {
         let output = Directory::with_script("").master(&format!("maelstrom test -w {workload} {options}"));
-        let count = |name: String| output.matches(&format!("has no effect on the {name}")).count();
-        let found = count(format!("workload {workload}")) + count(format!("{workload} workload"));
+        let found = output.matches(&format!("has no effect on the {workload} workload")).count();
         assert_eq!(found, warnings, "{output}");
     }
 }

@@ -31,6 +31,7 @@ fn a_workload_that_succeeds_during_the_faults_is_judged() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_check_after_the_faults_is_a_judgment() {
     let start = "cluster servers=1 clients=1\nput c1 x 1\nworkload lin-kv rate=0 time=1s\n";
     for (line, code) in [

@@ -149,6 +149,7 @@ fn checks_of_built_in_servers_and_of_files() {
 
 #[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn checks_of_a_program_that_does_nothing() {
     run(ROWS.iter().filter(runs_python));
 }

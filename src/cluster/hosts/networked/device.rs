@@ -158,8 +158,8 @@ mod tests {
                 Rights { is_root: false, is_complete: false, ..all },
                 "`sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0`",
             ),
-            (Rights { is_root: false, is_complete: false, is_restricted: false }, "it takes root"),
-            (all, "it takes root"),
+            (Rights { is_root: false, is_complete: false, is_restricted: false }, "this requires root"),
+            (all, "this requires root"),
         ] {
             assert!(advice(&rights).contains(part), "{rights:?}: {}", advice(&rights));
         }

@@ -30,7 +30,7 @@ pub(super) fn judge_chains(experiment: &mut Experiment, _evidence: &Evidence) ->
         for (server, others) in &chains {
             if let Some((one, other)) = blocks.iter().zip(others).find(|(one, other)| one != other) {
                 return Ok(RunVerdict::violated(format!(
-                    "{longest} and {server} have conflicting blocks\n{longest}: {one}\n{server}: {other}"
+                    "{longest} and {server} have different blocks\n{longest}: {one}\n{server}: {other}"
                 )));
             }
         }
