@@ -106,6 +106,9 @@ proptest! {
 fn ambiguous_and_wrong_forms_are_refused() {
     for (typed, error) in [
         (r#"put c1 k "a b" c"#, "too many arguments"),
+        (r#"- put: 'c1 k "a" #b'"#, "too many arguments"),
+        (r#"- put: 'c1 k "a\\" //b'"#, "too many arguments"),
+        (r#"- put: 'c1 k "a #b'"#, "too many arguments"),
         (r#"put c9 k "a b""#, "c9"),
         ("partition s1,,s2 | s3", "a node is missing"),
         ("partition s1,s2|s1", "is named twice"),

@@ -20,6 +20,8 @@ enum Doubt {
     Separator,
     /// The word is in quotes, which have no special meaning there.
     Quotes,
+    /// The word has only an opening quote: a space or a comment has ended it.
+    OpenQuote,
     /// The word has an invisible character, or a look-alike of a blank or a quote.
     Disguised,
 }
@@ -37,9 +39,8 @@ impl DoubtfulWords {
     /// Checks a key or value.
     pub(super) fn look_at(&mut self, word: &str, line: &SourceLine<'_>) {
         // In YAML a quote can only be in the text itself: the document's own quotes were removed.
-        let Some((doubt, text)) = doubt(word).filter(|(doubt, _)| *doubt != Doubt::Quotes || !line.is_mapped()) else {
-            return;
-        };
+        let is_meant = |doubt: &Doubt| line.is_mapped() && matches!(doubt, Doubt::Quotes | Doubt::OpenQuote);
+        let Some((doubt, text)) = doubt(word).filter(|(doubt, _)| !is_meant(doubt)) else { return };
         let first = FirstPlace { line: line.number, text, more: 0 };
         self.0.entry(doubt).and_modify(|first| first.more += 1).or_insert(first);
     }
@@ -68,7 +69,17 @@ fn doubt(word: &str) -> Option<(Doubt, String)> {
             format!("{} is stored with its trailing `{last}`; arguments are separated by spaces", stored()),
         ));
     }
-    let is_quoted = ['"', '\''].iter().any(|&quote| word.len() > 1 && word.starts_with(quote) && word.ends_with(quote));
-    is_quoted
-        .then(|| (Doubt::Quotes, format!("{} is stored with its quotes, which are ordinary characters here", stored())))
+    let quote = word.chars().next().filter(|first| word.len() > 1 && ['"', '\''].contains(first))?;
+    if word.ends_with(quote) {
+        let advice = if quote == '"' { "; add `quoted` after the last key or value to remove them" } else { "" };
+        return Some((Doubt::Quotes, format!("{} is stored with its quotes{advice}", stored())));
+    }
+    let text = || {
+        format!(
+            "{} is stored with its opening quote, because the next space ends it; in a quoted string, write a space \
+             before `#` or `//` as `\\u0020`",
+            stored()
+        )
+    };
+    (quote == '"' && !word[1..].contains(quote)).then(|| (Doubt::OpenQuote, text()))
 }

@@ -93,16 +93,20 @@ fn bytes_that_are_not_utf_8() {
 
 #[test]
 fn words_that_were_probably_meant_otherwise_are_stored_with_a_warning() {
-    let text = format!("{NODES}put 2 a 1;\nput 2 'b' \"2\"\nput 2 c\u{a0}d 3,\nput 2 ; ,\nc2: put 'e' \"f\"\n");
+    let text = format!(
+        "{NODES}put 2 a 1;\nput 2 'b' \"2\"\nput 2 c\u{a0}d 3,\nput 2 ; ,\nc2: put 'e' \"f\"\n\
+                        put 2 g \"issue #12\"\n"
+    );
     let source = Source::from_bytes("a.txt", text.clone().into_bytes()).unwrap();
     let script = super::super::parse(&TABLE, &source).unwrap();
     let canonical: String = script.statements.iter().map(|statement| statement.canonical() + "\n").collect();
     assert!(canonical.starts_with(text.split_once("c2:").unwrap().0), "{canonical}");
-    insta::assert_snapshot!(script.warnings.lines("a.txt").collect::<Vec<_>>().join("\n"), @r"
+    insta::assert_snapshot!(script.warnings.lines("a.txt").collect::<Vec<_>>().join("\n"), @r#"
     warning: a.txt:5: `1;` is stored with its trailing `;`; arguments are separated by spaces (and 1 more like it)
-    warning: a.txt:6: `'b'` is stored with its quotes, which are ordinary characters here (and 1 more like it)
+    warning: a.txt:6: `'b'` is stored with its quotes (and 1 more like it)
     warning: a.txt:7: `c d` is stored with a no-break space (U+00A0) in it
-    ");
+    warning: a.txt:10: `"issue` is stored with its opening quote, because the next space ends it; in a quoted string, write a space before `#` or `//` as `\u0020`
+    "#);
 }
 
 #[test]

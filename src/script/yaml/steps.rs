@@ -206,9 +206,10 @@ impl<A> StepWriter<'_, A> {
                 // A part in quotes may contain several blanks, which `words` would not keep.
                 parameters
                     if text.text.contains('"')
-                        && parameters
-                            .iter()
-                            .any(|one| matches!(one.syntax, Syntax::Text | Syntax::Phrase | Syntax::Datum)) =>
+                        && parameters.iter().any(|one| match one.syntax {
+                            Syntax::Datum => !data::would_lose_text(&text.text),
+                            other => matches!(other, Syntax::Text | Syntax::Phrase),
+                        }) =>
                 {
                     self.whole(text);
                 }

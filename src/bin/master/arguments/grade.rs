@@ -61,7 +61,7 @@ pub struct GradeArguments {
     /// Size limit per node for the messages it sends, and also for its standard error.
     #[arg(long, value_name = "MB", default_value_t = 32, value_parser = whole_number::<u64>(1..=MOST_OF_LIMIT))]
     pub output_limit: u64,
-    /// Size limit per node for the files it writes, including its standard error.
+    /// Size limit per node for the files it writes.
     #[arg(long, value_name = "MB", default_value_t = 128, value_parser = whole_number::<u64>(1..=MOST_OF_LIMIT))]
     pub disk_limit: u64,
 }

@@ -35,6 +35,21 @@ impl<A> StepWriter<'_, A> {
     }
 }
 
+/// Returns whether a string has an unclosed quote, or a comment outside of quotes. As a line it could then lose its end.
+pub(super) fn would_lose_text(text: &str) -> bool {
+    let (mut is_quoted, mut previous) = (false, ' ');
+    for (at, character) in text.char_indices() {
+        let is_escaped = is_quoted && previous == '\\';
+        if !is_quoted && previous.is_whitespace() && (character == '#' || text[at..].starts_with("//")) {
+            return true;
+        }
+        is_quoted ^= character == '"' && !is_escaped;
+        // An escaped backslash escapes nothing.
+        previous = if is_escaped { '_' } else { character };
+    }
+    is_quoted
+}
+
 /// Returns whether a claim is about the result of a `get`.
 pub(super) fn is_get_claim(claim: &str) -> bool {
     claim.split_whitespace().find(|word| *word != "not") == Some("get")

@@ -10,7 +10,7 @@ use splitbrain::node::DEFAULT_CLUSTER;
 use splitbrain::protocol::Protocol;
 use splitbrain::realtime::client::{ClientHandle, run_here};
 use splitbrain::realtime::cluster::ClusterAddresses;
-use splitbrain::realtime::options::{NodeOptions, RemarkPrinter};
+use splitbrain::realtime::options::{NodeOptions, RemarkPrinter, ShownMessages};
 use splitbrain::store::{Operation, Value};
 use splitbrain::wire::control::InvokeOk;
 use splitbrain::wire::{Completion, ErrorCode};
@@ -68,7 +68,7 @@ fn begin(node: NodeName, cluster: ClusterAddresses, protocol: &'static Protocol)
         _ => Rc::new(|_| {}),
     };
     let options =
-        NodeOptions { node, cluster, protocol, delay: Span(0), shows_messages: false, recording: None, timeout: None };
+        NodeOptions { node, cluster, protocol, delay: Span(0), shown_messages: ShownMessages::None, recording: None, timeout: None };
     spawn_local(async move {
         if let Err(error) = run_here(options, remarks, commands).await {
             eprintln!("load: {}: {error}", node.in_words());
