@@ -264,6 +264,14 @@ fn redis_loses_an_acknowledged_write() {
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
 }
 
+#[needs("redis-server", "redis-cli", namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn redis_with_a_promoted_replica_is_not_linearizable() {
+    let output = golden(&Run::start(&["examples/redis.yaml"], "").end());
+    assert!(output.starts_with("exit code: 1\n") && output.contains("key 0 is not linearizable"), "{output}");
+}
+
 #[needs(etcd, etcdctl, namespaces)]
 #[test]
 fn a_member_of_etcd_that_was_cut_off_has_everything_afterwards() {

@@ -31,6 +31,8 @@ pub(super) struct CheckedOperation {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Command {
     pub text: String,
+    /// Whether a workload made the call. Then no command of the script has this text.
+    pub is_of_workload: bool,
     /// The event of the trace in which the operation began.
     pub event: u64,
     pub begun: Time,
@@ -81,6 +83,7 @@ impl CheckedOperation {
         };
         let command = matches!(call.request, Request::Operation(_)).then(|| Command {
             text: call.command(),
+            is_of_workload: call.workload.is_some(),
             event: call.event,
             begun: call.begun.at,
             ended: call.ended.unwrap_or(call.begun).at,

@@ -80,6 +80,9 @@ impl<'h> WrongAnswer<'h> {
             text.push_str(&format!("\n  valid results: {}", possible.join(", ")));
         }
         let Some(command) = &broken.command else { return text.into() };
+        if command.is_of_workload {
+            return Problem { text, ..self.register_problem(&possible) };
+        }
         let show = shown_by.cloned().unwrap_or_else(|| ShellCommand::new(SHOW_ANY_SCRIPT));
         text.push_str(&format!("\n  {WHY_LABEL}: {}", show.option("--why", &command.text)));
         Problem { text, ..self.register_problem(&possible) }

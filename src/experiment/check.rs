@@ -129,10 +129,12 @@ fn refuse_protocol(run: &Statement, chosen: &Protocol) -> Diagnostic {
 fn check_session(statement: &Statement, takes_requests: bool) -> Option<Diagnostic> {
     let is_refused = |one: &&Statement| one.action.asks_servers() && !(takes_requests && one.action.asks_by_requests());
     let asking = statement.and_nested().find(is_refused)?;
-    let message = format!("`{}` requires servers that speak the node protocol", asking.typed_name);
+    let message = format!("this `{}` command requires servers that speak the node protocol", asking.typed_name);
     let mistake = Diagnostic::new(message, asking.place).label("the servers in this script use TCP or UDP");
     let help = if asking.action.asks_by_requests() {
         "add `gateway=`, or `read=` and `write=`, after the command in `run`; see docs/any-program.md"
+    } else if takes_requests {
+        "with a gateway, use `call` or `workload lin-kv`; or run your program's own client: exec c1 \"COMMAND\""
     } else {
         "run your program's own client instead: exec c1 \"COMMAND\"; docs/any-program.md explains how to check its \
          responses"

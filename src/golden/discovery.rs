@@ -159,7 +159,7 @@ fn matches_filters(case: &Case, filters: &[String]) -> bool {
 fn relative_path(path: &Path, scripts: &Path) -> Result<PathBuf, DiscoveryError> {
     if fs::symlink_metadata(path).is_err() {
         return Err(DiscoveryError::Selection(format!(
-            "{}: no such file or directory; expected a script or directory under {}",
+            "{}: no such file or directory; expected a script or directory under {}, or use --filter to select by name",
             path.display(),
             scripts.display()
         )));
@@ -171,8 +171,8 @@ fn relative_path(path: &Path, scripts: &Path) -> Result<PathBuf, DiscoveryError>
     };
     let elsewhere = || {
         DiscoveryError::Selection(format!(
-            "{} is outside the scripts directory ({}); set that directory with --scripts, and the directory of golden \
-             files with --snapshots",
+            "{} is outside the scripts directory ({}); run from the directory that contains it, or use \
+             --scripts and --snapshots",
             path.display(),
             scripts.display()
         ))

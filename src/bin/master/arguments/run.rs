@@ -54,8 +54,8 @@ pub struct RunArguments {
     /// Compare each snapshot NAME with the file NAME.txt in this directory instead of printing it.
     #[arg(long, value_name = "DIR")]
     pub snapshots: Option<PathBuf>,
-    /// If the run passes, write its snapshots to the --snapshots directory instead of comparing them. Refused if the
-    /// environment variable CI is set.
+    /// If the run passes, write its snapshots to the --snapshots directory instead of comparing them. Refused in CI
+    /// (CI=true).
     #[arg(long, requires = "snapshots", visible_aliases = ["bless", "update"])]
     pub accept: bool,
     /// Fail if golden files match only under the protocol rules of an earlier release.

@@ -21,7 +21,7 @@ docs/golden-tests.md says more about golden files, and docs/ci.md about CI.")]
 pub struct TestArguments {
     /// Scripts or directories of scripts to run [default: all scripts].
     pub paths: Vec<PathBuf>,
-    /// Write or update the golden files of passing runs. Refused if the environment variable CI is set.
+    /// Write or update the golden files of passing runs. Refused in CI (CI=true).
     #[arg(long, visible_aliases = ["bless", "update"])]
     pub accept: bool,
     /// What new golden files contain: the whole transcript, only printed output, or nothing (only expectations are
