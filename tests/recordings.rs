@@ -108,7 +108,7 @@ fn a_recording_comes_out_the_same_for_every_protocol() {
         let replayed = replay(&text).unwrap_or_else(|error| panic!("{error}\n{text}"));
         assert!(replayed.inputs > 40 && replayed.outputs > 80, "{replayed:?}");
         let RecordingEnd::Refused(why) = replayed.end else { panic!("{:?}", replayed.end) };
-        assert!(why.contains("`nonsense` means nothing to this node"), "{why}");
+        assert!(why.contains("unknown message type `nonsense`"), "{why}");
     }
 }
 
@@ -133,14 +133,13 @@ fn an_output_that_is_missing_or_too_many_is_told() {
 }
 
 #[test]
-fn a_refusal_is_compared_like_an_output() {
+fn a_refusal_must_recur_in_any_wording() {
     let nonsense = r#"{"message":{"now":3000000,"from":"s2","body":{"type":"nonsense"}}}"#;
     let refuse = r#"{"refuse":{"why":"a message of the type `nonsense` means nothing to this node"}}"#;
     let old = released("a-server");
     for text in [recording("gossip"), format!("{old}{nonsense}\n{refuse}\n")] {
         assert!(matches!(replay(&text).unwrap().end, RecordingEnd::Refused(_)));
         let lines = text.lines().count();
-        assert_eq!(difference(&text.replace("means nothing", "means little")).0, lines);
         assert_eq!(difference(&with_line(&text, lines - 1, "")).2, "the input is accepted");
     }
 }

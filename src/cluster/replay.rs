@@ -504,6 +504,10 @@ impl NodeByHand {
         matches!(self.result.end, RecordingEnd::Refused(_) | RecordingEnd::Panicked) && self.expected.is_empty()
     }
 
+    fn has_only_refusal_left(&self) -> bool {
+        matches!(self.result.end, RecordingEnd::Refused(_)) && self.expected.len() == 1
+    }
+
     fn take(&mut self, line: usize, what: SavedNodeEvent<'_>, spawner: &dyn Spawner) -> Result<(), ReplayStop> {
         if !matches!(what, SavedNodeEvent::Output(_) | SavedNodeEvent::InputRefused(_)) {
             self.compare(line, None)?;
@@ -513,9 +517,9 @@ impl NodeByHand {
             SavedNodeEvent::Step { line, outputs } if outputs.is_empty() => {
                 let take = |header: StepHeader, input: StepInput<'_>| match input {
                     StepInput::Input(input) => self.step(header.now, input),
-                    StepInput::Init(_) | StepInput::DiskSpace(_) => Err("a standalone node never receives this \
-                        line"
-                        .to_owned()),
+                    StepInput::Init(_) | StepInput::DiskSpace(_) => {
+                        Err("a standalone node never receives this line".to_owned())
+                    }
                 };
                 with_input(line, take).and_then(|taken| taken)
             }
@@ -527,6 +531,11 @@ impl NodeByHand {
                 (flushed, _) => flushed,
             },
             SavedNodeEvent::Output(output) => return self.compare_output(line, output),
+            // The reason is not compared, because another release may word it differently.
+            SavedNodeEvent::InputRefused(_) if self.has_only_refusal_left() => {
+                self.expected.clear();
+                return Ok(());
+            }
             SavedNodeEvent::InputRefused(why) => return self.compare(line, Some(&refusal(&why))),
             SavedNodeEvent::Started { .. }
             | SavedNodeEvent::Step { .. }

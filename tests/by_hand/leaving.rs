@@ -142,7 +142,7 @@ fn a_server_under_nohup_goes_on_when_its_terminal_is_closed() {
     for (mut command, goes_on) in [(nohup, true), (server, false)] {
         let mut console = Console::start("server 1".to_owned(), &mut command);
         console.end_input();
-        console.wait_for_remark("server 1 started");
+        console.wait_for_remark("server 1 is now the leader");
         console.signal(Signal::SIGHUP);
         if goes_on {
             assert_eq!(cluster.answers(1, "put 'a' 1\nget 'a'\n"), ["success", "1"]);

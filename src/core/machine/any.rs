@@ -48,13 +48,13 @@ pub enum AnyInput<'a> {
 #[derive(Debug, thiserror::Error)]
 pub enum InputError {
     /// The protocol has no message of this type.
-    #[error("a message of the type `{kind}` means nothing to this node")]
+    #[error("unknown message type `{kind}`")]
     Unknown {
         /// The body's `type`.
         kind: String,
     },
     /// The type is known, but the body does not have its fields.
-    #[error("a message of the type `{kind}` has not the shape of one: {source}")]
+    #[error("malformed `{kind}` message: {source}")]
     Shape {
         /// The body's `type`.
         kind: String,

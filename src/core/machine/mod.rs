@@ -92,9 +92,9 @@ impl<P> Input<'_, P> {
     pub fn refuse(&self, misdirected: &str) -> Violation {
         Violation(match self {
             Self::Timer { id } => format!("the timer `{id}` was never set"),
-            Self::Request { from, request } => format!("{from} asks `{}` of a client", request.kind()),
+            Self::Request { from, request } => format!("{from} sent the request `{}` to a client", request.kind()),
             Self::Response { from, response } => {
-                format!("{from} answers `{}`, but a server asks nothing", response.kind())
+                format!("{from} sent the response `{}`, but servers send no requests", response.kind())
             }
             Self::Control(control) => format!("`{}` {misdirected}", control.kind()),
             Self::Start { .. } | Self::Peer { .. } => unreachable!("every machine takes it"),
