@@ -127,7 +127,7 @@ fn explain(call: &Call, known: &Call) -> Problem {
     };
     let line = |call: &Call| format!("\n  {}  {}", call.ended.expect("the call succeeded").at, answered(call));
     let what = if is_read { "a read returned a value older than" } else { "a write was ordered before" };
-    let text = format!("{guarantee}: {what} one that the client had already seen{}{}", line(known), line(call));
+    let text = format!("{guarantee}: {what} one that the client had read or written{}{}", line(known), line(call));
     let (earlier, later) = (answered(known), answered(call));
     let kind = if is_read {
         FailureKind::StaleRead { earlier, later }

@@ -84,7 +84,7 @@ function cycleFigure({ steps, real_time: realTime }) {
     const keys = next === undefined || isOfTime ? [] : [...keysOf(place)].filter((key) => keysOf(next).has(key));
     if (keys.length > 0) why.append(visibleText(` (key ${keys.join(" or ")})`));
     const isBack = next !== undefined && run.done[next] >= 0 && run.done[next] < run.begun[place];
-    if (isBack) why.append(make("b", { class: "loss" }, ", but that transaction finished before this one began"));
+    if (isBack) why.append(make("b", { class: "loss" }, ", but the next one finished before this one began"));
     return make("li", {}, operationLink(place), ` at ${seconds(run.timeOf[event])}`, why);
   };
   return [make("ol", { class: "cycle" }, ...steps.map(row))];
