@@ -114,7 +114,7 @@ fn check_own_program(run: &Statement, listed: &[&Protocol]) -> Option<Diagnostic
     (listed.len() > 1).then(|| {
         Diagnostic::new("`run` cannot be combined with a list of several protocols", run.place)
             .label("servers run this program, whichever protocol is chosen")
-            .help("name at most one protocol; it only determines which commands the script may use")
+            .help("name at most one protocol; with `run`, the protocol only determines which commands are allowed")
     })
 }
 
@@ -179,9 +179,9 @@ fn check_leadership(statement: &Statement, protocol: &Protocol, listed: &[&Proto
     };
     let leading = PROTOCOLS.iter().filter(|protocol| protocol.consistency == Consistency::Consensus);
     let leading: Vec<_> = leading.map(|protocol| format!("`protocol {}`", protocol.name)).collect();
-    let also = role.map_or("", |_| "; the roles all, majority, minority and random work with every protocol");
+    let also = role.map_or("", |_| "; every protocol has the roles `all`, `majority`, `minority` and `random`");
     let choose = format!("choose {}{also}", leading.join(" or "));
-    let help = if listed.len() > 1 { format!("remove {name} from the list, or {choose}") } else { choose };
+    let help = if listed.len() > 1 { format!("remove {name} from the protocol list, or {choose}") } else { choose };
     let mistake = Diagnostic::new(message, statement.place).label(format!("{name} has no leader")).help(help);
     Some(mistake)
 }
@@ -200,7 +200,7 @@ fn check_message_types(statement: &Statement, protocol: &Protocol) -> Option<Dia
     };
     let listed: Vec<_> = known().collect();
     let mistake = Diagnostic::new(format!("unknown message type `{unknown}` for {}", protocol.name), statement.place)
-        .label("this protocol never sends it")
+        .label("this protocol never sends messages of that type")
         .help(format!("{elsewhere}{near}the message types are {}", listed.join(", ")));
     Some(mistake)
 }

@@ -527,7 +527,7 @@ impl<A> LineParser<A> {
             Some(format!("the node joins later, on line {}; a node must join before it is used", joined.place.line));
         mistake.also = Some((
             joined.place,
-            format!("{} joins as a {} here", self.known.nodes.text(joined.name), joined.name.kind),
+            format!("node {} joins as a {} here", self.known.nodes.text(joined.name), joined.name.kind),
         ));
     }
 }
@@ -583,7 +583,7 @@ fn is_readable(line: SourceLine<'_>, diagnostics: &mut Diagnostics) -> bool {
         };
         Diagnostic::new(format!("the line contains {name}"), line.place(at..at + letter.len_utf8()))
             .label(code)
-            .help("control characters are not allowed in a script; remove it")
+            .help("remove this character; a script cannot contain control characters")
     });
     false
 }

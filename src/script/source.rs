@@ -124,7 +124,7 @@ fn recorded_as(text: &str) -> Option<(&'static str, &'static str)> {
     let first = text.lines().next()?;
     let has_format = |format: &str| first.starts_with(&format!("{{\"format\":\"splitbrain {format}\""));
     if has_format("history") {
-        Some(("the history of a run", "use `master check FILE` to check it for consistency"))
+        Some(("the history of a run", "use `master check FILE` to check the history for consistency"))
     } else if has_format("trace") {
         Some(("the trace of a run", "use `master show FILE` to view the run"))
     } else {
@@ -144,7 +144,7 @@ fn too_long(name: String, bytes: &[u8]) -> DiagnosticReport {
     // The mistake cannot give the length of the script, since nothing is read beyond the limit.
     let mistake = Diagnostic::new(message, place)
         .label("the limit is reached on this line")
-        .help(format!("split it into scripts of at most {} bytes", limits::SCRIPT_BYTES));
+        .help(format!("split the script into files of at most {} bytes", limits::SCRIPT_BYTES));
     DiagnosticReport::gather(&source, vec![mistake])
 }
 
@@ -166,5 +166,5 @@ fn wrong_byte(number: usize, line: &[u8], start: usize) -> Diagnostic {
     let place = SourceSpan { line: number, start, end: start + char::REPLACEMENT_CHARACTER.len_utf8() };
     Diagnostic::new(format!("the byte 0x{:02X} is not valid UTF-8", line[start]), place)
         .label("invalid byte")
-        .help("scripts must be UTF-8 text; save the file in that encoding")
+        .help("scripts must be UTF-8 text; convert the file to UTF-8")
 }

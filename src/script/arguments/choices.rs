@@ -142,7 +142,10 @@ impl<'r> ArgumentReader<'r> {
     pub(super) fn report_no_choice(&mut self, name: &str, choices: &[&'static str], word: &Word<'_>) {
         self.report(word.range.clone(), |reader, place| {
             let meant = nearest_choice(word.text, choices.iter().copied());
-            let listed = format!("{name} must be one of {}", choices.join(", "));
+            let listed = match choices {
+                [only] => format!("the only valid {name} is `{only}`"),
+                _ => format!("{name} must be one of: {}", choices.join(", ")),
+            };
             let help = meant.map_or(listed.clone(), |near| format!("did you mean `{near}`? {listed}"));
             Diagnostic::new(format!("`{}` does not accept {}", reader.typed, in_backquotes(word.text)), place)
                 .label("invalid value")

@@ -200,7 +200,7 @@ impl<'r> ArgumentReader<'r> {
             "leader" => self.leader_claim(subject),
             "stores" => self.equal_servers(subject).map(Claim::StoresEqual),
             "chain" if self.peek().is_some_and(|word| word.text == "equal") => {
-                self.refuse(subject, "refers to a single chain", "did you mean `chains`?")
+                self.refuse(subject, "cannot be used with `equal`", "did you mean `chains`?")
             }
             "chains" => self.equal_servers(subject).map(Claim::ChainsEqual),
             "chain" => self.prefix_claim(subject),
@@ -319,7 +319,7 @@ impl<'r> ArgumentReader<'r> {
         let (whole, word) = self.server_behind(&prefix)?;
         if of.name == whole.name {
             let expected = "a chain is always a prefix of itself; expected a different server";
-            return self.refuse(&word, "names the same server twice", expected);
+            return self.refuse(&word, "is on both sides of `prefix-of`", expected);
         }
         Some(Claim::Prefix { of, whole })
     }

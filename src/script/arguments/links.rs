@@ -156,7 +156,7 @@ parameter_kinds! {
     /// All messages of a [`MessageSelector`], which must not have `next`.
     AllMessages: MessageSelector, Messages, |_| "[TYPE] A [->] B".to_owned() => |reader, _, word| {
         if word.text == NEXT {
-            let expected = "this command affects all matching messages; use `deliver next` to release held ones";
+            let expected = "this command affects all matching messages; to release only some, use `deliver next`";
             reader.refuse::<()>(word, "is not valid here", expected);
         }
         reader.messages(word).map(with_text)
@@ -288,7 +288,7 @@ impl<'r> ArgumentReader<'r> {
                 return None;
             } else if let Some(target) = self.target("", None, next) {
                 if groups.iter().flatten().any(|other| *other == target) {
-                    self.refuse::<()>(next, "is named twice", "a node can be in only one group");
+                    self.refuse::<()>(next, "is named twice in the partition", "a node can be in only one group");
                     is_whole = false;
                 }
                 groups.last_mut().expect("there is one from the start").push(target);
@@ -298,7 +298,7 @@ impl<'r> ArgumentReader<'r> {
         }
         if is_whole && groups.iter().any(Vec::is_empty) {
             let expected = "each group needs at least one node; separate groups with `|`";
-            return self.refuse(first, "starts a partition that has an empty group", expected);
+            return self.refuse(first, "begins a list of groups that has an empty group", expected);
         }
         is_whole.then_some(groups)
     }

@@ -61,10 +61,10 @@ impl ArgumentReader<'_> {
             return self.refuse(word, "is too long for a snapshot name", most);
         }
         if word.text.eq_ignore_ascii_case(TRANSCRIPT) {
-            return self.refuse(word, "is reserved for the transcript", "choose another name");
+            return self.refuse(word, "is a name reserved for the transcript of the run", "choose another name");
         }
         self.new_name(NameUse::Snapshot, word, |mistake| {
-            mistake.help("each snapshot is saved in its own file, and some file systems ignore case")
+            mistake.help("snapshot names become file names, so they must differ in more than letter case")
         })
     }
 
@@ -96,7 +96,7 @@ impl ArgumentReader<'_> {
             self.report(word.range.clone(), |reader, place| {
                 let near = nearest(word.text, reader.known.operations());
                 let help = near.map_or_else(
-                    || "start an operation with `async NAME = put C KEY VALUE`".to_owned(),
+                    || "start an operation with `async NAME = put CLIENT KEY VALUE`".to_owned(),
                     |near| format!("did you mean `{near}`?"),
                 );
                 Diagnostic::new(format!("no operation named {} has been started", in_backquotes(word.text)), place)

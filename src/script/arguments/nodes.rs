@@ -91,11 +91,12 @@ impl<'r> ArgumentReader<'r> {
             });
         } else if let Some(first) = self.known.nodes.conflicting_node(name) {
             self.report(word.range.clone(), |_, place| {
-                let message = format!("{} is already a {} and cannot join as a {kind}", id.number, first.name.kind);
+                let message =
+                    format!("node {} is already a {} and cannot join as a {kind}", id.number, first.name.kind);
                 Diagnostic::new(message, place)
                     .label(format!("not available for a {kind}"))
                     .help("a server and a client cannot share a number; choose another number")
-                    .also(first.place, format!("{} joined as a {} here", id.number, first.name.kind))
+                    .also(first.place, format!("node {} joined as a {} here", id.number, first.name.kind))
             });
         }
         let node = self.known.nodes.reference(name);

@@ -74,7 +74,7 @@ impl ArgumentReader<'_> {
 
     pub(super) fn number(&mut self, word: &Word<'_>) -> ReadValue<u64> {
         let expected = || format!("expected an integer from 0 to {}", u64::MAX);
-        self.scalar(word, whole_number(word.text).ok_or_else(expected), "is not a number")
+        self.scalar(word, whole_number(word.text).ok_or_else(expected), "is not a valid number")
     }
 
     fn seed(&mut self, word: &Word<'_>) -> ReadValue<u64> {
@@ -97,9 +97,9 @@ impl ArgumentReader<'_> {
         let text = word.text;
         match text.parse::<Offset>() {
             Err(NotAnOffset::NoSign) if text.parse::<Span>().is_ok() => {
-                self.refuse(word, "has no sign", format!("expected +{text} to go forward, or -{text} to go back"))
+                self.refuse(word, "needs a sign", format!("expected +{text} to go forward, or -{text} to go back"))
             }
-            offset => self.scalar(word, offset, "is not an offset"),
+            offset => self.scalar(word, offset, "is not a valid clock offset"),
         }
     }
 }

@@ -16,6 +16,16 @@ use crate::script::parameter::{ArgumentPosition, Parameter};
 use crate::script::reference::SourceSpan;
 use crate::script::words::{SEPARATORS, Word, WordError};
 
+/// Returns whether this part of a usage line is a single placeholder, such as `KEY` or `"TEXT"`.
+fn is_placeholder(shown: &str) -> bool {
+    shown.chars().all(|letter| letter.is_ascii_uppercase() || letter == '"')
+}
+
+/// Puts a part of a usage line in backquotes, so that it is not read as prose. A single placeholder needs none.
+fn marked(shown: &str) -> String {
+    if is_placeholder(shown) { shown.to_owned() } else { format!("`{shown}`") }
+}
+
 impl ArgumentReader<'_> {
     /// Reports the mistake that `make` returns for these bytes of the line. The usage of the command is appended to its
     /// help.
@@ -74,7 +84,7 @@ impl ArgumentReader<'_> {
                 place,
             )
             .label(format!("write this {kind} as {number} or {}{number}", kind.letter()))
-            .also(joined.place, format!("{number} joined as a {kind} here"))
+            .also(joined.place, format!("node {number} joined as a {kind} here"))
         });
     }
 
@@ -83,11 +93,12 @@ impl ArgumentReader<'_> {
         self.report(word.range.clone(), |reader, place| {
             let nodes = &reader.known.nodes;
             let (is, node) = (joined.name.kind, nodes.text(joined.name));
-            let message = format!("{name} of `{}` must be a {wanted}, but {node} is a {is}", reader.typed);
+            let message =
+                format!("argument {name} of `{}` must be a {wanted}, but node {node} is a {is}", reader.typed);
             Diagnostic::new(message, place)
                 .label(format!("a {is}"))
                 .help(nodes.suggest(joined.name.number, Some(wanted)))
-                .also(joined.place, format!("{node} joined as a {is} here"))
+                .also(joined.place, format!("node {node} joined as a {is} here"))
         });
     }
 
@@ -95,7 +106,7 @@ impl ArgumentReader<'_> {
     pub(super) fn check_ends(&mut self, one: &(NodeName, Range<usize>), other: &(NodeName, Range<usize>)) {
         if one.0 == other.0 {
             self.report(other.1.clone(), |_, place| {
-                Diagnostic::new(format!("{} has no link with itself", one.0), place)
+                Diagnostic::new(format!("there is no link from {} to itself", one.0), place)
                     .label("the same node again")
                     .help("a link connects two servers, or a client and a server")
             });
@@ -114,7 +125,7 @@ impl ArgumentReader<'_> {
         if self.words.error.is_none() {
             let end = self.words.end;
             self.report(end..end, |reader, place| {
-                Diagnostic::new(message(reader), place).label(format!("{shown} expected here"))
+                Diagnostic::new(message(reader), place).label(format!("{} expected here", marked(shown)))
             });
         }
     }
@@ -124,13 +135,15 @@ impl ArgumentReader<'_> {
         let missing = left.into_iter().filter(|parameter| !parameter.is_optional);
         let missing = missing.map(Parameter::called).collect::<Vec<_>>().join(" ");
         if !missing.is_empty() {
-            self.report_at_end(&missing, |reader| format!("`{}` is missing {missing}", reader.typed));
+            let lead = if is_placeholder(&missing) { "" } else { "required arguments: " };
+            self.report_at_end(&missing, |reader| format!("`{}` is missing {lead}{}", reader.typed, marked(&missing)));
         }
     }
 
     /// Reports that something is missing after the word `before`. `shown` is its text in usage lines.
     pub(super) fn report_missing_after(&mut self, before: &Word<'_>, shown: &str) {
-        self.report_at_end(shown, |_| format!("`{}` must be followed by {shown}", before.text));
+        let lead = if is_placeholder(shown) { "the argument " } else { "" };
+        self.report_at_end(shown, |_| format!("`{}` must be followed by {lead}{}", before.text, marked(shown)));
     }
 
     /// Reports a keyword or key that is given a second time.
@@ -173,10 +186,10 @@ impl ArgumentReader<'_> {
         let range = if key.is_empty() { word.range.clone() } else { word.range.start..key_end };
         self.report(range, |reader, place| {
             let message = if key.is_empty() {
-                format!("a key is missing before {}", in_backquotes(word.text))
+                format!("a parameter name is missing before {}", in_backquotes(word.text))
             } else if key.len() == word.text.len() {
                 let example = reader.command.parameters.iter().find_map(Parameter::key).unwrap_or_default();
-                format!("{} needs a key, such as `{example}=`", in_backquotes(key))
+                format!("{} must follow a parameter name, such as `{example}=`", in_backquotes(key))
             } else {
                 format!("`{}` has no parameter {}", reader.typed, in_backquotes(key))
             };
@@ -228,7 +241,7 @@ impl ArgumentReader<'_> {
             let typed = typed.split([' ', '\t', ',']).next().unwrap_or_default();
             if reader.console.is_some() && typed.parse::<NodeName>().is_ok() {
                 return mistake
-                    .more_help(&format!("omit `{typed}`: commands in this console always apply to its own node"));
+                    .more_help(&format!("omit `{typed}`: a console command applies to the console's own node"));
             }
             let last = reader.command.parameters.last().map(Parameter::called);
             let takes_several = last.is_some_and(|last| last == "SERVERS" || last == "NODES");

@@ -61,7 +61,7 @@ impl ArgumentReader<'_> {
         // Without quotes, the rest of the line was probably meant as the text.
         self.skip_rest();
         self.report(word.range.start..self.words.end, |reader, place| {
-            let message = format!("{} of `{}` must be in double quotes", in_quotes(name), reader.typed);
+            let message = format!("argument {} of `{}` must be in double quotes", in_quotes(name), reader.typed);
             Diagnostic::new(message, place).label("put this in quotes")
         });
         None
@@ -94,7 +94,7 @@ impl ArgumentReader<'_> {
     pub(super) fn command_line(&mut self, name: &str, word: &Word<'_>) -> ReadValue<Vec<String>> {
         let (text, _) = self.text(name, word)?;
         match shlex::split(&text) {
-            None => self.refuse(word, "cannot be split into words", "contains an unclosed quote"),
+            None => self.refuse(word, "is not a valid command line", "contains an unclosed quote"),
             Some(words) if words.is_empty() => {
                 self.refuse(word, "does not name a program", "expected a program and its arguments")
             }
@@ -167,11 +167,11 @@ pub(super) fn correct_literal(flaw: &LiteralError) -> String {
         LiteralError::IncompleteEscape => "write \\\\ for a backslash",
         LiteralError::NamedLetter => "write the character itself",
         LiteralError::Surrogate => "write the character itself, or \\U and eight hex digits",
-        LiteralError::Bytes => "remove this to get a string",
+        LiteralError::Bytes => "remove this prefix to get a string",
         LiteralError::FormattedString => "remove this",
-        LiteralError::InvalidNumber => "quote it if you mean a string",
-        LiteralError::LeadingZero => "remove the leading zeros, or quote it if you mean a string",
-        LiteralError::Complex => "remove the letter, or quote it if you mean a string",
+        LiteralError::InvalidNumber => "add quotes if you mean a string",
+        LiteralError::LeadingZero => "remove the leading zeros, or add quotes if you mean a string",
+        LiteralError::Complex => "remove the letter, or add quotes if you mean a string",
         LiteralError::TooManyDigits => "too many digits",
         LiteralError::FloatTooLarge => "at most about 1.8e308",
         LiteralError::TooDeeplyNested => "exceeds the nesting limit",

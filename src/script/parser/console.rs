@@ -343,6 +343,6 @@ fn report_second_word(
             line.place(word.range.clone()),
         )
         .label("invalid value")
-        .help(format!("{meant}`{name}` must be followed by one of {listed}"))
+        .help(format!("{meant}`{name}` must be followed by one of: {listed}"))
     });
 }

@@ -56,16 +56,16 @@ impl ScriptOrder {
         if let Some(step) = self.first_step {
             diagnostics.add(|| {
                 Diagnostic::new(format!("the setting `{name}` must come before other commands"), place)
-                    .label("move it to the top")
+                    .label("move this setting to the top")
                     .help("put all settings at the start of the script")
-                    .also(step, "the first command that is not a setting")
+                    .also(step, "this is the first command that is not a setting")
                     .too_late_at(line)
             });
         } else if let Some(first) = self.settings.get(name) {
             diagnostics.add(|| {
                 Diagnostic::new(format!("`{name}` is set twice"), place)
                     .label("repeated here")
-                    .help("a setting applies to the whole script; keep only one")
+                    .help("a setting applies to the whole script, so set it only once")
                     .also(*first, "first used here")
                     .too_late_at(line)
             });
@@ -93,8 +93,8 @@ impl ScriptOrder {
         } else if let Some(joined) = first_node {
             diagnostics.add(|| {
                 Diagnostic::new(format!("`{name}` must come before any node joins"), place)
-                    .label("move it before the first node that joins")
-                    .help(format!("this command numbers servers and clients from 1, so it must come first\n{}", hint()))
+                    .label("move this line before the first node joins")
+                    .help(format!("this command assigns node numbers from 1, so no node may exist yet\n{}", hint()))
                     .also(joined, "the first node joins here")
                     .too_late_at(line)
             });
@@ -131,8 +131,8 @@ impl ScriptOrder {
                     Diagnostic::new(format!("`{name}` is not allowed inside `{block}`"), place)
                         .label("all commands in the block start at the same time")
                         .help(
-                            "the block can contain client operations, `exec` and commands that take no time; close \
-                            it with `end`",
+                            "the block can contain client operations, `exec` and commands that take no virtual time; \
+                            close the block with `end`",
                         )
                         .also(begin, format!("`{block}` begins here"))
                 });
@@ -172,17 +172,18 @@ impl OuterCommand {
             let takes = match (kind, command.phase) {
                 (Nested::Instant, Phase::Operation) => {
                     format!(
-                        "commands that take no time; use `async NAME = {} ...` to start this one without waiting",
+                        "only commands that take no virtual time; use `async NAME = {} ...` to start the operation \
+                         without waiting for its response",
                         command.name
                     )
                 }
-                (Nested::Instant, _) => "commands that take no time".to_owned(),
+                (Nested::Instant, _) => "only commands that take no virtual time".to_owned(),
                 (Nested::Fallible, _) => {
                     "a command that can fail: an operation, a fault or `stabilize`; to negate an assertion, use \
                         `expect not ...`"
                         .to_owned()
                 }
-                (Nested::Operation, _) => "a client operation, such as put or get, or `exec`".to_owned(),
+                (Nested::Operation, _) => "either `exec` or a client operation such as `put` or `get`".to_owned(),
             };
             Diagnostic::new(format!("`{}` is not allowed inside `{name}`", command.name), place)
                 .label("not allowed here")
@@ -201,10 +202,10 @@ impl OuterCommand {
         for (node, _) in new.joined.iter().filter(|(node, _)| !known.nodes.iter().any(|name| name == node.name)) {
             diagnostics.add(|| {
                 let kind = node.name.kind;
-                Diagnostic::new(format!("`{}` cannot add a new {kind}", self.name), place)
-                    .label(format!("{node} has not joined before"))
+                Diagnostic::new(format!("a command inside `{}` cannot add a new {kind}", self.name), place)
+                    .label(format!("node {node} has not joined before"))
                     .help(format!(
-                        "later lines could not rely on the node having joined; add {node} on an earlier line"
+                        "the nested command might fail or never run, so add node {node} on an earlier line"
                     ))
             });
         }

@@ -14,7 +14,7 @@ fn control_characters() {
     2 | put␀ 2 a 1
       |    ^ U+0000
       |
-      = help: control characters are not allowed in a script; remove it
+      = help: remove this character; a script cannot contain control characters
 
     error: the line contains the control character U+0007
      --> a.txt:3:13
@@ -22,7 +22,7 @@ fn control_characters() {
     3 | joinServer 1␇
       |             ^ U+0007
       |
-      = help: control characters are not allowed in a script; remove it
+      = help: remove this character; a script cannot contain control characters
 
     error: the line contains the control character U+0085
      --> a.txt:5:2
@@ -30,7 +30,7 @@ fn control_characters() {
     5 | #�
       |  ^ U+0085
       |
-      = help: control characters are not allowed in a script; remove it
+      = help: remove this character; a script cannot contain control characters
 
     error: the line contains a carriage return (U+000D)
      --> a.txt:6:5
@@ -38,7 +38,7 @@ fn control_characters() {
     6 | join␍Server 2
       |     ^ U+000D
       |
-      = help: control characters are not allowed in a script; remove it
+      = help: remove this character; a script cannot contain control characters
 
     error: the line contains an escape character (U+001B)
      --> a.txt:7:1
@@ -46,7 +46,7 @@ fn control_characters() {
     7 | ␛[31mstabilize
       | ^ U+001B
       |
-      = help: control characters are not allowed in a script; remove it
+      = help: remove this character; a script cannot contain control characters
 
     5 errors; nothing was started
     "#);
@@ -77,7 +77,7 @@ fn bytes_that_are_not_utf_8() {
     2 | put 2 café ��
       |            ^ invalid byte
       |
-      = help: scripts must be UTF-8 text; save the file in that encoding
+      = help: scripts must be UTF-8 text; convert the file to UTF-8
 
     error: the byte 0xC0 is not valid UTF-8
      --> a.txt:4:1
@@ -85,7 +85,7 @@ fn bytes_that_are_not_utf_8() {
     4 | �
       | ^ invalid byte
       |
-      = help: scripts must be UTF-8 text; save the file in that encoding
+      = help: scripts must be UTF-8 text; convert the file to UTF-8
 
     2 errors; nothing was started
     "#);
@@ -182,7 +182,7 @@ fn a_script_that_is_too_long() {
     129 | stabilize
         | ^ the limit is reached on this line
         |
-        = help: split it into scripts of at most 67108864 bytes
+        = help: split the script into files of at most 67108864 bytes
 
     1 error; nothing was started
     "#);
@@ -206,7 +206,7 @@ fn a_note_on_a_line_with_a_longer_number_is_aligned() {
        |            ^ not known here
        |
        = help: the node joins later, on line 11; a node must join before it is used
-    note: 0 joins as a server here
+    note: node 0 joins as a server here
       --> a.txt:11:1
        |
     11 | joinServer 0
@@ -225,12 +225,12 @@ fn a_mistake_on_a_line_that_is_not_kept_is_reported_without_it() {
     let mistakes = parser.parse_line(2, "put 0 a").unwrap_err();
     assert_eq!(mistakes.len(), 2);
     insta::assert_snapshot!(DiagnosticReport::gather(&source, mistakes[..1].to_vec()).reports(), @r#"
-    error: CLIENT of `put` must be a client, but 0 is a server
+    error: argument CLIENT of `put` must be a client, but node 0 is a server
      --> prompt:2:5
      = help: no client has joined before this line
              usage: put CLIENT KEY VALUE
              example: put 2 a 1
-    note: 0 joined as a server here
+    note: node 0 joined as a server here
      --> prompt:1:1
       |
     1 | joinServer 0

@@ -112,7 +112,7 @@ fn an_id_that_joins_later() {
       |                   ^ not known here
       |
       = help: the node joins later, on line 8; a node must join before it is used
-    note: 8 joins as a server here
+    note: node 8 joins as a server here
      --> a.txt:8:1
       |
     8 | joinServer 8
@@ -125,7 +125,7 @@ fn an_id_that_joins_later() {
 #[test]
 fn a_node_of_the_wrong_kind() {
     insta::assert_snapshot!(reading(format!("{NODES}printStore 2\nput 1 a 1")), @r#"
-    error: ID of `printStore` must be a server, but 2 is a client
+    error: argument ID of `printStore` must be a server, but node 2 is a client
      --> a.txt:5:12
       |
     5 | printStore 2
@@ -134,13 +134,13 @@ fn a_node_of_the_wrong_kind() {
       = help: the servers that have joined are 0, 1
               usage: printStore ID
               example: printStore 0
-    note: 2 joined as a client here
+    note: node 2 joined as a client here
      --> a.txt:3:1
       |
     3 | joinClient 2 0
       | ^^^^^^^^^^
 
-    error: CLIENT of `put` must be a client, but 1 is a server
+    error: argument CLIENT of `put` must be a client, but node 1 is a server
      --> a.txt:6:5
       |
     6 | put 1 a 1
@@ -149,7 +149,7 @@ fn a_node_of_the_wrong_kind() {
       = help: the clients that have joined are 2, 3
               usage: put CLIENT KEY VALUE
               example: put 2 a 1
-    note: 1 joined as a server here
+    note: node 1 joined as a server here
      --> a.txt:2:1
       |
     2 | joinServer 1
@@ -170,7 +170,7 @@ fn a_name_of_the_wrong_kind() {
       |
       = help: usage: killServer ID
               example: killServer 0
-    note: 1 joined as a server here
+    note: node 1 joined as a server here
      --> a.txt:2:1
       |
     2 | joinServer 1
@@ -192,7 +192,7 @@ fn a_name_of_the_wrong_kind() {
 #[test]
 fn one_id_for_a_server_and_a_client() {
     insta::assert_snapshot!(reading("joinServer 0\njoinServer 1\njoinClient 1 0\nput 1 a 1\nkillServer 1"), @r#"
-    error: 1 is already a server and cannot join as a client
+    error: node 1 is already a server and cannot join as a client
      --> a.txt:3:12
       |
     3 | joinClient 1 0
@@ -201,7 +201,7 @@ fn one_id_for_a_server_and_a_client() {
       = help: a server and a client cannot share a number; choose another number
               usage: joinClient CLIENT SERVER
               example: joinClient 2 0
-    note: 1 joined as a server here
+    note: node 1 joined as a server here
      --> a.txt:2:1
       |
     2 | joinServer 1
@@ -231,7 +231,7 @@ fn a_link_of_two_clients() {
 #[test]
 fn a_link_of_a_node_with_itself() {
     insta::assert_snapshot!(reading(format!("{NODES}failLink(0, s0)")), @r#"
-    error: s0 has no link with itself
+    error: there is no link from s0 to itself
      --> a.txt:5:13
       |
     5 | failLink(0, s0)

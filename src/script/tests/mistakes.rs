@@ -59,11 +59,11 @@ fn too_few_words() {
       = help: usage: put CLIENT KEY VALUE
               example: put 2 a 1
 
-    error: `get` is missing CLIENT KEY
+    error: `get` is missing required arguments: `CLIENT KEY`
      --> a.txt:7:4
       |
     7 | get
-      |    ^ CLIENT KEY expected here
+      |    ^ `CLIENT KEY` expected here
       |
       = help: usage: get CLIENT KEY
               example: get 2 a
@@ -189,7 +189,7 @@ fn an_unknown_choice() {
     1 | protocol rft
       |          ^^^ invalid value
       |
-      = help: did you mean `raft`? NAME must be one of gossip, raft, multi_paxos
+      = help: did you mean `raft`? NAME must be one of: gossip, raft, multi_paxos
               usage: protocol NAME...
               example: protocol raft
 
@@ -234,7 +234,7 @@ fn a_choice_that_is_near_none() {
     1 | protocol zab
       |          ^^^ invalid value
       |
-      = help: NAME must be one of gossip, raft, multi_paxos
+      = help: NAME must be one of: gossip, raft, multi_paxos
               usage: protocol NAME...
               example: protocol raft
 
@@ -245,7 +245,7 @@ fn a_choice_that_is_near_none() {
 #[test]
 fn a_command_line_that_is_no_words() {
     insta::assert_snapshot!(reading("run \"sh -c 'exit\"\nrun \"# mine\""), @r##"
-    error: `"sh -c 'exit"` cannot be split into words
+    error: `"sh -c 'exit"` is not a valid command line
      --> a.txt:1:5
       |
     1 | run "sh -c 'exit"
@@ -270,7 +270,7 @@ fn a_command_line_that_is_no_words() {
 #[test]
 fn a_text_without_quotes() {
     insta::assert_snapshot!(reading("run python3 server.py # mine"), @r#"
-    error: "COMMAND" of `run` must be in double quotes
+    error: argument "COMMAND" of `run` must be in double quotes
      --> a.txt:1:5
       |
     1 | run python3 server.py # mine
@@ -381,7 +381,7 @@ fn a_keyword_twice() {
 #[test]
 fn a_keyword_without_its_value() {
     insta::assert_snapshot!(reading(format!("{NODES}delay 0 1 50ms jitter\ndelay(0, 1, 50ms, note)")), @r#"
-    error: `jitter` must be followed by JITTER
+    error: `jitter` must be followed by the argument JITTER
      --> a.txt:5:22
       |
     5 | delay 0 1 50ms jitter
@@ -390,7 +390,7 @@ fn a_keyword_without_its_value() {
       = help: usage: delay A B DELAY [jitter JITTER] [note "TEXT"]
               example: delay 0 1 50ms jitter 10ms
 
-    error: `note` must be followed by "TEXT"
+    error: `note` must be followed by the argument "TEXT"
      --> a.txt:6:23
       |
     6 | delay(0, 1, 50ms, note)
@@ -410,10 +410,10 @@ fn a_setting_after_the_first_step() {
      --> a.txt:4:1
       |
     4 | protocol raft
-      | ^^^^^^^^ move it to the top
+      | ^^^^^^^^ move this setting to the top
       |
       = help: put all settings at the start of the script
-    note: the first command that is not a setting
+    note: this is the first command that is not a setting
      --> a.txt:3:1
       |
     3 | joinServer 0
@@ -423,10 +423,10 @@ fn a_setting_after_the_first_step() {
      --> a.txt:5:1
       |
     5 | seed 1
-      | ^^^^ move it to the top
+      | ^^^^ move this setting to the top
       |
       = help: put all settings at the start of the script
-    note: the first command that is not a setting
+    note: this is the first command that is not a setting
      --> a.txt:3:1
       |
     3 | joinServer 0
@@ -583,7 +583,7 @@ fn a_partition_in_two_words() {
     5 | partition majorities ring
       |                      ^^^^ invalid value
       |
-      = help: GROUPS must be one of halves, one
+      = help: GROUPS must be one of: halves, one
               usage: partition NODE... | NODE... or halves or one
               example: partition 0 | 1
 

@@ -138,8 +138,8 @@ impl<'t> Reader<'_, 't> {
         while let Some((event, span)) = self.next_event()? {
             if let Event::DocumentStart(..) = event {
                 if root.is_some() {
-                    let label = "a script must be a single YAML document; move this one to its own file";
-                    self.refuse(self.lines.place(&span), "a second document begins here", label);
+                    let label = "a script must be a single YAML document; move this document to its own file";
+                    self.refuse(self.lines.place(&span), "a second YAML document begins here", label);
                     break;
                 }
                 root = self.node()?;
@@ -168,7 +168,7 @@ impl<'t> Reader<'_, 't> {
                             "the YAML anchor {} is not allowed in a script",
                             in_backquotes(&format!("&{name}"))
                         );
-                        let label = "remove it, and replace each alias with the full value";
+                        let label = "remove the anchor, and replace each alias with the full value";
                         self.refuse(self.lines.place(&span), &what, label);
                     }
                 }
@@ -200,7 +200,7 @@ impl<'t> Reader<'_, 't> {
             }
             Event::Alias(_) | Event::UnresolvedAlias(_) => {
                 if !std::mem::replace(&mut self.had_alias, true) {
-                    self.refuse(place, "YAML aliases are not allowed in a script", "replace it with the full value");
+                    self.refuse(place, "YAML aliases are not allowed in a script", "write the full value instead");
                 }
                 Content::Refused
             }

@@ -57,7 +57,7 @@ fn too_long(text: &str) -> Diagnostic {
     let message = format!("the script is longer than {} bytes, the limit for YAML", limits::YAML_BYTES);
     Diagnostic::new(message, SourceSpan { line, start: 0, end: 0 }).label("the limit is reached on this line").help(
         format!(
-            "the script has {} bytes; split it, or use the line format, which allows {} bytes",
+            "the script has {} bytes; split it, or use the line format (not YAML), which allows {} bytes",
             text.len(),
             limits::SCRIPT_BYTES
         ),

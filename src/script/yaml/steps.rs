@@ -28,8 +28,8 @@ use crate::script::yaml::document::{Content, Entry, Node, Text};
 pub(super) const AT: &str = "at";
 /// The keys of the step [`AT`]: the node of the console, and the line.
 pub(super) const AT_KEYS: [&str; 2] = ["console", "line"];
-const STEP_HELP: &str = "a step is `- heal`, `- crash: s3` or `- put: {client: c1, key: color, value: blue}`";
-const NULL_LABEL: &str = "YAML reads this as null; quote it if you mean a string";
+const STEP_HELP: &str = "example steps: `- heal`, `- crash: s3`, `- put: {client: c1, key: color, value: blue}`";
+const NULL_LABEL: &str = "YAML reads this as null; add quotes if you mean a string";
 
 /// Converts the steps of a document to lines, in the order in which they are executed.
 pub(super) fn in_lines<A>(table: &Table<A>, root: &Node, diagnostics: &mut Diagnostics) -> Vec<MappedLine> {
@@ -51,7 +51,7 @@ impl<A> StepWriter<'_, A> {
     /// Converts a whole script: first `cluster`, then `network`, then `steps`, in whichever order the document has
     /// them.
     fn script(&mut self, root: &Node) {
-        let help = || format!("a script has the keys cluster, network and steps:\n{SKELETON}");
+        let help = || format!("the top-level keys are `cluster`, `network` and `steps`, as in:\n{SKELETON}");
         let entries = match &root.content {
             Content::Map { entries, .. } => entries,
             Content::Refused => return,
@@ -95,7 +95,7 @@ impl<A> StepWriter<'_, A> {
                 let names = self.table.commands().filter(|command| is_about_the_network(command));
                 let names: Vec<_> = names.map(|command| command.name).collect();
                 let what = format!("`{}` is not a network command", name.text);
-                let help = format!("move it to `steps`; this section allows {}", names.join(", "));
+                let help = format!("move the command to `steps`; `network` allows only {}", names.join(", "));
                 self.refuse(name.place, what, "not allowed here", help);
             }
         }
@@ -184,8 +184,8 @@ impl<A> StepWriter<'_, A> {
             return;
         }
         if let Some(command) = found.filter(|command| matches!(command.phase, Phase::Block | Phase::BlockEnd)) {
-            let what = format!("`{}` cannot be used as a step in this form", command.name);
-            let help = format!("list steps that start at the same time under `par`\nexample: - {PAR_EXAMPLE}");
+            let what = format!("`{}` cannot be a step by itself in YAML", command.name);
+            let help = format!("to start steps at the same time, list them under `par:`\nexample: - {PAR_EXAMPLE}");
             return self.refuse(name.place, what, "in YAML, a block is written as a list", help);
         }
         let Some(value) = value else { return };
@@ -277,8 +277,8 @@ impl<A> StepWriter<'_, A> {
             _ => None,
         });
         let [Some(console), Some(typed)] = texts else {
-            let what = "`at` requires `console` and `line`, both strings";
-            return self.refuse(name.place, what, "one of them is missing", HELP);
+            let what = "`at` requires the keys `console` and `line`, each with a string value";
+            return self.refuse(name.place, what, "a required key is missing", HELP);
         };
         if self.word(console) {
             self.line.mark(":");
@@ -470,7 +470,7 @@ impl<A> StepWriter<'_, A> {
         } else {
             return true;
         };
-        let help = "only keys, values and messages can be empty, contain spaces, or begin with # or //";
+        let help = "only a key, value or message argument may be empty, contain spaces, or begin with # or //";
         self.refuse(*place, format!("{what} is not a valid argument"), label, help);
         false
     }
@@ -516,7 +516,7 @@ impl<A> StepWriter<'_, A> {
     fn refuse_nothing(&mut self, name: &Text, value: &Node, command: Option<&CommandInfo>) {
         let what = format!("missing value after `{}:`", name.text);
         let help = match command {
-            Some(command) if command.parameters.is_empty() => format!("write `- {}`", name.text),
+            Some(command) if command.parameters.is_empty() => format!("remove the colon: `- {}`", name.text),
             Some(command) => self.hint(command),
             None => String::new(),
         };

@@ -30,15 +30,15 @@ pub(super) fn explain(kind: &ErrorKind, (line, place): (&str, SourceSpan), brack
 /// The label of a tab, by which `explain` recognizes errors about tabs.
 const TAB: &str = "a tab";
 
-const LISTS: &str = "write a list as [a, b], or as one line starting with `- ` per item";
+const LISTS: &str = "write a list as [a, b], or put each item on its own line that starts with `- `";
 const MAPPINGS: &str = "write a mapping as {key: value}, or as one `key: value` line per key";
 const ENDS: &str = "an earlier bracket is not closed, or a string that contains brackets or commas is not quoted";
 const QUOTED: &str =
-    "quote a string that starts with one of : # [ ] { } , & * ! | > ' \" % @ ` or contains `: ` or ` #`";
+    "quote a string if it contains `: ` or ` #`, or if it starts with one of : # [ ] { } , & * ! | > ' \" % @ `";
 const INDENTED: &str = "indent items of the same level to the same column, using spaces";
 
 const MISPLACED: &str = "indent items of the same level to the same column, using spaces; also check for an unclosed \
-    bracket or quote before this";
+    bracket or quote earlier in the file";
 
 /// Returns the message, the label beside the caret, and the correction.
 fn in_words(kind: &ErrorKind) -> (String, &'static str, &'static str) {
@@ -51,7 +51,7 @@ fn in_words(kind: &ErrorKind) -> (String, &'static str, &'static str) {
         | Kind::TabInIndentation
         | Kind::TabInPlainScalar => (said("found a tab where YAML allows only spaces"), TAB, INDENTED),
         Kind::RecursionLimitExceeded => (
-            format!("nested deeper than {} levels", limits::YAML_DEPTH),
+            format!("the YAML is nested deeper than {} levels", limits::YAML_DEPTH),
             "exceeds the nesting limit",
             "reduce the nesting of lists and mappings",
         ),
@@ -61,16 +61,16 @@ fn in_words(kind: &ErrorKind) -> (String, &'static str, &'static str) {
             "a line that starts with % is a directive",
         ),
         Kind::UnexpectedEofFlowSequence | Kind::ExpectedFlowSequenceSeparator => {
-            (said("a comma or ] is missing"), "one of them is expected here", ENDS)
+            (said("a comma or ] is missing"), "expected here", ENDS)
         }
         Kind::UnexpectedEofFlowMapping
         | Kind::UnexpectedEofImplicitFlowMapping
-        | Kind::ExpectedFlowMappingSeparator => (said("a comma or } is missing"), "one of them is expected here", ENDS),
+        | Kind::ExpectedFlowMappingSeparator => (said("a comma or } is missing"), "expected here", ENDS),
         Kind::UnclosedFlowCollection { open } => (format!("`{open}` is not closed"), "opened here", LISTS),
         Kind::MismatchedFlowCollectionEnd { open, close } => {
             (format!("`{open}` is closed by `{close}`"), "mismatched closing bracket", LISTS)
         }
-        Kind::MisplacedFlowCollectionEnd => (said("unmatched closing bracket"), "remove it", LISTS),
+        Kind::MisplacedFlowCollectionEnd => (said("unmatched closing bracket"), "remove this bracket", LISTS),
         Kind::UnclosedQuotedScalar => (said("a quote is not closed"), "the string starts here", QUOTED),
         Kind::UnknownQuotedScalarEscape
         | Kind::InvalidQuotedScalarHexEscape
@@ -84,7 +84,7 @@ fn in_words(kind: &ErrorKind) -> (String, &'static str, &'static str) {
             "in double quotes, write \\\\ for a backslash; in single quotes, a backslash is an ordinary character",
         ),
         Kind::InvalidTrailingSingleQuotedScalar | Kind::InvalidTrailingDoubleQuotedScalar => {
-            (said("unexpected text after a quoted string"), "remove this, or put all of it in quotes", QUOTED)
+            (said("unexpected text after a quoted string"), "remove this, or quote the whole value", QUOTED)
         }
         Kind::InvalidIndentation
         | Kind::ExpectedBlockMappingKey
@@ -111,7 +111,7 @@ fn in_words(kind: &ErrorKind) -> (String, &'static str, &'static str) {
         | Kind::BlockSequenceEntryNotAllowed
         | Kind::InvalidBlockEntryWhitespace
         | Kind::PlainScalarStartsWithDashFlowIndicator => {
-            (said("unexpected `- `; a list item cannot start here"), "put it on a line of its own, or in quotes", LISTS)
+            (said("unexpected `- `; a list item cannot start here"), "start a new line here, or quote the value", LISTS)
         }
         Kind::UnexpectedCharacter { character } => {
             (format!("unexpected character {character:?}"), "not expected here", QUOTED)
