@@ -18,7 +18,7 @@ use crate::page;
 /// The end of `client bench --help`.
 pub const EXAMPLES: &str = "\
 Examples:
-  client bench --clients 64 --reads 90   64 clients that mostly read, for 10 s
+  client bench --clients 64 --reads 90   run 64 clients with 90% reads
   client bench --html load.html          also chart throughput and latency";
 
 /// The longest value, in bytes. With its key it must fit into a frame.
@@ -29,10 +29,11 @@ const VALUE_BYTES: u64 = 512 * 1024;
 pub struct BenchArguments {
     #[command(flatten)]
     cluster: ClusterArguments,
-    /// Number of concurrent clients; each runs one operation at a time
+    /// Number of concurrent clients. Each client runs one operation at a time
     #[arg(long, value_name = "N", default_value_t = 16, allow_negative_numbers = true, value_parser = whole_number::<u32>(1..=CLIENTS.into()))]
     clients: u32,
-    /// Total number of operations across all clients [default: run for --duration]
+    /// Total number of operations across all clients. Without this option, the benchmark runs until --duration has
+    /// passed
     #[arg(long, value_name = "M", conflicts_with = "duration", allow_negative_numbers = true, value_parser = whole_number::<u64>(1..=u64::MAX))]
     operations: Option<u64>,
     /// Duration of the benchmark
@@ -47,7 +48,8 @@ pub struct BenchArguments {
     /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     format: Format,
-    /// Also write an HTML report that charts throughput, latency, leaders and lost servers over time
+    /// Also write an HTML report that charts throughput and latency over time, and marks leader changes and lost
+    /// connections to servers
     #[arg(long, value_name = "FILE", value_parser = PathBufValueParser::new().try_map(page::destination))]
     html: Option<PathBuf>,
 }
@@ -56,7 +58,7 @@ pub struct BenchArguments {
 enum Format {
     /// Human-readable text
     Text,
-    /// One JSON object; latencies in microseconds
+    /// One JSON object, with latencies in microseconds
     Json,
 }
 

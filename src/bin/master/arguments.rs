@@ -21,7 +21,7 @@ pub use shared::{ReportFormat, TIME_MODES, WallLimits};
 pub use test::{Format, TestArguments};
 
 /// Test a distributed system: run its nodes as real processes while a short script controls their network, clocks and
-/// disks. In virtual time, a script prints the same output on every run.
+/// disks. In virtual (simulated) time, a script prints the same output on every run.
 #[derive(Parser)]
 #[command(name = "master", version, term_width = HELP_WIDTH)]
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
@@ -34,14 +34,17 @@ pub use test::{Format, TestArguments};
 
 Exit codes:
   0    passed
-  1    an expectation, a golden file comparison or a check failed
+  1    an `expect` command or a check failed, or a golden file did not match
   2    invalid script or command line; nothing was started
-  3    a node exited unexpectedly or violated the node protocol
+  3    a node exited unexpectedly or violated the protocol in
+       docs/node-protocol.md
   4    system error: a file or process operation failed, or stdout was closed
-  5    undecided: a limit was reached, or --strict found unanswered operations
+  5    undecided: the run reached a limit such as --wall-limit, or --strict
+       found an operation that got no response
   130  interrupted
-A failed run is saved temporarily; the last line of output says how to view it.
-Use --out to save any run permanently (see docs/record.md).")]
+A failed run is saved in a temporary directory, and the last line of output says
+how to view that run. Use --out to save any run permanently
+(see docs/record.md).")]
 pub struct MasterArguments {
     #[command(subcommand)]
     pub command: Option<MasterCommand>,
@@ -55,17 +58,17 @@ pub enum MasterCommand {
     Run(RunArguments),
     /// Format a script, or convert it between the line format and YAML.
     Fmt(FormatArguments),
-    /// Compare script output with golden files, or update them.
+    /// Run scripts and compare their output with golden files (the saved expected output), or update those files.
     Test(TestArguments),
-    /// Grade student submissions by running scripts on each in a sandbox.
+    /// Grade student submissions by running test scripts against each submission in a sandbox.
     Grade(GradeArguments),
-    /// Run one script with several protocols and compare their metrics.
+    /// Run one script once per protocol, and compare the metrics of the runs.
     Compare(CompareArguments),
-    /// Replay a recorded run and check that each node produces the same output.
+    /// Replay a recorded run and check that each node produces the same output as in the original run.
     Replay(ReplayArguments),
-    /// Show a run as a diagram of messages, losses and state changes.
+    /// Show a run as a diagram of delivered messages, lost messages and state changes.
     Show(ShowArguments),
-    /// Search for a fault schedule that fails a check, and shrink it to a short script.
+    /// Search for a schedule of faults that makes a check fail, then shrink that schedule to a short script.
     Explore(ExploreArguments),
     /// Check a recorded run, or a Jepsen or Maelstrom history, for consistency violations.
     Check(CheckArguments),
@@ -74,11 +77,12 @@ pub enum MasterCommand {
     /// Run Maelstrom workloads against a program, in virtual time.
     #[command(subcommand)]
     Maelstrom(MaelstromCommand),
-    /// Show help: `help commands`, `help commands NAME` or `help yaml`.
+    /// Explain the script language: `help commands` lists the script commands, `help commands NAME` explains one
+    /// command, and `help yaml` describes the YAML format.
     Help {
         /// Help topic: `commands`, `yaml` or a subcommand.
         topic: Option<String>,
-        /// Script command to explain (some console commands are two words).
+        /// Name of the command to explain, when the topic is `commands`. A name can have two words.
         name: Vec<String>,
     },
     /// Print a shell completion script.

@@ -25,47 +25,55 @@ use splitbrain::wire::control::{PreVoteMode, ProtocolOptions, ReadMode};
 /// To start a cluster, run `server 1`, `server 2`, `server 3` and `client 1` in separate terminals. Type `help` at the
 /// console. See docs/by-hand.md for a tutorial.
 ///
-/// Without an ID, the server speaks the node protocol on standard input and output (see docs/node-protocol.md).
+/// Without an ID, the server has no console. Instead, it exchanges JSON messages with `master` on standard input and
+/// output (see docs/node-protocol.md).
 #[derive(Parser)]
 #[command(name = "server", version, term_width = HELP_WIDTH, after_help = EXAMPLES)]
 struct Arguments {
-    /// Number of this server in the cluster
+    /// Number that identifies this server in the cluster
     #[arg(value_name = "ID", value_parser = console::server_number)]
     id: Option<u32>,
     #[command(flatten)]
     cluster: ClusterArguments,
-    /// Address to listen on, if it differs from the one that other nodes connect to: `0.0.0.0` for all interfaces, or
-    /// `0.0.0.0:9001` to also change the port
+    /// Address to listen on, if it differs from the address that other nodes connect to. For example, `0.0.0.0` listens
+    /// on all interfaces, and `0.0.0.0:9001` also changes the port
     #[arg(long, value_name = "ADDRESS", requires = "id")]
     listen: Option<String>,
-    /// Data directory [default: data/server-ID; without an ID, SPLITBRAIN_DATA if it is set, otherwise none]
+    /// Data directory [default: data/server-ID]. A server without an ID defaults to `$SPLITBRAIN_DATA`, and has no data
+    /// directory if that variable is not set
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// How to serve a get: `chain` commits it as a block; `index` reads the store after a majority has confirmed the
+    /// How the leader serves a `get` request. With `chain`, the leader commits the request to the replicated log, like
+    /// a write. With `index`, the leader reads its local store after a majority has confirmed that it is still the
     /// leader
     #[arg(long, value_name = "WAY", value_parser = ReadMode::names(), default_value = "chain")]
     reads: String,
     /// Raft pre-vote: a server checks that it could win an election before it increments its term
     #[arg(long, value_name = "ON", value_parser = PreVoteMode::names(), default_value = "on")]
     prevote: String,
-    /// Bootstrap a new cluster as soon as a majority of the servers is up, instead of waiting for all. Servers that are
-    /// absent at that time become permanent non-voting learners
+    /// Bootstrap a new cluster as soon as a majority of the servers is up, instead of waiting for all of them. Servers
+    /// that are not up at that time can join later only as learners, which never vote
     #[arg(long, requires = "id")]
     found: bool,
     #[command(flatten)]
     debug: DebugArguments,
-    /// Record all inputs and outputs of this server in FILE, for `master replay FILE`
+    /// Record all inputs and outputs of this server in FILE, so that `master replay FILE` can replay them
     #[arg(long, value_name = "FILE", requires = "id")]
     record: Option<PathBuf>,
 }
 
 const EXAMPLES: &str = "\
 Examples:
-  server 1                                one of three local servers, port 8001
-  server 2 --servers 5 --protocol raft    one of five Raft servers
-  server 1 --cluster lab.txt --delay 2s   addresses from a file, with a delay
+  server 1                                run the first of three local servers
+  server 2 --servers 5 --protocol raft    run the second of five Raft servers
+  server 1 --cluster lab.txt --delay 2s   read the addresses from lab.txt, and
+                                          delay each message by 2 s
 
-Exit codes: 0 normal exit; 2 invalid command line or piped input; 4 disk, port or terminal error; 130 interrupted.";
+Exit codes:
+  0    normal exit
+  2    invalid command line, or an invalid command in piped input
+  4    error while using the disk, the network port or the terminal
+  130  interrupted";
 
 fn main() -> ExitCode {
     let arguments = Arguments::try_parse().map_err(with_suggestion).unwrap_or_else(|error| exit_with(&error));

@@ -63,10 +63,11 @@ pub struct DebugArguments {
 /// Which cluster, and what it runs.
 #[derive(Args, Clone, Debug)]
 pub struct ClusterArguments {
-    /// Number of servers in a cluster on this machine; server i listens on 127.0.0.1, port BASE + i
+    /// Number of servers, for a cluster that runs entirely on this machine. The servers listen on 127.0.0.1 (see
+    /// --port)
     #[arg(long, value_name = "N", default_value_t = 3, allow_negative_numbers = true, conflicts_with = "cluster", value_parser = whole_number::<u32>(1..=limits::CLUSTER_SERVERS.into()))]
     servers: u32,
-    /// Base port: server i listens on port BASE + i
+    /// Base port number. Server 1 listens on port BASE + 1, server 2 on port BASE + 2, and so on
     #[arg(
         long,
         value_name = "BASE",
@@ -79,10 +80,12 @@ pub struct ClusterArguments {
     /// File that lists the servers and their addresses, one per line, such as `server 1 10.0.0.1:8001`
     #[arg(long, value_name = "FILE")]
     cluster: Option<PathBuf>,
-    /// Replication protocol, which must be the same on all nodes [default: multi-paxos; without an id: gossip]
+    /// Replication protocol, which must be the same on all nodes [default: multi-paxos]. A server or client that is
+    /// started without an ID defaults to gossip
     #[arg(long, value_name = "NAME", value_parser = Protocol::names())]
     protocol: Option<String>,
-    /// Delay each outgoing message, so that you can follow the traffic; timeouts grow accordingly
+    /// Delay each outgoing message by this long, so that you can watch the messages one by one. Timeouts are lengthened
+    /// to allow for the delay
     #[arg(long, value_name = "DELAY", default_value = "0s")]
     delay: Span,
 }

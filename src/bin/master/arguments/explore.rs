@@ -28,11 +28,12 @@ docs/exploring.md explains fault schedules and how they are shrunk.
 docs/campaigns.md explains how to split a search across machines.
 
 Exit codes:
-  0    no schedule failed
-  1    a schedule failed
-  2    invalid script or options, or the program failed to start
+  0    no schedule failed a check
+  1    at least one schedule failed a check
+  2    invalid script or options, or the program under test failed to start
   4    system error
-  5    undecided: no schedule finished, or there was nothing to check
+  5    undecided: no schedule ran to completion, or the runs produced nothing
+       that could be checked
   130  interrupted")]
 pub struct ExploreArguments {
     #[command(subcommand)]
@@ -40,50 +41,57 @@ pub struct ExploreArguments {
     /// Built-in protocol to test [default: raft, unless --run is given].
     #[arg(long, value_parser = Protocol::names())]
     pub protocol: Option<String>,
-    /// Command that starts your own server; each schedule runs a workload against its processes.
+    /// Command that starts one server of your own system. For each fault schedule, the search starts a cluster of these
+    /// servers and runs a client workload against the cluster.
     #[arg(long, value_name = "COMMAND", conflicts_with_all = ["protocol", "plant"])]
     pub run: Option<String>,
-    /// Gateway that translates workload requests for a --run program that uses TCP.
+    /// Adapter that translates the workload's requests into the client protocol of your server. Use this option if the
+    /// server given with --run accepts its clients over TCP.
     #[arg(long, value_name = "NAME", requires = "run", conflicts_with_all = ["protocol", "plant"], value_parser = PossibleValuesParser::new(GATEWAYS.iter().map(|gateway| gateway.name)))]
     pub gateway: Option<String>,
-    /// Your own script that starts and checks the servers; faults are inserted after its `workload`, or at its end.
+    /// Script of your own that starts the servers and checks them. The search inserts faults after the script's
+    /// `workload` command, or at the end of the script if there is no such command.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["protocol", "plant", "run"])]
     pub script: Option<PathBuf>,
-    /// Faults to inject with --run or --script: `network` for network faults only, `all` to also pause, kill and
-    /// restart servers.
+    /// Kinds of faults to inject when --run or --script is given. `network` injects only network faults. `all` also
+    /// pauses, kills and restarts servers.
     #[arg(long, value_enum, default_value_t = FaultsOf::All, conflicts_with_all = ["protocol", "plant"])]
     pub faults: FaultsOf,
-    /// Number of servers for --run [default: 3].
+    /// Number of servers to start with the --run command [default: 3].
     #[arg(long, value_name = "N", requires = "run", conflicts_with_all = ["protocol", "plant"], allow_negative_numbers = true, value_parser = whole_number::<u64>(1..=u64::from(limits::CLUSTER_SERVERS)))]
     pub servers: Option<u64>,
-    /// Client workload for --run [default: lin-kv].
+    /// Client workload to run against the servers that --run starts [default: lin-kv].
     #[arg(long, value_name = "NAME", requires = "run", conflicts_with_all = ["protocol", "plant"], value_parser = workloads())]
     pub workload: Option<String>,
     /// Clock mode (for tests).
     #[arg(long, value_name = "HOW", default_value = "auto", value_parser = time_modes(), hide = true)]
     pub time: TimeMode,
-    /// Inclusive range of seeds to try, or a single seed. A seed gives the same schedule on every machine.
+    /// Inclusive range of seeds to try, or a single seed. Each seed generates one fault schedule, which is the same on
+    /// every machine.
     #[arg(long, value_name = "FIRST..LAST", default_value = "1..1000", value_parser = seeds)]
     pub seeds: SeedRange,
-    /// Plant a known bug in the built-in servers to demonstrate the search; without NAME, list the bugs.
+    /// Enable a deliberate bug in the built-in servers, to demonstrate that the search finds the bug. Without NAME,
+    /// list the available bugs.
     #[arg(long, value_name = "NAME", hide_possible_values = true, conflicts_with = "protocol", value_parser = PossibleValuesParser::new(BUGS.iter().map(|bug| bug.name)))]
     pub plant: Option<Option<String>>,
-    /// Stop after this many schedules have failed.
+    /// Stop the search when this many schedules have failed a check.
     #[arg(long, value_name = "N", default_value = "1", allow_negative_numbers = true, value_parser = whole_number::<NonZeroUsize>(1..=u64::MAX))]
     pub findings: NonZeroUsize,
     /// Number of schedules to run in parallel [default: number of CPUs].
     #[arg(long, short, value_name = "N", allow_negative_numbers = true, value_parser = whole_number::<NonZeroUsize>(1..=u64::MAX))]
     pub jobs: Option<NonZeroUsize>,
-    /// Run only shard I of N, to split the search across machines; `master explore merge` combines the results.
+    /// Split the search into N shards and run only shard number I, so that several machines can share the work. `master
+    /// explore merge` combines the results of the shards.
     #[arg(long, value_name = "I/N")]
     pub shard: Option<Shard>,
     /// Has no effect.
     #[arg(long, hide = true)]
     pub guided: bool,
-    /// Check every schedule within these bounds instead of random ones; see docs/scopes.md.
+    /// Search exhaustively instead of at random: check every schedule within these bounds, such as
+    /// `servers=3,operations=2,faults=2` (see docs/scopes.md).
     #[arg(long, value_name = "BOUNDS", num_args = 0..=1, default_missing_value = "servers=3,operations=2,faults=2", conflicts_with_all = ["seeds", "shard", "run", "script", "guided", "findings", "faults", "servers", "workload", "gateway"])]
     pub scope: Option<splitbrain::explore::Scope>,
-    /// Directory in which to save failing scripts.
+    /// Directory in which to save the scripts that reproduce the failures.
     #[arg(long, value_name = "DIR", default_value = FOUND)]
     pub out: PathBuf,
     /// Output format.
@@ -108,16 +116,17 @@ impl ExploreArguments {
 
 #[derive(Subcommand)]
 pub enum ExploreCommand {
-    /// Merge the results of all shards of a search.
+    /// Merge the results of a search that was split with --shard.
     Merge(MergeArguments),
 }
 
 #[derive(Args)]
 pub struct MergeArguments {
-    /// Directory with one .json file per shard, each holding that shard's --format json output.
+    /// Directory with one .json file per shard. Each file must contain the output of `master explore --format json` for
+    /// its shard.
     #[arg(value_name = "DIR")]
     pub results: PathBuf,
-    /// Directory in which to save failing scripts.
+    /// Directory in which to save the scripts that reproduce the failures.
     #[arg(long, value_name = "DIR", default_value = FOUND)]
     pub out: PathBuf,
     /// Output format.

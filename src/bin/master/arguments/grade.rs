@@ -13,37 +13,42 @@ use crate::arguments::shared::first_and_last;
   master grade --scripts hw3 --seeds 1..3 --out grades submissions/*
   master grade --scripts hw3 --build make --program ./server --out grades ada
 
-See docs/grading.md for details. The exit code is 0 if every submission was graded, whatever its score, and 4 after a \
-system error.")]
+See docs/grading.md for details. The exit code is 0 if every submission was graded, regardless of the scores. \
+The exit code is 4 after a system error.")]
 pub struct GradeArguments {
-    /// Submission directories.
+    /// Directories to grade, each containing one submission.
     #[arg(value_name = "SUBMISSION", required = true)]
     pub submissions: Vec<PathBuf>,
-    /// Directory of test scripts. A comment such as `# points 2` sets the points for a script (1 by default).
+    /// Directory of test scripts. Each script is worth 1 point, unless a comment in the script, such as `# points 2`,
+    /// sets another value.
     #[arg(long, value_name = "DIR")]
     pub scripts: PathBuf,
-    /// Directory for the results, which must be new or empty.
+    /// Directory for the results. The directory must be new or empty, unless --resume is given.
     #[arg(long, value_name = "DIR")]
     pub out: PathBuf,
-    /// Continue in an existing results directory: grade only what is ungraded or has changed.
+    /// Keep the results that are already in the --out directory, and run only the tests that have no result yet or that
+    /// depend on a changed submission, script, golden file or limit.
     #[arg(long)]
     pub resume: bool,
-    /// Inclusive range of seeds for each script. A script's points are split equally among its seeds.
+    /// Run each script once with every seed in this inclusive range. A script's points are split equally among its
+    /// seeds.
     #[arg(long, value_name = "FIRST..LAST", default_value = "1", value_parser = first_and_last)]
     pub seeds: (u64, u64),
     /// Command that starts a server; overrides the `run` command in the scripts.
     #[arg(long, value_name = "COMMAND")]
     pub program: Option<String>,
-    /// Shell command that builds each submission in the sandbox before it is tested.
+    /// Shell command that builds a submission. The command runs in the sandbox, before the submission is tested.
     #[arg(long, value_name = "COMMAND")]
     pub build: Option<String>,
-    /// Directory of golden files, for scripts that have them.
+    /// Directory of golden files (the saved expected output of the scripts). A script does not need to have golden
+    /// files.
     #[arg(long, value_name = "DIR")]
     pub snapshots: Option<PathBuf>,
-    /// Extra directory that sandboxed programs may read, such as a compiler installation; can be repeated.
+    /// Extra directory that sandboxed programs may read, such as a compiler installation. This option can be repeated.
     #[arg(long, value_name = "DIR")]
     pub share: Vec<PathBuf>,
-    /// Run submissions in a sandbox. With `off`, they run with all your permissions.
+    /// Whether to run submissions in a sandbox. With `off`, the submitted programs run with all the permissions of your
+    /// user account.
     #[arg(long = "box", value_name = "ON|OFF", value_enum, default_value_t = OnOrOff::On, hide_possible_values = true)]
     pub sandbox: OnOrOff,
     /// Number of runs to execute in parallel [default: number of CPUs].
@@ -58,10 +63,10 @@ pub struct GradeArguments {
     /// Maximum number of simultaneous processes and threads per node.
     #[arg(long, value_name = "N", default_value_t = 200, value_parser = whole_number::<u64>(8..=MOST_OF_LIMIT))]
     pub process_limit: u64,
-    /// Size limit per node for the messages it sends, and also for its standard error.
+    /// Maximum total size of the messages that each node sends. The same limit applies to each node's standard error.
     #[arg(long, value_name = "MB", default_value_t = 32, value_parser = whole_number::<u64>(1..=MOST_OF_LIMIT))]
     pub output_limit: u64,
-    /// Size limit per node for the files it writes.
+    /// Maximum amount of data that each node may write to files.
     #[arg(long, value_name = "MB", default_value_t = 128, value_parser = whole_number::<u64>(1..=MOST_OF_LIMIT))]
     pub disk_limit: u64,
 }

@@ -13,7 +13,7 @@ use crate::arguments::shared::{WallLimits, possible_model, time_modes, workloads
 
 #[derive(Subcommand)]
 pub enum MaelstromCommand {
-    /// Run a workload against a program, then print the metrics, an equivalent script and the verdict.
+    /// Run a workload against a program, then print the metrics, a script that reproduces the run, and the verdict.
     Test(MaelstromArguments),
 }
 
@@ -48,7 +48,7 @@ pub struct MaelstromArguments {
     /// Approximate number of requests per second.
     #[arg(long, value_name = "RATE", default_value = "5", value_parser = rate)]
     pub rate: String,
-    /// Number of clients; a suffix `n` multiplies it by the number of nodes, as in 2n.
+    /// Number of clients. With the suffix `n`, the number is per node: `2n` means two clients for each node.
     #[arg(long, value_name = "N", default_value = "1n", value_parser = concurrency)]
     pub concurrency: Concurrency,
     /// Comma-separated faults to inject: partition, kill, pause.
@@ -57,7 +57,7 @@ pub struct MaelstromArguments {
     /// Average time between the start and the end of a fault, in seconds.
     #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = milliseconds)]
     pub nemesis_interval: u64,
-    /// Average latency of messages between nodes, in milliseconds; 0 is treated as 1.
+    /// Average latency of messages between nodes, in milliseconds. A value of 0 is treated as 1 ms.
     #[arg(long, value_name = "MILLISECONDS", default_value_t = 0, value_parser = whole_number::<u64>(0..=1_000_000))]
     pub latency: u64,
     /// Distribution of message latencies.
@@ -69,48 +69,51 @@ pub struct MaelstromArguments {
     /// Comma-separated consistency models that transactions must satisfy.
     #[arg(long, value_name = "MODELS", value_delimiter = ',', value_parser = consistency_models())]
     pub consistency_models: Vec<String>,
-    /// Number of keys in use at a time in transaction and log workloads.
+    /// Number of keys that the `txn-*` and `kafka` workloads use at any one time.
     #[arg(long, value_name = "N", value_parser = whole_number::<u64>(1..=100_000))]
     pub key_count: Option<u64>,
     /// Maximum number of operations in a transaction.
     #[arg(long, value_name = "N", value_parser = whole_number::<u64>(1..=100_000))]
     pub max_txn_length: Option<u64>,
-    /// Maximum number of writes to a key before a new key replaces it.
+    /// Maximum number of writes to one key. After that many writes, the workload uses a new key instead.
     #[arg(long, value_name = "N", value_parser = whole_number::<u64>(1..=100_000))]
     pub max_writes_per_key: Option<u64>,
-    /// Fraction of requests that must succeed: a number from 0 to 1, or `total`.
+    /// Fraction of requests that must succeed: a number from 0 to 1, or `total` to require that all requests succeed.
     #[arg(long, value_name = "PART", value_parser = availability)]
     pub availability: Option<String>,
-    /// Clock mode: `virtual`, `wall` (real time) or `auto` (virtual if the program supports it).
+    /// Clock that the nodes use: `virtual` is simulated time, and `wall` is real time. `auto` chooses virtual time if
+    /// the program supports it, and real time otherwise.
     #[arg(long, value_name = "HOW", default_value = "auto", value_parser = time_modes())]
     pub time: TimeMode,
     /// Print each node's standard error after the run.
     #[arg(long)]
     pub log_stderr: bool,
-    /// Log each message that a node sends, with its time, to standard error.
+    /// On standard error, log each message that a node sends and the time at which it was sent.
     #[arg(long)]
     pub log_net_send: bool,
-    /// Log each message that a node receives to standard error.
+    /// On standard error, log each message that a node receives.
     #[arg(long)]
     pub log_net_recv: bool,
     /// Random seed.
     #[arg(long, default_value_t = 1, value_parser = whole_number::<u64>(0..=limits::GREATEST_SEED))]
     pub seed: u64,
-    /// Number of tests to run, with consecutive seeds; stops at the first test that does not pass.
+    /// Number of times to run the test, each time with the next seed. Testing stops after the first run that does not
+    /// pass.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = whole_number::<u64>(1..=1_000_000))]
     pub test_count: u64,
-    /// Print the transcript of the run.
+    /// Print the transcript of the run: every script command with its time, result and effects.
     #[arg(long, short = 'v')]
     pub transcript: bool,
     /// Save a record of the run in this directory, which must be new or empty.
     #[arg(long, value_name = "DIR", conflicts_with = "test_count")]
     pub out: Option<PathBuf>,
-    /// Replace an earlier record in the --out directory; other files are kept.
+    /// If the --out directory already contains the record of a run, replace that record. Other files in the directory
+    /// are kept.
     #[arg(long, requires = "out")]
     pub force: bool,
     #[command(flatten)]
     pub limits: WallLimits,
-    /// Arguments for the program; put them after `--` if any starts with `-`.
+    /// Arguments to pass to the --bin program. If any argument starts with `-`, put `--` before the arguments.
     pub arguments: Vec<String>,
 }
 

@@ -14,22 +14,25 @@ use crate::arguments::shared::{ReportFormat, WallLimits, possible_model};
 
 #[derive(Args)]
 #[command(after_help = "Examples:
-  master compare scripts/consensus/chained.txt       all comparable protocols
-  master compare SCRIPT --protocols raft,gossip      these two, in this order
-  master compare SCRIPT --in-process --format json   machine-readable output
+  master compare scripts/consensus/chained.txt      use the default protocols
+  master compare SCRIPT --protocols raft,gossip     compare Raft with gossip
+  master compare SCRIPT --in-process --format json  print the metrics as JSON
 
 docs/comparing.md explains the metrics and the fields of --format json.")]
 pub struct CompareArguments {
-    /// Script to run; its own output is not shown. If omitted or `-`, read standard input.
+    /// Script to run. What the script prints is not shown. If SCRIPT is omitted or `-`, the script is read from
+    /// standard input.
     pub script: Option<PathBuf>,
-    /// Comma-separated protocols to compare [default: those that the script lists]. If the script lists fewer than two,
-    /// a consensus script is run with all consensus protocols, and any other script with all protocols.
+    /// Comma-separated protocols to compare. The default is the protocols that the script lists, if it lists at least
+    /// two. Otherwise, a script written for Raft or Multi-Paxos is run with both of them, and any other script is run
+    /// with every protocol.
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = Protocol::names())]
     pub protocols: Vec<String>,
     /// Random seed; overrides the seed in the script.
     #[arg(long, allow_negative_numbers = true, value_parser = whole_number::<u64>(0..=limits::GREATEST_SEED))]
     pub seed: Option<u64>,
-    /// Run the nodes inside the master process instead of as separate processes; the output is the same.
+    /// Run the nodes inside the `master` process instead of as separate processes. This option does not change the
+    /// output.
     #[arg(long)]
     pub in_process: bool,
     /// Output format; `json` prints a single object.
@@ -41,21 +44,25 @@ pub struct CompareArguments {
 
 #[derive(Args)]
 #[command(after_help = "Exit codes:
-  0    every node produced the same output
-  1    a node in a recorded run diverged
-  2    cannot replay: the file is not a trace or lacks steps,
-       or a program fails to start, uses sockets or ran in real time
-  3    the node in a standalone recording (--record) diverged or panicked
+  0    every node produced the same output as in the original run
+  1    a node produced different output than in the recorded run
+  2    replay is impossible for one of these reasons: the file is not a trace,
+       steps are missing from the trace, a node's program fails to start, the
+       program uses sockets, or the original run used real time
+  3    a server or client that was recorded with --record produced different
+       output during the replay, or panicked
   4    the file cannot be read
-  5    the trace is incomplete or has no steps, or the recording has no input
+  5    undecided: the trace ends before the run did, or the file contains no
+       node inputs to replay
   130  interrupted
 
 See docs/record.md for details.")]
 pub struct ReplayArguments {
-    /// Directory of a recorded run (see `master --out`), a trace.jsonl file, or a recording made with `server --record`
-    /// or `client --record`.
+    /// What to replay: a directory saved by `master --out`, a trace.jsonl file, or a recording made with `server
+    /// --record` or `client --record`.
     pub record: PathBuf,
-    /// Run the nodes inside the master process instead of as separate processes; the output is the same.
+    /// Run the nodes inside the `master` process instead of as separate processes. This option does not change the
+    /// output.
     #[arg(long)]
     pub in_process: bool,
     #[command(flatten)]
@@ -72,11 +79,12 @@ pub struct ShowArguments {
     /// Script to run, or the directory of a recorded run (see `master --out`).
     #[arg(value_name = "SCRIPT|DIR")]
     pub source: PathBuf,
-    /// Second script or recorded run; shows both runs side by side and marks the first event that differs.
+    /// Second script or recorded run to compare with the first. The two runs are shown side by side, and the first
+    /// event that differs is marked.
     #[arg(value_name = "OTHER", conflicts_with_all = ["svg", "around", "why"])]
     pub other: Option<PathBuf>,
-    /// Write an HTML report with the verdict, the diagram and the server states over time, or with two runs side by
-    /// side.
+    /// Write an HTML report that shows the verdict, the diagram and the server states over time. When two runs are
+    /// compared, the report shows them side by side.
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,
     /// Write an SVG diagram of a short run, or of part of a run.
@@ -94,20 +102,22 @@ pub struct ShowArguments {
     /// Hide events after this time.
     #[arg(long, value_name = "TIME")]
     pub to: Option<Span>,
-    /// Show only the time span of an operation, such as 'put c1 x 1'.
+    /// Show only the period in which this client operation was in progress. Write the operation as in the script, such
+    /// as 'put c1 x 1'.
     #[arg(long, value_name = "OPERATION", conflicts_with_all = ["from", "to"])]
     pub around: Option<String>,
-    /// Show only the events that could have influenced the response to an operation.
+    /// Show only the events that could have influenced the response to this client operation.
     #[arg(long, value_name = "OPERATION", conflicts_with_all = ["around", "node", "message_type"])]
     pub why: Option<String>,
-    /// Random seed; overrides the seed in the script. Give two, separated by a comma, to compare two runs.
+    /// Random seed; overrides the seed in the script. To compare two runs, give two values separated by a comma.
     #[arg(long, value_name = "SEED", value_delimiter = ',', value_parser = whole_number::<u64>(0..=limits::GREATEST_SEED))]
     pub seed: Vec<u64>,
-    /// Protocol that the servers run; overrides the protocol in the script. Give two, separated by a comma, to compare
-    /// two runs.
+    /// Protocol that the servers run; overrides the protocol in the script. To compare two runs, give two values
+    /// separated by a comma.
     #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = Protocol::names())]
     pub protocol: Vec<String>,
-    /// Run the script with a known bug planted, as `master explore --plant` does.
+    /// Run the script with this deliberate bug enabled in the built-in servers. `master explore --plant` lists the
+    /// bugs.
     #[arg(long, value_name = "NAME", conflicts_with = "protocol", hide_possible_values = true, value_parser = PossibleValuesParser::new(BUGS.iter().map(|bug| bug.name)))]
     pub plant: Option<String>,
     /// Title to show instead of the path (used by `master test`).
@@ -121,25 +131,32 @@ pub struct ShowArguments {
 }
 
 #[derive(Args)]
-#[command(after_help = "Exit codes: 0 no violation, 1 violation, 2 unreadable history, 5 undecided.
+#[command(after_help = "Exit codes:
+  0    no violation was found
+  1    a violation was found
+  2    a history could not be read
+  5    undecided: a check could not reach a verdict
 
 Examples:
   master check DIR                            check a run saved with --out
   master check jepsen.log history.edn         check histories from other tools")]
 pub struct CheckArguments {
-    /// Directories of recorded runs, or history files: history.jsonl, Jepsen or Maelstrom EDN, or a Jepsen log.
+    /// Directories of recorded runs, or history files. A history file can be the history.jsonl of a recorded run, an
+    /// EDN history from Jepsen or Maelstrom, or a Jepsen log.
     #[arg(required = true, value_name = "FILE|DIR")]
     pub histories: Vec<PathBuf>,
-    /// Data type of each key, or the workload that produced the history [default: inferred from the operations].
+    /// Model to check the history against: either the data type of every key, or the name of the workload that produced
+    /// the history [default: inferred from the operations].
     #[arg(long, value_name = "NAME", value_parser = history_models())]
     pub model: Option<String>,
-    /// Initial value of every key, in the notation of the history [default: no value].
+    /// Initial value of every key, written as values are written in the history file [default: keys start with no
+    /// value].
     #[arg(long, value_name = "VALUE")]
     pub initial: Option<String>,
-    /// Consistency model to check [default: the strictest that applies].
+    /// Consistency model to check [default: the strictest model that applies to the history].
     #[arg(long, value_name = "NAME", value_parser = promises())]
     pub consistency: Option<String>,
-    /// Print an order of the operations that explains all responses, if one exists.
+    /// Print a sequential order of the operations that is consistent with all their responses, if such an order exists.
     #[arg(long)]
     pub order: bool,
     #[command(flatten)]
@@ -152,15 +169,15 @@ pub struct CheckArguments {
 #[derive(Args)]
 #[command(after_help = "Examples:
   master history DIR --key a > a.edn
-  lein run --model cas-register a.edn        in Knossos
+  lein run --model cas-register a.edn        check the file with Knossos
 
   master history DIR --for elle > all.edn
-  elle-cli --model rw-register all.edn")]
+  elle-cli --model rw-register all.edn       check the file with Elle")]
 pub struct HistoryArguments {
     /// Directory of a recorded run (see `master --out`), or a history.jsonl file.
     pub record: PathBuf,
-    /// Checker to export for: `knossos` takes one key as a register; `elle` takes all keys, with each operation as a
-    /// transaction.
+    /// Checker that will read the output. `knossos` exports the operations on one key as the history of a register.
+    /// `elle` exports the operations on all keys, and writes each operation as one transaction.
     #[arg(long = "for", value_enum, value_name = "CHECKER", default_value_t = HistoryChecker::Knossos)]
     pub checker: HistoryChecker,
     /// Export only the operations on this key.

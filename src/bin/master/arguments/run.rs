@@ -14,7 +14,8 @@ use crate::arguments::shared::{WallLimits, time_modes};
 
 #[derive(Args, Default)]
 pub struct RunArguments {
-    /// Script to run. If omitted or `-`, read standard input, or open an interactive prompt on a terminal.
+    /// Script to run. If SCRIPT is omitted or `-`, the script is read from standard input. If standard input is a
+    /// terminal, an interactive prompt opens.
     pub script: Option<PathBuf>,
     /// Random seed; overrides the seed in the script.
     #[arg(long, allow_negative_numbers = true, value_parser = whole_number::<u64>(0..=limits::GREATEST_SEED))]
@@ -25,47 +26,55 @@ pub struct RunArguments {
     /// Print the transcript: every command with its time, result and effects.
     #[arg(long, short = 'v')]
     pub transcript: bool,
-    /// Print a hash of the run's trace to standard error.
+    /// Print a hash of the run's trace (its event log) to standard error, so that you can check whether two runs were
+    /// identical.
     #[arg(long)]
     pub trace_hash: bool,
-    /// Run the nodes inside the master process instead of as separate processes; the output is the same.
+    /// Run the nodes inside the `master` process instead of as separate processes. This option does not change the
+    /// output.
     #[arg(long)]
     pub in_process: bool,
-    /// Clock mode: `virtual`, `wall` (real time) or `auto` (virtual if every program supports it).
+    /// Clock that the nodes use: `virtual` is simulated time, and `wall` is real time. `auto` chooses virtual time if
+    /// every node's program supports it, and real time otherwise.
     #[arg(long, value_name = "HOW", default_value = "auto", value_parser = time_modes(), conflicts_with = "in_process")]
     pub time: TimeMode,
     /// Save a record of the run (output, trace, history, logs) in this directory, which must be new or empty.
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
-    /// Replace an earlier record in the --out directory; other files are kept.
+    /// If the --out directory already contains the record of a run, replace that record. Other files in the directory
+    /// are kept.
     #[arg(long, requires = "out")]
     pub force: bool,
-    /// Format of the input script. By default it is read as YAML if the file name ends in .yaml, .yml or .json, or if
-    /// the first non-comment line starts with a key, a list, `{`, `---` or `%YAML`.
+    /// Format of the input script. Without this option, the script is read as YAML if its file name ends in .yaml, .yml
+    /// or .json. The script is also read as YAML if its first non-comment line starts with a YAML key, a YAML list
+    /// item, `{`, `---` or `%YAML`.
     #[arg(long, value_parser = notations())]
     pub format: Option<Notation>,
-    /// Stop the script at the first failed expectation or other failure.
+    /// Stop the script at its first failure, such as a failed `expect` command.
     #[arg(long)]
     pub fail_fast: bool,
-    /// Exit with 5 if an operation is unanswered and the script does not expect that (with `!` or `expect`), and with 1
-    /// if a response violates consistency.
+    /// Exit with code 1 if a response violates consistency. Exit with code 5 if a client operation gets no response,
+    /// unless the script uses `!` or `expect` to declare that outcome as expected.
     #[arg(long)]
     pub strict: bool,
-    /// Compare each snapshot NAME with the file NAME.txt in this directory instead of printing it.
+    /// Directory of golden files (the saved expected output). The output of each `snapshot NAME` command is compared
+    /// with DIR/NAME.txt instead of being printed.
     #[arg(long, value_name = "DIR")]
     pub snapshots: Option<PathBuf>,
-    /// If the run passes, write its snapshots to the --snapshots directory instead of comparing them. Refused in CI
-    /// (CI=true).
+    /// Save the run's snapshots as the new golden files in the --snapshots directory, instead of comparing them. Only a
+    /// passing run is saved. This option is an error in CI (when CI=true is set).
     #[arg(long, requires = "snapshots", visible_aliases = ["bless", "update"])]
     pub accept: bool,
-    /// Fail if golden files match only under the protocol rules of an earlier release.
+    /// Fail whenever the output differs from a golden file. Without this option, the script is run again with the
+    /// built-in Raft or Multi-Paxos servers behaving as in earlier releases, and passes if its output then matches.
     #[arg(long, requires = "snapshots")]
     pub no_earlier_rules: bool,
-    /// Capture the packets of TCP and UDP programs in this file, for Wireshark. An existing file is overwritten only if
-    /// it is an earlier capture.
+    /// Write the TCP and UDP packets that the nodes exchange to this pcap file, which Wireshark can open. An existing
+    /// file is overwritten only if it contains an earlier capture.
     #[arg(long, value_name = "FILE")]
     pub pcap: Option<PathBuf>,
-    /// After the run, print the TCP connections between programs and their outcomes to standard error.
+    /// After the run, list the TCP connections between the nodes on standard error, with the outcome of each
+    /// connection.
     #[arg(long)]
     pub connections: bool,
     /// Exit when the process with this pid exits (used by `master test`).
@@ -102,7 +111,7 @@ pub struct ShownPackets {
 
 #[derive(Args)]
 pub struct FormatArguments {
-    /// Script to format. If omitted or `-`, read standard input.
+    /// Script to format. If SCRIPT is omitted or `-`, the script is read from standard input.
     pub script: Option<PathBuf>,
     /// Rewrite the file in place instead of printing the result.
     #[arg(long, short = 'w', visible_alias = "in-place", requires = "script")]
@@ -110,8 +119,9 @@ pub struct FormatArguments {
     /// Output format [default: same as the input].
     #[arg(long, value_parser = notations())]
     pub to: Option<Notation>,
-    /// Format of the input script. By default it is read as YAML if the file name ends in .yaml, .yml or .json, or if
-    /// the first non-comment line starts with a key, a list, `{`, `---` or `%YAML`.
+    /// Format of the input script. Without this option, the script is read as YAML if its file name ends in .yaml, .yml
+    /// or .json. The script is also read as YAML if its first non-comment line starts with a YAML key, a YAML list
+    /// item, `{`, `---` or `%YAML`.
     #[arg(long, value_parser = notations())]
     pub format: Option<Notation>,
 }

@@ -35,7 +35,7 @@ pub(super) fn possible_model(model: &ConsistencyModel) -> PossibleValue {
 /// How long a run may take.
 #[derive(Args)]
 pub struct WallLimits {
-    /// Real-time limit for a node to handle one input, in seconds.
+    /// Maximum real time, in seconds, that a node may take to handle one input, such as a message.
     #[arg(
         long = "step-limit",
         value_name = "SECONDS",
@@ -44,7 +44,7 @@ pub struct WallLimits {
         value_parser = whole_number::<u64>(1..=u64::MAX)
     )]
     pub step: u64,
-    /// Real-time limit for each run, in seconds; a run that exceeds it ends with exit code 5.
+    /// Maximum real time, in seconds, that each run may take. A run that takes longer is stopped with exit code 5.
     #[arg(
         long = "wall-limit",
         value_name = "SECONDS",

@@ -14,24 +14,27 @@ use crate::arguments::shared::WallLimits;
 #[derive(Args)]
 #[command(after_help = "Examples:
   master test                                   run all scripts
-  master test scripts/gossip --filter heal      only paths that contain `heal`
-  master test scripts/gossip/heal.txt --accept  write its golden file for review
+  master test scripts/gossip --filter heal      run the scripts whose path
+                                                contains `heal`
+  master test scripts/gossip/heal.txt --accept  write this script's golden file
 
-docs/golden-tests.md says more about golden files, and docs/ci.md about CI.")]
+See docs/golden-tests.md for golden files and docs/ci.md for running in CI.")]
 pub struct TestArguments {
     /// Scripts or directories of scripts to run [default: all scripts].
     pub paths: Vec<PathBuf>,
-    /// Write or update the golden files of passing runs. Refused in CI (CI=true).
+    /// Save the output of each passing run as its new golden files. This option is an error in CI (when CI=true is
+    /// set).
     #[arg(long, visible_aliases = ["bless", "update"])]
     pub accept: bool,
-    /// What new golden files contain: the whole transcript, only printed output, or nothing (only expectations are
-    /// checked). Existing golden files keep their kind.
+    /// What to store in new golden files. `transcript` stores every command with its result, and `printed` stores only
+    /// what the script prints. `expectations` stores no output, so only the script's own checks apply. This option does
+    /// not change the kind of an existing golden file.
     #[arg(long, value_name = "KIND", requires = "accept", value_parser = golden_kinds())]
     pub golden: Option<GoldenKind>,
     /// Number of scripts to run in parallel [default: number of CPUs].
     #[arg(long, short, value_name = "N", allow_negative_numbers = true, value_parser = whole_number::<NonZeroUsize>(1..=u64::MAX))]
     pub jobs: Option<NonZeroUsize>,
-    /// Run only scripts whose path contains TEXT; can be repeated.
+    /// Run only the scripts whose path contains TEXT. This option can be repeated.
     #[arg(long, value_name = "TEXT")]
     pub filter: Vec<String>,
     /// Run only the test cases that use this protocol.
@@ -40,13 +43,15 @@ pub struct TestArguments {
     /// Run each script N times and require identical results.
     #[arg(long, value_name = "N", default_value = "1", allow_negative_numbers = true, value_parser = whole_number::<NonZeroU32>(1..=u32::MAX.into()))]
     pub repeat: NonZeroU32,
-    /// Fail a run that has an unanswered operation, unless the script expects it (with `!` or `expect`).
+    /// Fail a run in which a client operation gets no response, unless the script uses `!` or `expect` to declare that
+    /// outcome as expected.
     #[arg(long)]
     pub strict: bool,
-    /// Fail if golden files match only under the protocol rules of an earlier release.
+    /// Fail whenever the output differs from a golden file. Without this option, the script is run again with the
+    /// built-in Raft or Multi-Paxos servers behaving as in earlier releases, and passes if its output then matches.
     #[arg(long)]
     pub no_earlier_rules: bool,
-    /// Run only shard I of N, to split the tests across machines.
+    /// Split the tests into N shards and run only shard number I, so that several machines can share the work.
     #[arg(long, value_name = "I/N")]
     pub shard: Option<Shard>,
     /// Also write a JUnit XML report to this file.
@@ -58,14 +63,15 @@ pub struct TestArguments {
     /// Also write HTML reports to this directory: a summary, and one report per failed run.
     #[arg(long, value_name = "DIR")]
     pub html: Option<PathBuf>,
-    /// Append a Markdown summary to this file [default with --format github: $GITHUB_STEP_SUMMARY].
+    /// Append a Markdown summary of the results to this file. With --format github, the default is the file that
+    /// `$GITHUB_STEP_SUMMARY` names.
     #[arg(long, value_name = "FILE")]
     pub summary: Option<PathBuf>,
-    /// Output format: `json` prints one object per line; `github` adds GitHub Actions annotations to the `human`
-    /// format.
+    /// Output format: `json` prints one JSON object per line. `github` prints the same text as `human`, plus GitHub
+    /// Actions annotations.
     #[arg(long, value_enum, default_value_t = Format::Human)]
     pub format: Format,
-    /// When to use colours; `auto` uses them on a terminal unless NO_COLOR is set.
+    /// When to colour the output. `auto` uses colours if the output is a terminal, unless NO_COLOR is set.
     #[arg(long, value_enum, value_name = "WHEN", default_value_t = ColorChoice::Auto)]
     pub color: ColorChoice,
     /// Root directory of the scripts.
