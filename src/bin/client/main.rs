@@ -24,20 +24,21 @@ use splitbrain::realtime::options::NodeOptions;
 /// You can start the servers before or after the client. Keys and values are plain words or Python literals: `put color
 /// blue`, `put 'alice' {'phone': '111'}`. Type `help` at the console. See docs/by-hand.md for a tutorial.
 ///
-/// Without an ID, the client speaks the node protocol on standard input and output (see docs/node-protocol.md).
+/// Without an ID, the client has no console. Instead, it exchanges JSON messages with `master` on standard input and
+/// output (see docs/node-protocol.md).
 #[derive(Parser)]
 #[command(name = "client", version, term_width = HELP_WIDTH, after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
 struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
-    /// Number of this client; each running client needs a different one
+    /// Number that identifies this client. Clients that run at the same time must have different numbers
     #[arg(value_name = "ID", value_parser = console::client_number)]
     id: Option<u32>,
     #[command(flatten)]
     cluster: ClusterArguments,
     #[command(flatten)]
     debug: DebugArguments,
-    /// Record all inputs and outputs of this client in FILE, for `master replay FILE`
+    /// Record all inputs and outputs of this client in FILE, so that `master replay FILE` can replay them
     #[arg(long, value_name = "FILE", requires = "id")]
     record: Option<PathBuf>,
     /// Exit with code 5 if an operation gets no response within this time [default: wait forever]
@@ -57,17 +58,17 @@ enum Command {
 
 const EXAMPLES: &str = "\
 Examples:
-  client 1                               a client of three local servers
+  client 1                               connect to three local servers
   printf 'put a 1\\nget a\\n' | client 1   prints `success` and `1`
   client bench --clients 64              run a benchmark with 64 clients
 
 Exit codes:
   0    normal exit, or end of input
   1    a benchmark operation failed
-  2    invalid command line or piped input
+  2    invalid command line, or an invalid command in piped input
   3    a server rejected the client
   4    terminal or file error
-  5    no response within --timeout
+  5    an operation got no response within --timeout
   130  interrupted";
 
 /// Prints what is wrong with the command line, and exits. Users may type commands of the console there, which clap
