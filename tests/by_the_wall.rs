@@ -93,7 +93,7 @@ fn a_command_finds_the_operation_begun_that_stands_before_it() {
         golden(&Run::start(&["--time", "wall"], script).end())
     };
     let killed = said("kill s1");
-    assert!(killed.contains("the write may or may not have been applied"), "{killed}");
+    assert!(killed.contains("may or may not have been applied"), "{killed}");
     let jumped = said("clock c1 jump +100s");
     assert!(jumped.starts_with("exit code: 0\n"), "{jumped}");
 }

@@ -719,7 +719,7 @@ fn what_breaks_the_protocol_is_refused_with_the_line() {
         (&after, line("s0", r#"{"type":"late"}"#), "after `done`"),
         (&later, line("disk", r#"{"type":"write","file":"log"}"#), "unknown type `write` for `disk`"),
         (&later, line("disk", r#"{"type":"sync","file":"../log"}"#), "is not a valid file name"),
-        (&later, line("disk", r#"{"type":"append","file":"log","length":0}"#), "an append changed the length of `log`"),
+        (&later, line("disk", r#"{"type":"append","file":"log","length":0}"#), "an append must make `log` longer"),
         (&later, line("disk", r#"{"type":"sync","file":"log"}"#), "`log` does not exist"),
         (&later, line("disk", r#"{"type":"rename","file":"log","to":"old"}"#), "`log` does not exist"),
         (&later, line("disk", r#"{"type":"truncate","file":"log","length":0}"#), "`log` does not exist"),
@@ -782,7 +782,7 @@ fn a_node_that_falls_silent_is_found_after_another_has_ended_because_of_its_disk
 fn an_answer_to_inspect_without_the_part_that_was_asked_for_is_no_empty_store() {
     let script = format!("{TWO_SERVERS}printStore 0\n");
     run(&edited(r#"s/"store":\(.*"more"\)/"stock":\1/"#, &script)).assert(3, "without the requested field `store`");
-    run(&edited(r#"s/"store":.*"more":false/"store":[],"more":true/"#, &script)).assert(3, "either no entries");
+    run(&edited(r#"s/"store":.*"more":false/"store":[],"more":true/"#, &script)).assert(3, "never finished");
 }
 
 /// The client is an included one, so the node that sent the line is to blame.

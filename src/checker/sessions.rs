@@ -49,7 +49,11 @@ pub fn judge_sessions(calls: &[Call]) -> HistoryVerdict {
     let (verdict, text) = match (judged, violated.is_empty()) {
         (0, _) => (Verdict::Undecided, "no response can be attributed to a specific write".to_owned()),
         (_, true) => (Verdict::Passed, exercised),
-        (_, false) => (Verdict::Failed, violated.iter().fold(exercised, |text, problem| text + "\n" + &problem.text)),
+        (_, false) => {
+            let clients = counted(sessions.len() as u64, "client");
+            let checked = format!("checked {} to {clients}", counted(judged, "response"));
+            (Verdict::Failed, violated.iter().fold(checked, |text, problem| text + "\n" + &problem.text))
+        }
     };
     HistoryVerdict { verdict, text, problems: violated }
 }

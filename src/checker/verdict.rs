@@ -122,9 +122,15 @@ fn judge_operations(
         Guarantee::Sequential => judge_whole(operations, model, budget),
     };
     let unknown = operations.iter().filter(|operation| operation.ended.is_none()).count();
-    let unknown = if unknown > 0 { format!(", the fate of {unknown} unknown") } else { String::new() };
     let count = counted(operations.len() as u64, "operation");
-    let exercised = format!("{count} on {}{unknown}", counted(by_key(operations).len() as u64, "key"));
+    let count = format!("{count} on {}", counted(by_key(operations).len() as u64, "key"));
+    // Golden files contain the text of a history that holds, so that text never changes.
+    let exercised = match (violated.is_empty(), unknown) {
+        (true, 0) => count,
+        (true, _) => format!("{count}, the fate of {unknown} unknown"),
+        (false, 0) => format!("checked {count}"),
+        (false, _) => format!("checked {count} ({} with an unknown outcome)", counted(unknown as u64, "operation")),
+    };
     let in_order = || order.iter().map(|place| line_of_order(&operations[*place])).collect();
     let (verdict, more) = match (violated.is_empty(), undecided.is_empty()) {
         (true, true) => (Verdict::Passed, if question.with_order { in_order() } else { Vec::new() }),

@@ -85,8 +85,8 @@ pub enum ProtocolError {
     },
     /// The node's answers to `inspect` never reach the end of its state.
     #[error(
-        "sent an `inspect_ok` that announces more of its {part}, but returned either no entries or more than {} in \
-         total",
+        "never finished sending its {part}: an `inspect_ok` said that more entries follow, but either that response \
+         was empty or the total exceeded {} entries",
         limits::INSPECTED_ENTRIES
     )]
     EndlessState {
@@ -250,7 +250,7 @@ pub enum LineProblem {
         found: u64,
     },
     /// The message answers a `msg_id` for which no answer is awaited.
-    #[error("responded to `msg_id` {0}, but `master` has no such request pending for it")]
+    #[error("responded to `msg_id` {0}, but no request from `master` with that id is awaiting a response")]
     UnexpectedAnswer(u64),
     /// The node's report about its files cannot be true.
     #[error("sent an invalid report about its files: {0}")]

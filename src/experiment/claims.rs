@@ -66,8 +66,11 @@ pub fn check_claim(
         Claim::LeaderCount(wanted) => Ok(check_leader_count(experiment, *wanted)),
         Claim::Leader(server) => Ok(check_leader(experiment, server.name)),
         Claim::Alive(server) => Ok(match experiment.cluster.runs_program(server.name) {
-            true => CheckResult::new(true, format!("{} is alive", server.name)),
-            false => CheckResult::new(false, format!("{} is {}", server.name, describe_death(experiment, server.name))),
+            true => CheckResult::new(true, format!("that {} is alive", server.name)),
+            false => {
+                let death = describe_death(experiment, server.name);
+                CheckResult::new(false, format!("that {} is {death}", server.name))
+            }
         }),
         Claim::Answered(name) => Ok(check_answered(experiment, name)),
         Claim::Prefix { of, whole } => check_prefix(experiment, of.name, whole.name),
@@ -206,10 +209,13 @@ fn check_prefix(experiment: &mut Experiment, of: NodeName, whole: NodeName) -> R
         Err(unknown) => return Ok(unknown),
     };
     let (one, other) = (&chains[0].1, &chains[1].1);
-    let lengths = format!("{of} has {}, {whole} has {}", blocks(one), blocks(other));
+    let lengths = format!("{} on {of} and {} on {whole}", blocks(one), blocks(other));
     Ok(match other.starts_with(one) {
         true => CheckResult::new(true, lengths),
-        false => CheckResult::new(false, lengths).with_state(differing_blocks(&chains), "line"),
+        false => {
+            let found = format!("{lengths}, and the first chain is not a prefix of the second");
+            CheckResult::new(false, found).with_state(differing_blocks(&chains), "line")
+        }
     })
 }
 
@@ -246,7 +252,7 @@ fn all_shown<T>(
             Err(why) => absent.push(format!("{} {why}", names(&servers))),
         }
     }
-    if absent.is_empty() { Ok(shown) } else { Err(CheckResult::unknown(absent.join(", "))) }
+    if absent.is_empty() { Ok(shown) } else { Err(CheckResult::unknown(format!("that {}", absent.join(", ")))) }
 }
 
 /// Returns each key that differs, with its values and the servers that have them.

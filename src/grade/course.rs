@@ -123,7 +123,8 @@ fn name_submissions(course: &Course) -> Result<Vec<Submission>, GradeError> {
         let name = given.file_name().or(folder.file_name()).unwrap_or_default().display().to_string();
         if name.is_empty() || folder.to_str().is_none() || !names.insert(name.clone()) {
             return mistake(format_args!(
-                "{}: the name `{name}` is already in use, empty or not valid UTF-8; rename the directory",
+                "{}: cannot name this submission `{name}`: the name must be unique, non-empty and valid UTF-8; rename \
+                 the directory",
                 given.display()
             ));
         }

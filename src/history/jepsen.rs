@@ -161,7 +161,7 @@ impl<'t> Events<'t> {
         let Some((keyed, plain)) = self.first_keyed_read.zip(self.first_plain) else { return Ok(()) };
         let reason = format!(
             "the read on line {keyed} has a `[key nil]` value, but the value on line {plain} is not `[key value]`; \
-             either all operations or none must use such pairs"
+             use `[key value]` pairs in all operations or in none"
         );
         Err(HistoryError::Line { line, reason })
     }
@@ -177,12 +177,14 @@ impl<'t> Events<'t> {
             |event: &&JepsenEvent<'_>| event.is_read() || ["cas", "acquire", "release"].contains(&event.function);
         if let Some(first) = invocations().find(suggests_key) {
             if !invocations().any(JepsenEvent::shows_key) {
-                let text = "assuming that pairs are `[key value]`; if they are plain values, invoke reads with `nil`";
+                let text = "treating two-element values as `[key value]` pairs; if they are plain values, invoke \
+                            reads with `nil`";
                 self.pairing.warnings.add(HistoryDoubt::Keys, first.order.line, || text.to_owned());
             }
             self.waiting.iter_mut().for_each(JepsenEvent::split_pair);
         } else if let (Some((line, true)), Some(_)) = (self.writes, self.first_plain) {
-            let text = "assuming that pairs are plain values; if they are `[key value]`, invoke reads with `[key nil]`";
+            let text = "treating two-element values as plain values; if they are `[key value]` pairs, invoke reads \
+                        with `[key nil]`";
             self.pairing.warnings.add(HistoryDoubt::Keys, line, || text.to_owned());
         }
         self.flush()?;

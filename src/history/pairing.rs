@@ -127,7 +127,7 @@ impl Pairing {
             Phase::Late => {}
             Phase::Invoke => {
                 if let Some((_, earlier)) = self.open.insert(process, (self.calls.len(), line)) {
-                    return wrong(format!("invokes an operation before the one on line {earlier} has completed"));
+                    return wrong(format!("invokes an operation while its operation on line {earlier} is pending"));
                 }
                 self.calls.push(call);
             }

@@ -66,7 +66,7 @@ impl FinishedRun<'_> {
         let (skipped, foreign) =
             if has_passed { self.unused_files(self.snapshots, directory)? } else { Default::default() };
         failures.extend(skipped.iter().map(|path| {
-            format!("{name}: {path} was not compared: the script has this snapshot, but the run did not take it")
+            format!("{name}: {path} was not compared: the run never executed its `snapshot` command")
         }));
         let differs = if has_passed { !failures.is_empty() } else { mismatches.iter().any(|one| one.differs()) };
         if let Some(notice) = self.match_earlier_revision(directory, differs)? {
@@ -83,7 +83,9 @@ impl FinishedRun<'_> {
         // Several scripts may share a directory, so this is no failure.
         if let Some((first, others)) = foreign.split_first() {
             let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
-            tell(format_args!("warning: {name}: not compared, because the script has no such snapshot: {first}{more}"));
+            tell(format_args!(
+                "warning: {name}: golden files without a matching `snapshot` command were not compared: {first}{more}"
+            ));
         }
         failures.iter().for_each(|failure| tell(format_args!("failed: {failure}")));
         Ok(if failures.is_empty() { verdict } else { verdict.max(Verdict::Failed) })

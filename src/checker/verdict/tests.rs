@@ -19,8 +19,8 @@ fn a_stale_read_is_told_with_what_was_possible() {
                jepsen.util - 0 :ok :write 2\njepsen.util - 1 :invoke :read nil\njepsen.util - 1 :ok :read 1\n";
     let said = judged(log);
     assert_eq!(said.verdict, Verdict::Failed);
-    let expected = "3 operations on 1 key\nthe history is not linearizable: no order of operations explains the result \
-                    on line 6\n  1 to 2  process 0: write 1: ok\n  3 to 4  process 0: write 2: ok\n\
+    let expected = "checked 3 operations on 1 key\nthe history is not linearizable: no order of operations explains \
+                    the result on line 6\n  1 to 2  process 0: write 1: ok\n  3 to 4  process 0: write 2: ok\n\
                     > 5 to 6  process 1: read: 1\n  valid results: 2";
     assert_eq!(said.text, expected);
     assert_eq!(judged(&log.replace(":ok :read 1", ":ok :read 2")).text, "3 operations on 1 key");

@@ -127,8 +127,8 @@ impl NodeDisk {
                 let before = state.length();
                 if *length <= before {
                     return Err(DiskError::FalseReport(format!(
-                        "an append changed the length of `{file}` from {before} to {length} bytes; `length` must be \
-                         the length of the whole file"
+                        "an append must make `{file}` longer, but `length` is {length} and the file already had \
+                         {before} bytes; set `length` to the size of the whole file after the append"
                     )));
                 }
                 state.append_up_to(*length);
@@ -174,8 +174,7 @@ impl NodeDisk {
     fn file(&self, file: &FileName) -> Result<&FileLength, DiskError> {
         self.lengths.get(file).ok_or_else(|| {
             DiskError::FalseReport(format!(
-                "the file `{file}` does not exist: nothing was appended to \
-                it"
+                "the report refers to the file `{file}`, but no earlier `append` created that file"
             ))
         })
     }

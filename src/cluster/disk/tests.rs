@@ -289,14 +289,15 @@ fn what_a_node_cannot_have_done_is_refused() {
         DiskOutput::Rename { file: file(), to: name("other") },
         DiskOutput::Truncate { file: file(), length: 0 },
     ] {
-        assert_eq!(bench.claim(&output), "the file `log` does not exist: nothing was appended to it");
+        let expected = "the report refers to the file `log`, but no earlier `append` created that file";
+        assert_eq!(bench.claim(&output), expected);
     }
     bench.append("log", 5);
     let grown = |length| DiskOutput::Append { file: file(), length };
     let text = |length| {
         format!(
-            "an append changed the length of `log` from 5 to {length} bytes; `length` must be the length of the \
-             whole file"
+            "an append must make `log` longer, but `length` is {length} and the file already had 5 bytes; set \
+             `length` to the size of the whole file after the append"
         )
     };
     assert_eq!(bench.claim(&grown(5)), text(5));

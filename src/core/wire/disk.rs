@@ -57,8 +57,8 @@ impl<'de> Deserialize<'de> for FileName {
             Ok(Self(Cow::Owned(name.into_owned())))
         } else {
             Err(D::Error::custom(format!(
-                "`{}` is not a valid file name: use 1 to {FILE_NAME_BYTES} characters from A-Z, a-z, 0-9, `_`, `-` and \
-                 `.`, and do not start with `.`",
+                "`{}` is not a valid file name (a name has 1 to {FILE_NAME_BYTES} characters from A-Z, a-z, 0-9, `_`, \
+                 `-` and `.`, and does not start with `.`)",
                 name.escape_debug()
             )))
         }

@@ -42,7 +42,7 @@ two_texts! {
             message("no response to `init` from {nodes} within {limit}")
         NotReady(server: NodeName, missing: String, advice: String, log: Vec<String>) =>
             frozen("{server} {missing}; {advice}{}", frozen_log(log))
-            message("{server} {missing}; {advice}{}", log_in_words(log))
+            message("{server} is not ready: it {missing}; {advice}{}", log_in_words(log))
         UnexpectedExit(server: NodeName, how: String, log: Vec<String>) =>
             frozen("{server} ended by itself: {how}{}", frozen_log(log))
             message("{server} exited unexpectedly: {how}{}", log_in_words(log))

@@ -126,16 +126,16 @@ two_texts! {
             message("{} is not connected to any server", client.in_words())
         WriteFailed(command: String, reason: String) =>
             frozen("{command}: {reason}; it was not taken")
-            message("{command}: {reason}; the write was not applied")
+            message("`{command}` was not applied: {reason}")
         WriteFailedWithCode(command: String, code: String) =>
             frozen("{command}: the server answered {code}; it was not taken")
-            message("{command}: the server returned {code}; the write was not applied")
+            message("`{command}` was not applied: the server returned {code}")
         WriteTimedOut(command: String, reason: String) =>
             frozen("{command}: {reason}; it may or may not have been taken")
-            message("{command}: {reason}; the write may or may not have been applied")
+            message("`{command}` may or may not have been applied: {reason}")
         WriteTimedOutWithCode(command: String, code: String) =>
             frozen("{command}: the server answered {code}; it may or may not have been taken")
-            message("{command}: the server returned {code}; the write may or may not have been applied")
+            message("`{command}` may or may not have been applied: the server returned {code}")
         NotStarted(name: String) =>
             frozen("`{name}` has not begun: there is nothing to wait for")
             message("`{name}` has not started: there is nothing to wait for")

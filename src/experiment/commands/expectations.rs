@@ -51,17 +51,19 @@ impl Command for Expect {
             name: "expect",
             phase: Phase::TakesTime,
             summary: "Assert a condition; fail the run (exit code 1) if it does not hold.",
-            details: "Prints nothing on success. THAT is one of the following. `get C KEY == VALUE`: a get by client \
-                      C returns VALUE, which may be an error such as ERR_KEY. `leader count == N`: exactly N servers \
-                      claim to be leader. `leader == S`: S is the leader. `stores equal`, `chains equal`: all live \
-                      servers, or the servers listed after `equal`, have the same store or chain. `chain S prefix-of \
-                      S`: the first server's chain is a prefix of the second's. `alive S`: S is alive. `answered \
-                      NAME`: the `async` operation NAME has a result, which may be an error. `exec NODES \"COMMAND\" \
-                      == TEXT` (or `contains TEXT`, `matches REGEX`): the command's standard output matches on each \
-                      of the nodes. `not` negates the condition. The condition must hold now or, with `within`, at \
-                      some point in the next TIME. A get that returns another value is retried every 100 ms, and one \
-                      last time just before the deadline. On failure, MESSAGE and the actual value are written to \
-                      standard error and the transcript, and the run continues unless --fail-fast is given.",
+            details: "The command prints nothing on success. THAT stands for one of the following conditions. `get C \
+                      KEY == VALUE`: a get by client C returns VALUE. VALUE may also be an error name such as ERR_KEY. \
+                      `leader count == N`: exactly N servers claim to be leader. `leader == S`: S is the leader. \
+                      `stores equal` or `chains equal`: all live servers have the same store or the same blockchain. \
+                      To compare only some servers, list them after `equal`. `chain S prefix-of S`: the first server's \
+                      chain is a prefix of the second's. `alive S`: S is alive. `answered NAME`: the `async` operation \
+                      NAME has completed, either successfully or with an error. `exec NODES \"COMMAND\" == TEXT` (or \
+                      `contains TEXT`, `matches REGEX`): on each of the nodes, the command's standard output equals \
+                      TEXT (or contains TEXT, or matches REGEX). `not` negates the condition. By default, the \
+                      condition must hold immediately. With `within TIME`, the condition must become true before TIME \
+                      has passed. During that time, a get that returns an unexpected value is retried every 100 ms, \
+                      and one last time just before the deadline. On failure, MESSAGE and the actual value are written \
+                      to standard error and to the transcript. The script then continues, unless --fail-fast is given.",
             example: "expect stores equal within 5s \"replicas converge\"",
             scripts: &[
                 "expectations/what-holds-leaves-only-its-line",
@@ -98,10 +100,11 @@ impl Command for MustFail {
             name: "!",
             phase: Phase::TakesTime,
             summary: "Run a command that is expected to fail; fail the run (exit code 1) if it succeeds.",
-            details: "A command fails if it returns an ERR_ result, times out, or is refused with a warning (for \
-                      example, the server is already dead or the link is already cut; with several servers, one \
-                      refusal is enough). `stabilize` fails if the servers do not converge. The expected failure \
-                      prints no output and no warning; the transcript shows the result.",
+            details: "A command fails if it returns an ERR_ result, times out, or is refused with a warning. For \
+                      example, killing a dead server or cutting a link that is already cut is refused. A command that \
+                      names several servers fails if it is refused for any of them. `stabilize` fails if the servers \
+                      do not converge. When the command fails as expected, its output and its warning are suppressed. \
+                      The result appears only in the transcript.",
             example: "! put 2 x 1",
             scripts: &["expectations/a-command-must-fail-each-in-its-way"],
             nested: Some(Nested::Fallible),
@@ -328,17 +331,13 @@ fn await_output(
 /// Returns what a command has printed, and how it has ended unless that is with the exit code 0. Its standard error is only
 /// told where that explains something: a failure, or that it has printed nothing else.
 fn output_in_words(command: &EndedCommand) -> String {
-    let is_silent = command.output.trim_end().is_empty();
-    let mut parts = Vec::new();
-    if !is_silent {
-        parts.push(quoted(command.output.trim_end()));
+    let (output, errors) = (command.output.trim_end(), command.errors.trim_end());
+    if !output.is_empty() && command.end == CommandEnd::Exited(0) {
+        return quoted(output);
     }
-    let errors = command.errors.trim_end();
-    if !errors.is_empty() && (is_silent || command.end != CommandEnd::Exited(0)) {
-        parts.push(format!("{} on standard error", quoted(errors)));
-    }
-    if parts.is_empty() {
-        parts.push("no output".to_owned());
+    let mut parts = vec![if output.is_empty() { "no output".to_owned() } else { format!("\"{}\"", quoted(output)) }];
+    if !errors.is_empty() {
+        parts.push(format!("standard error was \"{}\"", quoted(errors)));
     }
     parts.extend(match command.end {
         CommandEnd::Exited(0) => None,
@@ -346,7 +345,7 @@ fn output_in_words(command: &EndedCommand) -> String {
         CommandEnd::TimedOut(_) => Some("the command did not finish".to_owned()),
         CommandEnd::NodeDied => Some("the node died".to_owned()),
     });
-    parts.join(", and ")
+    parts.join("; ")
 }
 
 /// Returns whether the end of a get shows that `value`, which it differs from, is not the answer. A timeout or an error

@@ -30,9 +30,10 @@ impl Command for Put {
                 summary: "Set KEY to VALUE, and print `success` once the write is decided.",
             }],
             summary: "Set KEY to VALUE through a client, and wait for the response.",
-            details: "Under gossip, a put completes when one server has accepted it; under consensus, when it is \
-                      decided. It prints nothing in a script, and `success` at a console. If the client has no server \
-                      or the put times out, a warning is printed.",
+            details: "Under the gossip protocol, a put completes when one server has accepted it. Under a consensus \
+                      protocol, a put completes when a majority has committed it. A successful put prints nothing in a \
+                      script, and prints `success` at a client's console. If the client is not connected to any \
+                      server, or if the put times out, a warning is printed.",
             example: "put 2 color blue",
             scripts: &[
                 "gossip/put-goes-to-the-neighbours-at-once",
@@ -69,11 +70,12 @@ impl Command for Get {
                 summary: "Print the value of KEY, or KEY_DOES_NOT_EXIST.",
             }],
             summary: "Read KEY through a client, and print `key:value`.",
-            details: "Under consensus, a get is decided like a put and returns the value at its position in the \
-                      chain, unless the cluster uses `reads=index`. An error is printed in place of the value. \
-                      `key:ERR_KEY`: the key does not exist. `key:ERR_DEP`: the server has not yet seen the client's \
-                      earlier writes or reads. `key:ERR_NO_SERVER`: the client has no server. `key:ERR_TIMEOUT`: the \
-                      request timed out.",
+            details: "Under a consensus protocol, a get is committed to the replicated log like a put, and returns the \
+                      value that the key has at that point in the log. With `cluster reads=index`, gets bypass the \
+                      log. If the get fails, one of the following errors is printed in place of the value. \
+                      `key:ERR_KEY`: the key does not exist. `key:ERR_DEP`: the server has not yet received a write \
+                      that this client made or read earlier. `key:ERR_NO_SERVER`: the client is not connected to any \
+                      server. `key:ERR_TIMEOUT`: the request timed out.",
             example: "get 2 color",
             scripts: &["gossip/read-your-writes", "consensus/every-operation-is-a-block-of-one-chain"],
             ..CommandInfo::default()
@@ -107,10 +109,10 @@ impl Command for CompareAndSwap {
                 summary: "Compare-and-set: set KEY to TO if its value is FROM.",
             }],
             summary: "Compare-and-set: set KEY to TO if its value is FROM.",
-            details: "Requires a consensus protocol, and is decided like a put. It prints nothing on success, and a \
-                      warning if the key has a different value or does not exist. The transcript shows these two \
-                      cases as `ERR_PRECONDITION` and `ERR_KEY`; a console shows them as `PRECONDITION_FAILED` and \
-                      `KEY_DOES_NOT_EXIST`.",
+            details: "This command requires a consensus protocol. The operation is committed to the replicated log \
+                      like a put. The command prints nothing on success. It prints a warning if the key has a \
+                      different value or does not exist. The transcript shows these two cases as `ERR_PRECONDITION` \
+                      and `ERR_KEY`; a console shows them as `PRECONDITION_FAILED` and `KEY_DOES_NOT_EXIST`.",
             example: "cas 2 color blue green",
             scripts: &["consensus/cas-is-decided-at-its-place"],
             ..CommandInfo::default()
@@ -266,9 +268,8 @@ pub fn warn_of_error(
 fn hint_at_reconnection(experiment: &Experiment, command: &OperationCommand, code: ErrorCode) -> Result<(), RunError> {
     let advice = how_to_reconnect(experiment, command.client, code).filter(|_| !experiment.expects_failure());
     let Some(advice) = advice else { return Ok(()) };
-    experiment
-        .hints
-        .warn_at(experiment.current_line(), &format!("{}: the client has no server; {advice}", quoted(&command.text)))
+    let text = format!("`{}` failed: the client has no server; {advice}", quoted(&command.text));
+    experiment.hints.warn_at(experiment.current_line(), &text)
 }
 
 /// Returns the commands that give a client a server again, if `code` says that it had none, and it still has none.

@@ -28,10 +28,11 @@ impl Command for ChooseProtocols {
         CommandInfo {
             name: "protocol",
             phase: Phase::Setting,
-            summary: "List the built-in protocols that the script supports; servers run the first one.",
-            details: "The default is gossip. If several protocols are listed, the script must be valid for each: \
-                      `master test` runs it once per protocol and compares each run with its own golden file. \
-                      --protocol on the command line overrides this setting, and may name any protocol.",
+            summary: "List the built-in protocols that the script supports. Servers run the first protocol listed.",
+            details: "The default is gossip. If several protocols are listed, the script must be valid for each of \
+                      them. `master test` then runs the script once per protocol, and compares the output with that \
+                      protocol's golden file. --protocol on the command line overrides this setting, and may name a \
+                      protocol that the script does not list.",
             glossary: PROTOCOLS.iter().map(|protocol| (protocol.name, protocol.summary)).collect(),
             example: "protocol raft multi-paxos",
             ..CommandInfo::default()
@@ -58,9 +59,10 @@ impl Command for SetSeed {
         CommandInfo {
             name: "seed",
             phase: Phase::Setting,
-            summary: "Set the seed for all random choices: loss, delays, `random` and a client's choice of server.",
-            details: "The default is 1. The same script with the same seed produces byte-identical output. --seed on \
-                      the command line overrides this setting.",
+            summary: "Set the seed for all random choices, such as message loss, delays and a client's choice of \
+                      server.",
+            details: "The default is 1. The seed also determines which node `random` selects. The same script with the \
+                      same seed produces byte-identical output. --seed on the command line overrides this setting.",
             example: "seed 7",
             ..CommandInfo::default()
         }
@@ -143,23 +145,28 @@ impl Command for RunProgram {
         CommandInfo {
             name: "run",
             summary: "Run your own program on all servers started after this command.",
-            details: "By default, the program must speak the node protocol on standard input and output, and support \
-                      lockstep mode (docs/node-protocol.md). COMMAND is split into words by shell rules, but no shell \
-                      is started. `{id}` and `{name}` expand to the server's number and name, such as `0` and `s0`. \
-                      With `agreement consensus`, a client may use every server: it tries the next one if a server \
-                      does not respond or returns error 11, as a non-leader does. The program can also declare \
-                      `\"agreement\":\"consensus\"` in `init_ok`. With `network=ip`, the program uses TCP or UDP \
-                      instead: each server and client gets its own address and hostname, such as s1, and `exec` runs \
-                      commands on them. `network=dual` adds IPv6 addresses. `port` implies `network=ip`, and makes \
-                      `cluster` wait until the servers listen on that TCP port. `ready` makes it wait until they \
-                      write TEXT to standard output or standard error. `folder` sets the working directory, and `env` \
-                      sets environment variables. In these two options and in COMMAND, `{address}` expands to the \
-                      server's address, `{data}` to its persistent data directory, and `{servers:PATTERN}` to one \
-                      copy of PATTERN per server, with NAME, ADDRESS and ID replaced. Nodes cannot reach anything \
-                      outside the run, except the services listed in `outside`, by name. `names` gives these servers \
-                      additional hostnames, such as `db`. `gateway` translates the requests of `workload lin-kv` and \
-                      `call` into the servers' own protocol. Alternatively, `read` and `write` give commands that \
-                      perform the requests, with `{key}` and `{value}` as placeholders.",
+            details: "By default, the program must speak the node protocol on standard input and output, and must \
+                      support lockstep mode, in which it runs in virtual time (docs/node-protocol.md). COMMAND is \
+                      split into words by shell rules, but no shell is started. `{id}` and `{name}` expand to the \
+                      server's number and name, such as `0` and `s0`. With `agreement consensus`, a client may use \
+                      every server. The client tries the next server if the current server does not respond or returns \
+                      error 11 (the error that a non-leader returns). Instead of using this option, the program can \
+                      declare `\"agreement\":\"consensus\"` in its `init_ok` message. With `network=ip`, the program \
+                      uses TCP or UDP instead of the node protocol. Each server and client then gets its own IP \
+                      address and hostname (such as s1), and `exec` can run commands on these hosts. `network=dual` \
+                      adds IPv6 addresses. `port` implies `network=ip`, and makes `cluster` wait until the servers \
+                      listen on that TCP port. `ready` makes `cluster` wait until the servers write TEXT to standard \
+                      output or standard error. `folder` sets the working directory, and `env` sets environment \
+                      variables. In `folder`, `env` and COMMAND, `{address}` expands to the server's address, and \
+                      `{data}` expands to the server's persistent data directory. `{servers:PATTERN}` expands to a \
+                      comma-separated list with one copy of PATTERN per server. In each copy, the words NAME, ADDRESS \
+                      and ID are replaced with that server's name, address and number. Nodes cannot reach anything \
+                      outside the run, except the external services that the `outside` option lists. Nodes must \
+                      address those services by hostname. `names` gives the servers that run this program additional \
+                      hostnames, such as `db`. `gateway` translates the requests of `workload lin-kv` and `call` into \
+                      the servers' own protocol. Instead of a gateway, you can set the `read` and `write` options to \
+                      commands that read and write a key. In those commands, `{key}` and `{value}` expand to the \
+                      request's key and value. The gateways are:",
             glossary: GATEWAYS.iter().map(|gateway| (gateway.name, gateway.summary)).collect(),
             example: "run \"python3 examples/register.py\"",
             ..CommandInfo::default()
@@ -219,7 +226,7 @@ impl Command for RunProgram {
                 return Some(
                     Diagnostic::new(text, place)
                         .label("this service needs a different port inside the cluster")
-                        .help(format!("write {name}:{other}={host}:{host_port}")),
+                        .help(format!("use another port, as in `{name}:{other}={host}:{host_port}`")),
                 );
             }
             let values = self.environment.iter().flatten().map(|(_, value)| value);

@@ -120,7 +120,8 @@ fn judge_writes(acknowledged: &BTreeMap<WriteName, Acknowledgements>, disks: &[D
         (true, true) => RunVerdict::holds(exercised),
         (true, false) => RunVerdict::undecided(format!("{exercised}\n{}", unclear.join("\n"))),
         (false, _) => {
-            let text = missing.iter().fold(exercised, |text, problem| text + "\n" + &problem.text);
+            let checked = format!("checked {count} on {}", counted(disks.len() as u64, "disk"));
+            let text = missing.iter().fold(checked, |text, problem| text + "\n" + &problem.text);
             RunVerdict { problems: missing, ..RunVerdict::violated(text) }
         }
     }

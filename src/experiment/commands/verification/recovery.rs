@@ -110,9 +110,10 @@ fn older_value(
             is_newer && key_of(write) == key && write.written() == found
         };
         if !writes.iter().any(|write| may_be(&write)) {
-            let found = found.map_or_else(|| "no value".to_owned(), |value| quoted(&value.canonical().to_string()));
+            let found = found.map(|value| quoted(&value.canonical().to_string()));
+            let found = found.map_or_else(|| "no value".to_owned(), |value| format!("the value `{value}`"));
             let text = format!(
-                "{first} has {found} for key {}, although the newer write `{}` was acknowledged at {}",
+                "on {first}, key `{}` has {found}, although the newer write `{}` was acknowledged at {} s",
                 quoted(&key),
                 quoted(&acknowledged.command()),
                 acknowledged.ended.expect("the write succeeded").at
