@@ -10,8 +10,13 @@ use crate::gateway::{Failure, Gateway, GatewayAnswer, Received, text_of, value_o
 use crate::store::{Operation, Value};
 use crate::wire::ErrorCode;
 
-pub(super) const ETCD: Gateway =
-    Gateway { name: "etcd", summary: "reads, writes and transactions of version 3", port: 2379, request, answer };
+pub(super) const ETCD: Gateway = Gateway {
+    name: "etcd",
+    summary: "sends requests as reads, writes and transactions of the etcd v3 API",
+    port: 2379,
+    request,
+    answer,
+};
 
 fn request(operation: &Operation) -> Vec<u8> {
     let encoded = |value: &Value| STANDARD.encode(text_of(value));

@@ -7,8 +7,13 @@ use crate::gateway::{Failure, Gateway, GatewayAnswer, Received, text_of, value_o
 use crate::store::Operation;
 use crate::wire::ErrorCode;
 
-pub(super) const REDIS: Gateway =
-    Gateway { name: "redis", summary: "asks the primary: replicas refuse", port: 6379, request, answer };
+pub(super) const REDIS: Gateway = Gateway {
+    name: "redis",
+    summary: "sends requests to the primary, because replicas reject them",
+    port: 6379,
+    request,
+    answer,
+};
 
 /// Reads a key. `persist` counts as a write, so replicas refuse the script: their values may be old. It changes
 /// nothing, because these keys never expire.

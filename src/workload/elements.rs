@@ -22,7 +22,7 @@ pub(super) const BROADCAST: WorkloadKind = WorkloadKind {
 
 pub(super) const G_SET: WorkloadKind = WorkloadKind {
     name: "g-set",
-    summary: "clients add elements to a set; every server must eventually have all of them",
+    summary: "clients add elements to a set; every server must eventually have all elements",
     make: |options| Box::new(Elements::new(&WORDS_OF_G_SET, options, None)),
 };
 

@@ -25,10 +25,11 @@ impl Command for JoinClient {
                 example: "c1: reconnect s2",
                 summary: "Send requests to SERVER first, and to the other servers if it does not respond.",
             }],
-            summary: "Start a client on a server, or move an existing client there.",
-            details: "A client that moves keeps its session. Under gossip, SERVER becomes the client's only server; \
-                      if SERVER is dead, the command only restores the link and prints a warning. Under consensus, a \
-                      client can use every server and tries SERVER first.",
+            summary: "Start a client and connect it to SERVER, or move an existing client to SERVER.",
+            details: "A client that moves keeps its session, which tracks its earlier reads and writes. Under the \
+                      gossip protocol, SERVER becomes the client's only server. If SERVER is dead, the command only \
+                      restores the network link between the client and SERVER, and prints a warning. Under consensus, \
+                      a client can use every server and tries SERVER first.",
             example: "joinClient 3 0",
             scripts: &["consensus/a-client-that-joins-a-dead-server-goes-on-to-the-others"],
             ..CommandInfo::default()
@@ -97,7 +98,8 @@ impl Command for Leave {
                 summary: "Exit the client.",
             }],
             summary: "Disconnect a client from all servers.",
-            details: "The client keeps its session, and continues it when it joins a server again.",
+            details: "The client keeps its session, which tracks its earlier reads and writes. The session continues \
+                      when the client joins a server again.",
             example: "leave 2",
             ..CommandInfo::default()
         }

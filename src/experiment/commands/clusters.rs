@@ -41,16 +41,18 @@ impl Command for Cluster {
         CommandInfo {
             name: "cluster",
             phase: Phase::ClusterSetup,
-            summary: "Start fully connected servers s1, s2, … and clients c1, c2, …",
-            details: "Client i connects to server i, wrapping around to s1 if there are more clients than servers. \
-                      After `cluster`, a bare number means a server or a client, whichever the command expects, and a \
-                      server if it accepts both; names such as s1 and c1 are never ambiguous. Add more nodes with \
-                      `joinServer` and `joinClient`. The options `protocol` and `seed` work like the commands of the \
-                      same names. Under consensus, each get adds a block by default, like a put; with `reads=index`, \
-                      the leader reads from its store instead, once a majority has confirmed its leadership. Under \
-                      raft, `prevote=off` disables the pre-vote, so a server increments its term without first \
-                      checking that it could win; multi-paxos ignores this option. If the servers run your own \
-                      program, the command waits up to TIME for them to become ready.",
+            summary: "Start N fully connected servers (s1, s2, …) and M clients (c1, c2, …).",
+            details: "Client i connects to server i, wrapping around to s1 if there are more clients than servers. In \
+                      later commands, a bare number such as 1 means s1 where a server is expected, and c1 where a \
+                      client is expected. Where both are accepted, the number means the server. Names such as s1 and \
+                      c1 are never ambiguous. Add more nodes with `joinServer` and `joinClient`. The options \
+                      `protocol` and `seed` work like the commands of the same names. Under a consensus protocol \
+                      (multi-paxos or raft), each get is by default appended to the replicated log, like a put. With \
+                      `reads=index`, a get bypasses the log: the leader confirms its leadership with a majority, and \
+                      then reads from its own store. Under raft, `prevote=off` disables the pre-vote, so a server \
+                      increments its term without first checking that it could win the election. Multi-paxos ignores \
+                      `prevote`. If the servers run your own program, the command waits up to TIME for them to become \
+                      ready.",
             example: "cluster servers=5 clients=2 seed=7",
             ..CommandInfo::default()
         }
@@ -113,8 +115,9 @@ impl Command for StartNodes {
             name: "nodes",
             phase: Phase::ClusterSetup,
             summary: "Start servers with Maelstrom-style names: n0, n1, …",
-            details: "Use it instead of `cluster` for programs that expect these names. `nodes n1..n5` starts the \
-                      numbering at n1. It starts no clients; `workload`, `call` and `joinClient` create them.",
+            details: "Use `nodes` instead of `cluster` for programs that expect these names. `nodes n1..n5` starts the \
+                      numbering at n1. This command starts no clients. Clients are created later by `workload`, `call` \
+                      or `joinClient`.",
             example: "nodes 5",
             ..CommandInfo::default()
         }

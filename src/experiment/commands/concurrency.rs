@@ -25,9 +25,10 @@ impl Command for Async {
         CommandInfo {
             name: "async",
             summary: "Start a client operation or an `exec` in the background.",
-            details: "Use `await NAME` to wait for the result. Each client runs its operations one at a time, in \
-                      order; `exec` commands run concurrently. At the end of the script, the run waits for all \
-                      pending operations. If a get was never awaited, a warning is printed instead of its result.",
+            details: "Use `await NAME` to wait for the result. Each client runs its background operations one at a \
+                      time, in order. Background `exec` commands, by contrast, run concurrently. At the end of the \
+                      script, the run waits for all pending operations. If the script never calls `await` for a \
+                      background `get`, a warning is printed instead of the result of that `get`.",
             example: "async a = put 2 x 1",
             scripts: &["concurrency/operations-of-several-clients-overlap"],
             nested: Some(Nested::Operation),
@@ -91,10 +92,10 @@ impl Command for Par {
         CommandInfo {
             name: "par",
             phase: Phase::Block,
-            summary: "Start all commands up to `end` at the same instant.",
-            details: "The commands start in script order. `end` waits for all of them to finish, and their output is \
-                      printed in script order. The block may contain client operations, `exec`, and commands that \
-                      take no time.",
+            summary: "Start all commands between `par` and `end` at the same instant.",
+            details: "Within that instant, the commands are issued in script order. `end` waits for all of them to \
+                      finish, and their output is printed in script order. The block may contain client operations, \
+                      `exec`, and commands that do not advance virtual time, such as `cut`.",
             example: "par",
             scripts: &["concurrency/par-starts-its-lines-at-one-instant-and-tells-them-in-order"],
             ..CommandInfo::default()
@@ -176,11 +177,12 @@ impl Command for When {
         CommandInfo {
             name: "when",
             summary: "Run COMMAND once, the next time node A sends a matching message or dies.",
-            details: "COMMAND runs right after the step in which the event occurs, before anything else happens, so \
-                      the message is already in flight. B may be `*` for any recipient. `dies` matches any cause of \
-                      death. COMMAND must take no time: use `async` to start an operation, or a nested `when` to wait \
-                      for another message. To crash a server in the middle of a step, use `crash S when sends TYPE to \
-                      B`. A condition that is never met causes a warning.",
+            details: "COMMAND runs as soon as node A has finished the step (the handling of one input) in which it \
+                      sent the message or died. The matching message is therefore already in flight, but nothing else \
+                      has happened yet. B may be `*` for any recipient. `dies` matches any cause of death. COMMAND \
+                      must not advance virtual time. To start a client operation, use `async` as COMMAND. To wait for \
+                      another message, use a second `when` as COMMAND. To crash a server in the middle of a step, use \
+                      `crash S when sends TYPE to B`. A condition that is never met causes a warning.",
             example: "when 0 sends write to 1: cut 0 1",
             scripts: &[
                 "process/a-command-comes-at-a-message-that-is-under-way",

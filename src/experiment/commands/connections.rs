@@ -19,9 +19,9 @@ impl Command for BreakConnection {
         CommandInfo {
             name: "breakConnection",
             summary: "Break the connection between two servers, or between a client and a server.",
-            details: "Messages on the link are lost. A client is notified and stops using the server; servers are not \
-                      notified. Under consensus, the client continues with the other servers until all of its \
-                      connections are broken.",
+            details: "Messages on the link are lost. If one end is a client, that client is notified and stops using \
+                      the server. Servers are never notified. Under a consensus protocol, the client keeps using any \
+                      other server to which it is still connected.",
             example: "breakConnection 0 1",
             scripts: &["cs380d/partition", "consensus/a-client-has-all-servers-but-those-it-is-broken-off-from"],
             ..CommandInfo::default()
@@ -64,8 +64,9 @@ impl Command for CreateConnection {
             name: "createConnection",
             summary: "Create or restore a connection between two servers, or between a client and a server.",
             details: "Under gossip, a client may be connected to several servers, and picks one for each operation. \
-                      Under consensus, it uses every server whose connection is not broken. If a server is dead, the \
-                      command only restores the link and prints a warning.",
+                      Under a consensus protocol, a client uses every server to which its connection is not broken. If \
+                      A or B is a dead server, the command restores the link and prints a warning, and the server \
+                      stays dead.",
             example: "createConnection 0 1",
             scripts: &["cs380d/partition"],
             ..CommandInfo::default()

@@ -28,7 +28,7 @@ impl Command for Nominate {
                     names: &["nominate"],
                     shape: ConsoleShape::OwnUnlessNamed,
                     example: "s1: nominate",
-                    summary: "Ask this server, or the given one, to become leader.",
+                    summary: "Ask a server (by default, this server) to become leader.",
                 },
                 ConsoleForm {
                     of: NodeKind::Client,
@@ -39,11 +39,12 @@ impl Command for Nominate {
                 },
             ],
             summary: "Ask a server to become leader.",
-            details: "Under multi-paxos, the server requests promises and becomes leader once a majority grants them. \
-                      Under raft, the current leader brings the server up to date and then tells it to start an \
-                      election; if this transfer times out, the current leader stays in office. If the leader is dead \
-                      or unreachable, the server starts the election when it notices, one or two election timeouts \
-                      later. Servers also elect a leader without this command. Gossip has no leader.",
+            details: "Under multi-paxos, the server starts the prepare phase, and becomes leader once it has promises \
+                      from a majority. Under raft, the current leader brings the nominated server's log up to date, \
+                      and then tells that server to start an election. If this leadership transfer times out, the \
+                      leader does not change. If the leader is dead or unreachable, the nominated server starts the \
+                      election itself after one or two election timeouts. Servers also elect a leader without this \
+                      command. The gossip protocol has no leader.",
             example: "nominate 1",
             ..CommandInfo::default()
         }
@@ -117,9 +118,9 @@ impl Command for PrintRole {
             }],
             summary: "Print a server's role, ballot or term, and queue length.",
             details: "The server reports its role as leader, candidate, follower or learner. Under raft, a server in \
-                      the pre-vote phase, which has not yet incremented its term, is also a candidate. A learner is a \
-                      server that restarted after losing its disk; it only copies decided blocks. The queue length \
-                      counts pending requests and undecided blocks.",
+                      the pre-vote phase is reported as a candidate, although it has not yet incremented its term. A \
+                      learner is a server that restarted after losing its disk; it only copies decided blocks. The \
+                      queue length counts pending requests and undecided blocks.",
             example: "printRole 1",
             scripts: &[
                 "consensus/a-leader-that-crashes-is-replaced",
@@ -167,12 +168,12 @@ impl Command for PrintLog {
                 names: &["printLog"],
                 shape: ConsoleShape::Own,
                 example: "s1: printLog",
-                summary: "Print the blocks that this server has accepted, decided or not, one per line.",
+                summary: "Print the blocks in this server's log, one per line, including undecided blocks.",
             }],
-            summary: "Print the blocks that a server has accepted, decided or not, one per line.",
+            summary: "Print the blocks in a server's log, one per line, including undecided blocks.",
             details: "Each line has the form `HEIGHT OPERATION client=C request=N decided`. An undecided block shows \
-                      `accepted ballot=B` (`accepted term=T` under raft) instead of `decided`, and a leader may still \
-                      replace it. No-ops create no block and are not shown.",
+                      `accepted ballot=B` (`accepted term=T` under raft) instead of `decided`. A leader may still \
+                      replace an undecided block. No-op log entries create no block and are not shown.",
             example: "printLog 1",
             scripts: &["consensus/what-waits-is-shown-in-queue-and-log"],
             ..CommandInfo::default()
@@ -208,9 +209,10 @@ impl Command for PrintQueue {
                 summary: "Print the undecided requests at this server, one per line.",
             }],
             summary: "Print the undecided requests at a server, one per line.",
-            details: "Each line has the form `OPERATION client=C request=N`. Requests in the server's log come first, \
-                      followed by those that it buffers until it becomes leader or learns who the leader is. An \
-                      operation that is still queued at its client is not shown. Under gossip, servers have no queue.",
+            details: "Each line has the form `OPERATION client=C request=N`. Requests that are already in the server's \
+                      log are printed first. Buffered requests follow. (A server buffers requests until it becomes \
+                      leader or learns who the leader is.) An operation that the client has not yet sent is not shown. \
+                      Under gossip, servers have no queue.",
             example: "printQueue 1",
             scripts: &["consensus/what-waits-is-shown-in-queue-and-log"],
             ..CommandInfo::default()

@@ -61,9 +61,9 @@ impl Command for Cut {
                 names: &["failLink", "cut"],
                 shape: ConsoleShape::Link,
                 example: "s1: failLink(1, 3)",
-                summary: "Cut the link to another server, given by id or port, in both directions.",
+                summary: "Cut the link to server DEST in both directions. DEST is a server id or a port.",
             }],
-            summary: "Cut links, dropping all their messages, including those in flight or held.",
+            summary: "Cut links and drop all their messages, including messages in flight or held by `hold`.",
             details: "`cut A B` cuts both directions; `cut A -> B` cuts only the direction from A to B. A and B may \
                       each be a comma-separated list of nodes, or `*` for all nodes that have joined. Nodes are not \
                       notified: a client keeps trying an unreachable server until its operation times out.",
@@ -103,7 +103,8 @@ impl Command for Mend {
                 summary: "Restore the link to another server, in both directions.",
             }],
             summary: "Restore cut links, including links cut by a partition.",
-            details: "Select links as for `cut`. Messages that were lost are not delivered.",
+            details: "Specify the links as in the `cut` command. Messages that were dropped while a link was cut stay \
+                      lost.",
             example: "mend 0 1",
             scripts: &["network/a-one-way-cut-lets-the-other-way-pass"],
             ..CommandInfo::default()
@@ -138,7 +139,8 @@ impl Command for Connect {
                 summary: "Restore the links to all other servers, except those listed.",
             }],
             summary: "Restore a server's links to all other servers, except those listed.",
-            details: "Links to the listed servers, and links that are not cut, are left unchanged.",
+            details: "BUT lists the servers to leave out: links to those servers are not changed. Links that are not \
+                      cut are not changed either.",
             example: "connect 0",
             ..CommandInfo::default()
         }
@@ -170,7 +172,7 @@ impl Command for Isolate {
         CommandInfo {
             name: "isolate",
             summary: "Cut all links of a node, in both directions.",
-            details: "Only links to nodes that have already joined are cut. `heal` restores them.",
+            details: "Only links to nodes that have already joined are cut. `heal` restores the cut links.",
             example: "isolate 1",
             scripts: &["network/network-reset-lifts-delays-too"],
             ..CommandInfo::default()
@@ -210,7 +212,8 @@ impl Command for PrintBrokenLinks {
                 summary: "Print this server's cut links, one per line.",
             }],
             summary: "Print a node's links that are cut or partitioned, one per line.",
-            details: "`s1 s2` means that both directions are cut; `s1 -> s2` means only the direction from s1 to s2.",
+            details: "`s1 s2` means that both directions are cut; `s1 -> s2` means that only the direction from s1 to \
+                      s2 is cut.",
             example: "printBrokenLinks 1",
             scripts: &["network/printBrokenLinks-shows-what-is-cut-at-a-node"],
             ..CommandInfo::default()

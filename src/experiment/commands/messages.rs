@@ -42,12 +42,14 @@ impl Command for Drop {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "drop",
-            summary: "Drop future messages on links: all of them, those of one type, or the next N.",
-            details: "Select links as for `cut`. Each direction is counted separately, and `next` alone means `next \
-                      1`. Messages already in flight are not dropped. If several filters of the same kind match a \
-                      message, the newest one applies, and it takes precedence over a fault on the whole link. \
-                      `drop`, `hold` and `deliver` are one kind of filter; `loss`, `duplicate`, `reorder` and `delay` \
-                      are each a separate kind. `heal` clears what remains of a `drop`.",
+            summary: "Drop future messages on links: all messages, messages of one type, or the next N messages.",
+            details: "Specify the links as in the `cut` command. `next N` counts the messages in each direction of a \
+                      link separately. `next` without a number means `next 1`. Messages already in flight are not \
+                      dropped. A fault that is limited by TYPE or `next` is called a filter. A filter takes precedence \
+                      over a fault of the same kind on the whole link. If several filters of the same kind match a \
+                      message, the newest filter applies. For these rules, `drop`, `hold` and `deliver` count as the \
+                      same kind, while `loss`, `duplicate`, `reorder` and `delay` are four separate kinds. `heal` \
+                      cancels a `drop`, even if fewer than N messages have been dropped.",
             example: "drop next 2 write 0 -> 1",
             scripts: &["network/drop-loses-the-next-few-of-a-type"],
             ..CommandInfo::default()
@@ -69,8 +71,8 @@ impl Command for Hold {
         CommandInfo {
             name: "hold",
             summary: "Hold messages on links, including those in flight, until `release`.",
-            details: "Select messages as for `drop`. `next N` counts only messages sent from now on, not those in \
-                      flight. Cutting a link drops its held messages.",
+            details: "Specify the links and messages as in the `drop` command. `next N` counts only messages sent from \
+                      now on, not those in flight. Cutting a link drops its held messages.",
             example: "hold 0 -> 1",
             scripts: &["network/what-is-held-is-released-in-order"],
             ..CommandInfo::default()
@@ -92,9 +94,10 @@ impl Command for Release {
         CommandInfo {
             name: "release",
             summary: "Deliver held messages in order, and stop holding new ones.",
-            details: "Select links as for `cut`. Messages that were in flight when they were held arrive immediately; \
-                      messages sent later get the link's delay, as if sent now. With TYPE, only messages of that type \
-                      are released, unless the whole link is held.",
+            details: "Specify the links as in the `cut` command. Messages that were already in flight when the hold \
+                      began arrive immediately. Messages sent during the hold arrive after the link's delay, counted \
+                      from the release. With TYPE, only messages of that type are released. If the link was held \
+                      without a TYPE, `release TYPE` releases nothing and prints a warning.",
             example: "release 0 1",
             scripts: &["network/what-is-held-is-released-in-order"],
             ..CommandInfo::default()
@@ -124,9 +127,10 @@ impl Command for Deliver {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "deliver",
-            summary: "Let messages bypass `hold`, `drop` and `loss`, starting with those already held.",
-            details: "Select messages as for `drop`. `next N` counts held messages first, in order, and then newly \
-                      sent ones. Messages never cross a cut link. Without `next`, the filter lasts until `heal`.",
+            summary: "Exempt messages from `hold`, `drop` and `loss`, including messages that are already held.",
+            details: "Specify the links and messages as in the `drop` command. With `next N`, only N messages are \
+                      exempt: first the messages that are already held, in order, and then newly sent messages. Even \
+                      exempt messages never cross a cut link. Without `next`, the exemption lasts until `heal`.",
             example: "deliver next 1 write 0 -> 1",
             scripts: &["network/deliver-lets-messages-pass-a-hold"],
             ..CommandInfo::default()
@@ -153,9 +157,10 @@ impl Command for SetLoss {
         CommandInfo {
             name: "loss",
             summary: "Drop a percentage of the messages on links at random; 0% turns this off.",
-            details: "Select messages as for `drop`. Random choices are independent per link: an extra message on one \
-                      link does not change which messages another link loses. 0% with TYPE clears the loss for that \
-                      type; 0% with `next N` exempts the next N messages.",
+            details: "Specify the links and messages as in the `drop` command. Random choices are independent per \
+                      link: an extra message on one link does not change which messages another link loses. With TYPE, \
+                      a PERCENT of 0% clears the loss that was set for that message type. With `next N`, a PERCENT of \
+                      0% exempts the next N messages from loss.",
             example: "loss 0 1 5%",
             scripts: &["network/a-link-loses-all-or-nothing-or-a-part"],
             ..CommandInfo::default()
@@ -178,9 +183,9 @@ impl Command for Duplicate {
         CommandInfo {
             name: "duplicate",
             summary: "Duplicate a percentage of the messages on links at random; 0% turns this off.",
-            details: "Select messages as for `drop`. The copy is sent right after the original and gets its own \
-                      delay. With `after`, the copy arrives TIME later than the original, following any messages sent \
-                      in between.",
+            details: "Specify the links and messages as in the `drop` command. The copy is sent right after the \
+                      original and gets its own delay. With `after`, the copy arrives TIME later than the original, so \
+                      messages that were sent in the meantime can arrive before the copy.",
             example: "duplicate 0 -> 1 10%",
             scripts: &["network/duplicates-arrive-twice", "network/a-late-duplicate-arrives-behind-later-messages"],
             ..CommandInfo::default()
@@ -204,8 +209,8 @@ impl Command for Reorder {
         CommandInfo {
             name: "reorder",
             summary: "Reorder a percentage of the messages on links at random; 0% turns this off.",
-            details: "Select messages as for `drop`. A reordered message skips the link's delay and overtakes the \
-                      messages in flight. All other messages keep their order.",
+            details: "Specify the links and messages as in the `drop` command. A reordered message skips the link's \
+                      delay and overtakes the messages in flight. All other messages keep their order.",
             example: "reorder 0 1 25%",
             scripts: &["network/reorder-lets-messages-overtake"],
             ..CommandInfo::default()

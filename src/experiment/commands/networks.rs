@@ -21,8 +21,10 @@ impl Command for Heal {
         CommandInfo {
             name: "heal",
             summary: "Clear all network faults except delays and rate limits.",
-            details: "This clears cuts, partitions, holds, loss, duplication, reordering and their remaining filters. \
-                      Held messages are released. Clients keep their current servers. The command always succeeds.",
+            details: "The command clears cuts, partitions, holds, loss, duplication and reordering. It also clears \
+                      such faults if they apply only to one message type or to the next N messages. Held messages are \
+                      released. Each client stays connected to the servers that it currently uses. The command always \
+                      succeeds.",
             example: "heal",
             scripts: &["network/a-partition-has-groups-and-heal-joins-them"],
             ..CommandInfo::default()
@@ -82,9 +84,10 @@ impl Command for PrintNetwork {
         CommandInfo {
             name: "printNetwork",
             summary: "Print each link's faults and its in-flight and held messages.",
-            details: "Prints one line for each link direction that has faults or messages, and one line for all other \
-                      links. `cut` marks a link that was cut directly, and `apart` a link cut by a partition. A `next \
-                      N` filter shows how many messages it has left.",
+            details: "The output has one line for each link direction that has faults or messages. One more line \
+                      summarizes all other links. The label `apart` marks a link that was cut by `partition`, and the \
+                      label `cut` marks a link that was cut by another command. For a fault that is limited by `next \
+                      N`, the line shows how many more messages the fault will affect.",
             example: "printNetwork",
             scripts: &["network/printNetwork-shows-every-fault"],
             ..CommandInfo::default()

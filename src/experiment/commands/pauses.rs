@@ -17,10 +17,11 @@ impl Command for Pause {
         CommandInfo {
             name: "pause",
             summary: "Suspend a server until `resume`.",
-            details: "A paused server is alive but does nothing. Its messages, timers and control commands are \
-                      queued, and delivered in order at `resume`. Messages that it has already sent still arrive, and \
-                      its disk keeps working. `stabilize` ignores it, and print commands show nothing for it. `kill` \
-                      and `crash` still work, and discard its queue. A pause that has no effect on the run causes a \
+            details: "A paused server is alive but does nothing. Incoming messages, expired timers and script commands \
+                      for the server are queued, and are delivered in order at `resume`. Messages that the server has \
+                      already sent still arrive, and its disk keeps working. `stabilize` ignores a paused server, and \
+                      commands such as `printStore` show nothing for that server. `kill` and `crash` still work on a \
+                      paused server, and discard the queued events. A pause that has no effect on the run causes a \
                       warning.",
             example: "pause 1",
             scripts: &["process/what-a-paused-server-is-sent-waits-until-it-is-resumed"],
@@ -53,8 +54,9 @@ impl Command for Resume {
         CommandInfo {
             name: "resume",
             summary: "Resume a paused server.",
-            details: "Queued events are delivered immediately, in the order in which they became due. A message is \
-                      lost if its link was cut after it was sent.",
+            details: "The messages and timers that were queued during the pause are delivered immediately, in the \
+                      order in which they became due. A queued message is lost if its link was cut after the message \
+                      was sent.",
             example: "resume 1",
             scripts: &["process/what-a-paused-server-is-sent-waits-until-it-is-resumed"],
             ..CommandInfo::default()

@@ -30,12 +30,13 @@ impl Command for Exec {
             name: "exec",
             phase: Phase::Operation,
             summary: "Run a command in a node's network, and print its output.",
-            details: "Requires a cluster with `run \"…\" network=ip`, in which clients serve as hosts for such \
-                      commands. With several nodes, the command runs on all of them concurrently, and each output \
-                      line is prefixed with the node's name. COMMAND is split into words by shell rules, but no shell \
-                      is started. Placeholders such as `{name}` and `{data}` refer to the node, as in `run`. The run \
-                      fails if the command exits with a nonzero code, or takes longer than TIME (10s by default), in \
-                      which case it is killed. Use `async` or `par` to run it concurrently with other commands.",
+            details: "The cluster must have been started with `run \"…\" network=ip`. In such a cluster, each client \
+                      is a host on which `exec` can run commands. With several nodes, the command runs on all of them \
+                      concurrently, and each output line is prefixed with the node's name. COMMAND is split into words \
+                      by shell rules, but no shell is started. Placeholders such as `{name}` and `{data}` refer to the \
+                      node, as in `run`. The run fails if the command exits with a nonzero code, or takes longer than \
+                      TIME (10s by default). A command that times out is killed. Use `async` or `par` to run `exec` \
+                      concurrently with other commands.",
             example: "exec c2 \"redis-cli -h s1 get color\" within 2s",
             ..CommandInfo::default()
         }
@@ -118,7 +119,7 @@ impl Command for PrintLog {
             name: "log",
             summary: "Print the last lines of a node's standard error.",
             details: "For a `network=ip` program, standard output is included. With several nodes, each line is \
-                      prefixed with the node's name. `all` includes clients.",
+                      prefixed with the node's name. `log all` prints the logs of the clients as well as the servers.",
             example: "log 0",
             ..CommandInfo::default()
         }
@@ -155,9 +156,9 @@ impl Command for FindLeader {
         CommandInfo {
             name: "role",
             summary: "Set the command that detects the leader among `network=ip` servers.",
-            details: "Whenever the script refers to the leader, COMMAND runs on each running server. It must exit \
-                      with code 0 on the leader and with a nonzero code on the others. Placeholders such as `{name}` \
-                      and `{address}` refer to the server, as in `run`.",
+            details: "Whenever the script refers to the leader, COMMAND runs on each running server. COMMAND must exit \
+                      with code 0 on the leader and with a nonzero code on the other servers. Placeholders such as \
+                      `{name}` and `{address}` refer to the server, as in `run`.",
             example: "role \"sh -c 'redis-cli role | grep -q master'\"",
             ..CommandInfo::default()
         }

@@ -30,9 +30,10 @@ impl Command for JoinServer {
         CommandInfo {
             name: "joinServer",
             summary: "Start a server and connect it to all other servers.",
-            details: "A dead server restarts from its disk, and its cut links are restored (`restart` leaves them \
-                      cut). If `run` has selected another program in the meantime, the server runs the new program. \
-                      If the server runs your own program, the command waits up to TIME for it to become ready.",
+            details: "If ID names a dead server, that server restarts with the data on its disk, and its cut links are \
+                      restored. (The `restart` command, by contrast, leaves links cut.) If `run` has selected another \
+                      program since the server last started, the server runs the new program. If the server runs your \
+                      own program, the command waits up to TIME for it to become ready.",
             example: "joinServer 1",
             ..CommandInfo::default()
         }
@@ -113,9 +114,9 @@ impl Command for Kill {
             ],
             summary: "Kill a server immediately, before the next command starts.",
             details: "Messages that the server has already sent are still delivered, and everything that it has \
-                      written survives; use `crash` to lose unsynced writes. Under gossip, its clients stop using it \
-                      until `joinClient` or `createConnection` reconnects them. Under consensus, they fail over to \
-                      another server.",
+                      written survives; use `crash` to lose unsynced writes. Under the gossip protocol, clients stop \
+                      using the killed server until `joinClient` or `createConnection` reconnects them. Under a \
+                      consensus protocol, clients fail over to another server.",
             example: "killServer 1",
             scripts: &["process/a-kill-keeps-and-a-crash-keeps-what-was-synced"],
             ..CommandInfo::default()
@@ -174,12 +175,14 @@ impl Command for Crash {
             name: "crash",
             summary: "Crash a server as in a power failure: unsynced writes are lost.",
             details: "By default the crash is immediate. With `after N outputs`, the server crashes after N more \
-                      outputs (messages, timers, appends and syncs). Those outputs take effect, and the rest of the \
-                      step does not; with 0, none of the next step takes effect. With `when sends TYPE to B`, the \
-                      server crashes right after it next sends such a message or, with `before`, just before sending \
-                      it. B may be `*`. If the server is dead, a scheduled crash applies after it restarts. A \
-                      scheduled crash that never happens causes a warning, and `off` cancels it. See docs/faults.md \
-                      for how outputs are counted.",
+                      outputs (messages, timers, appends and syncs). The crash can therefore interrupt a step (the \
+                      handling of one input): the N outputs take effect, and the remaining outputs of that step are \
+                      discarded. With `after 0 outputs`, the server crashes in its next step, before any output takes \
+                      effect. With `when sends TYPE to B`, the server crashes right after it next sends a message of \
+                      type TYPE to node B. Add `before` to crash the server just before it sends that message. B may \
+                      be `*` for any recipient. If the server is dead, a scheduled crash applies after the server \
+                      restarts. `off` cancels a scheduled crash. A warning is printed if a scheduled crash never \
+                      happens. See docs/faults.md for how outputs are counted.",
             example: "crash 1 after 3 outputs",
             scripts: &[
                 "process/a-kill-keeps-and-a-crash-keeps-what-was-synced",
@@ -232,11 +235,11 @@ impl Command for Restart {
         CommandInfo {
             name: "restart",
             summary: "Restart a dead or exited server from its disk.",
-            details: "The server runs the same program as before. Its links are unchanged: a cut link stays cut. \
-                      Under gossip, its clients use it again only after `joinClient` or `createConnection`. Under \
-                      consensus, it starts with the blocks that its disk records as decided, and learns the rest from \
-                      a leader. If the server runs your own program, the command waits up to TIME for it to become \
-                      ready.",
+            details: "The server runs the same program as before. Its links are unchanged: a cut link stays cut. Under \
+                      the gossip protocol, clients use the restarted server only after `joinClient` or \
+                      `createConnection` reconnects them. Under a consensus protocol, the server recovers the \
+                      committed blocks (log entries) from its disk, and receives any missing blocks from the leader. \
+                      If the server runs your own program, the command waits up to TIME for it to become ready.",
             example: "restart 1",
             scripts: &["process/restart-lifts-nothing-and-joinServer-lifts-cuts"],
             ..CommandInfo::default()
@@ -314,8 +317,9 @@ impl Command for PrintBlockchain {
             }],
             summary: "Print a server's blockchain, one block per line.",
             details: "Each line has the form `HEIGHT OPERATION client=C request=N nonce=K previous=HASH hash=HASH`. \
-                      The chain is verified, and an invalid chain fails the run. Under gossip, each server has its \
-                      own chain, which lists the writes that won on that server in the order applied.",
+                      The command also verifies the chain, and fails the run if the chain is invalid. Under the gossip \
+                      protocol, each server has its own chain. That chain lists the writes that the server applied, in \
+                      order, and omits writes that arrived after a newer write to the same key.",
             example: "printBlockchain 1",
             ..CommandInfo::default()
         }
@@ -354,7 +358,7 @@ impl Command for PrintDepth {
                 summary: "Print the number of decided blocks.",
             }],
             summary: "Print the number of blocks in a server's blockchain.",
-            details: "Only decided blocks are counted.",
+            details: "Only decided (committed) blocks are counted.",
             example: "printDepth 1",
             scripts: &["consensus/what-waits-is-shown-in-queue-and-log"],
             ..CommandInfo::default()

@@ -32,8 +32,8 @@ impl Command for AllowServices {
             name: "services",
             summary: "Set which built-in services the servers may use from now on.",
             details: "NAME is lin-kv, seq-kv, lww-kv, lin-tso, `all` or `none`. By default, all services are allowed. \
-                      A message to a service that is not allowed ends the run with exit code 3, so a solution cannot \
-                      delegate its work to that service.",
+                      If a server sends a message to a service that is not allowed, the run ends with exit code 3. Use \
+                      this command to prevent the program under test from delegating its work to a service.",
             example: "services seq-kv",
             ..CommandInfo::default()
         }

@@ -36,10 +36,11 @@ impl Command for Stabilize {
             phase: Phase::TakesTime,
             must_succeed: true,
             summary: "Wait until all connected servers have the same state.",
-            details: "The time limit is 5 s of virtual time or 20 times the largest delay, whichever is longer. If \
-                      the servers still differ then, the run fails (exit code 1). Under consensus, the command waits \
-                      until all servers that are connected to a majority have the same chain and no undecided \
-                      requests. It ignores the other servers, and fails if there is no majority.",
+            details: "The time limit is 5 s of virtual time or 20 times the largest link delay, whichever is longer. \
+                      If the servers still differ at that limit, the run fails (exit code 1). Under consensus, the \
+                      command waits until all servers that are connected to a majority have the same chain and no \
+                      undecided requests. The command ignores the other servers, and fails if no majority of the \
+                      servers is connected.",
             example: "stabilize",
             scripts: &["gossip/stabilize-reaches-everyone-in-a-row", "consensus/a-server-that-was-cut-off-catches-up"],
             ..CommandInfo::default()

@@ -42,11 +42,11 @@ impl Command for Stop {
             name: "stop",
             phase: Phase::TakesTime,
             summary: "Send SIGTERM to server processes, and wait for them to exit.",
-            details: "Requires servers with `run \"…\" network=ip`. The signal is sent to the program's whole process \
-                      group. If a program has not exited after TIME (10s by default), it is killed and the run fails. \
-                      `signal=KILL` kills it immediately. The server's host stays up, so open connections are closed \
-                      and new ones are refused; after `kill`, by contrast, the host does not respond at all. Use \
-                      `restart` to start the program again.",
+            details: "The servers must have been started with `run \"…\" network=ip`. The signal is sent to the \
+                      program's whole process group. If a program has not exited after TIME (10s by default), it is \
+                      killed and the run fails. `signal=KILL` kills the program immediately. The server's host stays \
+                      up, so open connections are closed and new connections are refused. After the `kill` command, by \
+                      contrast, the host does not respond at all. Use `restart` to start the program again.",
             example: "stop s1 within 5s",
             ..CommandInfo::default()
         }

@@ -29,10 +29,12 @@ impl Command for SetClock {
             name: "clock",
             summary: "Make a node's clock run fast or slow, or jump.",
             details: "The change affects the node's time and timers, and persists across restarts. Everything else, \
-                      including transcript timestamps, uses the true time. `rate` sets the clock's speed, from 0.001 \
-                      to 1000; `rate 1` restores normal speed but keeps the accumulated offset. `jump +5s` moves the \
-                      clock forward, and overdue timers fire immediately. `jump -200ms` moves it back, though never \
-                      below 0, and timers fire later. A change that affects no step or timer causes a warning.",
+                      including transcript timestamps, uses the unmodified time of the run. `rate` sets the clock's \
+                      speed to FACTOR times normal speed, where FACTOR is between 0.001 and 1000. `rate 1` restores \
+                      normal speed, but the clock stays as far ahead or behind as it already is. `jump +5s` moves the \
+                      clock forward, and overdue timers fire immediately. `jump -200ms` moves the clock back (never \
+                      below 0), so timers fire later. A warning is printed if the node never runs with the changed \
+                      clock and none of its timers is affected.",
             example: "clock 1 rate 1.5",
             scripts: &[
                 "process/a-fast-clock-asks-again-sooner-and-gives-up-sooner",

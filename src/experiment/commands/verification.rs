@@ -100,7 +100,7 @@ const CHECKS: [RunCheck; 10] = [
     },
     RunCheck {
         name: "sessions",
-        summary: "session guarantees hold: read your writes, monotonic reads and writes, writes follow reads",
+        summary: "each client gets read-your-writes, monotonic reads, monotonic writes and writes-follow-reads",
         is_promised: |program| !by_consensus(program),
         needs_disks: true,
         judge: answers::judge_clients,
@@ -128,14 +128,14 @@ const CHECKS: [RunCheck; 10] = [
     },
     RunCheck {
         name: "chains",
-        summary: "each server's blocks are correctly linked and mined; under consensus, no two blockchains conflict",
+        summary: "each block has a valid hash link and proof of work; under consensus, no two blockchains conflict",
         is_promised: |program| matches!(program, ServerProgram::Protocol(_)),
         needs_disks: true,
         judge: chains::judge_chains,
     },
     RunCheck {
         name: "available",
-        summary: "a fault-free majority of servers completes a new put and get in time, whatever the others do",
+        summary: "a fault-free majority of servers serves a new write and a new read, even if the others are faulty",
         // This is not promised for every fault: a leader stays as long as its heartbeats arrive, even if no other
         // message does.
         is_promised: |_| false,
@@ -144,14 +144,14 @@ const CHECKS: [RunCheck; 10] = [
     },
     RunCheck {
         name: recovery::CONVERGED,
-        summary: "after `stabilize`, connected servers have the same state; under gossip, each key's newest write wins",
+        summary: "after `stabilize`, connected servers have the same state (under gossip, each key's newest value)",
         is_promised: |_| true,
         needs_disks: true,
         judge: recovery::judge_convergence,
     },
     RunCheck {
         name: "progress",
-        summary: "with all faults cleared and all servers running, each client completes a new put and get in time",
+        summary: "once all faults are cleared and all servers run, each client completes a new write and a new read",
         is_promised: by_consensus,
         needs_disks: true,
         judge: recovery::judge_progress,
@@ -194,17 +194,19 @@ impl Command for Verify {
     }
 
     fn info() -> CommandInfo {
-        let all = (ALL, "every check that the servers' protocol guarantees; checks that advance time run last");
+        let all = (ALL, "check every property that the protocol guarantees; checks that advance time run last");
         CommandInfo {
             name: "verify",
             phase: Phase::TakesTime,
-            summary: "Check the run so far, and fail it (exit code 1) with evidence if a property is violated.",
-            details: "Prints what was checked and which faults occurred during the run. If there was nothing to \
-                      check, the run is undecided (exit code 5). `available` leaves all faults in place. Correct \
-                      implementations can fail it under some faults, so `verify all` omits it. `converged` runs \
-                      `stabilize` first. `progress` heals the network and the disks, cancels pending crashes, and \
-                      restarts and resumes servers. In `available` and `progress`, each client C must put and get its \
-                      own key `verify/C` within 20 election timeouts.",
+            summary: "Check a property of the run so far. If it is violated, fail the run (exit code 1) and show \
+                      evidence.",
+            details: "The command prints what was checked and which faults occurred during the run. If there was \
+                      nothing to check, the run is undecided (exit code 5). `verify available` runs with all current \
+                      faults still active. Under some faults even a correct implementation can fail that check, so \
+                      `verify all` omits it. `verify converged` runs `stabilize` first. `verify progress` first clears \
+                      network and disk faults, cancels scheduled crashes, restarts dead servers and resumes paused \
+                      servers. In the `available` and `progress` checks, each client writes and then reads a key of \
+                      its own (`verify/C` for client C). Both operations must complete within 20 election timeouts.",
             glossary: CHECKS.iter().map(|check| (check.name, check.summary)).chain([all]).collect(),
             example: "verify linearizable",
             scripts: &[

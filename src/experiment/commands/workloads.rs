@@ -84,15 +84,17 @@ impl Command for BeginWorkload {
         CommandInfo {
             name: "workload",
             phase: Phase::TakesTime,
-            summary: "Run a Maelstrom workload against all servers from dedicated clients, and check the results.",
-            details: "The script continues meanwhile, so `wait`, faults and other commands run concurrently with the \
-                      requests. RATE is the number of requests per second (5 by default), TIME is the duration (10s \
-                      by default), and CLIENTS is the number of clients (one per server by default). At the end of \
-                      the script, or at `require`, the clients wait ten seconds and send their final requests; then \
-                      the verdict and the metrics are printed. TOPOLOGY is the topology that the broadcast workload \
-                      sends to the servers. MODEL is the consistency model that transactions must satisfy \
-                      (strict-serializable by default). The transaction and kafka workloads use KEYS keys at a time, \
-                      and replace each key after WRITES writes. A transaction has at most LENGTH micro-operations.",
+            summary: "Run a Maelstrom workload against all servers, and check the results.",
+            details: "The workload creates its own clients. The script continues while the workload runs, so `wait`, \
+                      faults and other commands run concurrently with the requests. RATE is the number of requests per \
+                      second (5 by default), TIME is the duration (10s by default), and CLIENTS is the number of \
+                      clients (one per server by default). When the script ends or reaches a `require` command, the \
+                      clients wait ten seconds and then send their final requests, such as final reads. Then the \
+                      verdict and the metrics are printed. TOPOLOGY is the topology that the broadcast workload sends \
+                      to the servers. MODEL is the consistency model that transactions must satisfy \
+                      (strict-serializable by default). The transaction and kafka workloads keep KEYS keys in use at \
+                      any time. After WRITES writes to a key, they replace that key with a new key. A transaction has \
+                      at most LENGTH micro-operations.",
             glossary: WORKLOADS.iter().map(|kind| (kind.name, kind.summary)).collect(),
             example: "workload lin-kv rate=10 time=20s",
             is_check: true,
@@ -498,8 +500,10 @@ impl Command for Require {
             name: "require",
             phase: Phase::TakesTime,
             summary: "Fail the run (exit code 1) unless a metric of the last workload satisfies a comparison.",
-            details: "Waits for the workload to finish. The metrics are those that the workload prints; latencies are \
-                      in milliseconds.",
+            details: "The command first waits for the workload to finish. You can compare any metric that the workload \
+                      prints. Latencies are in milliseconds. An element is a value that a client added, such as a \
+                      broadcast message or a set member. The stable latency of an element is how long reads kept \
+                      missing the element after it was first acknowledged or read.",
             glossary: FIGURES.to_vec(),
             example: "require msgs-per-op < 30",
             is_check: true,
@@ -548,8 +552,8 @@ impl Command for CallServer {
             name: "call",
             phase: Phase::TakesTime,
             summary: "Send a request (a JSON object with a `type`) to a server, and print the response body.",
-            details: "Adds `msg_id` to the request, and omits `in_reply_to` from the output. Prints ERR_TIMEOUT if no \
-                      response arrives in time.",
+            details: "The command adds a `msg_id` field to the request, and omits `in_reply_to` from the printed \
+                      response. If the request times out, ERR_TIMEOUT is printed.",
             example: "call 0 {\"type\":\"echo\",\"echo\":1}",
             ..CommandInfo::default()
         }

@@ -50,7 +50,7 @@ use crate::protocol::{Consistency, Protocol};
 /// The entry of Multi-Paxos in the list of protocols.
 pub const PROTOCOL: Protocol = Protocol {
     name: "multi-paxos",
-    summary: "a replicated store: a majority decides each operation, which becomes a block in a single chain",
+    summary: "a replicated store: a majority agrees on each operation, which is then appended to a blockchain",
     consistency: Consistency::Consensus,
     message_types: PaxosMessage::kinds,
     server: &|setup| Box::new(PaxosServer::new(&setup, Proof::Hashes)),
