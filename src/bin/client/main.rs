@@ -76,7 +76,10 @@ Exit codes:
 fn refuse_arguments(error: &clap::Error) -> ! {
     match (error.kind(), error.get(ContextKind::InvalidSubcommand)) {
         (ErrorKind::ArgumentConflict, Some(ContextValue::String(typed))) if typed != "bench" => {
-            let text = format!("type `{typed}` at the client console, or pipe it: echo \"{typed} ...\" | client 1");
+            let text = format!(
+                "unexpected argument `{typed}`; type commands at the client console, or pipe them in: \
+                 echo \"{typed} ...\" | client 1"
+            );
             Arguments::command().error(ErrorKind::ArgumentConflict, text).exit()
         }
         _ => exit_with(error),

@@ -65,9 +65,11 @@ impl FinishedRun<'_> {
         let has_passed = verdict == Verdict::Passed;
         let (skipped, foreign) =
             if has_passed { self.unused_files(self.snapshots, directory)? } else { Default::default() };
-        failures.extend(skipped.iter().map(|path| {
-            format!("{name}: {path} was not compared: the run never executed its `snapshot` command")
-        }));
+        failures.extend(
+            skipped
+                .iter()
+                .map(|path| format!("{name}: {path} was not compared: the run never executed its `snapshot` command")),
+        );
         let differs = if has_passed { !failures.is_empty() } else { mismatches.iter().any(|one| one.differs()) };
         if let Some(notice) = self.match_earlier_revision(directory, differs)? {
             tell(format_args!("notice: {name}: {notice}"));

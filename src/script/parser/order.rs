@@ -204,9 +204,7 @@ impl OuterCommand {
                 let kind = node.name.kind;
                 Diagnostic::new(format!("a command inside `{}` cannot add a new {kind}", self.name), place)
                     .label(format!("node {node} has not joined before"))
-                    .help(format!(
-                        "the nested command might fail or never run, so add node {node} on an earlier line"
-                    ))
+                    .help(format!("the nested command might fail or never run, so add node {node} on an earlier line"))
             });
         }
     }
