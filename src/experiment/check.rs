@@ -129,15 +129,16 @@ fn refuse_protocol(run: &Statement, chosen: &Protocol) -> Diagnostic {
 fn check_session(statement: &Statement, takes_requests: bool) -> Option<Diagnostic> {
     let is_refused = |one: &&Statement| one.action.asks_servers() && !(takes_requests && one.action.asks_by_requests());
     let asking = statement.and_nested().find(is_refused)?;
-    let message = format!("this `{}` command requires servers that speak the node protocol", asking.typed_name);
+    let message = format!("this `{}` command requires servers that use JSON on stdin and stdout", asking.typed_name);
     let mistake = Diagnostic::new(message, asking.place).label("the servers in this script use TCP or UDP");
     let help = if asking.action.asks_by_requests() {
-        "add `gateway=`, or `read=` and `write=`, after the command in `run`; see docs/any-program.md"
+        "specify how requests reach your servers: on the `run` line, add either `gateway=` or both `read=` and \
+         `write=`; see docs/any-program.md"
     } else if takes_requests {
-        "with a gateway, use `call` or `workload lin-kv`; or run your program's own client: exec c1 \"COMMAND\""
+        "send requests with `call` or `workload lin-kv`, or run your program's own client: exec c1 \"COMMAND\""
     } else {
-        "run your program's own client instead: exec c1 \"COMMAND\"; docs/any-program.md explains how to check its \
-         responses"
+        "run your program's own client instead, with `exec c1 \"COMMAND\"`; docs/any-program.md explains how to check \
+         the client's output"
     };
     Some(mistake.help(help))
 }
@@ -148,7 +149,7 @@ fn check_leader_command(statement: &Statement) -> Option<Diagnostic> {
     let asking = statement.and_nested().find(|one| needs_leader(one))?;
     let mistake =
         Diagnostic::new("cannot determine the leader", asking.place).label("these servers do not report their role");
-    Some(mistake.help("add `role \"COMMAND\"` before this line, with a command that exits with 0 only on the leader"))
+    Some(mistake.help("add `role \"COMMAND\"` before this line; COMMAND must exit with status 0 only on the leader"))
 }
 
 /// Returns whether a command needs to know who leads. The command that is nested in it does not count.

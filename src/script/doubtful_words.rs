@@ -76,8 +76,8 @@ fn doubt(word: &str) -> Option<(Doubt, String)> {
     }
     let text = || {
         format!(
-            "{} is stored with its opening quote, because the next space ends it; in a quoted string, write a space \
-             before `#` or `//` as `\\u0020`",
+            "{} is stored with its opening quote, because the argument has no closing quote. A space followed by `#` \
+             or `//` starts a comment even inside quotes; replace that space with `\\u0020`",
             stored()
         )
     };

@@ -64,7 +64,7 @@ impl ArgumentReader<'_> {
             return self.refuse(word, "is a name reserved for the transcript of the run", "choose another name");
         }
         self.new_name(NameUse::Snapshot, word, |mistake| {
-            mistake.help("snapshot names become file names, so they must differ in more than letter case")
+            mistake.help("snapshot names become file names, so each must be unique, ignoring letter case")
         })
     }
 

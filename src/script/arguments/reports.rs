@@ -189,7 +189,7 @@ impl ArgumentReader<'_> {
                 format!("a parameter name is missing before {}", in_backquotes(word.text))
             } else if key.len() == word.text.len() {
                 let example = reader.command.parameters.iter().find_map(Parameter::key).unwrap_or_default();
-                format!("{} must follow a parameter name, such as `{example}=`", in_backquotes(key))
+                format!("{} needs a parameter name before it, such as `{example}=`", in_backquotes(key))
             } else {
                 format!("`{}` has no parameter {}", reader.typed, in_backquotes(key))
             };

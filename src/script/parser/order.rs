@@ -94,7 +94,7 @@ impl ScriptOrder {
             diagnostics.add(|| {
                 Diagnostic::new(format!("`{name}` must come before any node joins"), place)
                     .label("move this line before the first node joins")
-                    .help(format!("this command assigns node numbers from 1, so no node may exist yet\n{}", hint()))
+                    .help(format!("`cluster` numbers its nodes from 1, so it must create the first node\n{}", hint()))
                     .also(joined, "the first node joins here")
                     .too_late_at(line)
             });
@@ -129,7 +129,7 @@ impl ScriptOrder {
             ) => {
                 diagnostics.add(|| {
                     Diagnostic::new(format!("`{name}` is not allowed inside `{block}`"), place)
-                        .label("all commands in the block start at the same time")
+                        .label("cannot start in parallel with other commands")
                         .help(
                             "the block can contain client operations, `exec` and commands that take no virtual time; \
                             close the block with `end`",

@@ -105,7 +105,7 @@ fn words_that_were_probably_meant_otherwise_are_stored_with_a_warning() {
     warning: a.txt:5: `1;` is stored with its trailing `;`; arguments are separated by spaces (and 1 more like it)
     warning: a.txt:6: `'b'` is stored with its quotes (and 1 more like it)
     warning: a.txt:7: `c d` is stored with a no-break space (U+00A0) in it
-    warning: a.txt:10: `"issue` is stored with its opening quote, because the next space ends it; in a quoted string, write a space before `#` or `//` as `\u0020`
+    warning: a.txt:10: `"issue` is stored with its opening quote, because the argument has no closing quote. A space followed by `#` or `//` starts a comment even inside quotes; replace that space with `\u0020`
     "#);
 }
 

@@ -184,9 +184,9 @@ impl<A> StepWriter<'_, A> {
             return;
         }
         if let Some(command) = found.filter(|command| matches!(command.phase, Phase::Block | Phase::BlockEnd)) {
-            let what = format!("`{}` cannot be a step by itself in YAML", command.name);
+            let what = format!("a YAML script cannot mark a block of parallel steps with `- {}`", command.name);
             let help = format!("to start steps at the same time, list them under `par:`\nexample: - {PAR_EXAMPLE}");
-            return self.refuse(name.place, what, "in YAML, a block is written as a list", help);
+            return self.refuse(name.place, what, "expected `par:` followed by a list of steps", help);
         }
         let Some(value) = value else { return };
         match (&value.content, found) {
@@ -470,7 +470,7 @@ impl<A> StepWriter<'_, A> {
         } else {
             return true;
         };
-        let help = "only a key, value or message argument may be empty, contain spaces, or begin with # or //";
+        let help = "only keys, values and message texts may be empty, contain spaces, or begin with `#` or `//`";
         self.refuse(*place, format!("{what} is not a valid argument"), label, help);
         false
     }

@@ -58,7 +58,7 @@ fn in_words(kind: &ErrorKind) -> (String, &'static str, &'static str) {
         Kind::DirectiveDisallowed => (
             said("YAML directives are not allowed in a script"),
             "remove this line",
-            "a line that starts with % is a directive",
+            "YAML treats a line that starts with `%` as a directive",
         ),
         Kind::UnexpectedEofFlowSequence | Kind::ExpectedFlowSequenceSeparator => {
             (said("a comma or ] is missing"), "expected here", ENDS)
