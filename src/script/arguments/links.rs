@@ -298,7 +298,7 @@ impl<'r> ArgumentReader<'r> {
         }
         if is_whole && groups.iter().any(Vec::is_empty) {
             let expected = "each group needs at least one node; separate groups with `|`";
-            return self.refuse(first, "starts a partition that contains an empty group", expected);
+            return self.refuse(first, "starts a partition that has an empty group", expected);
         }
         is_whole.then_some(groups)
     }
