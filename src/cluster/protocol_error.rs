@@ -101,7 +101,7 @@ pub enum ProtocolError {
     },
     /// The node exceeded the limit on the output of a step.
     #[error(
-        "wrote more than {} lines or {} bytes in one step\n  last line: {line}",
+        "wrote more than {} lines or {} bytes without ending its step with `done`\n  last line: {line}",
         limits::OUTPUTS_IN_A_STEP,
         limits::BYTES_IN_A_STEP
     )]

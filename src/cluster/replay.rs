@@ -88,7 +88,7 @@ pub enum ReplayStop {
         reason: String,
     },
     /// A node ran a program with a network of its own, of which the record does not say how it was started.
-    #[error("{0} ran a TCP or UDP program, so this record can be shown (`master show`) but not replayed")]
+    #[error("{0} ran a TCP or UDP program, so the recorded run can be shown (`master show`) but not replayed")]
     Networked(NodeName),
     /// A program ran in real time, where its output also depends on the clock of the host.
     #[error(

@@ -100,7 +100,7 @@ fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Re
     let script = parse(&path.with_extension("txt").display().to_string(), &text)?;
     let Some(first_run) = script.statements.iter().position(|statement| statement.action.chooses_own_program()) else {
         return mistake(format_args!(
-            "{shown} has no `run`, so it would not run the submission; add one, or pass --program"
+            "{shown} has no `run` command, so it would not start the submission; add `run`, or pass --program"
         ));
     };
     if joined_servers(&script.statements[first_run..]).is_empty() {

@@ -123,8 +123,8 @@ fn name_submissions(course: &Course) -> Result<Vec<Submission>, GradeError> {
         let name = given.file_name().or(folder.file_name()).unwrap_or_default().display().to_string();
         if name.is_empty() || folder.to_str().is_none() || !names.insert(name.clone()) {
             return mistake(format_args!(
-                "{}: cannot name this submission `{name}`: the name must be unique, non-empty and valid UTF-8; rename \
-                 the directory",
+                "{}: a submission is named after its directory, but `{name}` cannot be used: the name must be unique, \
+                 non-empty and valid UTF-8; rename the directory",
                 given.display()
             ));
         }
@@ -395,6 +395,6 @@ fn missing_program(program: &str) -> String {
                 file.display()
             )
         }
-        None => format!("`{program}` is not installed; to run a file from the submission, write ./{program}"),
+        None => format!("`{program}` is not installed; if it is a file in the submission, write ./{program}"),
     }
 }

@@ -46,7 +46,7 @@ pub enum HistoryError {
 impl HistoryError {
     /// Returns the error for a file with several runs, of which the second begins in this line.
     pub(super) fn second_run(line: u64) -> Self {
-        Self::Line { line, reason: "another run begins here; split the file, and check each run separately".to_owned() }
+        Self::Line { line, reason: "a second test run begins here; split the file and check each run alone".to_owned() }
     }
 }
 

@@ -96,19 +96,19 @@ impl<'t> Events<'t> {
                     Ok(fields) => {
                         // A log that was cut within a number looks complete, and so does one typed without a last newline.
                         if content.ends_with(|last: char| last.is_ascii_digit()) {
-                            let text = || "the log has no final newline, so this number may be truncated".to_owned();
+                            let text = || "the log has no final newline, so its last number may be cut off".to_owned();
                             self.pairing.warnings.add(HistoryDoubt::Truncated, line, text);
                         }
                         self.add(line, fields, |event| has_recovered && event.is_read())?;
                     }
                     Err(_) if !content.ends_with('\n') => {
-                        let text = || "the log ends in the middle of this event, so it is ignored".to_owned();
+                        let text = || "this event is ignored, because the log ends in the middle of it".to_owned();
                         self.pairing.warnings.add(HistoryDoubt::Truncated, line, text);
                     }
                     Err(error) => return Err(located(text, error)),
                 },
                 Some(LogLine::Unassigned) => {
-                    let text = || "ignoring what looks like an event: its process or type cannot be parsed".to_owned();
+                    let text = || "this line is ignored: the event's process or type cannot be parsed".to_owned();
                     self.pairing.warnings.add(HistoryDoubt::Unassigned, line, text);
                 }
                 Some(LogLine::Start) | None => {}
@@ -147,7 +147,7 @@ impl<'t> Events<'t> {
         let (first, first_has_key) = *self.first_invocation.get_or_insert((line, has_key));
         if has_key != first_has_key {
             let text =
-                || format!("either this line or line {first} lacks `:key`; assuming that they use different keys");
+                || format!("`:key` is missing here or on line {first}; assuming the two events use different keys");
             self.pairing.warnings.add(HistoryDoubt::Keys, line, text);
         }
         if has_key || !event.has_pair() {
@@ -177,14 +177,14 @@ impl<'t> Events<'t> {
             |event: &&JepsenEvent<'_>| event.is_read() || ["cas", "acquire", "release"].contains(&event.function);
         if let Some(first) = invocations().find(suggests_key) {
             if !invocations().any(JepsenEvent::shows_key) {
-                let text = "treating two-element values as `[key value]` pairs; if they are plain values, invoke \
-                            reads with `nil`";
+                let text = "treating two-element values as `[key value]` pairs; if they are plain values, give \
+                            each read invocation the value `nil`";
                 self.pairing.warnings.add(HistoryDoubt::Keys, first.order.line, || text.to_owned());
             }
             self.waiting.iter_mut().for_each(JepsenEvent::split_pair);
         } else if let (Some((line, true)), Some(_)) = (self.writes, self.first_plain) {
-            let text = "treating two-element values as plain values; if they are `[key value]` pairs, invoke reads \
-                        with `[key nil]`";
+            let text = "treating two-element values as plain values; if they are `[key value]` pairs, give each \
+                        read invocation the value `[key nil]`";
             self.pairing.warnings.add(HistoryDoubt::Keys, line, || text.to_owned());
         }
         self.flush()?;

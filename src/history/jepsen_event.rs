@@ -176,7 +176,7 @@ impl<'t> JepsenEvent<'t> {
         if !is_response {
             return Err(HistoryError::Line { line, reason });
         }
-        pairing.warnings.add(HistoryDoubt::ChangedValue, line, || format!("{reason}; using the invoked value"));
+        pairing.warnings.add(HistoryDoubt::ChangedValue, line, || format!("{reason}; the invoked value is used"));
         Ok(())
     }
 

@@ -77,8 +77,8 @@ impl FinishedRun<'_> {
             verdict = Verdict::Passed;
         } else if has_passed && failures.is_empty() && self.snapshots.in_order().is_empty() {
             failures.push(format!(
-                "{name}: nothing was compared with {}, because the run took no snapshot; add `snapshot NAME` to the \
-                     script, or omit --snapshots",
+                "{name}: nothing was compared with the golden files in `{}`, because the run took no snapshot; add \
+                     `snapshot NAME` to the script, or omit --snapshots",
                 directory.display()
             ));
         }

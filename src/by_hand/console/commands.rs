@@ -202,7 +202,7 @@ fn servers_of(statement: &Statement, targets: &[Target]) -> Result<Vec<NodeName>
 fn refuse_roles(statement: &Statement) -> Box<Diagnostic> {
     refuse(
         statement,
-        "takes server ids at this console, not roles",
+        "takes server ids at this console, not roles such as `leader`",
         "a standalone node does not know the current role of every server; `printRole` shows a server's own role",
     )
 }

@@ -141,10 +141,10 @@ two_texts! {
             message("`{name}` has not started: there is nothing to wait for")
         ResultNotAwaited(name: String) =>
             frozen("nobody awaited `{name}`: its answer is not printed")
-            message("`{name}` was never awaited, so its result is not printed")
+            message("the `async` operation `{name}` was never awaited, so its result is not printed")
         OutputNotAwaited(name: String, node: NodeName) =>
             frozen("nobody awaited `{name}`: what it has printed at {node} is not shown")
-            message("`{name}` was never awaited, so its output on {node} is not shown")
+            message("the `async` command `{name}` was never awaited, so its output on {node} is not shown")
         NoResponse(server: NodeName, request: String) =>
             frozen("{server} does not answer `{request}`")
             message("{server} did not respond to `{request}`")
