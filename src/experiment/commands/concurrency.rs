@@ -94,8 +94,9 @@ impl Command for Par {
             phase: Phase::Block,
             summary: "Start all commands between `par` and `end` at the same instant.",
             details: "Within that instant, the commands are issued in script order. `end` waits for all of them to \
-                      finish, and their output is printed in script order. The block may contain client operations, \
-                      `exec`, and commands that do not advance virtual time, such as `cut`.",
+                      finish, and their output is printed in script order. The lines between `par` and `end` may \
+                      contain client operations, `exec`, and commands that do not advance virtual time, such as \
+                      `cut`.",
             example: "par",
             scripts: &["concurrency/par-starts-its-lines-at-one-instant-and-tells-them-in-order"],
             ..CommandInfo::default()
@@ -180,9 +181,10 @@ impl Command for When {
             details: "COMMAND runs as soon as node A has finished the step (the handling of one input) in which it \
                       sent the message or died. The matching message is therefore already in flight, but nothing else \
                       has happened yet. B may be `*` for any recipient. `dies` matches any cause of death. COMMAND \
-                      must not advance virtual time. To start a client operation, use `async` as COMMAND. To wait for \
-                      another message, use a second `when` as COMMAND. To crash a server in the middle of a step, use \
-                      `crash S when sends TYPE to B`. A condition that is never met causes a warning.",
+                      must not advance virtual time. A client operation takes time, so COMMAND must start such an \
+                      operation with `async`. To wait for another message, use a second `when` as COMMAND. To crash a \
+                      server in the middle of a step, use `crash S when sends TYPE to B`. A warning is printed if the \
+                      awaited message or death never occurs.",
             example: "when 0 sends write to 1: cut 0 1",
             scripts: &[
                 "process/a-command-comes-at-a-message-that-is-under-way",

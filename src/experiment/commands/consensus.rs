@@ -119,8 +119,9 @@ impl Command for PrintRole {
             summary: "Print a server's role, ballot or term, and queue length.",
             details: "The server reports its role as leader, candidate, follower or learner. Under raft, a server in \
                       the pre-vote phase is reported as a candidate, although it has not yet incremented its term. A \
-                      learner is a server that restarted after losing its disk; it only copies decided blocks. The \
-                      queue length counts pending requests and undecided blocks.",
+                      learner is a server that restarted after losing its disk; it copies committed blocks (log \
+                      entries), but never votes or leads. The queue length counts the server's pending requests and \
+                      its blocks that are not yet committed.",
             example: "printRole 1",
             scripts: &[
                 "consensus/a-leader-that-crashes-is-replaced",
@@ -168,12 +169,14 @@ impl Command for PrintLog {
                 names: &["printLog"],
                 shape: ConsoleShape::Own,
                 example: "s1: printLog",
-                summary: "Print the blocks in this server's log, one per line, including undecided blocks.",
+                summary: "Print this server's log, one entry per line, including uncommitted entries.",
             }],
-            summary: "Print the blocks in a server's log, one per line, including undecided blocks.",
-            details: "Each line has the form `HEIGHT OPERATION client=C request=N decided`. An undecided block shows \
-                      `accepted ballot=B` (`accepted term=T` under raft) instead of `decided`. A leader may still \
-                      replace an undecided block. No-op log entries create no block and are not shown.",
+            summary: "Print a server's log, one entry per line, including uncommitted entries.",
+            details: "Each line shows one block (a log entry that holds a client operation). A committed block has the \
+                      form `HEIGHT OPERATION client=C request=N decided`, where HEIGHT is the block's position in the \
+                      blockchain. An uncommitted block shows `accepted ballot=B` (`accepted term=T` under raft) \
+                      instead of `decided`. A leader may still replace an uncommitted block. No-op log entries create \
+                      no block and are not shown.",
             example: "printLog 1",
             scripts: &["consensus/what-waits-is-shown-in-queue-and-log"],
             ..CommandInfo::default()
@@ -206,9 +209,9 @@ impl Command for PrintQueue {
                 names: &["printQueue", "print rq"],
                 shape: ConsoleShape::Own,
                 example: "s1: print rq",
-                summary: "Print the undecided requests at this server, one per line.",
+                summary: "Print this server's uncommitted requests, one per line.",
             }],
-            summary: "Print the undecided requests at a server, one per line.",
+            summary: "Print a server's uncommitted requests, one per line.",
             details: "Each line has the form `OPERATION client=C request=N`. Requests that are already in the server's \
                       log are printed first. Buffered requests follow. (A server buffers requests until it becomes \
                       leader or learns who the leader is.) An operation that the client has not yet sent is not shown. \

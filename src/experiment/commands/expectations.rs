@@ -51,19 +51,20 @@ impl Command for Expect {
             name: "expect",
             phase: Phase::TakesTime,
             summary: "Assert a condition; fail the run (exit code 1) if it does not hold.",
-            details: "The command prints nothing on success. THAT stands for one of the following conditions. `get C \
-                      KEY == VALUE`: a get by client C returns VALUE. VALUE may also be an error name such as ERR_KEY. \
-                      `leader count == N`: exactly N servers claim to be leader. `leader == S`: S is the leader. \
-                      `stores equal` or `chains equal`: all live servers have the same store or the same blockchain. \
-                      To compare only some servers, list them after `equal`. `chain S prefix-of S`: the first server's \
-                      chain is a prefix of the second's. `alive S`: S is alive. `answered NAME`: the `async` operation \
-                      NAME has completed, either successfully or with an error. `exec NODES \"COMMAND\" == TEXT` (or \
-                      `contains TEXT`, `matches REGEX`): on each of the nodes, the command's standard output equals \
-                      TEXT (or contains TEXT, or matches REGEX). `not` negates the condition. By default, the \
-                      condition must hold immediately. With `within TIME`, the condition must become true before TIME \
-                      has passed. During that time, a get that returns an unexpected value is retried every 100 ms, \
-                      and one last time just before the deadline. On failure, MESSAGE and the actual value are written \
-                      to standard error and to the transcript. The script then continues, unless --fail-fast is given.",
+            details: "The command prints nothing on success. The argument THAT is one of the following conditions. \
+                      `get C KEY == VALUE`: a get by client C returns VALUE. VALUE may also be an error name such as \
+                      ERR_KEY. `leader count == N`: exactly N servers claim to be leader. `leader == S`: S is the \
+                      leader. `stores equal` or `chains equal`: all live servers have the same store or the same \
+                      blockchain. To compare only some servers, list them after `equal`. `chain S prefix-of S`: the \
+                      first server's blockchain is a prefix of the second server's blockchain. `alive S`: S is alive. \
+                      `answered NAME`: the `async` operation NAME has completed, either successfully or with an error. \
+                      `exec NODES \"COMMAND\" == TEXT` (or `contains TEXT`, `matches REGEX`): on each of the nodes, \
+                      the command's standard output equals TEXT (or contains TEXT, or matches REGEX). `not` negates \
+                      the condition. By default, the condition must hold immediately. With `within TIME`, the \
+                      condition must become true before TIME has passed. During that time, a get that returns an \
+                      unexpected value is retried every 100 ms, and one last time just before the deadline. On \
+                      failure, MESSAGE and the actual value are written to standard error and to the transcript. The \
+                      script then continues, unless --fail-fast is given.",
             example: "expect stores equal within 5s \"replicas converge\"",
             scripts: &[
                 "expectations/what-holds-leaves-only-its-line",

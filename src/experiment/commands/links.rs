@@ -139,8 +139,8 @@ impl Command for Connect {
                 summary: "Restore the links to all other servers, except those listed.",
             }],
             summary: "Restore a server's links to all other servers, except those listed.",
-            details: "BUT lists the servers to leave out: links to those servers are not changed. Links that are not \
-                      cut are not changed either.",
+            details: "The optional BUT argument lists the servers to leave out: links to those servers are not \
+                      changed. The command affects only links that are currently cut.",
             example: "connect 0",
             ..CommandInfo::default()
         }

@@ -47,9 +47,9 @@ impl Command for Drop {
                       link separately. `next` without a number means `next 1`. Messages already in flight are not \
                       dropped. A fault that is limited by TYPE or `next` is called a filter. A filter takes precedence \
                       over a fault of the same kind on the whole link. If several filters of the same kind match a \
-                      message, the newest filter applies. For these rules, `drop`, `hold` and `deliver` count as the \
-                      same kind, while `loss`, `duplicate`, `reorder` and `delay` are four separate kinds. `heal` \
-                      cancels a `drop`, even if fewer than N messages have been dropped.",
+                      message, the newest filter applies. For these precedence rules, `drop`, `hold` and `deliver` \
+                      count as the same kind, while `loss`, `duplicate`, `reorder` and `delay` are four separate \
+                      kinds. `heal` cancels a `drop`, even if fewer than N messages have been dropped.",
             example: "drop next 2 write 0 -> 1",
             scripts: &["network/drop-loses-the-next-few-of-a-type"],
             ..CommandInfo::default()
@@ -96,8 +96,8 @@ impl Command for Release {
             summary: "Deliver held messages in order, and stop holding new ones.",
             details: "Specify the links as in the `cut` command. Messages that were already in flight when the hold \
                       began arrive immediately. Messages sent during the hold arrive after the link's delay, counted \
-                      from the release. With TYPE, only messages of that type are released. If the link was held \
-                      without a TYPE, `release TYPE` releases nothing and prints a warning.",
+                      from the release. With TYPE, only messages of that type are released. If the `hold` command for \
+                      the link named no TYPE, `release TYPE` releases nothing and prints a warning.",
             example: "release 0 1",
             scripts: &["network/what-is-held-is-released-in-order"],
             ..CommandInfo::default()

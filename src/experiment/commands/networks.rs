@@ -21,8 +21,8 @@ impl Command for Heal {
         CommandInfo {
             name: "heal",
             summary: "Clear all network faults except delays and rate limits.",
-            details: "The command clears cuts, partitions, holds, loss, duplication and reordering. It also clears \
-                      such faults if they apply only to one message type or to the next N messages. Held messages are \
+            details: "The command clears cuts, partitions, holds, loss, duplication and reordering. This includes \
+                      faults that apply only to one message type or to the next N messages. Held messages are \
                       released. Each client stays connected to the servers that it currently uses. The command always \
                       succeeds.",
             example: "heal",

@@ -32,8 +32,8 @@ impl Command for Put {
             summary: "Set KEY to VALUE through a client, and wait for the response.",
             details: "Under the gossip protocol, a put completes when one server has accepted it. Under a consensus \
                       protocol, a put completes when a majority has committed it. A successful put prints nothing in a \
-                      script, and prints `success` at a client's console. If the client is not connected to any \
-                      server, or if the put times out, a warning is printed.",
+                      script, and prints `success` at the interactive prompt of a standalone `client`. If the client \
+                      is not connected to any server, or if the put times out, a warning is printed.",
             example: "put 2 color blue",
             scripts: &[
                 "gossip/put-goes-to-the-neighbours-at-once",
@@ -110,9 +110,10 @@ impl Command for CompareAndSwap {
             }],
             summary: "Compare-and-set: set KEY to TO if its value is FROM.",
             details: "This command requires a consensus protocol. The operation is committed to the replicated log \
-                      like a put. The command prints nothing on success. It prints a warning if the key has a \
-                      different value or does not exist. The transcript shows these two cases as `ERR_PRECONDITION` \
-                      and `ERR_KEY`; a console shows them as `PRECONDITION_FAILED` and `KEY_DOES_NOT_EXIST`.",
+                      like a put. The command prints nothing on success. It prints a warning if the key's value is not \
+                      FROM, or if the key does not exist. The transcript shows these two cases as `ERR_PRECONDITION` \
+                      and `ERR_KEY`; the interactive prompt of a standalone `client` shows them as \
+                      `PRECONDITION_FAILED` and `KEY_DOES_NOT_EXIST`.",
             example: "cas 2 color blue green",
             scripts: &["consensus/cas-is-decided-at-its-place"],
             ..CommandInfo::default()

@@ -21,8 +21,8 @@ impl Command for Pause {
                       for the server are queued, and are delivered in order at `resume`. Messages that the server has \
                       already sent still arrive, and its disk keeps working. `stabilize` ignores a paused server, and \
                       commands such as `printStore` show nothing for that server. `kill` and `crash` still work on a \
-                      paused server, and discard the queued events. A pause that has no effect on the run causes a \
-                      warning.",
+                      paused server, and discard the queued events. A warning is printed if the pause has no effect on \
+                      the run.",
             example: "pause 1",
             scripts: &["process/what-a-paused-server-is-sent-waits-until-it-is-resumed"],
             ..CommandInfo::default()

@@ -179,10 +179,11 @@ impl Command for Crash {
                       handling of one input): the N outputs take effect, and the remaining outputs of that step are \
                       discarded. With `after 0 outputs`, the server crashes in its next step, before any output takes \
                       effect. With `when sends TYPE to B`, the server crashes right after it next sends a message of \
-                      type TYPE to node B. Add `before` to crash the server just before it sends that message. B may \
-                      be `*` for any recipient. If the server is dead, a scheduled crash applies after the server \
-                      restarts. `off` cancels a scheduled crash. A warning is printed if a scheduled crash never \
-                      happens. See docs/faults.md for how outputs are counted.",
+                      type TYPE to node B. Add the keyword `before` to crash the server just before it sends that \
+                      message. B may be `*` for any recipient. A crash with `after` or `when` is called a scheduled \
+                      crash. If the server is dead, a scheduled crash applies after the server restarts. `off` cancels \
+                      a scheduled crash. A warning is printed if a scheduled crash never happens. See docs/faults.md \
+                      for how outputs are counted.",
             example: "crash 1 after 3 outputs",
             scripts: &[
                 "process/a-kill-keeps-and-a-crash-keeps-what-was-synced",
@@ -313,13 +314,14 @@ impl Command for PrintBlockchain {
                 names: &["printBlockchain", "print blockchain", "print bc"],
                 shape: ConsoleShape::Own,
                 example: "s1: print bc",
-                summary: "Print the decided blocks, one per line.",
+                summary: "Print the committed blocks (log entries).",
             }],
             summary: "Print a server's blockchain, one block per line.",
-            details: "Each line has the form `HEIGHT OPERATION client=C request=N nonce=K previous=HASH hash=HASH`. \
-                      The command also verifies the chain, and fails the run if the chain is invalid. Under the gossip \
-                      protocol, each server has its own chain. That chain lists the writes that the server applied, in \
-                      order, and omits writes that arrived after a newer write to the same key.",
+            details: "A block is a log entry that holds one client operation. Each line has the form `HEIGHT OPERATION \
+                      client=C request=N nonce=K previous=HASH hash=HASH`. The command also verifies the chain, and \
+                      fails the run if the chain is invalid. Under the gossip protocol, each server has its own chain. \
+                      That chain lists the writes that the server applied, in order, and omits writes that arrived \
+                      after a newer write to the same key.",
             example: "printBlockchain 1",
             ..CommandInfo::default()
         }
@@ -355,10 +357,10 @@ impl Command for PrintDepth {
                 names: &["printDepth", "print depth"],
                 shape: ConsoleShape::Own,
                 example: "s1: print depth",
-                summary: "Print the number of decided blocks.",
+                summary: "Print the number of committed blocks (log entries).",
             }],
             summary: "Print the number of blocks in a server's blockchain.",
-            details: "Only decided (committed) blocks are counted.",
+            details: "A block is a log entry that holds one client operation. Only committed blocks are counted.",
             example: "printDepth 1",
             scripts: &["consensus/what-waits-is-shown-in-queue-and-log"],
             ..CommandInfo::default()

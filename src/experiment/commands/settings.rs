@@ -148,25 +148,26 @@ impl Command for RunProgram {
             details: "By default, the program must speak the node protocol on standard input and output, and must \
                       support lockstep mode, in which it runs in virtual time (docs/node-protocol.md). COMMAND is \
                       split into words by shell rules, but no shell is started. `{id}` and `{name}` expand to the \
-                      server's number and name, such as `0` and `s0`. With `agreement consensus`, a client may use \
-                      every server. The client tries the next server if the current server does not respond or returns \
-                      error 11 (the error that a non-leader returns). Instead of using this option, the program can \
-                      declare `\"agreement\":\"consensus\"` in its `init_ok` message. With `network=ip`, the program \
-                      uses TCP or UDP instead of the node protocol. Each server and client then gets its own IP \
-                      address and hostname (such as s1), and `exec` can run commands on these hosts. `network=dual` \
-                      adds IPv6 addresses. `port` implies `network=ip`, and makes `cluster` wait until the servers \
-                      listen on that TCP port. `ready` makes `cluster` wait until the servers write TEXT to standard \
-                      output or standard error. `folder` sets the working directory, and `env` sets environment \
-                      variables. In `folder`, `env` and COMMAND, `{address}` expands to the server's address, and \
-                      `{data}` expands to the server's persistent data directory. `{servers:PATTERN}` expands to a \
-                      comma-separated list with one copy of PATTERN per server. In each copy, the words NAME, ADDRESS \
-                      and ID are replaced with that server's name, address and number. Nodes cannot reach anything \
-                      outside the run, except the external services that the `outside` option lists. Nodes must \
-                      address those services by hostname. `names` gives the servers that run this program additional \
-                      hostnames, such as `db`. `gateway` translates the requests of `workload lin-kv` and `call` into \
-                      the servers' own protocol. Instead of a gateway, you can set the `read` and `write` options to \
-                      commands that read and write a key. In those commands, `{key}` and `{value}` expand to the \
-                      request's key and value. The gateways are:",
+                      server's number and name, such as `0` and `s0`. With the option `agreement consensus`, a client \
+                      may send its requests to any server. The client tries the next server if the current server does \
+                      not respond or returns error 11 (the error that a non-leader returns). Instead of relying on the \
+                      `agreement` option, the program can declare `\"agreement\":\"consensus\"` in its `init_ok` \
+                      message. With `network=ip`, the program uses TCP or UDP instead of the node protocol. Each \
+                      server and client then gets its own IP address and hostname (such as s1), and `exec` can run \
+                      commands on these hosts. `network=dual` adds IPv6 addresses. The `port` option implies \
+                      `network=ip`, and makes the `cluster` command wait until the servers listen on that TCP port. \
+                      The `ready` option makes `cluster` wait until the servers write TEXT to standard output or \
+                      standard error. `folder` sets the working directory, and `env` sets environment variables. In \
+                      `folder`, `env` and COMMAND, `{address}` expands to the server's address, and `{data}` expands \
+                      to the server's persistent data directory. `{servers:PATTERN}` expands to a comma-separated list \
+                      with one copy of PATTERN per server. In each copy, the words NAME, ADDRESS and ID are replaced \
+                      with that server's name, address and number. Nodes cannot reach anything outside the run, except \
+                      the external services that the `outside` option lists. Nodes must address those services by \
+                      hostname. The `names` option assigns additional hostnames, such as `db`, to the servers that run \
+                      this program. The `gateway` option selects a built-in adapter that translates the requests of \
+                      `workload lin-kv` and `call` into the servers' own protocol. Instead of a gateway, you can set \
+                      the `read` and `write` options to commands that read and write a key. In those commands, `{key}` \
+                      and `{value}` expand to the request's key and value. The gateways are:",
             glossary: GATEWAYS.iter().map(|gateway| (gateway.name, gateway.summary)).collect(),
             example: "run \"python3 examples/register.py\"",
             ..CommandInfo::default()

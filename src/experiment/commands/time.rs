@@ -33,8 +33,8 @@ impl Command for SetClock {
                       speed to FACTOR times normal speed, where FACTOR is between 0.001 and 1000. `rate 1` restores \
                       normal speed, but the clock stays as far ahead or behind as it already is. `jump +5s` moves the \
                       clock forward, and overdue timers fire immediately. `jump -200ms` moves the clock back (never \
-                      below 0), so timers fire later. A warning is printed if the node never runs with the changed \
-                      clock and none of its timers is affected.",
+                      below 0), so timers fire later. A warning is printed if the change has no effect, that is, if \
+                      the node never runs with the changed clock and none of its timers is affected.",
             example: "clock 1 rate 1.5",
             scripts: &[
                 "process/a-fast-clock-asks-again-sooner-and-gives-up-sooner",

@@ -135,7 +135,7 @@ const CHECKS: [RunCheck; 10] = [
     },
     RunCheck {
         name: "available",
-        summary: "a fault-free majority of servers serves a new write and a new read, even if the others are faulty",
+        summary: "if a majority of the servers is free of faults, a new write and a new read must complete",
         // This is not promised for every fault: a leader stays as long as its heartbeats arrive, even if no other
         // message does.
         is_promised: |_| false,
@@ -201,9 +201,10 @@ impl Command for Verify {
             summary: "Check a property of the run so far. If it is violated, fail the run (exit code 1) and show \
                       evidence.",
             details: "The command prints what was checked and which faults occurred during the run. If there was \
-                      nothing to check, the run is undecided (exit code 5). `verify available` runs with all current \
-                      faults still active. Under some faults even a correct implementation can fail that check, so \
-                      `verify all` omits it. `verify converged` runs `stabilize` first. `verify progress` first clears \
+                      nothing to check, the run neither passes nor fails: it is undecided (exit code 5). `verify \
+                      available` runs with all current faults still active. Under some faults even a correct \
+                      implementation can fail that check, so `verify all` omits it. `verify converged` first runs \
+                      `stabilize`, which waits for the servers to reach the same state. `verify progress` first clears \
                       network and disk faults, cancels scheduled crashes, restarts dead servers and resumes paused \
                       servers. In the `available` and `progress` checks, each client writes and then reads a key of \
                       its own (`verify/C` for client C). Both operations must complete within 20 election timeouts.",

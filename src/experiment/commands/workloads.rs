@@ -92,9 +92,9 @@ impl Command for BeginWorkload {
                       clients wait ten seconds and then send their final requests, such as final reads. Then the \
                       verdict and the metrics are printed. TOPOLOGY is the topology that the broadcast workload sends \
                       to the servers. MODEL is the consistency model that transactions must satisfy \
-                      (strict-serializable by default). The transaction and kafka workloads keep KEYS keys in use at \
-                      any time. After WRITES writes to a key, they replace that key with a new key. A transaction has \
-                      at most LENGTH micro-operations.",
+                      (strict-serializable by default). KEYS is the number of keys that the transaction and kafka \
+                      workloads use at any one time. WRITES is the number of writes to a key after which these \
+                      workloads replace that key with a new key. A transaction has at most LENGTH micro-operations.",
             glossary: WORKLOADS.iter().map(|kind| (kind.name, kind.summary)).collect(),
             example: "workload lin-kv rate=10 time=20s",
             is_check: true,
@@ -502,8 +502,8 @@ impl Command for Require {
             summary: "Fail the run (exit code 1) unless a metric of the last workload satisfies a comparison.",
             details: "The command first waits for the workload to finish. You can compare any metric that the workload \
                       prints. Latencies are in milliseconds. An element is a value that a client added, such as a \
-                      broadcast message or a set member. The stable latency of an element is how long reads kept \
-                      missing the element after it was first acknowledged or read.",
+                      broadcast message or a set member. The stable latency of an element is the length of time for \
+                      which reads still omitted the element after the element was first acknowledged or read.",
             glossary: FIGURES.to_vec(),
             example: "require msgs-per-op < 30",
             is_check: true,
