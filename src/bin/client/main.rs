@@ -22,10 +22,11 @@ use splitbrain::realtime::options::NodeOptions;
 /// Run a client of a replicated key-value store, with an interactive console.
 ///
 /// You can start the servers before or after the client. Keys and values are plain words or Python literals: `put color
-/// blue`, `put 'alice' {'phone': '111'}`. Type `help` at the console. See docs/by-hand.md for a tutorial.
+/// blue`, `put 'alice' {'phone': '111'}`. Type `help` at the client's interactive prompt to list the available
+/// commands. See docs/by-hand.md for a tutorial.
 ///
-/// Without an ID, the client has no console. Instead, it exchanges JSON messages with `master` on standard input and
-/// output (see docs/node-protocol.md).
+/// If the ID argument is omitted, the client opens no interactive prompt. Instead, the client exchanges JSON messages
+/// with `master` (the test runner) on standard input and output (see docs/node-protocol.md).
 #[derive(Parser)]
 #[command(name = "client", version, term_width = HELP_WIDTH, after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
 struct Arguments {

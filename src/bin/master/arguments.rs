@@ -68,7 +68,8 @@ pub enum MasterCommand {
     Replay(ReplayArguments),
     /// Show a run as a diagram of delivered messages, lost messages and state changes.
     Show(ShowArguments),
-    /// Search for a schedule of faults that makes a check fail, then shrink that schedule to a short script.
+    /// Search for a sequence of faults (such as partitions and crashes) that makes a correctness check fail, then
+    /// shrink that sequence to a short script.
     Explore(ExploreArguments),
     /// Check a recorded run, or a Jepsen or Maelstrom history, for consistency violations.
     Check(CheckArguments),
@@ -82,7 +83,7 @@ pub enum MasterCommand {
     Help {
         /// Help topic: `commands`, `yaml` or a subcommand.
         topic: Option<String>,
-        /// Name of the command to explain, when the topic is `commands`. A name can have two words.
+        /// Name of the script command to explain, when TOPIC is `commands`. Some command names consist of two words.
         name: Vec<String>,
     },
     /// Print a shell completion script.

@@ -22,11 +22,11 @@ use splitbrain::wire::control::{PreVoteMode, ProtocolOptions, ReadMode};
 
 /// Run one server of a replicated key-value store, with an interactive console.
 ///
-/// To start a cluster, run `server 1`, `server 2`, `server 3` and `client 1` in separate terminals. Type `help` at the
-/// console. See docs/by-hand.md for a tutorial.
+/// To start a cluster, run `server 1`, `server 2`, `server 3` and `client 1` in separate terminals. Each program opens
+/// an interactive prompt, where `help` lists the available commands. See docs/by-hand.md for a tutorial.
 ///
-/// Without an ID, the server has no console. Instead, it exchanges JSON messages with `master` on standard input and
-/// output (see docs/node-protocol.md).
+/// If the ID argument is omitted, the server opens no interactive prompt. Instead, the server exchanges JSON messages
+/// with `master` (the test runner) on standard input and output (see docs/node-protocol.md).
 #[derive(Parser)]
 #[command(name = "server", version, term_width = HELP_WIDTH, after_help = EXAMPLES)]
 struct Arguments {
@@ -39,8 +39,8 @@ struct Arguments {
     /// on all interfaces, and `0.0.0.0:9001` also changes the port
     #[arg(long, value_name = "ADDRESS", requires = "id")]
     listen: Option<String>,
-    /// Data directory [default: data/server-ID]. A server without an ID defaults to `$SPLITBRAIN_DATA`, and has no data
-    /// directory if that variable is not set
+    /// Data directory [default: data/server-ID]. If the ID argument is omitted, the default is `$SPLITBRAIN_DATA`
+    /// instead. If that variable is also unset, the server has no data directory
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     /// How the leader serves a `get` request. With `chain`, the leader commits the request to the replicated log, like
@@ -52,7 +52,7 @@ struct Arguments {
     #[arg(long, value_name = "ON", value_parser = PreVoteMode::names(), default_value = "on")]
     prevote: String,
     /// Bootstrap a new cluster as soon as a majority of the servers is up, instead of waiting for all of them. Servers
-    /// that are not up at that time can join later only as learners, which never vote
+    /// that are not up at that time can join later only as learners (replicas that never vote)
     #[arg(long, requires = "id")]
     found: bool,
     #[command(flatten)]

@@ -24,7 +24,8 @@ use crate::arguments::shared::{ReportFormat, first_and_last, time_modes, workloa
   master explore --seeds 1..9999 --shard 2/3 --format json > results/2.json
   master explore merge results                merge the results of all shards
 
-docs/exploring.md explains fault schedules and how they are shrunk.
+docs/exploring.md explains how the search generates fault schedules (sequences
+of faults), and how it shrinks a failing schedule to a short script.
 docs/campaigns.md explains how to split a search across machines.
 
 Exit codes:
@@ -41,16 +42,16 @@ pub struct ExploreArguments {
     /// Built-in protocol to test [default: raft, unless --run is given].
     #[arg(long, value_parser = Protocol::names())]
     pub protocol: Option<String>,
-    /// Command that starts one server of your own system. For each fault schedule, the search starts a cluster of these
-    /// servers and runs a client workload against the cluster.
+    /// Command that starts one server of your own system. For each fault schedule (a generated sequence of faults), the
+    /// search starts a cluster of these servers and runs a client workload against the cluster.
     #[arg(long, value_name = "COMMAND", conflicts_with_all = ["protocol", "plant"])]
     pub run: Option<String>,
     /// Adapter that translates the workload's requests into the client protocol of your server. Use this option if the
     /// server given with --run accepts its clients over TCP.
     #[arg(long, value_name = "NAME", requires = "run", conflicts_with_all = ["protocol", "plant"], value_parser = PossibleValuesParser::new(GATEWAYS.iter().map(|gateway| gateway.name)))]
     pub gateway: Option<String>,
-    /// Script of your own that starts the servers and checks them. The search inserts faults after the script's
-    /// `workload` command, or at the end of the script if there is no such command.
+    /// Your own test script, which starts the servers and checks their behaviour. The search inserts faults after the
+    /// script's `workload` command, or at the end of the script if there is no such command.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["protocol", "plant", "run"])]
     pub script: Option<PathBuf>,
     /// Kinds of faults to inject when --run or --script is given. `network` injects only network faults. `all` also
@@ -66,18 +67,19 @@ pub struct ExploreArguments {
     /// Clock mode (for tests).
     #[arg(long, value_name = "HOW", default_value = "auto", value_parser = time_modes(), hide = true)]
     pub time: TimeMode,
-    /// Inclusive range of seeds to try, or a single seed. Each seed generates one fault schedule, which is the same on
-    /// every machine.
+    /// Inclusive range of seeds to try, or a single seed. Each seed generates one fault schedule (a sequence of
+    /// faults). A given seed generates the same schedule on every machine.
     #[arg(long, value_name = "FIRST..LAST", default_value = "1..1000", value_parser = seeds)]
     pub seeds: SeedRange,
     /// Enable a deliberate bug in the built-in servers, to demonstrate that the search finds the bug. Without NAME,
     /// list the available bugs.
     #[arg(long, value_name = "NAME", hide_possible_values = true, conflicts_with = "protocol", value_parser = PossibleValuesParser::new(BUGS.iter().map(|bug| bug.name)))]
     pub plant: Option<Option<String>>,
-    /// Stop the search when this many schedules have failed a check.
+    /// Stop the search after finding this many fault schedules (sequences of faults) that make a correctness check
+    /// fail.
     #[arg(long, value_name = "N", default_value = "1", allow_negative_numbers = true, value_parser = whole_number::<NonZeroUsize>(1..=u64::MAX))]
     pub findings: NonZeroUsize,
-    /// Number of schedules to run in parallel [default: number of CPUs].
+    /// Number of fault schedules (sequences of faults) to test in parallel [default: number of CPUs].
     #[arg(long, short, value_name = "N", allow_negative_numbers = true, value_parser = whole_number::<NonZeroUsize>(1..=u64::MAX))]
     pub jobs: Option<NonZeroUsize>,
     /// Split the search into N shards and run only shard number I, so that several machines can share the work. `master
@@ -87,8 +89,8 @@ pub struct ExploreArguments {
     /// Has no effect.
     #[arg(long, hide = true)]
     pub guided: bool,
-    /// Search exhaustively instead of at random: check every schedule within these bounds, such as
-    /// `servers=3,operations=2,faults=2` (see docs/scopes.md).
+    /// Search exhaustively instead of at random: test every sequence of client operations and faults that fits within
+    /// BOUNDS. An example of BOUNDS is `servers=3,operations=2,faults=2` (see docs/scopes.md).
     #[arg(long, value_name = "BOUNDS", num_args = 0..=1, default_missing_value = "servers=3,operations=2,faults=2", conflicts_with_all = ["seeds", "shard", "run", "script", "guided", "findings", "faults", "servers", "workload", "gateway"])]
     pub scope: Option<splitbrain::explore::Scope>,
     /// Directory in which to save the scripts that reproduce the failures.

@@ -26,15 +26,16 @@ pub struct GradeArguments {
     /// Directory for the results. The directory must be new or empty, unless --resume is given.
     #[arg(long, value_name = "DIR")]
     pub out: PathBuf,
-    /// Keep the results that are already in the --out directory, and run only the tests that have no result yet or that
-    /// depend on a changed submission, script, golden file or limit.
+    /// Keep the results that are already in the --out directory, and run only the tests whose result is missing or out
+    /// of date. A result is out of date if the submission, the script, a golden file or a resource limit has changed.
     #[arg(long)]
     pub resume: bool,
-    /// Run each script once with every seed in this inclusive range. A script's points are split equally among its
-    /// seeds.
+    /// Run each script once with every seed in this inclusive range. Each of these runs is worth an equal share of the
+    /// script's points.
     #[arg(long, value_name = "FIRST..LAST", default_value = "1", value_parser = first_and_last)]
     pub seeds: (u64, u64),
-    /// Command that starts a server; overrides the `run` command in the scripts.
+    /// Command line that starts a submission's server. It replaces the command line that the test scripts specify with
+    /// `run`.
     #[arg(long, value_name = "COMMAND")]
     pub program: Option<String>,
     /// Shell command that builds a submission. The command runs in the sandbox, before the submission is tested.

@@ -13,7 +13,8 @@ use crate::arguments::shared::{WallLimits, possible_model, time_modes, workloads
 
 #[derive(Subcommand)]
 pub enum MaelstromCommand {
-    /// Run a workload against a program, then print the metrics, a script that reproduces the run, and the verdict.
+    /// Run a workload against a program. The output shows the run's metrics, a script that reproduces the run, and
+    /// whether the run passed.
     Test(MaelstromArguments),
 }
 
@@ -104,7 +105,7 @@ pub struct MaelstromArguments {
     /// Print the transcript of the run: every script command with its time, result and effects.
     #[arg(long, short = 'v')]
     pub transcript: bool,
-    /// Save a record of the run in this directory, which must be new or empty.
+    /// Save a record of the run (output, trace, history, logs) in this directory, which must be new or empty.
     #[arg(long, value_name = "DIR", conflicts_with = "test_count")]
     pub out: Option<PathBuf>,
     /// If the --out directory already contains the record of a run, replace that record. Other files in the directory

@@ -20,12 +20,12 @@ use crate::arguments::shared::{ReportFormat, WallLimits, possible_model};
 
 docs/comparing.md explains the metrics and the fields of --format json.")]
 pub struct CompareArguments {
-    /// Script to run. What the script prints is not shown. If SCRIPT is omitted or `-`, the script is read from
-    /// standard input.
+    /// Script to run once per protocol. The script's own output is not shown. If SCRIPT is omitted or `-`, the script
+    /// is read from standard input.
     pub script: Option<PathBuf>,
-    /// Comma-separated protocols to compare. The default is the protocols that the script lists, if it lists at least
-    /// two. Otherwise, a script written for Raft or Multi-Paxos is run with both of them, and any other script is run
-    /// with every protocol.
+    /// Comma-separated protocols to compare. Without this option, a script that lists two or more protocols is run with
+    /// those protocols. A script written for only Raft or only Multi-Paxos is run with both Raft and Multi-Paxos. Any
+    /// other script is run with every protocol.
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = Protocol::names())]
     pub protocols: Vec<String>,
     /// Random seed; overrides the seed in the script.
@@ -47,8 +47,8 @@ pub struct CompareArguments {
   0    every node produced the same output as in the original run
   1    a node produced different output than in the recorded run
   2    replay is impossible for one of these reasons: the file is not a trace,
-       steps are missing from the trace, a node's program fails to start, the
-       program uses sockets, or the original run used real time
+       node inputs are missing from the trace, a node's program fails to start,
+       the program uses sockets, or the original run used real time
   3    a server or client that was recorded with --record produced different
        output during the replay, or panicked
   4    the file cannot be read
@@ -83,11 +83,11 @@ pub struct ShowArguments {
     /// event that differs is marked.
     #[arg(value_name = "OTHER", conflicts_with_all = ["svg", "around", "why"])]
     pub other: Option<PathBuf>,
-    /// Write an HTML report that shows the verdict, the diagram and the server states over time. When two runs are
-    /// compared, the report shows them side by side.
+    /// Write an HTML report that shows whether the run passed, a diagram of its messages, and the server states over
+    /// time. When two runs are compared, the report shows them side by side.
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,
-    /// Write an SVG diagram of a short run, or of part of a run.
+    /// Write the message diagram to this SVG file. SVG is suitable for a short run, or for part of a long run.
     #[arg(long, value_name = "FILE")]
     pub svg: Option<PathBuf>,
     /// Show only these nodes (comma-separated).
@@ -145,11 +145,11 @@ pub struct CheckArguments {
     /// EDN history from Jepsen or Maelstrom, or a Jepsen log.
     #[arg(required = true, value_name = "FILE|DIR")]
     pub histories: Vec<PathBuf>,
-    /// Model to check the history against: either the data type of every key, or the name of the workload that produced
-    /// the history [default: inferred from the operations].
+    /// Data model to check the history against. Give either the data type that all keys have (such as `register`), or
+    /// the workload that produced the history (such as `broadcast`) [default: inferred from the operations].
     #[arg(long, value_name = "NAME", value_parser = history_models())]
     pub model: Option<String>,
-    /// Initial value of every key, written as values are written in the history file [default: keys start with no
+    /// Initial value of every key, in the same syntax as the values in the history file [default: keys start with no
     /// value].
     #[arg(long, value_name = "VALUE")]
     pub initial: Option<String>,

@@ -23,7 +23,7 @@ pub struct RunArguments {
     /// Protocol that the servers run; overrides the protocol in the script.
     #[arg(long, value_parser = Protocol::names())]
     pub protocol: Option<String>,
-    /// Print the transcript: every command with its time, result and effects.
+    /// Print a transcript of the run, which lists every script command with its time, result and effects.
     #[arg(long, short = 'v')]
     pub transcript: bool,
     /// Print a hash of the run's trace (its event log) to standard error, so that you can check whether two runs were
@@ -53,28 +53,29 @@ pub struct RunArguments {
     /// Stop the script at its first failure, such as a failed `expect` command.
     #[arg(long)]
     pub fail_fast: bool,
-    /// Exit with code 1 if a response violates consistency. Exit with code 5 if a client operation gets no response,
-    /// unless the script uses `!` or `expect` to declare that outcome as expected.
+    /// Exit with code 1 if a response to a client violates the consistency model. Exit with code 5 if a client
+    /// operation gets no response. A missing response is allowed if the script declares it as expected, with a `!`
+    /// marker or an `expect` command.
     #[arg(long)]
     pub strict: bool,
-    /// Directory of golden files (the saved expected output). The output of each `snapshot NAME` command is compared
-    /// with DIR/NAME.txt instead of being printed.
+    /// Directory of golden files (the saved expected output). The output of each `snapshot NAME` command in the script
+    /// is compared with DIR/NAME.txt instead of being printed.
     #[arg(long, value_name = "DIR")]
     pub snapshots: Option<PathBuf>,
-    /// Save the run's snapshots as the new golden files in the --snapshots directory, instead of comparing them. Only a
-    /// passing run is saved. This option is an error in CI (when CI=true is set).
+    /// Save the output of the script's `snapshot` commands as the new golden files (expected output) in the --snapshots
+    /// directory. The files are saved only if the run passes. This option is an error in CI (when CI=true is set).
     #[arg(long, requires = "snapshots", visible_aliases = ["bless", "update"])]
     pub accept: bool,
-    /// Fail whenever the output differs from a golden file. Without this option, the script is run again with the
-    /// built-in Raft or Multi-Paxos servers behaving as in earlier releases, and passes if its output then matches.
+    /// Fail whenever the output differs from a golden file. By default, a golden file from an earlier splitbrain
+    /// release can still pass: after a mismatch, the script is run again, and the built-in Raft or Multi-Paxos servers
+    /// emulate earlier releases. The script passes if the output of such a rerun matches.
     #[arg(long, requires = "snapshots")]
     pub no_earlier_rules: bool,
     /// Write the TCP and UDP packets that the nodes exchange to this pcap file, which Wireshark can open. An existing
-    /// file is overwritten only if it contains an earlier capture.
+    /// file is overwritten only if it was written by an earlier run with --pcap.
     #[arg(long, value_name = "FILE")]
     pub pcap: Option<PathBuf>,
-    /// After the run, list the TCP connections between the nodes on standard error, with the outcome of each
-    /// connection.
+    /// After the run, print a list to standard error that shows each TCP connection between the nodes and its outcome.
     #[arg(long)]
     pub connections: bool,
     /// Exit when the process with this pid exits (used by `master test`).

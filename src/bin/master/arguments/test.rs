@@ -22,13 +22,13 @@ See docs/golden-tests.md for golden files and docs/ci.md for running in CI.")]
 pub struct TestArguments {
     /// Scripts or directories of scripts to run [default: all scripts].
     pub paths: Vec<PathBuf>,
-    /// Save the output of each passing run as its new golden files. This option is an error in CI (when CI=true is
-    /// set).
+    /// Save the output of each passing run as the script's new golden files (expected output). This option is an error
+    /// in CI (when CI=true is set).
     #[arg(long, visible_aliases = ["bless", "update"])]
     pub accept: bool,
     /// What to store in new golden files. `transcript` stores every command with its result, and `printed` stores only
-    /// what the script prints. `expectations` stores no output, so only the script's own checks apply. This option does
-    /// not change the kind of an existing golden file.
+    /// what the script prints. With `expectations`, no output is stored, so only the checks in the script (such as
+    /// `expect` commands) can fail the test. Existing golden files keep the kind that they were created with.
     #[arg(long, value_name = "KIND", requires = "accept", value_parser = golden_kinds())]
     pub golden: Option<GoldenKind>,
     /// Number of scripts to run in parallel [default: number of CPUs].
@@ -43,12 +43,13 @@ pub struct TestArguments {
     /// Run each script N times and require identical results.
     #[arg(long, value_name = "N", default_value = "1", allow_negative_numbers = true, value_parser = whole_number::<NonZeroU32>(1..=u32::MAX.into()))]
     pub repeat: NonZeroU32,
-    /// Fail a run in which a client operation gets no response, unless the script uses `!` or `expect` to declare that
-    /// outcome as expected.
+    /// Fail a run in which a client operation gets no response. A missing response is allowed if the script declares it
+    /// as expected, with a `!` marker or an `expect` command.
     #[arg(long)]
     pub strict: bool,
-    /// Fail whenever the output differs from a golden file. Without this option, the script is run again with the
-    /// built-in Raft or Multi-Paxos servers behaving as in earlier releases, and passes if its output then matches.
+    /// Fail whenever the output differs from a golden file. By default, a golden file from an earlier splitbrain
+    /// release can still pass: after a mismatch, the script is run again, and the built-in Raft or Multi-Paxos servers
+    /// emulate earlier releases. The script passes if the output of such a rerun matches.
     #[arg(long)]
     pub no_earlier_rules: bool,
     /// Split the tests into N shards and run only shard number I, so that several machines can share the work.
