@@ -722,7 +722,11 @@ fn what_breaks_the_protocol_is_refused_with_the_line() {
         (&later, line("disk", r#"{"type":"append","file":"log","length":0}"#), "an append must make `log` longer"),
         (&later, line("disk", r#"{"type":"sync","file":"log"}"#), "no earlier `append` created that file"),
         (&later, line("disk", r#"{"type":"rename","file":"log","to":"old"}"#), "no earlier `append` created that file"),
-        (&later, line("disk", r#"{"type":"truncate","file":"log","length":0}"#), "no earlier `append` created that file"),
+        (
+            &later,
+            line("disk", r#"{"type":"truncate","file":"log","length":0}"#),
+            "no earlier `append` created that file",
+        ),
         (&later, line("s0", r#"{"type":"x"}"#).replacen(r#""body""#, r#""early":1,"body""#, 1), "expected a boolean"),
     ];
     let says = |lines: &[&str]| {
