@@ -186,8 +186,12 @@ static void look(const char *what) {
   }
   CASE("sigqueue to a child") {
     int status;
+    sigset_t signals, before;
+    // On a busy machine the signal may come before the child waits for it.
+    sigemptyset(&signals), sigaddset(&signals, SIGRTMIN + 3), pthread_sigmask(SIG_BLOCK, &signals, &before);
     pid_t child = fork();
-    if (!child) install(SIGRTMIN + 3), pause(), _exit(length);
+    if (!child) install(SIGRTMIN + 3), sigsuspend(&before), _exit(length);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
     sleep_milliseconds(20), sigqueue(child, SIGRTMIN + 3, (union sigval){7}), waitpid(child, &status, 0);
     say("%d", WEXITSTATUS(status));
   }
