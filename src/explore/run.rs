@@ -135,7 +135,7 @@ impl From<SystemError> for ScheduleOutcome {
 pub(super) const KIND_PANIC: &str = "a server panics";
 /// The kind of a flaw if a server dies though the script did not end it, or breaks the node protocol.
 pub(super) const KIND_NODE_FAULT: &str = "a server fails";
-/// The kind of a flaw if a program that talks TCP ends by itself: the identifier of `s1 ended by itself`.
+/// The failure kind when a TCP program exits unexpectedly: the identifier of `s1 ended by itself`.
 const KIND_UNEXPECTED_EXIT: &str = "s ended by itself";
 /// The kind of a flaw if a run reaches a limit instead of its end.
 pub(super) const KIND_LIMIT_REACHED: &str = "the run has no end";

@@ -365,7 +365,7 @@ impl<A> LineParser<A> {
         Some(Statement { parsed: Rc::new(parsed), nested, place })
     }
 
-    /// Returns whether quotes enclose the keys and values of a command. They do only if the line has fewer mistakes
+    /// Returns whether quotes enclose the keys and values of a command. They do only if the line has fewer errors
     /// then, since quotes are part of keys and values in lines that are valid that way.
     fn reads_quotes(&self, typed: &TypedCommand<'_>, found: &FoundCommand<A>) -> bool {
         let mistakes = |reads_quotes| {

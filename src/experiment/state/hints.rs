@@ -14,7 +14,7 @@ const MOST_EXCEPTIONS: usize = 3;
 /// The most findings for which hints are looked for. Each look reads the logs of all servers.
 const MOST_LOOKS: usize = 10;
 
-/// A hint about a mistake of a program.
+/// A hint about a bug in a program.
 struct Hint {
     text: String,
     /// The hint in brief, if it says why requests seem to have no answers.

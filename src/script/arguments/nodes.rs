@@ -54,7 +54,7 @@ parameter_kinds! {
     Nodes: Vec<Target>, Nodes => |reader, name, word| {
         reader.listed_targets(name, None, word).map(|targets| several(targets, ","))
     };
-    /// Servers separated by blanks or commas, up to the end of the line, by name or by role.
+    /// Servers separated by spaces or commas, up to the end of the line, by name or by role.
     ServerList: Vec<Target>, Phrase, |name| format!("{name}...") => |reader, name, word| {
         let words = reader.take_rest(word);
         reader.targets(&format!("{name}..."), Some(NodeKind::Server), words).map(|targets| several(targets, " "))
