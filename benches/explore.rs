@@ -8,10 +8,10 @@
 use std::time::Instant;
 
 use mimalloc::MiMalloc;
-use splitbrain::cluster::Interruption;
-use splitbrain::explore::planted::{BUGS, PlantedBug};
-use splitbrain::explore::{FailingSchedule, ScheduleOutcome, draw_schedule, run_schedule};
-use splitbrain::protocol::{PROTOCOLS, Protocol};
+use splitbrain_explore::planted::{BUGS, PlantedBug};
+use splitbrain_explore::{FailingSchedule, ScheduleOutcome, draw_schedule, run_schedule};
+use splitbrain_protocols::{PROTOCOLS, Protocol};
+use splitbrain_sim::cluster::Interruption;
 
 /// The allocator of `master`, so that the figures are comparable.
 #[global_allocator]

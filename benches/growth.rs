@@ -15,9 +15,10 @@ mod programs;
 use std::time::{Duration, Instant};
 
 use mimalloc::MiMalloc;
-use splitbrain::experiment::TABLE;
-use splitbrain::script::{self, Notation, Source};
 use splitbrain::{Options, run};
+use splitbrain_script as script;
+use splitbrain_script::{Notation, Source};
+use splitbrain_sim::experiment::TABLE;
 
 /// The allocator of `master`, because this program does the work of `master`.
 #[global_allocator]

@@ -23,12 +23,13 @@ use std::time::{Duration, Instant};
 use mimalloc::MiMalloc;
 use nix::sched::{sched_getaffinity, sched_setaffinity};
 use nix::unistd::Pid;
-use splitbrain::base::{Verdict, limits};
-use splitbrain::cluster::{InMemory, Interruption, Processes, Spawner};
-use splitbrain::console::{RecordDestination, RunRecord};
-use splitbrain::experiment::{OnFinding, OutputForm, RunOptions, Runner, Script, SnapshotOutput, TABLE};
-use splitbrain::script::{Source, parse};
-use splitbrain::trace::{Observer, Sink, TraceHash};
+use splitbrain_core::base::{Verdict, limits};
+use splitbrain_core::trace::{Observer, Sink, TraceHash};
+use splitbrain_process::Processes;
+use splitbrain_script::{Source, parse};
+use splitbrain_sim::cluster::{InMemory, Interruption, Spawner};
+use splitbrain_sim::experiment::{OnFinding, OutputForm, RunOptions, Runner, Script, SnapshotOutput, TABLE};
+use splitbrain_tools::console::{RecordDestination, RunRecord};
 
 /// The allocator of `master`, because this program does the work of `master`.
 #[global_allocator]

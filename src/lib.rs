@@ -18,69 +18,62 @@
 //!   the blocks.
 //! - [`base`]: names of nodes, virtual time, and random draws that are the same for the same seed.
 //!
-//! `docs/library.md` explains them with programs. Names that are documented here keep working in later versions. Other
-//! public items are for the programs `master`, `server` and `client`, and may change. `docs/architecture.md` describes
-//! them.
+//! `docs/library.md` explains them with programs. Everything that this crate exports keeps working in later versions. The
+//! crates `splitbrain-*` are its implementation, and may change: `docs/architecture.md` describes them.
 
-// Without the programs nobody calls the parts of shared modules that are there for them.
-#![cfg_attr(not(feature = "programs"), allow(dead_code))]
+mod library;
 
-#[doc(inline)]
-pub use splitbrain_core::{base, ledger, machine, protocol, store, wire};
-#[doc(hidden)]
-pub use splitbrain_core::{client, fault, node, trace, wording};
-#[cfg(feature = "programs")]
-#[doc(hidden)]
-pub use splitbrain_realtime as realtime;
-
-#[cfg(feature = "programs")]
-#[doc(hidden)]
-pub mod by_hand;
-#[doc(hidden)]
-pub mod checker;
-#[doc(hidden)]
-pub mod cluster;
-#[cfg(feature = "programs")]
-#[doc(hidden)]
-pub mod console;
-#[doc(hidden)]
-pub mod container;
-#[doc(hidden)]
-pub mod diagram;
-#[doc(hidden)]
-pub mod experiment;
-#[doc(hidden)]
-pub mod explore;
-#[doc(hidden)]
-pub mod gateway;
-#[cfg(feature = "programs")]
-#[doc(hidden)]
-pub mod golden;
-#[cfg(feature = "programs")]
-#[doc(hidden)]
-pub mod grade;
-#[doc(hidden)]
-pub mod history;
-#[doc(hidden)]
-pub mod library;
-#[doc(hidden)]
-pub mod network;
-#[doc(hidden)]
-pub mod script;
-#[cfg(all(feature = "programs", target_arch = "x86_64"))]
-#[doc(hidden)]
-pub mod supervisor;
-#[doc(hidden)]
-pub mod workload;
-
-pub use diagram::Drawing;
-pub use explore::{FailingSchedule, Flaw, ScheduleCheck, ScheduleFault, Scope, ScopeEnd, ScopeOutcome, ScopeProgress};
 pub use library::{Cluster, Options, Outcome, run};
+#[doc(inline)]
+pub use splitbrain_core::machine;
+#[doc(inline)]
+pub use splitbrain_diagram::Drawing;
+#[doc(inline)]
+pub use splitbrain_explore::{
+    FailingSchedule, Flaw, ScheduleCheck, ScheduleFault, Scope, ScopeEnd, ScopeOutcome, ScopeProgress,
+};
 
-/// Reduces long series of test cases. Unit tests and the tests in `tests/` share this file.
-#[cfg(test)]
-#[path = "../tests/series.rs"]
-mod series;
+/// Node names, virtual time, seeded randomness, limits, and the ways in which a run can end.
+pub mod base {
+    #[doc(inline)]
+    pub use splitbrain_core::base::{
+        Draw, Incarnation, NodeKind, NodeName, NotANodeName, NotASpan, Span, SystemError, Time, Verdict, limits, wrap,
+    };
+}
+
+/// Blocks of operations, linked by hashes.
+///
+/// Every operation that takes effect becomes a [`Block`](ledger::Block): the operation's canonical text, a nonce, the
+/// previous block's hash, and the block's own hash over these three. The hash shows whether a chain was altered. It does
+/// not identify a block, because it covers neither separators nor the request.
+pub mod ledger {
+    #[doc(inline)]
+    pub use splitbrain_core::ledger::{
+        Block, BlockRecord, ChainError, Checked, EntryRecord, Hash, Nonce, NotAHash, Proof, RequestId, RequestRecord,
+        Under,
+    };
+}
+
+/// The list of built-in protocols, and [parts](protocol::replicated) for a replicated server of your own.
+pub mod protocol {
+    #[doc(inline)]
+    pub use splitbrain_protocols::{Consistency, MakeServer, PROTOCOLS, Protocol, replicated};
+}
+
+/// Keys, values, and the operations of a key-value store.
+pub mod store {
+    #[doc(inline)]
+    pub use splitbrain_core::store::{Canonical, LiteralError, LocatedLiteralError, Operation, Value};
+}
+
+/// The messages of the node protocol, which `docs/node-protocol.md` describes. Requests and `init` are Maelstrom's.
+pub mod wire {
+    #[doc(inline)]
+    pub use splitbrain_core::wire::{
+        Completion, Digest, DiskSpace, ErrorBody, ErrorCode, Request, Response, ServerRole, Stamp, StateChange,
+        control, request,
+    };
+}
 
 /// Runs the examples of `docs/library.md` as documentation tests.
 #[cfg(doctest)]

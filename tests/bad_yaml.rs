@@ -3,10 +3,12 @@
 //!
 //! Each case has a snapshot in `tests/snapshots/` with exit code, standard output and standard error.
 
+use splitbrain_core::base::limits;
+use splitbrain_script as script;
+use splitbrain_script::{Notation, Source};
+use splitbrain_sim::experiment::TABLE;
+
 use crate::binary::{Run, golden};
-use splitbrain::base::limits;
-use splitbrain::experiment::TABLE;
-use splitbrain::script::{self, Notation, Source};
 
 /// Three servers and a client.
 const CLUSTER: &str = "cluster: {servers: 3, clients: 1}\n";

@@ -12,14 +12,14 @@ mod scenarios;
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use splitbrain::protocol::Protocol;
-
-use crate::consensus::words::{in_words_of, protocols};
-use crate::consensus::{self, Ended, Objection};
-use crate::series::one_of;
 use hasty::FAMILIES;
 use outputs::{Collector, Steps};
 use scenarios::{SCENARIOS, SLOW_LEADER, Scenario, WHOLE_STORY};
+use splitbrain_protocols::Protocol;
+use test_series::one_of;
+
+use crate::consensus::words::{in_words_of, protocols};
+use crate::consensus::{self, Ended, Objection};
 
 const SERVERS: [u32; 3] = [1, 2, 3];
 /// A number of outputs that no server reaches in these runs.

@@ -9,9 +9,9 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-use splitbrain::base::NodeName;
-use splitbrain::by_hand::console::{ConsoleCommand, ConsoleInput, ConsoleReader, InputLines, OpenedInput};
-use splitbrain::experiment::ShownState;
+use splitbrain_core::base::NodeName;
+use splitbrain_sim::experiment::ShownState;
+use splitbrain_tools::standalone::console::{ConsoleCommand, ConsoleInput, ConsoleReader, InputLines, OpenedInput};
 
 use crate::pseudo_terminal::seen::Seen;
 

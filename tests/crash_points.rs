@@ -7,17 +7,18 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use serde_json::Value;
-use splitbrain::base::{NodeName, SystemError, Verdict};
-use splitbrain::cluster::{InMemory, Interruption, Processes, Spawner};
-use splitbrain::experiment::OutputForm;
-use splitbrain::machine::Output;
-use splitbrain::protocol::{Consistency, PROTOCOLS, Protocol};
-use splitbrain::store::Operation;
-use splitbrain::trace::{Death, Event, EventHeader, NodeEvent, Observer, OperationEvent, ScriptEvent};
-use splitbrain::wire::Completion;
+use splitbrain_core::base::{NodeName, SystemError, Verdict};
+use splitbrain_core::machine::Output;
+use splitbrain_core::store::Operation;
+use splitbrain_core::trace::{Death, Event, EventHeader, NodeEvent, Observer, OperationEvent, ScriptEvent};
+use splitbrain_core::wire::Completion;
+use splitbrain_explore::planted::{Bug, planted};
+use splitbrain_process::Processes;
+use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
+use splitbrain_sim::cluster::{InMemory, Interruption, Spawner};
+use splitbrain_sim::experiment::OutputForm;
 
 use crate::library::{Run, Setup, run};
-use splitbrain::explore::planted::{Bug, planted};
 
 const SERVERS: [u32; 3] = [0, 1, 2];
 /// More outputs than a server has before its final restart.

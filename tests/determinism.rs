@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::process::{Child, Command, Stdio};
 
-use splitbrain::explore::script_of_seed;
-use splitbrain::protocol::{multi_paxos, raft};
+use splitbrain_explore::script_of_seed;
+use splitbrain_protocols::{multi_paxos, raft};
+use test_series::one_of;
 
 use crate::binary::{Run, golden};
-use crate::series::one_of;
 
 const SCRIPT: &str = "scripts/network/jitter-kills-and-several-servers.txt";
 const RUNS: usize = 100;

@@ -7,15 +7,17 @@ use std::rc::Rc;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use splitbrain::base::{NodeName, SystemError, Time, Verdict};
-use splitbrain::cluster::{Interruption, Processes};
-use splitbrain::explore::planted::{BUGS, PlantedBug};
-use splitbrain::explore::{
+use splitbrain_core::base::{NodeName, SystemError, Time, Verdict};
+use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer};
+use splitbrain_explore::planted::{BUGS, PlantedBug};
+use splitbrain_explore::{
     FailingSchedule, FirstFlaw, ScheduleOutcome, Search, SeedRange, ServersUnderTest, Tally, TypeTally, draw_schedule,
-    is_same_on_processes, run_schedule, run_watched_schedule, search,
+    run_schedule, run_watched_schedule, search,
 };
-use splitbrain::protocol::PROTOCOLS;
-use splitbrain::trace::{Event, EventHeader, NodeEvent, Observer};
+use splitbrain_process::Processes;
+use splitbrain_protocols::PROTOCOLS;
+use splitbrain_sim::cluster::Interruption;
+use splitbrain_tools::search::is_same_on_processes;
 use test_needs::needs;
 
 use crate::binary::{Run, golden, kill};

@@ -6,27 +6,27 @@ use std::hash::{DefaultHasher, Hasher as _};
 use std::rc::Rc;
 use std::sync::Mutex;
 
-use splitbrain::base::{NodeName, SystemError, Time, Verdict};
-use splitbrain::client::{ConsensusSession, EventualSession};
-use splitbrain::cluster::Interruption;
-use splitbrain::explore::planted::PlantedBug;
-use splitbrain::explore::{
+use splitbrain::{Cluster, Scope, ScopeEnd, ScopeOutcome};
+use splitbrain_core::base::{NodeName, SystemError, Time, Verdict};
+use splitbrain_core::machine::{Input, Machine, Message, Outputs, Setup, Violation};
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer};
+use splitbrain_core::wire::ServerRole;
+use splitbrain_explore::planted::PlantedBug;
+use splitbrain_explore::{
     FirstFlaw, LiveRun, RunEnd, ScopeSearch, ScopeSubject, ServerInvariant, ServersUnderTest, StateView,
     drive_schedule, run_schedule, search_scope,
 };
-use splitbrain::machine::{Input, Machine, Message, Outputs, Setup, Violation};
-use splitbrain::protocol::gossip::{self, GossipServer};
-use splitbrain::protocol::multi_paxos::{self, PaxosServer};
-use splitbrain::protocol::raft::{self, RaftServer};
-use splitbrain::protocol::replicated::{Store, respond};
-use splitbrain::protocol::{Consistency, PROTOCOLS, Protocol};
-use splitbrain::store::{Operation, Value};
-use splitbrain::trace::{Event, EventHeader, NodeEvent, Observer};
-use splitbrain::wire::ServerRole;
-use splitbrain::{Cluster, Scope, ScopeEnd, ScopeOutcome};
+use splitbrain_protocols::client::{ConsensusSession, EventualSession};
+use splitbrain_protocols::gossip::{self, GossipServer};
+use splitbrain_protocols::multi_paxos::{self, PaxosServer};
+use splitbrain_protocols::raft::{self, RaftServer};
+use splitbrain_protocols::replicated::{Store, respond};
+use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
+use splitbrain_sim::cluster::Interruption;
+use test_series::one_of;
 
 use crate::binary::{Run, golden};
-use crate::series::one_of;
 
 const fn scope(servers: u8, operations: u8, faults: u8) -> Scope {
     Scope { servers, operations, faults }
@@ -287,7 +287,7 @@ impl Machine for Diarist {
     }
 }
 
-const fn diaries(server: &'static splitbrain::protocol::MakeServer) -> Protocol {
+const fn diaries(server: &'static splitbrain_protocols::MakeServer) -> Protocol {
     let summary = "servers note their inputs";
     Protocol { name: "diaries", summary, consistency: Consistency::Eventual, message_types: || &["rumour"], server }
 }

@@ -1,14 +1,15 @@
 //! Checks that each fault in the table of commands is in `docs/faults.md`, and has scripts in which it has an effect.
 
+use splitbrain_core::base::Verdict;
+use splitbrain_core::trace::TraceHash;
+use splitbrain_protocols::{PROTOCOLS, Protocol};
+use splitbrain_script::CommandInfo;
+use splitbrain_sim::cluster::InMemory;
+use splitbrain_sim::experiment::{OutputForm, TABLE};
+
 use crate::files::scripts;
 use crate::generated::assert_current;
 use crate::library::{self, Run, Setup};
-use splitbrain::base::Verdict;
-use splitbrain::cluster::InMemory;
-use splitbrain::experiment::{OutputForm, TABLE};
-use splitbrain::protocol::{PROTOCOLS, Protocol};
-use splitbrain::script::CommandInfo;
-use splitbrain::trace::TraceHash;
 
 #[test]
 fn generated_table_of_faults_is_current() {

@@ -4,10 +4,11 @@ use std::fs;
 use std::path::Path;
 use std::process::Output;
 
-use crate::binary::{Run, golden, master_in};
-use splitbrain::experiment::{Script, TABLE, listed_protocols};
-use splitbrain::script::{self, Notation, Source};
+use splitbrain_script as script;
+use splitbrain_script::{Notation, Source};
+use splitbrain_sim::experiment::{Script, TABLE, listed_protocols};
 
+use crate::binary::{Run, golden, master_in};
 use crate::files::scripts;
 
 fn read(name: &str, text: &str) -> Script {

@@ -10,7 +10,7 @@ use std::process::Output;
 use std::{fmt, fs};
 
 use nix::sys::signal::Signal;
-use splitbrain::base::limits;
+use splitbrain_core::base::limits;
 use test_needs::needs;
 
 use crate::binary::{self, golden};

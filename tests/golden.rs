@@ -8,12 +8,12 @@ use std::num::{NonZeroU32, NonZeroUsize};
 use std::path::{Path, PathBuf};
 use std::thread;
 
-use splitbrain::base::Verdict;
-use splitbrain::cluster::Interruption;
-use splitbrain::golden::{
+use splitbrain_core::base::Verdict;
+use splitbrain_core::trace::{Memory, Sink};
+use splitbrain_sim::cluster::Interruption;
+use splitbrain_tools::golden::{
     self, EarlierRules, HumanReporter, Mode, Reporters, SCRIPTS, SNAPSHOTS, ScriptSelection, Suite,
 };
-use splitbrain::trace::{Memory, Sink};
 
 use crate::files::scripts;
 

@@ -13,9 +13,9 @@ use std::{env, fs, thread};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::binary::{golden, master_in};
-use crate::series::one_of;
 
 const RIGHT: &str = include_str!("../examples/course/submissions/right/server.py");
 

@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use splitbrain::experiment::TABLE;
+use splitbrain_sim::experiment::TABLE;
 use test_needs::needs;
 
 fn help(arguments: &[&str]) -> String {

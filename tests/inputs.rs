@@ -3,8 +3,9 @@
 use std::process::Command;
 
 use proptest::prelude::*;
-use splitbrain::experiment::TABLE;
-use splitbrain::script::{self, Notation, Source};
+use splitbrain_script as script;
+use splitbrain_script::{Notation, Source};
+use splitbrain_sim::experiment::TABLE;
 use test_needs::needs;
 
 use crate::binary::{Run, golden};

@@ -7,15 +7,15 @@ use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::{env, fs};
 
-use splitbrain::base::{NodeName, Time, Verdict};
-use splitbrain::cluster::Interruption;
-use splitbrain::explore::{SchedulePlan, ServersUnderTest, draw_schedule};
-use splitbrain::machine::{Input, Machine, Outputs, Setup, Violation};
-use splitbrain::protocol::raft::{self, RaftServer};
-use splitbrain::protocol::replicated::{Store, respond};
-use splitbrain::wire::control::{Inspect, InspectOk, PreVoteMode};
-use splitbrain::wire::{Request, StateChange};
 use splitbrain::{Cluster, ScheduleCheck, ScheduleFault, Scope};
+use splitbrain_core::base::{NodeName, Time, Verdict};
+use splitbrain_core::machine::{Input, Machine, Outputs, Setup, Violation};
+use splitbrain_core::wire::control::{Inspect, InspectOk, PreVoteMode};
+use splitbrain_core::wire::{Request, StateChange};
+use splitbrain_explore::{SchedulePlan, ServersUnderTest, draw_schedule};
+use splitbrain_protocols::raft::{self, RaftServer};
+use splitbrain_protocols::replicated::{Store, respond};
+use splitbrain_sim::cluster::Interruption;
 
 #[path = "../examples/primary_backup.rs"]
 mod primary_backup;
@@ -40,7 +40,7 @@ impl Machine for Loner {
 
     fn inspect(&self, question: &Inspect) -> Option<InspectOk> {
         let pairs = self.store.pairs().skip(question.skipped());
-        (question.part == splitbrain::wire::control::Part::Store).then(|| InspectOk::store(question, pairs))
+        (question.part == splitbrain_core::wire::control::Part::Store).then(|| InspectOk::store(question, pairs))
     }
 }
 
@@ -191,8 +191,10 @@ fn the_verdict_of_a_drawing_is_that_of_the_run() {
     let few = |servers: &[(NodeName, &Loner)]| if servers[0].1.writes > 0 { Err("one".to_owned()) } else { Ok(()) };
     let fickle = Cluster::new(|_| {
         let mut loner = Loner::default();
-        let value = splitbrain::store::Value::text(&STARTS.fetch_add(1, Ordering::Relaxed).to_string());
-        loner.store.apply(&splitbrain::store::Operation::Put { key: splitbrain::store::Value::text("x"), value });
+        let value = splitbrain_core::store::Value::text(&STARTS.fetch_add(1, Ordering::Relaxed).to_string());
+        loner
+            .store
+            .apply(&splitbrain_core::store::Operation::Put { key: splitbrain_core::store::Value::text("x"), value });
         loner
     });
     for (cluster, script, verdict) in [

@@ -4,13 +4,13 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use serde_json::Value;
-use splitbrain::base::{NodeName, SystemError, limits};
-use splitbrain::protocol::Protocol;
-use splitbrain::trace::{Event, EventHeader, NodeEvent, Observer};
+use splitbrain_core::base::{NodeName, SystemError, limits};
+use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer};
+use splitbrain_protocols::Protocol;
+use test_series::one_of;
 
 use crate::consensus;
 use crate::consensus::words::{in_words_of, protocols, word};
-use crate::series::one_of;
 
 /// The longest message with a piece of a log, in bytes. Only little surrounds its blocks.
 const LONGEST_BYTES: usize = limits::CHUNK_BYTES + 1024;

@@ -5,9 +5,9 @@
 //! several styles of programming. If an interpreter is missing, its tests print that and pass.
 
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::binary::{Run, golden};
-use crate::series::one_of;
 
 /// After a partition both sides have the write of the smaller one, and a server that was killed gets what it has
 /// missed.

@@ -127,5 +127,4 @@ mod files;
 mod generated;
 mod library;
 mod pseudo_terminal;
-mod series;
 mod show;

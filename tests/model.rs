@@ -17,19 +17,19 @@ mod store;
 use std::io::Write as _;
 use std::process::{Command as Process, Stdio};
 
-use splitbrain::base::Verdict;
-use splitbrain::cluster::InMemory;
-use splitbrain::experiment::{OutputForm, TABLE};
-use splitbrain::protocol::PROTOCOLS;
-use splitbrain::script::{Source, parse};
-use splitbrain::trace::TraceHash;
-
-use crate::library::{self, Setup};
-use crate::series::one_of;
 use command::{Command, text_of};
 use script::generate;
 use shrink::shrink;
 use specification::{Objection, judge};
+use splitbrain_core::base::Verdict;
+use splitbrain_core::trace::TraceHash;
+use splitbrain_protocols::PROTOCOLS;
+use splitbrain_script::{Source, parse};
+use splitbrain_sim::cluster::InMemory;
+use splitbrain_sim::experiment::{OutputForm, TABLE};
+use test_series::one_of;
+
+use crate::library::{self, Setup};
 
 /// How many scripts are run in memory, unless `SPLITBRAIN_SCRIPTS` is set.
 const SCRIPTS: u64 = 2_000;

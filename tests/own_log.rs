@@ -8,7 +8,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
-use splitbrain::node::log::frame;
+use splitbrain_protocols::node::log::frame;
 use tempfile::{TempDir, tempdir};
 
 /// The first line that a server gets.

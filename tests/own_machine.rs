@@ -1,15 +1,15 @@
 //! Tests a protocol of a library user: with a machine and its messages, it runs in every kind of run.
 
 use splitbrain::Cluster;
-use splitbrain::base::{NodeName, Span, Time, Verdict};
-use splitbrain::cluster::InMemory;
-use splitbrain::experiment::OutputForm;
-use splitbrain::machine::{self, Input, Machine, Message, Outputs, Payload, Violation};
-use splitbrain::protocol::{Consistency, Protocol};
-use splitbrain::trace::{Observer, TraceLines};
-use splitbrain::wire::control::{Inspect, InspectOk};
-use splitbrain::wire::request::{Response, WriteOk};
-use splitbrain::wire::{Request, StateChange};
+use splitbrain_core::base::{NodeName, Span, Time, Verdict};
+use splitbrain_core::machine::{self, Input, Machine, Message, Outputs, Payload, Violation};
+use splitbrain_core::trace::{Observer, TraceLines};
+use splitbrain_core::wire::control::{Inspect, InspectOk};
+use splitbrain_core::wire::request::{Response, WriteOk};
+use splitbrain_core::wire::{Request, StateChange};
+use splitbrain_protocols::{Consistency, Protocol};
+use splitbrain_sim::cluster::InMemory;
+use splitbrain_sim::experiment::OutputForm;
 
 use crate::library::{self, Run, Setup};
 

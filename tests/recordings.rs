@@ -3,19 +3,18 @@
 use std::fs;
 use std::rc::Rc;
 
-use splitbrain::base::{Incarnation, NodeName, Span, SystemError, Time};
-use splitbrain::cluster::{
+use splitbrain_core::base::{Incarnation, NodeName, Span, SystemError, Time};
+use splitbrain_core::machine::{AnyInput, Input, Machine, Outputs, Payload, Setup, Violation};
+use splitbrain_core::store::Value;
+use splitbrain_core::trace::{Memory, SavedTrace};
+use splitbrain_core::wire::Request;
+use splitbrain_core::wire::control::{ProtocolOptions, Revision, Timeouts};
+use splitbrain_core::wire::request::Write;
+use splitbrain_protocols::{PROTOCOLS, Protocol, node};
+use splitbrain_realtime::recording::Recorder;
+use splitbrain_sim::cluster::{
     self, Host, InMemory, Interruption, NodeFiles, NodeStart, RecordingEnd, RecordingReplay, ReplayStop, Spawner,
 };
-use splitbrain::machine::{AnyInput, Input, Machine, Outputs, Payload, Setup, Violation};
-use splitbrain::node;
-use splitbrain::protocol::{PROTOCOLS, Protocol};
-use splitbrain::realtime::recording::Recorder;
-use splitbrain::store::Value;
-use splitbrain::trace::{Memory, SavedTrace};
-use splitbrain::wire::Request;
-use splitbrain::wire::control::{ProtocolOptions, Revision, Timeouts};
-use splitbrain::wire::request::Write;
 
 /// The recordings of format 1, with the numbers of inputs and outputs that a release has counted in them. Those of
 /// restarts begin with records, and have several inputs before one flush.

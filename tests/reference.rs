@@ -3,9 +3,10 @@
 
 use std::process::Command;
 
-use splitbrain::base::NodeKind;
-use splitbrain::experiment::TABLE;
-use splitbrain::script::{self, CommandInfo, Phase, Source, Topic, hint_in_yaml};
+use splitbrain_core::base::NodeKind;
+use splitbrain_script as script;
+use splitbrain_script::{CommandInfo, Phase, Source, Topic, hint_in_yaml};
+use splitbrain_sim::experiment::TABLE;
 
 use crate::generated::assert_current;
 

@@ -3,10 +3,10 @@
 use std::fs;
 use std::process::Output;
 
-use splitbrain::cluster::{InMemory, Interruption, ReplayStop, Replayed, TraceReplay, replay};
-use splitbrain::protocol::PROTOCOLS;
-use splitbrain::trace::Ending;
-use splitbrain::wire::control::Revision;
+use splitbrain_core::trace::Ending;
+use splitbrain_core::wire::control::Revision;
+use splitbrain_protocols::PROTOCOLS;
+use splitbrain_sim::cluster::{InMemory, Interruption, ReplayStop, Replayed, TraceReplay, replay};
 use tempfile::TempDir;
 
 use crate::binary::{self, golden};

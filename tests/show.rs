@@ -4,8 +4,8 @@ use std::fs;
 use std::process::Command;
 
 use serde_json::Value as Json;
-use splitbrain::diagram::{Diagram, Fate, Judgement, NoteKind, read_diagram};
-use splitbrain::trace::is_heartbeat;
+use splitbrain_core::trace::is_heartbeat;
+use splitbrain_diagram::{Diagram, Fate, Judgement, NoteKind, read_diagram};
 use test_needs::needs;
 
 use crate::binary::{Run, golden, master_in, record_of};

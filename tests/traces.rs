@@ -4,11 +4,12 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use splitbrain::base::Verdict;
-use splitbrain::cluster::{InMemory, Interruption, Processes, Spawner};
-use splitbrain::experiment::OutputForm;
-use splitbrain::protocol::PROTOCOLS;
-use splitbrain::trace::TraceHash;
+use splitbrain_core::base::Verdict;
+use splitbrain_core::trace::TraceHash;
+use splitbrain_process::Processes;
+use splitbrain_protocols::PROTOCOLS;
+use splitbrain_sim::cluster::{InMemory, Interruption, Spawner};
+use splitbrain_sim::experiment::OutputForm;
 use tempfile::{TempDir, tempdir};
 
 use crate::files::scripts;

@@ -3,13 +3,13 @@
 use std::fs;
 use std::path::PathBuf;
 
-use splitbrain::base::{NodeName, Verdict};
-use splitbrain::cluster::InMemory;
-use splitbrain::experiment::OutputForm;
-use splitbrain::explore::planted::{BUGS, Bug, planted};
-use splitbrain::machine::Output;
-use splitbrain::protocol::{Consistency, Protocol, gossip, multi_paxos, raft};
-use splitbrain::trace::Observer;
+use splitbrain_core::base::{NodeName, Verdict};
+use splitbrain_core::machine::Output;
+use splitbrain_core::trace::Observer;
+use splitbrain_explore::planted::{BUGS, Bug, planted};
+use splitbrain_protocols::{Consistency, Protocol, gossip, multi_paxos, raft};
+use splitbrain_sim::cluster::InMemory;
+use splitbrain_sim::experiment::OutputForm;
 use tempfile::TempDir;
 use test_needs::needs;
 

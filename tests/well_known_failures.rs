@@ -12,8 +12,8 @@ mod poisoned;
 use std::fs;
 use std::path::Path;
 
-use splitbrain::base::Verdict;
-use splitbrain::protocol::Protocol;
+use splitbrain_core::base::Verdict;
+use splitbrain_protocols::Protocol;
 
 use crate::consensus::words::{in_words_of, protocols};
 use crate::consensus::{self, Ended, Objection};

@@ -3,8 +3,8 @@
 use std::fs;
 
 use serde_json::{Value as Json, json};
-use splitbrain::diagram::read_diagram;
 use splitbrain::{Options, Outcome};
+use splitbrain_diagram::read_diagram;
 use tempfile::TempDir;
 
 use crate::binary::{Run, golden};

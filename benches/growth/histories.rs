@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use splitbrain::base::{Dice, Draw};
+use splitbrain_core::base::{Dice, Draw};
 
 /// A kind of history.
 #[derive(Clone, Copy)]

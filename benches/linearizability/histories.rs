@@ -1,9 +1,9 @@
 //! Generates histories of clients that read and write registers at the same time. All checkers judge the same
 //! histories.
 
-use splitbrain::base::{Dice, Draw, NodeName, Time};
-use splitbrain::history::{Answer, Call, CallOutcome, Moment, Request};
-use splitbrain::store::{Operation, Value};
+use splitbrain_checker::history::{Answer, Call, CallOutcome, Moment, Request};
+use splitbrain_core::base::{Dice, Draw, NodeName, Time};
+use splitbrain_core::store::{Operation, Value};
 
 /// How many operations use a key before the next key is used.
 pub const OPERATIONS_ON_A_KEY: usize = 200;

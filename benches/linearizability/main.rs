@@ -9,9 +9,9 @@ mod histories;
 use std::fs;
 use std::time::{Duration, Instant};
 
-use splitbrain::base::Verdict;
-use splitbrain::checker::{Budget, Question, judge};
-use splitbrain::history::{Call, SavedHistory};
+use splitbrain_checker::consistency::{Budget, Question, judge};
+use splitbrain_checker::history::{Call, SavedHistory};
+use splitbrain_core::base::Verdict;
 
 const RUNS: usize = 7;
 

@@ -4,11 +4,11 @@ use std::fs::OpenOptions;
 use std::io::Write as _;
 use std::time::Instant;
 
-use splitbrain::base::NodeName;
-use splitbrain::ledger::{Chain, Proof, RequestId};
-use splitbrain::protocol::multi_paxos::PaxosRecord;
-use splitbrain::protocol::replicated::ReplicatedRecord as _;
-use splitbrain::store::{Operation, Value};
+use splitbrain_core::base::NodeName;
+use splitbrain_core::ledger::{Chain, Proof, RequestId};
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_protocols::multi_paxos::PaxosRecord;
+use splitbrain_protocols::replicated::ReplicatedRecord as _;
 
 use crate::measure::{Bound, Medium, Row, operation};
 

@@ -9,16 +9,16 @@ use std::io::{self, Write as _};
 use std::path::Path;
 use std::rc::Rc;
 
-use splitbrain::base::{Incarnation, NodeName, Span, Time, limits};
-use splitbrain::ledger::Proof;
-use splitbrain::machine::{Input, Machine, Output, Outputs, Payload, Setup};
-use splitbrain::node::log::{Log, LogOwner, Medium, OpenMode};
-use splitbrain::protocol::{multi_paxos, raft};
-use splitbrain::store::Value;
-use splitbrain::wire::Request;
-use splitbrain::wire::control::{Control, Inspect, Part, ProtocolOptions, Timeouts};
-use splitbrain::wire::disk::DiskSpace;
-use splitbrain::wire::request::Write;
+use splitbrain_core::base::{Incarnation, NodeName, Span, Time, limits};
+use splitbrain_core::ledger::Proof;
+use splitbrain_core::machine::{Input, Machine, Output, Outputs, Payload, Setup};
+use splitbrain_core::store::Value;
+use splitbrain_core::wire::Request;
+use splitbrain_core::wire::control::{Control, Inspect, Part, ProtocolOptions, Timeouts};
+use splitbrain_core::wire::disk::DiskSpace;
+use splitbrain_core::wire::request::Write;
+use splitbrain_protocols::node::log::{Log, LogOwner, Medium, OpenMode};
+use splitbrain_protocols::{multi_paxos, raft};
 
 use crate::measure::{Home, Operation, Replicas, Store};
 

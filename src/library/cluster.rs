@@ -7,16 +7,17 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::available_parallelism;
 
-use crate::base::NodeName;
-use crate::cluster::Interruption;
-use crate::explore::{
+use splitbrain_core::base::NodeName;
+use splitbrain_core::machine::{AnyMachine, Machine, Message as _, Setup};
+use splitbrain_explore::{
     FailingSchedule, FirstFlaw, NOTHING_JUDGED, ScheduleCheck, ScheduleFault, SchedulePlan, Search, SeedRange,
     ServerInvariant, ServersUnderTest, StateView, draw_schedule, run_watched_schedule, search,
 };
+use splitbrain_protocols::{Consistency, MakeServer, Protocol};
+use splitbrain_sim::cluster::Interruption;
+
 use crate::library::script::ScriptRun;
 use crate::library::{Options, Outcome};
-use crate::machine::{AnyMachine, Machine, Message as _, Setup};
-use crate::protocol::{Consistency, MakeServer, Protocol};
 
 /// Servers that run a [`Machine`] of your own, for any number of scripts.
 ///
@@ -26,9 +27,9 @@ use crate::protocol::{Consistency, MakeServer, Protocol};
 /// ```
 /// # use std::convert::Infallible;
 /// use splitbrain::Cluster;
-/// use splitbrain::base::Time;
-/// use splitbrain::machine::{Input, Machine, Outputs, Violation};
-/// use splitbrain::wire::{Request, Response, request::WriteOk};
+/// use splitbrain_core::base::Time;
+/// use splitbrain_core::machine::{Input, Machine, Outputs, Violation};
+/// use splitbrain_core::wire::{Request, Response, request::WriteOk};
 ///
 /// /// Says yes to every write, and keeps none.
 /// struct Forgetful;
@@ -94,8 +95,8 @@ impl Cluster {
     /// ```
     /// # use std::convert::Infallible;
     /// # use splitbrain::Cluster;
-    /// # use splitbrain::base::{NodeName, Time, Verdict};
-    /// # use splitbrain::machine::{Input, Machine, Outputs, Violation};
+    /// # use splitbrain_core::base::{NodeName, Time, Verdict};
+    /// # use splitbrain_core::machine::{Input, Machine, Outputs, Violation};
     /// /// Counts requests.
     /// #[derive(Default)]
     /// struct Counter(u64);
@@ -183,9 +184,9 @@ impl Cluster {
     /// ```
     /// # use std::convert::Infallible;
     /// # use splitbrain::Cluster;
-    /// # use splitbrain::base::Time;
-    /// # use splitbrain::machine::{Input, Machine, Outputs, Violation};
-    /// # use splitbrain::protocol::replicated::{Store, respond};
+    /// # use splitbrain_core::base::Time;
+    /// # use splitbrain_core::machine::{Input, Machine, Outputs, Violation};
+    /// # use splitbrain_protocols::replicated::{Store, respond};
     /// /// Keeps nothing on its disk.
     /// struct InMemory(Store);
     ///

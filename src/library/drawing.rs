@@ -2,14 +2,15 @@
 
 use std::io::{self, Write};
 
-use crate::base::{NodeName, SystemError, Verdict};
-use crate::cluster::{Host, InMemory, Interruption, NodeFiles, NodeStart, Spawner};
-use crate::diagram::{Diagram, Drawing, DrawingSource, read_diagram, read_states};
-use crate::explore::{FirstFlaw, catch_quietly};
+use splitbrain_core::base::{NodeName, SystemError, Verdict};
+use splitbrain_core::trace::{Memory, Sink, TraceLines};
+use splitbrain_core::wire::control::Revision;
+use splitbrain_diagram::{Diagram, Drawing, DrawingSource, read_diagram, read_states};
+use splitbrain_explore::{FirstFlaw, catch_quietly};
+use splitbrain_protocols::Protocol;
+use splitbrain_sim::cluster::{Host, InMemory, Interruption, NodeFiles, NodeStart, Spawner};
+
 use crate::library::script::ScriptRun;
-use crate::protocol::Protocol;
-use crate::trace::{Memory, Sink, TraceLines};
-use crate::wire::control::Revision;
 
 /// The length of a trace from which on further events are left out. A failing test must not run out of memory.
 const MOST_TRACE_BYTES: usize = 32 * 1024 * 1024;

@@ -1,6 +1,6 @@
 //! splitbrain as a library: runs a script in the memory of the program, and returns the results as values.
 //!
-//! [`run`] uses the built-in protocols, and [`Cluster`] a [`Machine`](crate::machine::Machine) of your own. Both take
+//! [`run`] uses the built-in protocols, and [`Cluster`] a [`Machine`](splitbrain_core::machine::Machine) of your own. Both take
 //! scripts in lines and in YAML, and return an [`Outcome`], whose parts a test can compare with goldens:
 //!
 //! ```

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::base::Verdict;
-use crate::diagram::{Drawing, DrawingSource};
+use splitbrain_core::base::Verdict;
+use splitbrain_diagram::{Drawing, DrawingSource};
 
 /// The results of a run. Displayed, it is the transcript followed by all snapshots, so one golden covers everything.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,10 +4,11 @@ use std::fmt::Debug;
 use std::num::NonZeroUsize;
 use std::thread::available_parallelism;
 
-use crate::cluster::Interruption;
-use crate::explore::{Scope, ScopeEnd, ScopeOutcome, ScopeSearch, ScopeSubject, StateView, search_scope};
+use splitbrain_core::machine::Machine;
+use splitbrain_explore::{Scope, ScopeEnd, ScopeOutcome, ScopeSearch, ScopeSubject, StateView, search_scope};
+use splitbrain_sim::cluster::Interruption;
+
 use crate::library::cluster::Cluster;
-use crate::machine::Machine;
 
 impl Cluster {
     /// Checks every schedule of a scope by `verify all`, and every state by all [invariants](Self::with_invariant).

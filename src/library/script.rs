@@ -2,20 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use xxhash_rust::xxh3::xxh3_64;
-
-use crate::base::Verdict;
-use crate::cluster::{InMemory, Interruption};
-use crate::diagram::DrawingSource;
-use crate::experiment::{
+use splitbrain_core::base::Verdict;
+use splitbrain_core::trace::{Memory, Observer, Sink, TakenSnapshots};
+use splitbrain_diagram::DrawingSource;
+use splitbrain_explore::{FirstFlaw, Flaw, SchedulePlan, ServerInvariant};
+use splitbrain_protocols::Protocol;
+use splitbrain_script::{Diagnostic, DiagnosticReport, Source};
+use splitbrain_sim::cluster::{InMemory, Interruption};
+use splitbrain_sim::experiment::{
     self, OnFinding, OutputForm, Script, ScriptOutcome, SnapshotOutput, Statement, Transcript, check, own_program,
     parse_checked, run_script_with_promises,
 };
-use crate::explore::{FirstFlaw, Flaw, SchedulePlan, ServerInvariant};
+use xxhash_rust::xxh3::xxh3_64;
+
 use crate::library::Outcome;
-use crate::protocol::Protocol;
-use crate::script::{Diagnostic, DiagnosticReport, Source};
-use crate::trace::{Memory, Observer, Sink, TakenSnapshots};
 
 /// The name in mistakes and warnings of a script that has no name.
 const NAME: &str = "script";
@@ -25,7 +25,7 @@ const NAME: &str = "script";
 pub struct Options {
     /// The name of the script in reports, such as its path. If it is empty, the name is `script`.
     pub name: String,
-    /// The seed of all random draws, at most [`GREATEST_SEED`](crate::base::limits::GREATEST_SEED). It overrides the
+    /// The seed of all random draws, at most [`GREATEST_SEED`](splitbrain_core::base::limits::GREATEST_SEED). It overrides the
     /// seed in the script.
     pub seed: Option<u64>,
     /// The protocol of the servers. It overrides the one in the script.
@@ -38,7 +38,7 @@ pub struct Options {
 /// reported.
 ///
 /// ```
-/// use splitbrain::base::Verdict;
+/// use splitbrain_core::base::Verdict;
 /// use splitbrain::{Options, run};
 ///
 /// let script = "cluster servers=2 clients=2\ncut s1 s2\nput c1 x 1\nsnapshot parted parts=store\n";

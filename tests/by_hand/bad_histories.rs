@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use splitbrain::base::NodeName;
-use splitbrain::store::{Operation, Value};
+use splitbrain_core::base::NodeName;
+use splitbrain_core::store::{Operation, Value};
 
 use super::harness::{Answered, Asked, Block, read_chain, violations};
 

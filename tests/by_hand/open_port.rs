@@ -9,14 +9,14 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
-use splitbrain::base::{NodeName, Span, limits};
-use splitbrain::protocol::multi_paxos::Ballot;
-use splitbrain::protocol::multi_paxos::messages::{PaxosHeartbeat, PaxosMessage, Prepare};
-use splitbrain::protocol::raft::messages::{Append, LogPosition, RaftEntry, RaftMessage, RaftPull, TimeoutNow, Vote};
-use splitbrain::realtime::bounds;
-use splitbrain::realtime::founding::{DiskNumber, DiskStanding, Founding};
-use splitbrain::store::{Operation, Value};
-use splitbrain::wire::{Digest, Stamp};
+use splitbrain_core::base::{NodeName, Span, limits};
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::wire::{Digest, Stamp};
+use splitbrain_protocols::multi_paxos::Ballot;
+use splitbrain_protocols::multi_paxos::messages::{PaxosHeartbeat, PaxosMessage, Prepare};
+use splitbrain_protocols::raft::messages::{Append, LogPosition, RaftEntry, RaftMessage, RaftPull, TimeoutNow, Vote};
+use splitbrain_realtime::bounds;
+use splitbrain_realtime::founding::{DiskNumber, DiskStanding, Founding};
 
 use super::harness::wire::{
     Asked, Frame, Introduction, Link, Status, assert_closed, connect, has_more_within, hear, hear_bytes, introduced,
@@ -194,7 +194,8 @@ fn introductions_that_do_not_fit_are_refused_with_the_reason() {
 #[test]
 fn a_client_that_says_what_clients_do_not_say_is_closed() {
     let mut cluster = Cluster::of_three(PAXOS);
-    let stamp = Stamp { clock: u64::MAX, server: NodeName::server(9), incarnation: splitbrain::base::Incarnation(9) };
+    let stamp =
+        Stamp { clock: u64::MAX, server: NodeName::server(9), incarnation: splitbrain_core::base::Incarnation(9) };
     let cases = [
         Introduction::of_client(PAXOS, 5).bytes(),
         Frame::Refused("no".to_owned()).bytes(),

@@ -1,6 +1,6 @@
 //! Clients put, get and compare values.
 
-use splitbrain::store::{Operation, Value};
+use splitbrain_core::store::{Operation, Value};
 
 use super::harness::{Cluster, Load, Plan, check, under_both};
 

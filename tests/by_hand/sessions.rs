@@ -3,7 +3,7 @@
 use std::net::TcpListener;
 use std::thread;
 
-use splitbrain::realtime::founding::{DiskNumber, DiskStanding};
+use splitbrain_realtime::founding::{DiskNumber, DiskStanding};
 
 use super::harness::wire::{Introduction, say};
 use super::harness::{Cluster, Plan, check, eventually, under_both};

@@ -3,11 +3,12 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
-use splitbrain::base::SystemError;
-use splitbrain::cluster::{InMemory, Interruption};
-use splitbrain::experiment::{OnFinding, OutputForm, RunOptions, SnapshotOutput, TABLE, own_program, run_script};
-use splitbrain::script::{self, Source};
-use splitbrain::trace::{Event, EventHeader, Memory, MessageCounts, Observer, Sink, Statistics, is_heartbeat};
+use splitbrain_core::base::SystemError;
+use splitbrain_core::trace::{Event, EventHeader, Memory, MessageCounts, Observer, Sink, Statistics, is_heartbeat};
+use splitbrain_script as script;
+use splitbrain_script::Source;
+use splitbrain_sim::cluster::{InMemory, Interruption};
+use splitbrain_sim::experiment::{OnFinding, OutputForm, RunOptions, SnapshotOutput, TABLE, own_program, run_script};
 
 use crate::files::scripts;
 

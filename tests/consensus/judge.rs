@@ -1,8 +1,8 @@
 //! The judge of runs can object: to each bad history in its own words, and to a good one not at all.
 
-use splitbrain::base::NodeName;
-use splitbrain::ledger::RequestId;
-use splitbrain::store::Operation;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::ledger::RequestId;
+use splitbrain_core::store::Operation;
 
 use super::{Answer, Objection, Printed, Request, Seen};
 

@@ -1,7 +1,7 @@
 //! What protocols call their messages. The scripts of these tests name them as Multi-Paxos does; the others have the same
 //! messages under names of their own.
 
-use splitbrain::protocol::{Consistency, PROTOCOLS, Protocol, multi_paxos, raft};
+use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol, multi_paxos, raft};
 
 /// What Multi-Paxos calls a message, and what another protocol calls the one that does the same.
 type Words = &'static [(&'static str, &'static str)];

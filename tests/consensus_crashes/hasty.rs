@@ -1,9 +1,8 @@
 //! Servers that say something before it is on their disks.
 
-use splitbrain::machine::{AnyMachine, Output, Setup};
-use splitbrain::protocol::{MakeServer, Protocol, multi_paxos, raft};
-
-use splitbrain::explore::planted::{Bug, planted};
+use splitbrain_core::machine::{AnyMachine, Output, Setup};
+use splitbrain_explore::planted::{Bug, planted};
+use splitbrain_protocols::{MakeServer, Protocol, multi_paxos, raft};
 
 /// Servers of one protocol that say something too early.
 pub struct Family {

@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use serde_json::Value;
-use splitbrain::base::SystemError;
-use splitbrain::trace::{Event, EventHeader, NodeEvent, Observer, ScriptEvent};
+use splitbrain_core::base::SystemError;
+use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer, ScriptEvent};
 
 /// The kinds of the outputs of each step of a server, in order.
 #[derive(Default)]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use splitbrain::base::{Dice, Draw};
+use splitbrain_core::base::{Dice, Draw};
 
 use super::command::{Command, CrashingPut, End, Links, Operation, Part, Ways};
 

@@ -1,7 +1,8 @@
 //! What is in the folder, and that it is the same every time.
 
+use test_series::one_of;
+
 use super::{Place, Record, scripts};
-use crate::series::one_of;
 
 /// Two servers, of which one is killed and comes back, and a client.
 const SCRIPT: &str = "joinServer 0\njoinServer 1\njoinClient 2 0\nput 2 a 1\nget 2 a\nstabilize\nkillServer 1\n\

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
-use splitbrain::explore::script_of_seed;
-use splitbrain::protocol::{gossip, raft};
+use splitbrain_explore::script_of_seed;
+use splitbrain_protocols::{gossip, raft};
 
 use crate::files::scripts;
 use crate::library::trace_in_memory;

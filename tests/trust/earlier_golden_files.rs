@@ -6,8 +6,7 @@
 use std::fs;
 use std::path::Path;
 
-use splitbrain::experiment::ScriptOutcome;
-
+use splitbrain_sim::experiment::ScriptOutcome;
 use test_needs::needs;
 
 use crate::binary::Run;

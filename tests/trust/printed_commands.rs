@@ -6,7 +6,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use splitbrain::base::{Dice, Draw, ShellCommand, is_printable};
+use splitbrain_core::base::{Dice, Draw, ShellCommand, is_printable};
 use tempfile::TempDir;
 use test_needs::needs;
 
@@ -187,7 +187,7 @@ fn commands_after_a_search_work_for_every_directory() {
 fn plant_without_a_name_lists_the_bugs() {
     let listed = Shell::new().run("master explore --plant 2>/dev/null; echo $?", b"");
     assert!(listed.ends_with("\n0\n"), "{listed}");
-    for bug in splitbrain::explore::planted::BUGS.iter() {
+    for bug in splitbrain_explore::planted::BUGS.iter() {
         assert!(listed.lines().any(|line| line.starts_with(bug.name) && line.ends_with(bug.summary)), "{}", bug.name);
     }
 }

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use splitbrain::base::NodeName;
-use splitbrain::machine::Output;
-use splitbrain::protocol::Protocol;
-use splitbrain::protocol::multi_paxos::messages::{Accept, PaxosPull};
-use splitbrain::protocol::multi_paxos::{Ballot, PaxosMessage};
+use splitbrain_core::base::NodeName;
+use splitbrain_core::machine::Output;
+use splitbrain_explore::planted::Bug;
+use splitbrain_protocols::Protocol;
+use splitbrain_protocols::multi_paxos::messages::{Accept, PaxosPull};
+use splitbrain_protocols::multi_paxos::{Ballot, PaxosMessage};
 
 use super::paxos::{protocol, sent, server};
-use splitbrain::explore::planted::Bug;
 
 pub static DEAF: Protocol = protocol(&|setup| server(Deaf::default(), setup));
 

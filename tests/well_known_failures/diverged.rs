@@ -1,12 +1,12 @@
 //! What it has promised and accepted is only in memory.
 
-use splitbrain::machine::Output;
-use splitbrain::protocol::Protocol;
-use splitbrain::protocol::multi_paxos::PaxosRecord;
-use splitbrain::protocol::replicated::ReplicatedRecord as _;
+use splitbrain_core::machine::Output;
+use splitbrain_explore::planted::Bug;
+use splitbrain_protocols::Protocol;
+use splitbrain_protocols::multi_paxos::PaxosRecord;
+use splitbrain_protocols::replicated::ReplicatedRecord as _;
 
 use super::paxos::{protocol, server};
-use splitbrain::explore::planted::Bug;
 
 pub static DIVERGED: Protocol = protocol(&|setup| server(Diverged, setup));
 

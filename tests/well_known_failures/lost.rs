@@ -2,19 +2,19 @@
 
 use std::rc::Rc;
 
-use splitbrain::base::{NodeName, Time};
-use splitbrain::ledger::{Block, Nonce, RequestId, hash};
-use splitbrain::machine::{AnyInput, AnyMachine, InputError, Output, Outputs, Payload, Setup};
-use splitbrain::protocol::Protocol;
-use splitbrain::protocol::multi_paxos::messages::{Accept, Accepted, Decide, Promise};
-use splitbrain::protocol::multi_paxos::{Ballot, PaxosMessage};
-use splitbrain::store::Operation;
-use splitbrain::wire::control::{Inspect, Part};
-use splitbrain::wire::request::{Write, WriteOk};
-use splitbrain::wire::{Request, Response};
+use splitbrain_core::base::{NodeName, Time};
+use splitbrain_core::ledger::{Block, Nonce, RequestId, hash};
+use splitbrain_core::machine::{AnyInput, AnyMachine, InputError, Output, Outputs, Payload, Setup};
+use splitbrain_core::store::Operation;
+use splitbrain_core::wire::control::{Inspect, Part};
+use splitbrain_core::wire::request::{Write, WriteOk};
+use splitbrain_core::wire::{Request, Response};
+use splitbrain_explore::planted::Bug;
+use splitbrain_protocols::Protocol;
+use splitbrain_protocols::multi_paxos::messages::{Accept, Accepted, Decide, Promise};
+use splitbrain_protocols::multi_paxos::{Ballot, PaxosMessage};
 
 use super::paxos::{protocol, sent, server, told};
-use splitbrain::explore::planted::Bug;
 
 pub static LOST: Protocol = protocol(&|setup| {
     let others = others(&setup);

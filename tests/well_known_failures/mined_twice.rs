@@ -2,15 +2,15 @@
 
 use std::rc::Rc;
 
-use splitbrain::base::Time;
-use splitbrain::ledger::{Block, Nonce, hash};
-use splitbrain::machine::{AnyInput, AnyMachine, InputError, Outputs, Payload};
-use splitbrain::protocol::Protocol;
-use splitbrain::protocol::multi_paxos::PaxosMessage;
-use splitbrain::protocol::multi_paxos::messages::Blocks;
+use splitbrain_core::base::Time;
+use splitbrain_core::ledger::{Block, Nonce, hash};
+use splitbrain_core::machine::{AnyInput, AnyMachine, InputError, Outputs, Payload};
+use splitbrain_explore::planted::Bug;
+use splitbrain_protocols::Protocol;
+use splitbrain_protocols::multi_paxos::PaxosMessage;
+use splitbrain_protocols::multi_paxos::messages::Blocks;
 
 use super::paxos::{protocol, server, told};
-use splitbrain::explore::planted::Bug;
 
 pub static MINED_TWICE: Protocol = protocol(&|setup| server(MinedTwice, setup));
 

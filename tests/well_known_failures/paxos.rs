@@ -2,12 +2,11 @@
 
 use std::any::Any;
 
-use splitbrain::base::NodeName;
-use splitbrain::machine::{AnyInput, AnyMachine, Output, Payload, Setup};
-use splitbrain::protocol::multi_paxos::{PROTOCOL, PaxosMessage};
-use splitbrain::protocol::{MakeServer, Protocol};
-
-use splitbrain::explore::planted::{self, Bug};
+use splitbrain_core::base::NodeName;
+use splitbrain_core::machine::{AnyInput, AnyMachine, Output, Payload, Setup};
+use splitbrain_explore::planted::{self, Bug};
+use splitbrain_protocols::multi_paxos::{PROTOCOL, PaxosMessage};
+use splitbrain_protocols::{MakeServer, Protocol};
 
 /// A server with a bug.
 pub fn server(bug: impl Bug + 'static, setup: Setup) -> Box<dyn AnyMachine> {

@@ -1,13 +1,13 @@
 //! A dash ends a field of its wire: a value that holds one kills it.
 
-use splitbrain::base::Time;
-use splitbrain::machine::{AnyInput, AnyMachine, InputError, Outputs, Violation};
-use splitbrain::protocol::Protocol;
-use splitbrain::protocol::multi_paxos::PaxosMessage;
-use splitbrain::store::Operation;
+use splitbrain_core::base::Time;
+use splitbrain_core::machine::{AnyInput, AnyMachine, InputError, Outputs, Violation};
+use splitbrain_core::store::Operation;
+use splitbrain_explore::planted::Bug;
+use splitbrain_protocols::Protocol;
+use splitbrain_protocols::multi_paxos::PaxosMessage;
 
 use super::paxos::{protocol, server, told};
-use splitbrain::explore::planted::Bug;
 
 pub static POISONED: Protocol = protocol(&|setup| server(Poisoned, setup));
 

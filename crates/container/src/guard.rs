@@ -31,9 +31,9 @@ use signal_hook::consts::{SIGCHLD, SIGCONT, SIGKILL, SIGTERM};
 use signal_hook::iterator::Signals;
 use signal_hook::low_level;
 
-use crate::container::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
-use crate::container::namespaces::{NetworkPlace, start_in_namespaces};
-use crate::container::process_tree::{
+use crate::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
+use crate::namespaces::{NetworkPlace, start_in_namespaces};
+use crate::process_tree::{
     adopt_orphans, end_children, exit_status, follow, follow_parent, fork_single_thread, reap_all_but,
 };
 

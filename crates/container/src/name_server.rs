@@ -15,8 +15,7 @@ use smoltcp::wire::{
     DnsFlags, DnsOpcode, DnsPacket, DnsQueryType, DnsQuestion, IpProtocol, Ipv4Packet, Ipv4Repr, UDP_HEADER_LEN,
     UdpPacket, UdpRepr,
 };
-
-use crate::container::addresses::ipv6_of;
+use splitbrain_core::addresses::ipv6_of;
 
 /// The address of the name server. No node has it.
 const NAME_SERVER: Ipv4Addr = Ipv4Addr::new(10, 192, 0, 53);

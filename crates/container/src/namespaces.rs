@@ -31,17 +31,17 @@ use rustix::thread::{
     CapabilitySet, ThreadNameSpaceType, capabilities, configure_capability_in_ambient_set,
     move_into_thread_name_spaces, set_capabilities,
 };
+use splitbrain_core::addresses::ipv6_of;
 use tun_rs::{DeviceBuilder, SyncDevice};
 
-use crate::container::addresses::ipv6_of;
-use crate::container::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
-use crate::container::command::own_command;
-use crate::container::descriptors::{receive_descriptors, send_descriptors};
-use crate::container::guard::not_started;
-use crate::container::host_errors::{is_refusal, refusal, while_trying};
-use crate::container::private_folders::{SharedFolders, mount_private_folders};
-use crate::container::relay::{RelayHandle, RelayRoute};
-use crate::container::socket_filter::restrict_socket_families;
+use crate::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
+use crate::command::own_command;
+use crate::descriptors::{receive_descriptors, send_descriptors};
+use crate::guard::not_started;
+use crate::host_errors::{is_refusal, refusal, while_trying};
+use crate::private_folders::{SharedFolders, mount_private_folders};
+use crate::relay::{RelayHandle, RelayRoute};
+use crate::socket_filter::restrict_socket_families;
 
 /// The name of the network device in each node's network namespace.
 const DEVICE: &str = "eth0";

@@ -18,8 +18,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{Id, WaitPidFlag, waitid, waitpid};
 use nix::unistd::{Pid, getppid};
 use rustix::process::WaitOptions;
-
-use crate::base::SystemError;
+use splitbrain_core::base::SystemError;
 
 /// The largest number of scans for children. Each scan finds processes whose parents were killed after the scan before.
 const ROUNDS: usize = 1_000;

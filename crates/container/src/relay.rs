@@ -15,8 +15,8 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, copy_bidirectional};
 use tokio::net::TcpStream;
 
-use crate::container::command::own_command;
-use crate::container::descriptors::{receive_descriptors, send_descriptors};
+use crate::command::own_command;
+use crate::descriptors::{receive_descriptors, send_descriptors};
 
 /// The pause after a connection could not be accepted, for instance because too many files are open.
 const PAUSE: Duration = Duration::from_millis(50);

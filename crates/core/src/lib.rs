@@ -1,21 +1,24 @@
-//! The part of splitbrain that runs in a node: state machines, their messages and logs, and the protocols.
+//! The types that all parts of splitbrain share: node names, virtual time, values, blocks, the node protocol, faults
+//! and trace events. It leaves out everything that acts on them: no protocol, no simulation, no process and no socket.
 //!
-//! The simulator (`splitbrain`) and the nodes in real time (`splitbrain-realtime`) both build on this package. Programs
-//! of users depend on `splitbrain`, which exports these modules.
+//! A module imports only the modules that are declared before it.
 
 pub mod base;
-#[doc(hidden)]
-pub mod client;
-#[doc(hidden)]
-pub mod fault;
-pub mod ledger;
-pub mod machine;
-#[doc(hidden)]
-pub mod node;
-pub mod protocol;
-pub mod store;
-#[doc(hidden)]
-pub mod trace;
-pub mod wire;
-#[doc(hidden)]
+
 pub mod wording;
+
+pub mod fault;
+
+pub mod store;
+
+pub mod ledger;
+
+pub mod wire;
+
+pub mod machine;
+
+pub mod trace;
+
+pub mod addresses;
+pub mod gateway;
+pub mod late_output;

@@ -13,10 +13,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::NodeName;
-use crate::diagram::words::body_in_words;
-use crate::diagram::{Cause, Diagram, DrawnFinding, DrawnMessage, DrawnOperation, Fate, TimePoint};
-use crate::trace::{Exhibit, LostElement, is_heartbeat};
+use splitbrain_core::base::NodeName;
+use splitbrain_core::trace::{Exhibit, LostElement, is_heartbeat};
+
+use crate::words::body_in_words;
+use crate::{Cause, Diagram, DrawnFinding, DrawnMessage, DrawnOperation, Fate, TimePoint};
 
 /// The past of an answer, as indices into the diagram.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

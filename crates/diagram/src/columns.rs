@@ -4,12 +4,13 @@
 
 use std::collections::BTreeSet;
 
-use crate::base::{NodeName, Time, counted};
-use crate::diagram::words::{body_in_words, changes_in_words, clipped, in_rows, padded, visible};
-use crate::diagram::{
+use splitbrain_core::base::{NodeName, Time, counted};
+use splitbrain_core::trace::is_heartbeat;
+
+use crate::words::{body_in_words, changes_in_words, clipped, in_rows, padded, visible};
+use crate::{
     Cause, Diagram, DrawnFault, DrawnMessage, Fate, Judgement, NoteKind, Past, Step, StepKind, TimePoint, TimedOutcome,
 };
-use crate::trace::is_heartbeat;
 
 /// The least width of a column, in characters.
 const LEAST_COLUMN: usize = 18;

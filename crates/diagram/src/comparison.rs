@@ -8,13 +8,13 @@ mod page;
 
 pub use page::comparison_page;
 
+use alignment::{Alignment, Likeness};
+use splitbrain_core::base::wrap::wrapped;
 use textwrap::core::display_width;
 
-use crate::base::wrap::wrapped;
-use crate::diagram::Diagram;
-use crate::diagram::columns::{Line, TIME, Tone, View, lines};
-use crate::diagram::words::{clipped, padded, visible};
-use alignment::{Alignment, Likeness};
+use crate::Diagram;
+use crate::columns::{Line, TIME, Tone, View, lines};
+use crate::words::{clipped, padded, visible};
 
 /// The number of equal lines that are shown before the first difference.
 const BEFORE: usize = 8;
@@ -83,11 +83,11 @@ fn cell(line: &Line, column: usize) -> String {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
+    use splitbrain_core::base::Time;
+    use splitbrain_core::trace::TRACE_VERSION;
 
     use super::*;
-    use crate::base::Time;
-    use crate::diagram::read_diagram;
-    use crate::trace::TRACE_VERSION;
+    use crate::read_diagram;
 
     /// The time, the kind and the text of an event.
     pub(super) type Event<'a> = (u64, &'a str, &'a str);

@@ -9,11 +9,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{env, fmt, fs, io, thread};
 
+use splitbrain_core::base::wrap::wrapped;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::base::wrap::wrapped;
-use crate::diagram::columns::HEARTBEAT_HINT;
-use crate::diagram::{Diagram, DiagramLength, MOST_PICTURE_HEIGHT, NoteKind, View, columns, page, past, picture};
+use crate::columns::{HEARTBEAT_HINT, columns};
+use crate::{Diagram, DiagramLength, MOST_PICTURE_HEIGHT, NoteKind, View, page, past, picture};
 
 /// The width of the text, in characters.
 const WIDTH: usize = 120;
@@ -37,7 +37,9 @@ pub struct Drawing {
 }
 
 impl Drawing {
-    pub(crate) fn new(title: &str, diagram: Diagram) -> Self {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn new(title: &str, diagram: Diagram) -> Self {
         Self { title: title.to_owned(), diagram: Arc::new(diagram), view: View { width: WIDTH, ..View::whole() } }
     }
 
@@ -94,7 +96,8 @@ impl Drawing {
     }
 
     /// Saves the page. Returns the last line for the message of a failed test.
-    pub(crate) fn leave_page(&self) -> String {
+    #[doc(hidden)]
+    pub fn leave_page(&self) -> String {
         match self.save_page() {
             Ok(file) => format!("HTML report of the run: {}", file.display()),
             Err(error) => format!("no HTML report was written for the run: {error}"),

@@ -5,9 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::{NodeName, Offset};
-use crate::diagram::{Diagram, NoteKind, Step, StepKind, TimePoint};
-use crate::trace::{FaultChange, LinkGroups};
+use splitbrain_core::base::{NodeName, Offset};
+use splitbrain_core::trace::{FaultChange, LinkGroups};
+
+use crate::{Diagram, NoteKind, Step, StepKind, TimePoint};
 
 /// A fault, for as long as it is in force.
 #[derive(Clone, Debug, PartialEq, Eq)]

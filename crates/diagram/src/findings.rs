@@ -1,9 +1,10 @@
 //! The verdict of a run: its findings, the operation that each is about, and one sentence for each.
 
-use crate::base::{Time, counted};
-use crate::diagram::words::visible;
-use crate::diagram::{Diagram, DrawnOperation, Note, NoteKind, TimePoint, TimedOutcome};
-use crate::trace::{Exhibit, Problem};
+use splitbrain_core::base::{Time, counted};
+use splitbrain_core::trace::{Exhibit, Problem};
+
+use crate::words::visible;
+use crate::{Diagram, DrawnOperation, Note, NoteKind, TimePoint, TimedOutcome};
 
 /// A check that failed, or the reason why the run could not continue.
 #[derive(Clone, Debug)]

@@ -2,7 +2,7 @@
 //!
 //! A page is one file. Its content security policy lets the browser load nothing else.
 
-use crate::diagram::words::visible;
+use crate::words::visible;
 
 /// The colours in light, dark and print, and the rules for text.
 const BASE_STYLE: &str = include_str!("page/base.css");

@@ -47,9 +47,8 @@ pub use words::visible;
 const RESTARTED: &str = "again";
 
 use serde::Serialize;
-
-use crate::base::{NodeName, Time};
-use crate::wire::StateChange;
+use splitbrain_core::base::{NodeName, Time};
+use splitbrain_core::wire::StateChange;
 
 /// The space-time diagram of a run.
 #[derive(Clone, Debug, Default)]

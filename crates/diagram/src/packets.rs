@@ -4,8 +4,7 @@
 //! so they are shown only if they were lost, or broke a connection off.
 
 use serde_json::json;
-
-use crate::trace::{Segment, packet_in_body};
+use splitbrain_core::trace::{Segment, packet_in_body};
 
 /// The most characters of the data that are shown.
 const LETTERS: usize = 200;

@@ -30,17 +30,15 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde::Serialize;
 use serde_json::{Value as Json, json};
+use splitbrain_core::base::{NodeName, Time};
+use splitbrain_core::trace::Exhibit;
+use splitbrain_core::wire::{ServerRole, StateChange};
 
-use crate::base::{NodeName, Time};
-use crate::diagram::causes::{lost_effects, past};
-use crate::diagram::columns::{View, message_types};
-use crate::diagram::html::{document, escaped};
-use crate::diagram::words::BOOKKEEPING;
-use crate::diagram::{
-    Cause, Diagram, DrawnFinding, Fate, NoteKind, RESTARTED, StepKind, TimePoint, TimedOutcome, Timeline,
-};
-use crate::trace::Exhibit;
-use crate::wire::{ServerRole, StateChange};
+use crate::causes::{lost_effects, past};
+use crate::columns::{View, message_types};
+use crate::html::{document, escaped};
+use crate::words::BOOKKEEPING;
+use crate::{Cause, Diagram, DrawnFinding, Fate, NoteKind, RESTARTED, StepKind, TimePoint, TimedOutcome, Timeline};
 
 const PAGE: &str = include_str!("page/page.html");
 const STYLE: &str = include_str!("page/style.css");

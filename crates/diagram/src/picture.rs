@@ -9,12 +9,13 @@ mod layout;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use crate::base::{NodeName, decimal};
-use crate::diagram::columns::View;
-use crate::diagram::html::escaped;
-use crate::diagram::words::{body_in_words, clipped, in_rows};
-use crate::diagram::{Diagram, DrawnFault, DrawnMessage, Fate, TimePoint};
 use layout::{Layout, ROW, TEXT_LINE};
+use splitbrain_core::base::{NodeName, decimal};
+
+use crate::columns::View;
+use crate::html::escaped;
+use crate::words::{body_in_words, clipped, in_rows};
+use crate::{Diagram, DrawnFault, DrawnMessage, Fate, TimePoint};
 
 /// The greatest height of a picture, in pixels. Nobody finds anything in a higher one, and viewers fail to draw it.
 pub const MOST_PICTURE_HEIGHT: usize = 10_000;

@@ -10,22 +10,22 @@ use std::io::BufRead;
 use serde::Deserialize;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
+use splitbrain_checker::history::error_code;
+use splitbrain_core::base::{NodeName, Time};
+use splitbrain_core::store;
+use splitbrain_core::trace::{Exhibit, FailureKind, FaultChange, Problem, SavedTrace, TraceError, upgrade_finding};
+use splitbrain_core::wire::control::InvokeOk;
+use splitbrain_core::wire::envelope::{CLOCK, Done, LineFromNode, LineToNode, MASTER, SetTimer, kind_of};
+use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode, StateChange, printed};
+use splitbrain_protocols::multi_paxos;
 
-use crate::base::{NodeName, Time};
-use crate::diagram::faults::LinkFaultReader;
-use crate::diagram::packets::{WITHOUT_DATA, shown_body};
-use crate::diagram::unnumbered::UnnumberedMessages;
-use crate::diagram::{
+use crate::faults::LinkFaultReader;
+use crate::packets::{WITHOUT_DATA, shown_body};
+use crate::unnumbered::UnnumberedMessages;
+use crate::{
     Cause, Diagram, DrawnFinding, DrawnMessage, DrawnOperation, Fate, Judgement, Note, NoteKind, RESTARTED, Step,
     StepKind, TimePoint, TimedOutcome,
 };
-use crate::history::error_code;
-use crate::protocol::multi_paxos;
-use crate::store;
-use crate::trace::{Exhibit, FailureKind, FaultChange, Problem, SavedTrace, TraceError, upgrade_finding};
-use crate::wire::control::InvokeOk;
-use crate::wire::envelope::{CLOCK, Done, LineFromNode, LineToNode, MASTER, SetTimer, kind_of};
-use crate::wire::{Completion, ErrorBody, ErrorCode, StateChange, printed};
 
 /// The result of an operation that was not answered.
 pub const NO_ANSWER: &str = "no answer";

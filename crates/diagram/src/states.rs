@@ -6,11 +6,12 @@
 use std::collections::BTreeMap;
 use std::io::BufRead;
 
-use crate::base::{NodeName, limits};
-use crate::cluster::{Host, Interruption, ReplayStop, Spawner, replay};
-use crate::diagram::{State, StateParts};
-use crate::store::Value;
-use crate::wire::control::{Inspect, InspectOk, Part, Revision};
+use splitbrain_core::base::{NodeName, limits};
+use splitbrain_core::store::Value;
+use splitbrain_core::wire::control::{Inspect, InspectOk, Part, Revision};
+use splitbrain_sim::cluster::{Host, Interruption, ReplayStop, Spawner, replay};
+
+use crate::{State, StateParts};
 
 /// Replays a trace, and inspects each server when its state may have changed. Returns the states, and the reason why
 /// the replay ended early, if it did. Servers follow `assumed` if the trace names no revision.

@@ -7,8 +7,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{Span, Time, beginning, counted, decimal};
-use crate::diagram::html::escaped;
+use splitbrain_core::base::{Span, Time, beginning, counted, decimal};
+
+use crate::html::escaped;
 
 const STYLE: &str = include_str!("page/timeline.css");
 
@@ -88,7 +89,7 @@ impl Timeline {
         self.last = self.last.max(at);
     }
 
-    /// Returns the chart as HTML with its own style, for the body of a [`document`](crate::diagram::document).
+    /// Returns the chart as HTML with its own style, for the body of a [`document`](crate::document).
     ///
     /// Each of the two plots has the class `timeline-plot`, and spans the time from 0 to its `data-end`, in
     /// microseconds. That is `end`, or the time of the last operation or finding if that is later.

@@ -5,8 +5,9 @@
 //! one. If several messages are alike, the event may be assigned to the wrong one. Messages that waited for a slow disk are shown at the
 //! time of their step.
 
-use crate::base::{NodeName, Time};
-use crate::diagram::{DrawnMessage, Fate};
+use splitbrain_core::base::{NodeName, Time};
+
+use crate::{DrawnMessage, Fate};
 
 /// The indices of messages in the diagram.
 #[derive(Default)]

@@ -1,10 +1,9 @@
 //! The words in which all views of a run show messages and changes, and how texts are fitted into a width.
 
 use serde_json::Value as Json;
-
-use crate::base::wrap::wrapped_line;
-use crate::base::{NodeName, is_printable};
-use crate::wire::{StateChange, printed};
+use splitbrain_core::base::wrap::wrapped_line;
+use splitbrain_core::base::{NodeName, is_printable};
+use splitbrain_core::wire::{StateChange, printed};
 
 /// Returns a text for each kind of change in a node: `leader term=2`, `= a:1`. `term` is the word for a term.
 pub(super) fn changes_in_words(changes: &StateChange, term: &str) -> Vec<String> {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::explore::states::StateCode;
+use crate::states::StateCode;
 
 /// The abstract states of a search. They are serialized as a list for each seed that has reached new states: the seed,
 /// followed by these states.

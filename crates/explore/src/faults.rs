@@ -8,15 +8,16 @@
 use std::fmt;
 use std::rc::Rc;
 
-use crate::base::{NodeName, Span};
-use crate::cluster::SimulatedCluster;
-use crate::explore::live::RunEnd;
-use crate::explore::plan::ScheduleFault::{
+use splitbrain_core::base::{NodeName, Span};
+use splitbrain_sim::cluster::SimulatedCluster;
+
+use crate::live::RunEnd;
+use crate::plan::ScheduleFault::{
     self, Clocks, Crashes, Delays, Duplicates, FullDisks, Losses, Nominations, Partitions, Pauses, SlowDisks,
     TornWrites, WipedDisks,
 };
-use crate::explore::testbed::{Feature, Testbed, listed};
-use crate::explore::traffic::{MessageHeader, TypeIndex};
+use crate::testbed::{Feature, Testbed, listed};
+use crate::traffic::{MessageHeader, TypeIndex};
 
 /// A function that draws the details of a fault, and executes it.
 pub type Fault = fn(&mut Testbed<'_>) -> Result<(), RunEnd>;

@@ -5,12 +5,12 @@ use std::cell::RefCell;
 use std::cmp::Reverse;
 use std::rc::Rc;
 
-use crate::base::{NodeName, SystemError, Time};
-use crate::checker::{Budget, Explanation, ModelName, explanation};
-use crate::experiment::ScriptFinding;
-use crate::history::{Call, CallLog, CallOutcome, History, Request};
-use crate::store::Operation;
-use crate::trace::{Event, EventHeader, FailureKind, Measure, Observer, ScriptEvent};
+use splitbrain_checker::consistency::{Budget, Explanation, ModelName, explanation};
+use splitbrain_checker::history::{Call, CallLog, CallOutcome, History, Request};
+use splitbrain_core::base::{NodeName, SystemError, Time};
+use splitbrain_core::store::Operation;
+use splitbrain_core::trace::{Event, EventHeader, FailureKind, Measure, Observer, ScriptEvent};
+use splitbrain_sim::experiment::ScriptFinding;
 
 /// How many bytes the search for the impossible answer may remember.
 const SEARCH_BYTES: usize = 64 * 1024 * 1024;

@@ -1,4 +1,4 @@
-//! Runs random schedules of faults with consensus, and checks all [invariants](crate::protocol::invariants) after every
+//! Runs random schedules of faults with consensus, and checks all [invariants](splitbrain_protocols::invariants) after every
 //! step.
 //!
 //! `SPLITBRAIN_SCHEDULES=100000 cargo test --lib invariant_tests` runs that many schedules of each protocol.
@@ -9,24 +9,25 @@ use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
 
-use crate::base::{Dice, Draw, Incarnation, NodeName, SystemError, Time};
-use crate::cluster::Interruption;
-use crate::explore::planted::{BUGS, COUNTS_LEARNERS};
-use crate::explore::run::{FirstFlaw, Flaw, ScheduleOutcome, ServersUnderTest, draw_schedule, run_watched_schedule};
-use crate::explore::schedule::DrawnCluster;
-use crate::explore::search::FailingSchedule;
-use crate::fault::DiskFault;
-use crate::machine::{AnyInput, AnyMachine, DecodeError, InputError, Outputs, Payload, Setup};
-use crate::protocol::invariants::{
+use splitbrain_core::base::{Dice, Draw, Incarnation, NodeName, SystemError, Time};
+use splitbrain_core::fault::DiskFault;
+use splitbrain_core::machine::{AnyInput, AnyMachine, DecodeError, InputError, Outputs, Payload, Setup};
+use splitbrain_core::trace::{Death, Event, EventHeader, Measure, NodeEvent, Observer, ServerActivity};
+use splitbrain_core::wire::StateChange;
+use splitbrain_core::wire::control::{Inspect, InspectOk, ReadMode};
+use splitbrain_protocols::invariants::{
     Checker, Invariant, InvariantViolation, ProtocolUnderTest, ServerLife, ServerState, server_index,
 };
-use crate::protocol::multi_paxos::{self, MultiPaxos};
-use crate::protocol::raft::{self, Raft};
-use crate::protocol::{BuggyServer, Protocol};
-use crate::series::one_of;
-use crate::trace::{Death, Event, EventHeader, Measure, NodeEvent, Observer, ServerActivity};
-use crate::wire::StateChange;
-use crate::wire::control::{Inspect, InspectOk, ReadMode};
+use splitbrain_protocols::multi_paxos::{self, MultiPaxos};
+use splitbrain_protocols::raft::{self, Raft};
+use splitbrain_protocols::{BuggyServer, Protocol};
+use splitbrain_sim::cluster::Interruption;
+use test_series::one_of;
+
+use crate::planted::{BUGS, COUNTS_LEARNERS};
+use crate::run::{FirstFlaw, Flaw, ScheduleOutcome, ServersUnderTest, draw_schedule, run_watched_schedule};
+use crate::schedule::DrawnCluster;
+use crate::search::FailingSchedule;
 
 /// How many schedules of each protocol are run, unless `SPLITBRAIN_SCHEDULES` is set.
 const SCHEDULES: u64 = 1_000;

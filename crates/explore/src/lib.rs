@@ -1,4 +1,5 @@
-//! Searches for schedules of faults under which servers break a promise, and shortens those that it finds.
+//! Searches for fault schedules under which servers violate a guarantee, and shrinks those that it finds. It leaves out
+//! processes and reports, which are in the module `search` of splitbrain-tools.
 //!
 //! A *schedule* is the sequence of operations and faults of one seed, a *script* is its text, and a *run* is one execution.
 //! In virtual time a seed determines its schedule, whatever the number of threads.
@@ -8,14 +9,13 @@
 //! beginning and the end of a schedule for state machines, and `program.rs` those for a program or a script of the user's.
 //! `plan.rs` says which faults and checks are switched on.
 //!
-//! `run.rs` executes one schedule or script, `processes.rs` does so with processes, and `search.rs` many of them, on all
+//! `run.rs` executes one schedule or script, and `search.rs` many of them, on all
 //! processors, until one fails. `shrink.rs` removes what a script does not need to fail, with the proposals of
 //! `simplification.rs`. `repeat.rs` counts how often a script fails if that is not certain, and `headline.rs` says what a
 //! user would see of the failure. `panics.rs` keeps the panics of all these runs from being printed.
 //!
 //! `states.rs` collects the abstract states of a run, and `coverage.rs` adds up those of a search.
-//! `tally.rs` counts what was tried. `report.rs` has the result, and joins the results of several
-//! machines. `server_invariant.rs` has the invariants that users demand of their own servers. `planted` has clusters with
+//! `tally.rs` counts what was tried. `server_invariant.rs` has the invariants that users demand of their own servers. `planted` has clusters with
 //! known bugs, which a search must find.
 //!
 //! `scope` is a bounded model checker: it checks every schedule of a small scope.
@@ -33,13 +33,8 @@ mod operations;
 mod panics;
 mod plan;
 pub mod planted;
-#[cfg(feature = "programs")]
-mod processes;
 mod program;
-#[cfg(feature = "programs")]
 mod repeat;
-#[cfg(feature = "programs")]
-mod report;
 mod run;
 mod schedule;
 mod scope;
@@ -56,16 +51,11 @@ pub use coverage::Coverage;
 pub use live::{LiveRun, RunEnd};
 pub use panics::catch_quietly;
 pub use plan::{ScheduleCheck, ScheduleFault, SchedulePlan};
-#[cfg(feature = "programs")]
-pub use processes::{ProgramRunner, is_same_on_processes};
-pub use program::{ProgramSchedule, ProgramUnderTest};
-#[cfg(feature = "programs")]
+pub use program::{ProgramSchedule, ProgramUnderTest, replay_prefix};
 pub use repeat::{FailureCount, WallRun};
-#[cfg(feature = "programs")]
-pub use report::{MergeError, ReportedSchedule, SearchReport, SearchedPart, UndecidedSearch, merge};
 pub use run::{
-    Driver, FirstFlaw, Flaw, Replay, ScheduleOutcome, ServersUnderTest, Watch, draw_schedule, drive_schedule,
-    run_schedule, run_watched_schedule, script_of_seed,
+    Driver, FirstFlaw, Flaw, KIND_NODE_FAULT, KIND_PANIC, Replay, RunConfig, ScheduleOutcome, ServersUnderTest, Watch,
+    draw_schedule, drive_schedule, run_schedule, run_watched_schedule, script_of_seed,
 };
 pub use scope::{Scope, ScopeEnd, ScopeOutcome, ScopeProgress, ScopeSearch, ScopeSubject, StateView, search_scope};
 pub use search::{FailingSchedule, FinishedSchedule, ScheduleRunner, Search, SeedRange, search};

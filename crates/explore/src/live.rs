@@ -5,11 +5,11 @@
 
 use std::rc::Rc;
 
-use crate::base::Span;
-use crate::cluster::{RunError, SimulatedCluster};
-use crate::experiment::{Command, Runner, Script, Statement, TABLE, WaitEnd, check, parse_checked};
-use crate::protocol::Protocol;
-use crate::script::{LineParser, Source};
+use splitbrain_core::base::Span;
+use splitbrain_protocols::Protocol;
+use splitbrain_script::{LineParser, Source};
+use splitbrain_sim::cluster::{RunError, SimulatedCluster};
+use splitbrain_sim::experiment::{Command, Runner, Script, Statement, TABLE, WaitEnd, check, parse_checked};
 
 /// The name of a schedule in messages.
 pub(super) const SCRIPT_NAME: &str = "schedule";

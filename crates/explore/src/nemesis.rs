@@ -9,14 +9,15 @@
 //!
 //! Deliberately missing: learning from earlier schedules. A seed names its schedule.
 
-use crate::base::{NodeName, Span};
-use crate::cluster::SimulatedCluster;
-use crate::explore::faults::{FAULTS, Fault};
-use crate::explore::live::RunEnd;
-use crate::explore::operations::OperationWriter;
-use crate::explore::plan::ScheduleFault;
-use crate::explore::testbed::{Testbed, listed};
-use crate::explore::traffic::{Cue, MessageHeader, TypeIndex};
+use splitbrain_core::base::{NodeName, Span};
+use splitbrain_sim::cluster::SimulatedCluster;
+
+use crate::faults::{FAULTS, Fault};
+use crate::live::RunEnd;
+use crate::operations::OperationWriter;
+use crate::plan::ScheduleFault;
+use crate::testbed::{Testbed, listed};
+use crate::traffic::{Cue, MessageHeader, TypeIndex};
 
 /// The most commands that are drawn for one turn.
 const MOST_ACTIONS: usize = 4;

@@ -1,10 +1,11 @@
 //! The operations that a nemesis gives to clients: what they ask, and at which server.
 
-use crate::base::NodeName;
-use crate::cluster::SimulatedCluster;
-use crate::explore::live::RunEnd;
-use crate::explore::plan::ScheduleCheck;
-use crate::explore::testbed::{Feature, Testbed};
+use splitbrain_core::base::NodeName;
+use splitbrain_sim::cluster::SimulatedCluster;
+
+use crate::live::RunEnd;
+use crate::plan::ScheduleCheck;
+use crate::testbed::{Feature, Testbed};
 
 /// The keys of operations.
 const KEYS: [&str; 6] = ["x", "y", "z", "u", "v", "w"];

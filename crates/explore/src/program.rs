@@ -3,15 +3,16 @@
 
 use std::collections::BTreeSet;
 
-use crate::base::{Dice, Draw, NodeName, Span};
-use crate::experiment::{Statement, joined_servers, networked_program};
-use crate::explore::live::{LiveRun, RunEnd, parse_source};
-use crate::explore::nemesis::Nemesis;
-use crate::explore::plan::SchedulePlan;
-use crate::explore::simplification::{command_of, time_of};
-use crate::explore::testbed::{ClusterShape, Feature, Testbed};
-use crate::explore::traffic::TrafficObserver;
-use crate::script::{Nested, Source};
+use splitbrain_core::base::{Dice, Draw, NodeName, Span};
+use splitbrain_script::{Nested, Source};
+use splitbrain_sim::experiment::{Statement, joined_servers, networked_program};
+
+use crate::live::{LiveRun, RunEnd, parse_source};
+use crate::nemesis::Nemesis;
+use crate::plan::SchedulePlan;
+use crate::simplification::{command_of, time_of};
+use crate::testbed::{ClusterShape, Feature, Testbed};
+use crate::traffic::TrafficObserver;
 
 /// How long there are faults, unless the user's script says how long its workload lasts.
 const FAULTS_TIME: Span = Span::seconds(10);
@@ -169,7 +170,7 @@ impl ProgramSchedule {
     }
 
     /// Executes the schedule of a seed.
-    pub(super) fn drive(&self, run: &mut LiveRun, seed: u64, traffic: TrafficObserver) -> Result<(), RunEnd> {
+    pub fn drive(&self, run: &mut LiveRun, seed: u64, traffic: TrafficObserver) -> Result<(), RunEnd> {
         let mut dice = Dice::new(Draw::of(seed).named("program"));
         // An impossible order of answers takes many requests at once. Elsewhere a high rate only makes runs slow.
         let is_about_order = self.workload.as_deref().is_some_and(|name| name == "lin-kv" || name.starts_with("txn-"));
@@ -312,7 +313,7 @@ fn recovery_commands(faults: &[String]) -> Vec<&'static str> {
 
 /// Executes a script up to the first answer that is impossible, and at most until `tail` after its last line. The
 /// quiet seconds at the end of a workload, and its final requests, would take most of the time.
-pub(super) fn replay_prefix(run: &mut LiveRun, script: &str, tail: Span) -> Result<(), RunEnd> {
+pub fn replay_prefix(run: &mut LiveRun, script: &str, tail: Span) -> Result<(), RunEnd> {
     run.announce(script)?;
     for line in script.lines() {
         run.execute(line)?;

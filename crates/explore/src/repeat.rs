@@ -5,9 +5,9 @@ use std::fmt::{self, Display, Formatter};
 
 use serde::{Deserialize, Serialize};
 
-use crate::explore::program::ProgramSchedule;
-use crate::explore::run::Flaw;
-use crate::explore::search::FailingSchedule;
+use crate::program::ProgramSchedule;
+use crate::run::Flaw;
+use crate::search::FailingSchedule;
 
 /// How many times the final script is run.
 const RUNS: usize = 10;
@@ -80,7 +80,7 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     use super::*;
-    use crate::explore::program::ProgramUnderTest;
+    use crate::program::ProgramUnderTest;
 
     const HEAD: &str = "seed 7\nrun \"store\"\nnodes 3\nworkload echo time=16s\n";
 

@@ -5,22 +5,23 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::{fmt, io};
 
-use crate::base::{SystemError, Time, Verdict};
-use crate::cluster::{InMemory, Interruption, Spawner};
-use crate::experiment::{
+use splitbrain_core::base::{SystemError, Time, Verdict};
+use splitbrain_core::trace::{Observer, Sink};
+use splitbrain_protocols::Protocol;
+use splitbrain_sim::cluster::{InMemory, Interruption, Spawner};
+use splitbrain_sim::experiment::{
     OnFinding, OutputForm, RunOptions, Runner, ScriptOutcome, SnapshotOutput, run_script_with_promises,
 };
-use crate::explore::headline::HeadlineRecorder;
-use crate::explore::live::{LiveRun, RunEnd, SCRIPT_NAME, parse_schedule};
-use crate::explore::panics::catch_quietly;
-use crate::explore::plan::SchedulePlan;
-use crate::explore::planted::PlantedBug;
-use crate::explore::schedule;
-use crate::explore::states::{StateCode, StateObserver};
-use crate::explore::tally::Tally;
-use crate::explore::traffic::TrafficObserver;
-use crate::protocol::Protocol;
-use crate::trace::{Observer, Sink};
+
+use crate::headline::HeadlineRecorder;
+use crate::live::{LiveRun, RunEnd, SCRIPT_NAME, parse_schedule};
+use crate::panics::catch_quietly;
+use crate::plan::SchedulePlan;
+use crate::planted::PlantedBug;
+use crate::schedule;
+use crate::states::{StateCode, StateObserver};
+use crate::tally::Tally;
+use crate::traffic::TrafficObserver;
 
 /// The state machines to explore, either as they are or with a planted bug.
 #[derive(Clone, Copy)]
@@ -52,7 +53,7 @@ impl From<&'static PlantedBug> for ServersUnderTest {
 }
 
 impl ServersUnderTest {
-    pub(super) fn config<'i>(&self, spawner: impl Spawner + 'static, interruption: &'i Interruption) -> RunConfig<'i> {
+    pub fn config<'i>(&self, spawner: impl Spawner + 'static, interruption: &'i Interruption) -> RunConfig<'i> {
         let right: Box<dyn Spawner> = Box::new(spawner);
         let spawner = match self.bug {
             Some(bug) => (bug.wrap)(right),
@@ -99,7 +100,8 @@ impl Flaw {
         self.kind == KIND_UNEXPECTED_EXIT
     }
 
-    pub(crate) fn is_panic(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_panic(&self) -> bool {
         self.kind == KIND_PANIC
     }
 }
@@ -132,16 +134,16 @@ impl From<SystemError> for ScheduleOutcome {
 // These kinds are frozen: users keep them in file names and JSON reports.
 
 /// The kind of a flaw if a server in memory panics.
-pub(super) const KIND_PANIC: &str = "a server panics";
+pub const KIND_PANIC: &str = "a server panics";
 /// The kind of a flaw if a server dies though the script did not end it, or breaks the node protocol.
-pub(super) const KIND_NODE_FAULT: &str = "a server fails";
+pub const KIND_NODE_FAULT: &str = "a server fails";
 /// The failure kind when a TCP program exits unexpectedly: the identifier of `s1 ended by itself`.
 const KIND_UNEXPECTED_EXIT: &str = "s ended by itself";
 /// The kind of a flaw if a run reaches a limit instead of its end.
 pub(super) const KIND_LIMIT_REACHED: &str = "the run has no end";
 
 /// The options for executing a script.
-pub(super) struct RunConfig<'i> {
+pub struct RunConfig<'i> {
     /// The protocol of the servers, if the script does not name it.
     pub protocol: Option<&'static Protocol>,
     pub plan: SchedulePlan,
@@ -169,7 +171,7 @@ impl RunConfig<'_> {
     }
 
     /// Executes a script. A script with a mistake is a flaw too, because it would prove nothing.
-    pub(super) fn run_script(self, text: &str, mut observers: Vec<Box<dyn Observer>>) -> Replay {
+    pub fn run_script(self, text: &str, mut observers: Vec<Box<dyn Observer>>) -> Replay {
         let RunConfig { protocol, plan, interruption, .. } = self;
         let script = match parse_schedule(text, protocol) {
             Ok(script) => script,
@@ -185,7 +187,7 @@ impl RunConfig<'_> {
     }
 
     /// Executes the lines that `driver` chooses.
-    pub(super) fn drive(self, driver: &mut Driver<'_>, mut observers: Vec<Box<dyn Observer>>) -> ScheduleOutcome {
+    pub fn drive(self, driver: &mut Driver<'_>, mut observers: Vec<Box<dyn Observer>>) -> ScheduleOutcome {
         let RunConfig { protocol, plan, interruption, .. } = self;
         // In memory a recorder would slow down the search, and findings are soon executed again with one.
         let recorder = protocol.is_none().then(|| HeadlineRecorder::attach(&mut observers));
@@ -222,7 +224,7 @@ impl RunConfig<'_> {
     }
 
     /// Executes a random schedule, whose lines `driver` chooses.
-    pub(super) fn draw(self, driver: &RandomDriver<'_>, watch: Option<Box<dyn Observer>>) -> ScheduleOutcome {
+    pub fn draw(self, driver: &RandomDriver<'_>, watch: Option<Box<dyn Observer>>) -> ScheduleOutcome {
         let (traffic, states) = (TrafficObserver::default(), StateObserver::default());
         let observers: [Box<dyn Observer>; 2] = [Box::new(traffic.clone()), Box::new(states.clone())];
         let outcome = self.drive(&mut |run| driver(run, traffic.clone()), observers.into_iter().chain(watch).collect());

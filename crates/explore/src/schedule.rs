@@ -1,17 +1,18 @@
 //! A random schedule for state machines: ours, or those of a user of the library.
 //!
-//! The [nemesis](crate::explore::nemesis) takes some turns. Then every fault is lifted, so that no check has a reason
+//! The [nemesis](crate::nemesis) takes some turns. Then every fault is lifted, so that no check has a reason
 //! to excuse the servers, and `verify all` judges the run. If the plan has the check `available`, some schedules
 //! instead demand answers while the leader receives no messages.
 
-use crate::base::{Dice, Draw, NodeName, Span, limits};
-use crate::cluster::SimulatedCluster;
-use crate::explore::live::{LiveRun, RunEnd};
-use crate::explore::nemesis::Nemesis;
-use crate::explore::plan::{ScheduleCheck, ScheduleFault, SchedulePlan};
-use crate::explore::testbed::{ClusterShape, Feature, Testbed};
-use crate::explore::traffic::TrafficObserver;
-use crate::protocol::{Consistency, Protocol};
+use splitbrain_core::base::{Dice, Draw, NodeName, Span, limits};
+use splitbrain_protocols::{Consistency, Protocol};
+use splitbrain_sim::cluster::SimulatedCluster;
+
+use crate::live::{LiveRun, RunEnd};
+use crate::nemesis::Nemesis;
+use crate::plan::{ScheduleCheck, ScheduleFault, SchedulePlan};
+use crate::testbed::{ClusterShape, Feature, Testbed};
+use crate::traffic::TrafficObserver;
 
 /// The last line of most schedules.
 pub(super) const VERIFY_ALL: &str = "verify all";

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
-use crate::base::Shard;
-use crate::diagram::{Drawing, DrawingSource};
-use crate::explore::run::{Flaw, ScheduleOutcome};
+use splitbrain_core::base::Shard;
+use splitbrain_diagram::{Drawing, DrawingSource};
+
+use crate::run::{Flaw, ScheduleOutcome};
 
 /// A schedule that failed. Displayed, it is its seed, its flaw and its script.
 #[derive(Clone, Debug, PartialEq, Eq)]

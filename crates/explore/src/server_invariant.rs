@@ -3,10 +3,11 @@
 use std::fmt::{self, Debug, Formatter};
 use std::sync::Arc;
 
-use crate::base::{NodeName, SystemError, Time};
-use crate::explore::run::{FirstFlaw, Flaw};
-use crate::machine::Machine;
-use crate::trace::{Event, EventHeader, Observer, ServerActivity, ServerMachine};
+use splitbrain_core::base::{NodeName, SystemError, Time};
+use splitbrain_core::machine::Machine;
+use splitbrain_core::trace::{Event, EventHeader, Observer, ServerActivity, ServerMachine};
+
+use crate::run::{FirstFlaw, Flaw};
 
 /// A function that checks the servers, and returns what is wrong.
 type Check = dyn Fn(&[ServerMachine<'_>]) -> Result<(), String> + Send + Sync;

@@ -7,19 +7,17 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-#[cfg(feature = "programs")]
-use crate::base::Span;
-use crate::cluster::Interruption;
-#[cfg(feature = "programs")]
-use crate::explore::processes::ProgramRunner;
-use crate::explore::program::ProgramSchedule;
-use crate::explore::run::{Flaw, KIND_LIMIT_REACHED, ServersUnderTest, run_schedule};
-use crate::explore::schedule::VERIFY_ALL;
-use crate::explore::search::FailingSchedule;
-use crate::explore::simplification::{
+use splitbrain_core::base::Span;
+use splitbrain_protocols::Protocol;
+use splitbrain_sim::cluster::Interruption;
+
+use crate::program::ProgramSchedule;
+use crate::run::{Flaw, KIND_LIMIT_REACHED, ServersUnderTest, run_schedule};
+use crate::schedule::VERIFY_ALL;
+use crate::search::FailingSchedule;
+use crate::simplification::{
     numbered_anew, simpler_lines, single_faults, time_of, with_leader, without_beginning, without_commands,
 };
-use crate::protocol::Protocol;
 
 /// How many shorter scripts are tried at most in memory.
 const TRIES: usize = 12_000;
@@ -74,26 +72,17 @@ impl FailingSchedule {
     }
 
     /// Returns the schedule of a program with the shortest script that was found to fail in the same way, and with the
-    /// flaw of that script. Returns `None` if the script does not fail again.
+    /// flaw of that script. Returns `None` if the script does not fail again. `run` executes a script: whole, or
+    /// until the given time after its last line.
     #[must_use]
-    #[cfg(feature = "programs")]
     pub fn shortened_for_program(
         &self,
         schedule: &ProgramSchedule,
-        runner: &mut ProgramRunner,
-        on_attempt: &dyn Fn(),
+        run: &dyn Fn(&str, Option<Span>) -> Option<Flaw>,
     ) -> Option<Self> {
-        let runner = RefCell::new(runner);
-        let run = |script: &str, tail: Option<Span>| {
-            on_attempt();
-            match tail {
-                Some(tail) => runner.borrow_mut().run_prefix(script, tail),
-                None => runner.borrow_mut().run(script),
-            }
-        };
         let script = self.clone().completed(schedule).script;
         // An impossible answer shows long before the run ends.
-        let tails = crate::explore::program::TAILS.into_iter().map(Some).chain([None]);
+        let tails = crate::program::TAILS.into_iter().map(Some).chain([None]);
         let (tail, flaw) = tails.into_iter().find_map(|tail| Some((tail, run(&script, tail)?)))?;
         let tries = if flaw.kind == KIND_LIMIT_REACHED { TRIES_WITHOUT_END } else { TRIES_WITH_PROCESSES };
         let shorter = Self { flaw, ..self.clone() }.shorten_faults(schedule, tries, &|script| run(script, tail));

@@ -1,11 +1,11 @@
-//! Proposes simpler forms of the lines of a script. The [shrinker](crate::explore::shrink) tries them.
+//! Proposes simpler forms of the lines of a script. The [shrinker](crate::shrink) tries them.
 //!
 //! Proposals remove text or reduce a number, so that shortening ends. There are two exceptions: [`with_leader`] adds
 //! lines, and `verify all` is expanded once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::Span;
+use splitbrain_core::base::Span;
 
 /// The numbers that are tried in place of greater ones, the simplest first.
 const SIMPLE: [u64; 4] = [1, 2, 3, 10];

@@ -13,11 +13,10 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use memchr::memmem;
+use splitbrain_core::base::{NodeName, SystemError, Time};
+use splitbrain_core::trace::{Event, EventHeader, Measure, MessageEnd, NodeEvent, NodeProgram, Observer};
+use splitbrain_core::wire::{Digest, ServerRole, StateChange};
 use xxhash_rust::xxh3::xxh3_64;
-
-use crate::base::{NodeName, SystemError, Time};
-use crate::trace::{Event, EventHeader, Measure, MessageEnd, NodeEvent, NodeProgram, Observer};
-use crate::wire::{Digest, ServerRole, StateChange};
 
 /// An abstract state: 32 bits of its hash.
 pub type StateCode = u32;
@@ -225,8 +224,9 @@ fn kind_of(line: &[u8]) -> Option<&[u8]> {
 
 #[cfg(test)]
 mod tests {
+    use splitbrain_core::trace::StepMessages;
+
     use super::*;
-    use crate::trace::StepMessages;
 
     const NAMES: [NodeName; 3] = [NodeName::server(1), NodeName::server(2), NodeName::server(3)];
 

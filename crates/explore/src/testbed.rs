@@ -3,13 +3,14 @@
 use std::fmt::Display;
 use std::rc::Rc;
 
-use crate::base::{Dice, NodeName, Span};
-use crate::cluster::SimulatedCluster;
-use crate::explore::live::{LiveRun, RunEnd};
-use crate::explore::plan::{ScheduleCheck, ScheduleFault, SchedulePlan};
-use crate::explore::traffic::{MessageHeader, TrafficObserver, TypeIndex};
-use crate::trace::MessageName;
-use crate::wire::ServerRole;
+use splitbrain_core::base::{Dice, NodeName, Span};
+use splitbrain_core::trace::MessageName;
+use splitbrain_core::wire::ServerRole;
+use splitbrain_sim::cluster::SimulatedCluster;
+
+use crate::live::{LiveRun, RunEnd};
+use crate::plan::{ScheduleCheck, ScheduleFault, SchedulePlan};
+use crate::traffic::{MessageHeader, TrafficObserver, TypeIndex};
 
 /// What a cluster must have, or put up with, for a fault to be drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,12 +7,13 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use crate::base::{NodeName, Span, SystemError, Time};
-use crate::explore::tally::{MOST_TYPES, Tally, TypeTally};
-use crate::trace::{
+use splitbrain_core::base::{NodeName, Span, SystemError, Time};
+use splitbrain_core::trace::{
     Death, Event, EventHeader, Measure, MessageEvent, MessageName, NodeEvent, Observer, OperationEvent,
 };
-use crate::wire::ServerRole;
+use splitbrain_core::wire::ServerRole;
+
+use crate::tally::{MOST_TYPES, Tally, TypeTally};
 
 /// How long after a message the death of its sender or recipient counts as one at that message.
 const AT_A_MESSAGE: Span = Span::milliseconds(1);

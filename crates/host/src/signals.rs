@@ -10,8 +10,7 @@ use std::sync::atomic::{AtomicI32, Ordering};
 
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::low_level::emulate_default_handler;
-
-use crate::base::Verdict;
+use splitbrain_core::base::Verdict;
 
 /// The signal that ended this program. The initial value stands for Ctrl-C in a line editor, which reads it as a key:
 /// then there is no signal.

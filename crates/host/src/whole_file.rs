@@ -13,9 +13,8 @@ use std::path::Path;
 
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use splitbrain_core::base::verdict::SystemError;
 use tempfile::NamedTempFile;
-
-use crate::base::verdict::SystemError;
 
 /// The extension of a partial file.
 pub const PARTIAL: &str = ".partial";

@@ -4,8 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use nix::unistd::Pid;
-
-use crate::base::thread_status::ThreadStatus;
+use splitbrain_core::base::thread_status::ThreadStatus;
 
 /// The most processes of one node that are examined.
 const MOST_PROCESSES: usize = 100;

@@ -1,8 +1,8 @@
 //! Draws `PYTHONHASHSEED` for programs without a supervisor, so that `hash()` of a text differs between nodes and between
 //! the lives of a node, as it does in production. Under a supervisor Python draws it from the random numbers of the node.
 
-use crate::base::{Draw, NodeName};
-use crate::cluster::hosts::Beginning;
+use splitbrain_core::base::{Draw, NodeName};
+use splitbrain_sim::cluster::Beginning;
 
 /// How many different values one life of a node gets over all seeds. A process cannot change its value, so a search keeps an
 /// idle process for each.

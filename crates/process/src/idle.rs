@@ -5,8 +5,9 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use crate::base::NodeName;
-use crate::cluster::hosts::pipes::NodePipes;
+use splitbrain_core::base::NodeName;
+
+use crate::pipes::NodePipes;
 
 /// A node, the command line of its program, and the hash seed with which the process was started.
 type Place = (NodeName, Vec<String>, u64);

@@ -12,23 +12,21 @@ use std::rc::Rc;
 use std::sync::Once;
 
 use nix::unistd::{Pid, gettid};
-
-use crate::base::{NodeName, SystemError};
-use crate::cluster::hosts::hash_seed::hash_seed;
-use crate::cluster::hosts::interruption::Interruption;
-use crate::cluster::hosts::node_process::NodeProcess;
-use crate::cluster::hosts::pipes::NodePipes;
-use crate::cluster::hosts::placeholders::fill_in;
-use crate::cluster::hosts::processors::leave_this_processor;
-use crate::cluster::hosts::shims::ShimFiles;
-use crate::cluster::hosts::timekeeping::{ProgramTimekeeping, Timekeeping};
-use crate::cluster::hosts::wall_clock_host::WallClockHost;
-use crate::cluster::hosts::watchdog::Watchdog;
-use crate::cluster::hosts::{Beginning, ServerProgram};
-use crate::container::{
+use splitbrain_container::{
     FOLDER_OF_NODES, Guarded, SMALL_ALLOCATOR, node_command, receive_descriptors, send_descriptors,
 };
-use crate::node::DATA_FOLDER;
+use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_protocols::node::DATA_FOLDER;
+use splitbrain_sim::cluster::{Beginning, Interruption, ServerProgram, fill_in};
+
+use crate::hash_seed::hash_seed;
+use crate::node_process::NodeProcess;
+use crate::pipes::NodePipes;
+use crate::processors::leave_this_processor;
+use crate::shims::ShimFiles;
+use crate::timekeeping::{ProgramTimekeeping, Timekeeping};
+use crate::wall_clock_host::WallClockHost;
+use crate::watchdog::Watchdog;
 
 /// The longest text in which a guard says why it could not enter its folders.
 const MOST_REASON_BYTES: usize = 1024;
@@ -152,7 +150,7 @@ impl Launcher {
         Ok((self.spawn(command, NodeProcess::Guard)?, None))
     }
 
-    /// Starts a guard that [enters private folders](crate::container::enter_private_folders), and returns it with them.
+    /// Starts a guard that [enters private folders](splitbrain_container::enter_private_folders), and returns it with them.
     /// Returns `None` if the kernel refuses them.
     fn spawn_with_folders(
         &self,

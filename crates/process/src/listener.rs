@@ -12,15 +12,15 @@ use std::sync::Once;
 use std::time::Duration;
 
 use nix::unistd::Pid;
+use splitbrain_core::base::NodeName;
+use splitbrain_sim::cluster::{ProtocolError, Transport};
 
-use crate::base::NodeName;
-use crate::cluster::hosts::activity::{computes_below, threads_below};
-use crate::cluster::hosts::node_process::NodeProcess;
-use crate::cluster::hosts::stalled::Stall;
-use crate::cluster::hosts::timekeeping::Timekeeping;
-use crate::cluster::protocol_error::{ProtocolError, Transport};
+use crate::activity::{computes_below, threads_below};
+use crate::node_process::NodeProcess;
+use crate::stalled::Stall;
+use crate::timekeeping::Timekeeping;
 
-/// For how many polls a listener may be stalled. They are [`limits::LISTENER_POLL`](crate::base::limits::LISTENER_POLL) apart.
+/// For how many polls a listener may be stalled. They are [`limits::LISTENER_POLL`](splitbrain_core::base::limits::LISTENER_POLL) apart.
 const STALLED_POLLS: u32 = 4;
 /// How often a program that has printed a banner is polled for a listening socket, and the time between the polls.
 const BANNER_POLLS: usize = 20;

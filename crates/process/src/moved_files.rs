@@ -15,8 +15,8 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::SystemTime;
 
-use crate::base::{NodeName, counted};
-use crate::container::PRIVATE_DIRECTORIES;
+use splitbrain_container::PRIVATE_DIRECTORIES;
+use splitbrain_core::base::{NodeName, counted};
 
 /// The file in the directory of all nodes that has the warnings about saved files, one per line.
 pub const SAVED_FILES: &str = "saved-files";

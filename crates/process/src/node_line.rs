@@ -5,15 +5,16 @@ use std::borrow::Cow;
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-
-use crate::cluster::protocol_error::{LineProblem, ProtocolError, Quoted};
-use crate::machine::Payload;
-use crate::node::NodeOutput;
-use crate::wire::control::{InitOk, Inspect, InspectOk, InvokeOk};
-use crate::wire::disk::{DISK, DiskOutput};
-use crate::wire::envelope::{CLOCK, CancelTimer, Done, FIRST_CLIENT, GiveUp, LineFromNode, MASTER, SetTimer, kind_of};
-use crate::wire::json::split_near;
-use crate::wire::{Completion, ErrorBody};
+use splitbrain_core::machine::Payload;
+use splitbrain_core::wire::control::{InitOk, Inspect, InspectOk, InvokeOk};
+use splitbrain_core::wire::disk::{DISK, DiskOutput};
+use splitbrain_core::wire::envelope::{
+    CLOCK, CancelTimer, Done, FIRST_CLIENT, GiveUp, LineFromNode, MASTER, SetTimer, kind_of,
+};
+use splitbrain_core::wire::json::split_near;
+use splitbrain_core::wire::{Completion, ErrorBody};
+use splitbrain_protocols::node::NodeOutput;
+use splitbrain_sim::cluster::{LineProblem, ProtocolError, Quoted};
 
 /// A line of a node, parsed.
 pub(super) enum NodeLine {

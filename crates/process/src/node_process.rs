@@ -2,8 +2,8 @@
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-
-use crate::container;
+use splitbrain_container as container;
+use splitbrain_sim::cluster::Interruption;
 
 /// The process that the master has for a node. It leads a process group without other members, so that the signals of a
 /// terminal do not reach it.
@@ -16,11 +16,24 @@ pub enum NodeProcess {
 }
 
 impl NodeProcess {
+    /// Returns the pid.
+    pub fn pid(self) -> Pid {
+        let (Self::Node(process) | Self::Guard(process)) = self;
+        process
+    }
+
+    /// Has the node killed if the run is interrupted.
+    pub fn end_with(self, interruption: &Interruption) {
+        match self {
+            Self::Node(process) => interruption.add(process, |process| Self::Node(process).end()),
+            Self::Guard(process) => interruption.add(process, |process| Self::Guard(process).end()),
+        }
+    }
+
     /// Sends a signal. A guard passes it on to its program.
     pub fn send(self, signal: Signal) {
-        let (Self::Node(process) | Self::Guard(process)) = self;
         // An error is ignored: the process has ended by itself.
-        let _ = kill(process, signal);
+        let _ = kill(self.pid(), signal);
     }
 
     /// Ends the node at once, with everything that it has started.

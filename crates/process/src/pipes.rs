@@ -18,20 +18,19 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sched::{sched_getaffinity, sched_setaffinity};
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
+use splitbrain_container as container;
+use splitbrain_core::base::{NodeName, SystemError, limits};
+use splitbrain_protocols::node;
+use splitbrain_sim::cluster::{
+    Activity, HostedProcess, Interruption, LineProblem, ProtocolError, QUOTABLE_BYTES, Quoted, Transport, how_it_died,
+};
 
-use crate::base::{NodeName, SystemError, limits};
-use crate::cluster::hosts::HostedProcess;
-use crate::cluster::hosts::activity::computes_below;
-use crate::cluster::hosts::interruption::Interruption;
-use crate::cluster::hosts::listener::ListenerMonitor;
-use crate::cluster::hosts::networked::how_it_died;
-use crate::cluster::hosts::node_process::NodeProcess;
-use crate::cluster::hosts::processors::allowed_processors;
-use crate::cluster::hosts::timekeeping::Timekeeping;
-use crate::cluster::hosts::watchdog::Watchdog;
-use crate::cluster::protocol_error::{Activity, LineProblem, ProtocolError, QUOTABLE_BYTES, Quoted, Transport};
-use crate::container;
-use crate::node;
+use crate::activity::computes_below;
+use crate::listener::ListenerMonitor;
+use crate::node_process::NodeProcess;
+use crate::processors::allowed_processors;
+use crate::timekeeping::Timekeeping;
+use crate::watchdog::Watchdog;
 
 /// The most bytes of a log that are read for its last lines.
 const STDERR_TAIL_BYTES: u64 = 64 * 1024;
@@ -91,7 +90,7 @@ impl NodePipes {
     ) -> Result<Self, SystemError> {
         let (input, output) = child.stdin.take().zip(child.stdout.take()).expect("started with pipes");
         let process = kind(Pid::from_raw(i32::try_from(child.id()).expect("a process id")));
-        interruption.add(process);
+        process.end_with(&interruption);
         let changed = fcntl(&input, FcntlArg::F_SETFL(OFlag::O_NONBLOCK));
         let pipes = Self {
             name,
@@ -387,7 +386,7 @@ impl NodePipes {
                 let _ = self.wait_for(EXIT_WAIT);
             }
         }
-        self.interruption.remove(self.process);
+        self.interruption.remove(self.process.pid());
     }
 
     /// Notes the line that the node has now, for the error if the node dies.

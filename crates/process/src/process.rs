@@ -14,32 +14,30 @@ use std::process::Output;
 use std::rc::Rc;
 use std::time::Duration;
 
-use crate::base::{NodeKind, NodeName, SystemError};
-use crate::cluster::disk::NodeFiles;
-use crate::cluster::hosts::idle::IdleNodes;
-use crate::cluster::hosts::interruption::Interruption;
-use crate::cluster::hosts::launcher::{Confinement, Launcher, PrivateFolders, fix_environment};
-use crate::cluster::hosts::listener::listener_below;
-use crate::cluster::hosts::moved_files::{NodeDirectories, SAVED_FILES, UserFiles};
-use crate::cluster::hosts::networked::{
-    HostsFile, NetworkedHost, NetworkedProgram, Ports, ReadinessProbe, ReadinessSigns, StartedNode, SteppedHost,
+use splitbrain_container::{FOLDER_OF_NODES, node_command};
+use splitbrain_core::addresses::address_of;
+use splitbrain_core::base::{NodeKind, NodeName, SystemError};
+use splitbrain_core::gateway::{Access, ClientCommands};
+use splitbrain_host::open_files;
+use splitbrain_protocols::node::DATA_FOLDER;
+use splitbrain_sim::cluster::{
+    Beginning, Host, Interruption, LineCapture, NetworkedProgram, NodeFiles, NodeStart, Ports, ReadinessProbe,
+    ReadinessSigns, ServerProgram, Spawner, Transport, fill_in_with_network,
 };
-use crate::cluster::hosts::node_process::NodeProcess;
-use crate::cluster::hosts::pipes::NodePipes;
-use crate::cluster::hosts::placeholders::fill_in_with_network;
-use crate::cluster::hosts::process_host::ProcessHost;
-use crate::cluster::hosts::processors::{
-    leave_this_processor, on_all_processors, stay_on_processor, stay_on_this_processor,
-};
-use crate::cluster::hosts::shims::ShimFiles;
-use crate::cluster::hosts::starting;
-use crate::cluster::hosts::timekeeping::{ProgramTimekeeping, TimeMode, Timekeeping};
-use crate::cluster::hosts::watchdog::Watchdog;
-use crate::cluster::hosts::{Beginning, Host, LineCapture, NodeStart, ServerProgram, Spawner};
-use crate::cluster::protocol_error::Transport;
-use crate::container::{FOLDER_OF_NODES, address_of, node_command};
-use crate::gateway::{Access, ClientCommands};
-use crate::node::{DATA_FOLDER, open_files};
+
+use crate::idle::IdleNodes;
+use crate::launcher::{Confinement, Launcher, PrivateFolders, fix_environment};
+use crate::listener::listener_below;
+use crate::moved_files::{NodeDirectories, SAVED_FILES, UserFiles};
+use crate::networked::{HostsFile, NetworkedHost, StartedNode, SteppedHost};
+use crate::node_process::NodeProcess;
+use crate::pipes::NodePipes;
+use crate::process_host::ProcessHost;
+use crate::processors::{leave_this_processor, on_all_processors, stay_on_processor, stay_on_this_processor};
+use crate::shims::ShimFiles;
+use crate::starting;
+use crate::timekeeping::{ProgramTimekeeping, TimeMode, Timekeeping};
+use crate::watchdog::Watchdog;
 
 /// Starts nodes as processes.
 pub struct Processes {
@@ -134,7 +132,7 @@ impl Processes {
         Self { confinement: Some(confinement), ..self }
     }
 
-    /// Plants a bug in splitbrain's own servers: one of [`BUGS`](crate::explore::planted::BUGS).
+    /// Plants a bug in splitbrain's own servers: one of [`BUGS`](splitbrain_explore::planted::BUGS).
     #[must_use]
     pub fn with_planted_bug(self, planted_bug: Option<&'static str>) -> Self {
         Self { planted_bug, ..self }

@@ -2,19 +2,18 @@
 //! themselves or through a shim.
 
 use serde_json::json;
+use splitbrain_core::base::{Incarnation, NodeName, limits};
+use splitbrain_core::wire::control::{Init, InitOk, Inspect, InspectOk, LOCKSTEP};
+use splitbrain_core::wire::envelope::{FIRST_CLIENT, MASTER, StepHeader, write_line};
+use splitbrain_core::wire::json::write_json;
+use splitbrain_protocols::Consistency;
+use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
+use splitbrain_sim::cluster::{Host, HostedProcess, LineCapture, LineProblem, ProtocolError, Quoted};
 
-use crate::base::{Incarnation, NodeName, limits};
-use crate::cluster::hosts::idle::IdlePlace;
-use crate::cluster::hosts::node_line::{NodeLine, Speaker, malformed, parse, parse_inspection};
-use crate::cluster::hosts::pipes::NodePipes;
-use crate::cluster::hosts::timekeeping::Timekeeping;
-use crate::cluster::hosts::{Host, HostedProcess, LineCapture};
-use crate::cluster::protocol_error::{LineProblem, ProtocolError, Quoted};
-use crate::node::{NodeOutput, StepInput, StepOutput};
-use crate::protocol::Consistency;
-use crate::wire::control::{Init, InitOk, Inspect, InspectOk, LOCKSTEP};
-use crate::wire::envelope::{FIRST_CLIENT, MASTER, StepHeader, write_line};
-use crate::wire::json::write_json;
+use crate::idle::IdlePlace;
+use crate::node_line::{NodeLine, Speaker, malformed, parse, parse_inspection};
+use crate::pipes::NodePipes;
+use crate::timekeeping::Timekeeping;
 
 /// The most bytes of inputs that a node may have ahead of its steps.
 const BYTES_AHEAD: usize = 32 * 1024;

@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
 use std::thread::{self, JoinHandle};
 
-use crate::container::{SMALL_ALLOCATOR, node_command};
+use splitbrain_container::{SMALL_ALLOCATOR, node_command};
+use splitbrain_sim::cluster::Interruption;
 
 /// The process that removes a folder after the master was killed. Dropping this ends it, and leaves the folder.
 #[derive(Debug)]
@@ -14,8 +15,10 @@ use crate::container::{SMALL_ALLOCATOR, node_command};
 pub struct Removal(Option<JoinHandle<io::Result<Child>>>);
 
 impl Removal {
-    /// Starts the process in a thread, so that the run does not wait for it. `executable` is the program `master`.
-    pub(super) fn start(executable: PathBuf, folder: &Path) -> Self {
+    /// Has a directory removed if the master exits at a second signal, and, while the returned value lives, even if the
+    /// master is killed. `executable` is the program `master`. A thread starts the process, so that the run does not wait.
+    pub fn at_exit(interruption: &Interruption, folder: &Path, executable: PathBuf) -> Self {
+        interruption.note_temporary(folder.to_owned());
         let mut command = node_command(executable, std::process::id());
         command.arg0("master").arg("remove").arg(folder).envs(SMALL_ALLOCATOR);
         // Signals of a terminal go to its whole process group, and are meant for the master only.

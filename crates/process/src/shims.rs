@@ -9,10 +9,10 @@ use std::ffi::OsString;
 use std::fs;
 use std::path::PathBuf;
 
-use crate::base::SystemError;
+use splitbrain_core::base::SystemError;
 
-const PYTHON: (&str, &str) = ("sitecustomize.py", include_str!("../../shim/sitecustomize.py"));
-const NODE: (&str, &str) = ("shim.js", include_str!("../../shim/shim.js"));
+const PYTHON: (&str, &str) = ("sitecustomize.py", include_str!("shim/sitecustomize.py"));
+const NODE: (&str, &str) = ("shim.js", include_str!("shim/shim.js"));
 
 /// The folder with the modules of all shims. It is removed when the value that has written the modules is dropped.
 pub(super) struct ShimFiles {

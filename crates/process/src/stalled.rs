@@ -10,9 +10,9 @@ use nix::libc;
 use nix::unistd::Pid;
 use rustix::net::{AddressFamily, SocketType, sockopt};
 use rustix::process::{PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
+use splitbrain_container::SANDBOX_COMMAND;
 
-use crate::cluster::hosts::activity::threads_below;
-use crate::container::SANDBOX_COMMAND;
+use crate::activity::threads_below;
 
 /// The threads of a program that all wait without a timeout, with their counts of context switches. If two stalls are
 /// equal, no thread has run in between.

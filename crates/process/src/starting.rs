@@ -21,18 +21,18 @@
 
 use std::rc::Rc;
 
-use crate::base::{NodeKind, NodeName, SystemError};
-use crate::cluster::hosts::hash_seed::hash_seed;
-use crate::cluster::hosts::idle::{IdleNodes, IdlePlace};
-use crate::cluster::hosts::launcher::Launcher;
-use crate::cluster::hosts::pipes::NodePipes;
-use crate::cluster::hosts::process_host::ProcessHost;
-use crate::cluster::hosts::timekeeping::{TimeMode, Timekeeping};
-use crate::cluster::hosts::{Host, LineCapture};
-use crate::cluster::protocol_error::{LineProblem, ProtocolError, Quoted};
-use crate::container::NOT_STARTED;
-use crate::node::{StepInput, StepOutput};
-use crate::wire::envelope::StepHeader;
+use splitbrain_container::NOT_STARTED;
+use splitbrain_core::base::{NodeKind, NodeName, SystemError};
+use splitbrain_core::wire::envelope::StepHeader;
+use splitbrain_protocols::node::{StepInput, StepOutput};
+use splitbrain_sim::cluster::{Host, LineCapture, LineProblem, ProtocolError, Quoted};
+
+use crate::hash_seed::hash_seed;
+use crate::idle::{IdleNodes, IdlePlace};
+use crate::launcher::Launcher;
+use crate::pipes::NodePipes;
+use crate::process_host::ProcessHost;
+use crate::timekeeping::{TimeMode, Timekeeping};
 
 /// Returns the ways in which a program may run, the most likely one first.
 fn ways_of(name: NodeName, mode: TimeMode) -> Vec<Timekeeping> {

@@ -5,18 +5,19 @@
 //! a line for which its pipe has no room stays here, up to a limit.
 
 use nix::poll::PollFd;
+use splitbrain_core::base::{NodeName, Time, limits};
+use splitbrain_core::machine::AnyInput;
+use splitbrain_core::wire::envelope::{FIRST_CLIENT, StepHeader, write_line};
+use splitbrain_protocols::Consistency;
+use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
+use splitbrain_sim::cluster::{
+    Host, HostedProcess, LineProblem, ProgramOutput, ProtocolError, Quoted, WallClock, WallClockProgram,
+};
 
-use crate::base::{NodeName, Time, limits};
-use crate::cluster::hosts::node_line::{NodeLine, Speaker, parse};
-use crate::cluster::hosts::pipes::NodePipes;
-use crate::cluster::hosts::process_host::init_of_maelstrom;
-use crate::cluster::hosts::timekeeping::Timekeeping;
-use crate::cluster::hosts::{Host, HostedProcess, ProgramOutput, WallClock, WallClockProgram};
-use crate::cluster::protocol_error::{LineProblem, ProtocolError, Quoted};
-use crate::machine::AnyInput;
-use crate::node::{NodeOutput, StepInput, StepOutput};
-use crate::protocol::Consistency;
-use crate::wire::envelope::{FIRST_CLIENT, StepHeader, write_line};
+use crate::node_line::{NodeLine, Speaker, parse};
+use crate::pipes::NodePipes;
+use crate::process_host::init_of_maelstrom;
+use crate::timekeeping::Timekeeping;
 
 /// The most bytes that may wait for a program that does not read its standard input.
 const UNSENT_BYTES: usize = 64 * 1024 * 1024;

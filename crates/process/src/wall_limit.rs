@@ -10,9 +10,10 @@ use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use crate::base::{SystemError, Verdict, limits};
-use crate::cluster::hosts::interruption::Interruption;
-use crate::cluster::run_error::LimitReached;
+use splitbrain_core::base::{SystemError, Verdict, limits};
+use splitbrain_sim::cluster::{Interruption, LimitReached};
+
+use crate::signals::exit_at_once;
 
 /// How long a node may go on with its step after the limit.
 const LAST_STEP: Duration = Duration::from_millis(500);
@@ -51,7 +52,7 @@ impl WallLimit {
                     io::stderr(),
                     "error: {reached}\n  `master` itself is blocked; is anything reading its output?"
                 );
-                shared.exit(Verdict::Undecided);
+                exit_at_once(&shared, Verdict::Undecided);
             }
         };
         let thread = std::thread::Builder::new().spawn(watch);

@@ -10,9 +10,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use crate::base::{NodeName, SystemError};
-use crate::cluster::hosts::node_process::NodeProcess;
-use crate::cluster::hosts::waits::Waits;
+use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_sim::cluster::Waits;
+
+use crate::node_process::NodeProcess;
 
 /// The least number of ticks in the limit of a step.
 const TICKS: u32 = 20;

@@ -1,22 +1,24 @@
-//! The protocols that come with splitbrain. [`PROTOCOLS`] lists them, and all other code reads that list.
+//! The built-in stores (gossip, Multi-Paxos and Raft) and their [`client`] sessions, as state machines, and the [`node`]
+//! that joins a machine to its log on disk. It leaves out networks, clocks and faults: the caller supplies every input.
+//!
+//! [`PROTOCOLS`] lists the protocols, and all other code reads that list.
 //!
 //! To add a protocol:
-//! 1. Write its server in a folder of its own here: a [`Machine`](crate::machine::Machine), with its messages in
+//! 1. Write its server in a folder of its own here: a [`Machine`](splitbrain_core::machine::Machine), with its messages in
 //!    `protocol_messages!`. [`gossip`] is the smallest example. [`replicated`] has the log, the client requests and the
 //!    reads of protocols with consensus.
 //! 2. Describe it in a `const PROTOCOL`, and add that to [`PROTOCOLS`]. Scripts, `compare` and servers by hand know it
 //!    then.
-//! 3. With consensus, implement `ProtocolUnderTest` for it, add it to the tests of `explore/invariant_tests.rs`, and
+//! 3. With consensus, implement `ProtocolUnderTest` for it, add it to the tests of `invariant_tests.rs` in splitbrain-explore, and
 //!    name its messages in `tests/consensus/words.rs`. The tests of all protocols with consensus then include it.
 
-#[doc(hidden)]
+pub mod client;
 pub mod gossip;
-#[doc(hidden)]
+#[cfg(any(test, feature = "invariants"))]
 pub mod invariants;
 mod messages;
-#[doc(hidden)]
 pub mod multi_paxos;
-#[doc(hidden)]
+pub mod node;
 pub mod raft;
 pub mod replicated;
 mod server_bug;
@@ -25,11 +27,10 @@ mod strangers;
 
 use std::fmt;
 
-use crate::machine::{AnyMachine, Setup};
-#[doc(hidden)]
-pub use crate::protocol::server_bug::{BuggyServer, ServerBug};
-pub use crate::wire::control::Consistency;
-use crate::wire::{Request, Response};
+pub use crate::server_bug::{BuggyServer, ServerBug};
+use splitbrain_core::machine::{AnyMachine, Setup};
+pub use splitbrain_core::wire::control::Consistency;
+use splitbrain_core::wire::{Request, Response};
 
 /// A protocol that servers can run.
 #[derive(Clone, Copy)]
@@ -40,7 +41,7 @@ pub struct Protocol {
     pub summary: &'static str,
     /// Whether servers converge or decide by majority.
     pub consistency: Consistency,
-    /// Returns the types of the messages between servers, as [`Message::kinds`](crate::machine::Message::kinds) does.
+    /// Returns the types of the messages between servers, as [`Message::kinds`](splitbrain_core::machine::Message::kinds) does.
     pub message_types: fn() -> &'static [&'static str],
     /// Creates a server.
     pub server: &'static MakeServer,

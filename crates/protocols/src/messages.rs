@@ -9,9 +9,8 @@
 
 use serde::Serialize;
 use serde::de::{Deserialize as _, DeserializeOwned, Deserializer, Error as _};
-
-use crate::base::{NodeName, limits};
-use crate::machine::{DecodeError, Violation};
+use splitbrain_core::base::{NodeName, limits};
+use splitbrain_core::machine::{DecodeError, Violation};
 
 /// Refuses a term, or the number of a ballot, that is more than [`limits::TERMS_AHEAD`] ahead of `known`. Elections do
 /// not get that far, and a forged number near the greatest one would leave none for the next leader.
@@ -25,7 +24,7 @@ pub fn check_term(from: NodeName, term: u64, known: u64) -> Result<(), Violation
 }
 
 /// Generates the messages of a protocol from a list: the enum, a conversion from each message, and
-/// [`Message`](crate::machine::Message) with both encodings.
+/// [`Message`](splitbrain_core::machine::Message) with both encodings.
 ///
 /// ```text
 /// protocol_messages! {
@@ -62,7 +61,7 @@ macro_rules! protocol_messages {
             }
         })+
 
-        impl crate::machine::Message for $name {
+        impl splitbrain_core::machine::Message for $name {
             fn kinds() -> &'static [&'static str] {
                 &[$($kind),+]
             }
@@ -75,7 +74,7 @@ macro_rules! protocol_messages {
 
             fn encode(&self, out: &mut Vec<u8>) {
                 match self {
-                    $(Self::$variant(message) => crate::wire::json::write_typed(out, $kind, message),)+
+                    $(Self::$variant(message) => splitbrain_core::wire::json::write_typed(out, $kind, message),)+
                 }
             }
 
@@ -87,11 +86,11 @@ macro_rules! protocol_messages {
             }
 
             fn encode_binary(&self, out: &mut Vec<u8>) {
-                crate::protocol::messages::encode_binary(self, out);
+                crate::messages::encode_binary(self, out);
             }
 
-            fn decode_binary(bytes: &[u8]) -> Result<Self, crate::machine::DecodeError> {
-                crate::protocol::messages::decode_binary(bytes)
+            fn decode_binary(bytes: &[u8]) -> Result<Self, splitbrain_core::machine::DecodeError> {
+                crate::messages::decode_binary(bytes)
             }
         }
     };

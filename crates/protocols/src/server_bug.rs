@@ -7,13 +7,12 @@
 
 use std::fmt::Debug;
 
-use crate::base::Time;
-use crate::machine::{Input, Machine, Outputs, Violation};
-use crate::wire::StateChange;
-use crate::wire::control::{Inspect, InspectOk};
+use splitbrain_core::base::Time;
+use splitbrain_core::machine::{Input, Machine, Outputs, Violation};
+use splitbrain_core::wire::StateChange;
+use splitbrain_core::wire::control::{Inspect, InspectOk};
 
 /// A bug that can be planted in a server.
-#[doc(hidden)]
 pub trait ServerBug<S: Machine>: Copy + Debug + Eq {
     /// Handles an input as a server with this bug does.
     ///
@@ -25,7 +24,6 @@ pub trait ServerBug<S: Machine>: Copy + Debug + Eq {
 
 /// A server with a planted bug.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct BuggyServer<S, B> {
     /// The correct server.
     pub server: S,

@@ -8,16 +8,16 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use serde_json::{Value as Json, json};
+use splitbrain_core::base::{Dice, Draw, Incarnation, NodeName, Span, Time, limits};
+use splitbrain_core::machine::{AnyInput, AnyMachine, Output, Outputs, Payload, Setup};
+use splitbrain_core::store::Value;
+use splitbrain_core::wire::Request;
+use splitbrain_core::wire::control::{ProtocolOptions, Timeouts};
+use splitbrain_core::wire::request::Write;
+use test_series::one_of;
 
-use crate::base::series::one_of;
-use crate::base::{Dice, Draw, Incarnation, NodeName, Span, Time, limits};
-use crate::machine::{AnyInput, AnyMachine, Output, Outputs, Payload, Setup};
-use crate::protocol::invariants::{server_index, server_name};
-use crate::protocol::{PROTOCOLS, Protocol};
-use crate::store::Value;
-use crate::wire::Request;
-use crate::wire::control::{ProtocolOptions, Timeouts};
-use crate::wire::request::Write;
+use crate::invariants::{server_index, server_name};
+use crate::{PROTOCOLS, Protocol};
 
 const SERVERS: usize = 3;
 /// The number of outputs that one message must stay below.

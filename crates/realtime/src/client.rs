@@ -9,6 +9,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use splitbrain_core::base::{Incarnation, NodeName, Span, SystemError, Time, Verdict, limits};
+use splitbrain_core::machine::{AnyInput, Payload, Setup};
+use splitbrain_core::store::Operation;
+use splitbrain_core::wire::control::{Control, Invoke, ProtocolOptions, Timeouts};
+use splitbrain_core::wire::{Completion, Response, ServerRole, printed};
+use splitbrain_protocols::{Consistency, node};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::bounds;
@@ -20,13 +26,6 @@ use crate::options::{NodeOptions, RemarkPrinter};
 use crate::peers::{PeerEvent, Peers};
 use crate::recording::Recorder;
 use crate::system::{self, RealClock, Signals};
-use splitbrain_core::base::{Incarnation, NodeName, Span, SystemError, Time, Verdict, limits};
-use splitbrain_core::machine::{AnyInput, Payload, Setup};
-use splitbrain_core::node;
-use splitbrain_core::protocol::Consistency;
-use splitbrain_core::store::Operation;
-use splitbrain_core::wire::control::{Control, Invoke, ProtocolOptions, Timeouts};
-use splitbrain_core::wire::{Completion, Response, ServerRole, printed};
 
 /// A command to a client. An answer comes through the channel in the command.
 #[derive(Debug)]

@@ -21,7 +21,7 @@ use std::path::Path;
 use splitbrain_core::base::identity::parse_number;
 use splitbrain_core::base::input_text::{decode, typed};
 use splitbrain_core::base::{NodeName, limits};
-use splitbrain_core::node::DEFAULT_CLUSTER;
+use splitbrain_protocols::node::DEFAULT_CLUSTER;
 
 /// The servers of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,18 +5,19 @@
 
 use std::borrow::Cow;
 
+use splitbrain_core::base::{NodeName, SystemError, Time, Verdict};
+use splitbrain_core::machine::{AnyInput, InputError, Program, Setup};
+use splitbrain_core::wire::Completion;
+use splitbrain_core::wire::disk::DiskOutput;
+use splitbrain_protocols::node::log::OpenedLog;
+use splitbrain_protocols::node::{NodeOutput, Shell, ShellError};
+
 use crate::bounds;
 use crate::cluster::AddressError;
 use crate::folder::ServerFolderError;
 use crate::peers::Peers;
 use crate::system::RealClock;
 use crate::timer_queue::TimerQueue;
-use splitbrain_core::base::{NodeName, SystemError, Time, Verdict};
-use splitbrain_core::machine::{AnyInput, InputError, Program, Setup};
-use splitbrain_core::node::log::OpenedLog;
-use splitbrain_core::node::{NodeOutput, Shell, ShellError};
-use splitbrain_core::wire::Completion;
-use splitbrain_core::wire::disk::DiskOutput;
 
 /// Why a server or client cannot start or continue.
 #[derive(Debug, thiserror::Error)]

@@ -11,17 +11,17 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
+use splitbrain_core::base::{Incarnation, NodeName, SystemError, limits};
+use splitbrain_core::machine::Program;
+use splitbrain_core::wire::disk::{DiskSpace, FileName};
+use splitbrain_protocols::Consistency;
+use splitbrain_protocols::node::Storage;
+use splitbrain_protocols::node::log::{FolderError, LockedFolder, LogError, OpenedLog, SyncedLogFile, sync_folder};
 
 use crate::founding::{DiskNumber, DiskStanding, Founding, Quorum};
 use crate::members::{MemberMismatch, RecordedMembers};
 use crate::options::NodeOptions;
 use crate::system;
-use splitbrain_core::base::{Incarnation, NodeName, SystemError, limits};
-use splitbrain_core::machine::Program;
-use splitbrain_core::node::Storage;
-use splitbrain_core::node::log::{FolderError, LockedFolder, LogError, OpenedLog, SyncedLogFile, sync_folder};
-use splitbrain_core::protocol::Consistency;
-use splitbrain_core::wire::disk::{DiskSpace, FileName};
 
 /// The version of the format of `founding.json`.
 const FORMAT: u32 = 1;
@@ -364,11 +364,12 @@ fn create_durably(folder: &Path) -> Result<(), FolderError> {
 
 #[cfg(test)]
 mod tests {
+    use splitbrain_core::base::Span;
+    use splitbrain_protocols::Protocol;
+
     use super::*;
     use crate::cluster::ClusterAddresses;
     use crate::options::ShownMessages;
-    use splitbrain_core::base::Span;
-    use splitbrain_core::protocol::Protocol;
 
     fn options(number: u32, protocol: &str) -> NodeOptions {
         NodeOptions {

@@ -8,10 +8,11 @@
 
 use std::fmt::{self, Display};
 
+use splitbrain_core::base::NodeName;
+use splitbrain_protocols::node::DEFAULT_CLUSTER;
+
 use crate::cluster::{ClusterAddresses, members_in_words};
 use crate::founding::Quorum;
-use splitbrain_core::base::NodeName;
-use splitbrain_core::node::DEFAULT_CLUSTER;
 
 /// What a data directory records about the members of its cluster, in ascending order.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,8 +1,8 @@
 //! Decides whether a node can pass on `nominate 2`, which a user types at a console to make a server lead.
 
 use splitbrain_core::base::NodeName;
-use splitbrain_core::protocol::{Consistency, Protocol};
 use splitbrain_core::wire::ServerRole;
+use splitbrain_protocols::{Consistency, Protocol};
 
 /// The nominated server, as it is known to the node at whose console the command was typed.
 #[derive(Clone, Copy, Debug)]

@@ -3,9 +3,10 @@
 use std::path::PathBuf;
 use std::rc::Rc;
 
-use crate::cluster::ClusterAddresses;
 use splitbrain_core::base::{NodeName, Span};
-use splitbrain_core::protocol::Protocol;
+use splitbrain_protocols::Protocol;
+
+use crate::cluster::ClusterAddresses;
 
 /// Prints remarks for the user: which node connected, which server leads, what an operation waits for.
 pub type RemarkPrinter = Rc<dyn Fn(&str)>;

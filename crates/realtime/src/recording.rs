@@ -12,13 +12,14 @@ use std::io;
 use std::path::Path;
 use std::rc::Rc;
 
-use crate::options::RemarkPrinter;
 use splitbrain_core::base::{SystemError, Time};
 use splitbrain_core::machine::{AnyInput, AnyMachine, DecodeError, InputError, Outputs, Payload, Program, Setup};
-use splitbrain_core::node::StepInput;
 use splitbrain_core::trace::{MachineStart, RecordingLines};
 use splitbrain_core::wire::StateChange;
 use splitbrain_core::wire::control::{Inspect, InspectOk};
+use splitbrain_protocols::node::StepInput;
+
+use crate::options::RemarkPrinter;
 
 /// The file of a recording. Clones write to the same file.
 #[derive(Clone)]

@@ -7,6 +7,9 @@ use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use splitbrain_core::base::{Span, SystemError, Time};
+use splitbrain_host::open_files;
+use splitbrain_host::signals::{ending_signals, note_signal};
 use tokio::runtime::{Builder, LocalOptions};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
@@ -16,9 +19,6 @@ use tokio_stream::wrappers::SignalStream;
 use tokio_stream::{StreamExt as _, StreamMap};
 
 use crate::cluster::ServerAddress;
-use splitbrain_core::base::{Span, SystemError, Time};
-use splitbrain_core::node::open_files;
-use splitbrain_core::node::signals::{ending_signals, note_signal};
 
 /// A clock that counts microseconds since its start, and never goes back.
 #[derive(Clone, Copy, Debug)]

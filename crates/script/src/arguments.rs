@@ -23,7 +23,6 @@ mod texts;
 pub use choices::{Choice, Choices, List};
 pub use conditions::{MessagePattern, OutputSide, SendingPoint, WhenCondition};
 pub use expectation::{Claim, ClaimSense, Expectation, WantedOutput};
-pub(crate) use kind::arguments;
 pub use kind::{Arguments, ParameterKind, ReadValue, parameter};
 pub use links::{AllMessages, Grouping, Groups, LinkEnd, LinkSelector, LinkWays, MessageSelector};
 pub use names::{BegunOperation, NewOperation, NewSnapshot};

@@ -2,8 +2,9 @@
 //!
 //! Usage lines, help, completion, suggestions and the parser are derived from this description.
 
-use crate::base::NodeKind;
-use crate::script::parameter::{Parameter, Syntax};
+use splitbrain_core::base::NodeKind;
+
+use crate::parameter::{Parameter, Syntax};
 
 /// The description of a command: everything except what it does.
 #[derive(Clone, Debug, Default)]

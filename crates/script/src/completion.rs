@@ -5,14 +5,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::{NodeKind, NodeName, limits};
-use crate::script::command::CommandInfo;
-use crate::script::diagnostic::Diagnostic;
-use crate::script::parameter::Parameter;
-use crate::script::parser::LineParser;
-use crate::script::reference::Role;
-use crate::script::table::Table;
-use crate::store::Operation;
+use splitbrain_core::base::{NodeKind, NodeName, limits};
+use splitbrain_core::store::Operation;
+
+use crate::command::CommandInfo;
+use crate::diagnostic::Diagnostic;
+use crate::parameter::Parameter;
+use crate::parser::LineParser;
+use crate::reference::Role;
+use crate::table::Table;
 
 /// The possible completions of the last word of a line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -9,14 +9,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
+use splitbrain_core::base::input_text::{first_disguised, name_of_disguised};
+use splitbrain_core::base::{counted, limits};
 
-use crate::base::input_text::{first_disguised, name_of_disguised};
-use crate::base::{counted, limits};
-use crate::script::doubtful_words::DoubtfulWords;
-use crate::script::excerpt::Excerpt;
-use crate::script::names::SoughtId;
-use crate::script::reference::SourceSpan;
-use crate::script::source::{LinesBeforeTyping, Source};
+use crate::doubtful_words::DoubtfulWords;
+use crate::excerpt::Excerpt;
+use crate::names::SoughtId;
+use crate::reference::SourceSpan;
+use crate::source::{LinesBeforeTyping, Source};
 
 /// A mistake in a script.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,9 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::input_text::{first_disguised, name_of_disguised};
-use crate::script::excerpt::in_backquotes;
-use crate::script::source_line::SourceLine;
+use splitbrain_core::base::input_text::{first_disguised, name_of_disguised};
+
+use crate::excerpt::in_backquotes;
+use crate::source_line::SourceLine;
 
 /// The warnings about the keys and values of a script.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

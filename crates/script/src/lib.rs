@@ -1,4 +1,5 @@
-//! Parses scripts, in lines or in YAML, into statements. A script is checked as a whole.
+//! Parses scripts, in lines or in YAML, into statements. It leaves out what commands do (the table's function type is a
+//! parameter), whether a node is alive (known only when a script runs), and any input or output.
 //!
 //! A caller reads a [`Source`] and passes it to [`parse`] with a [`Table`] of commands. The interactive prompt keeps
 //! one [`LineParser`] and passes lines one by one. The table alone defines the syntax of a line: its entries list the
@@ -14,9 +15,6 @@
 //!    invisible characters. In the keys and values of a correct line such characters stay, with a
 //!    [warning](DoubtfulWords).
 //! 5. Time and memory grow linearly with the length of the script, however many mistakes it has.
-//!
-//! Deliberately missing: what commands do (the table's function type is a parameter), whether a node is alive (known
-//! only when a script runs), and any input or output.
 
 mod arguments;
 mod command;
@@ -42,7 +40,6 @@ mod yaml;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use arguments::arguments;
 pub use arguments::*;
 pub use command::{CommandInfo, ConsoleForm, ConsoleShape, Nested, Phase, Topic};
 pub use completion::{LineCompletion, UsedKeys};

@@ -10,10 +10,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use crate::base::identity::parse_number;
-use crate::base::{NodeKind, NodeName};
-use crate::script::nearest::nearest;
-use crate::script::reference::{NodeReference, Numbering, SourceSpan};
+use splitbrain_core::base::identity::parse_number;
+use splitbrain_core::base::{NodeKind, NodeName};
+
+use crate::nearest::nearest;
+use crate::reference::{NodeReference, Numbering, SourceSpan};
 
 /// The most nodes that a help lists.
 const IDS_LISTED: usize = 10;

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use crate::script::quoting::begins_comment;
-use crate::script::words::BLANKS;
+use crate::quoting::begins_comment;
+use crate::words::BLANKS;
 
 /// The top-level keys of a script in YAML, in the order in which their commands are executed.
 pub(super) const SECTIONS: [&str; 3] = ["cluster", "network", "steps"];

@@ -12,7 +12,7 @@
 use std::fmt;
 use std::ops::Range;
 
-use crate::base::NodeName;
+use splitbrain_core::base::NodeName;
 
 /// A place in a script: a part of one line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

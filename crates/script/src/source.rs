@@ -7,12 +7,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::input_text::{byte_before_typing, decode, first_disguised, is_binary, typed};
-use crate::base::limits;
-use crate::script::diagnostic::{Diagnostic, DiagnosticReport, Diagnostics};
-use crate::script::notation::Notation;
-use crate::script::reference::SourceSpan;
-use crate::script::source_line::{LineOrigin, SourceLine};
+use splitbrain_core::base::input_text::{byte_before_typing, decode, first_disguised, is_binary, typed};
+use splitbrain_core::base::limits;
+
+use crate::diagnostic::{Diagnostic, DiagnosticReport, Diagnostics};
+use crate::notation::Notation;
+use crate::reference::SourceSpan;
+use crate::source_line::{LineOrigin, SourceLine};
 
 /// The text of a script and its origin.
 #[derive(Clone, Debug)]

@@ -7,10 +7,10 @@
 
 use std::ops::Range;
 
-use crate::script::command::{CommandInfo, ConsoleForm};
-use crate::script::quoting::json_string;
-use crate::script::reference::SourceSpan;
-use crate::script::usage::hint_in_yaml;
+use crate::command::{CommandInfo, ConsoleForm};
+use crate::quoting::json_string;
+use crate::reference::SourceSpan;
+use crate::usage::hint_in_yaml;
 
 /// One command as a line.
 #[derive(Clone, Copy, Debug)]

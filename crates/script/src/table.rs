@@ -8,15 +8,16 @@ use std::fmt;
 use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
 
-use crate::base::input_text::typed;
-use crate::script::arguments::{ArgumentReader, Arguments};
-use crate::script::command::{CommandInfo, ConsoleForm, Phase};
-use crate::script::doubtful_words::DoubtfulWords;
-use crate::script::parameter::{ArgumentPosition, Parameter, Syntax};
-use crate::script::quoting::quote_all;
-use crate::script::reference::{NodeReference, Role, SourceSpan};
-use crate::script::remarks::Remarks;
-use crate::script::words::command_name;
+use splitbrain_core::base::input_text::typed;
+
+use crate::arguments::{ArgumentReader, Arguments};
+use crate::command::{CommandInfo, ConsoleForm, Phase};
+use crate::doubtful_words::DoubtfulWords;
+use crate::parameter::{ArgumentPosition, Parameter, Syntax};
+use crate::quoting::quote_all;
+use crate::reference::{NodeReference, Role, SourceSpan};
+use crate::remarks::Remarks;
+use crate::words::command_name;
 
 /// The capacity reserved for a line in bytes, which few lines exceed.
 const USUAL_LENGTH: usize = 48;

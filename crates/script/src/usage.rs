@@ -1,8 +1,8 @@
 //! Writes the usage line and example of a command, for lines, consoles and YAML.
 
-use crate::script::command::{CommandInfo, ConsoleForm, ConsoleShape, Phase};
-use crate::script::parameter::{ArgumentPosition, Parameter, Syntax};
-use crate::script::quoting::json_string;
+use crate::command::{CommandInfo, ConsoleForm, ConsoleShape, Phase};
+use crate::parameter::{ArgumentPosition, Parameter, Syntax};
+use crate::quoting::json_string;
 
 /// The name of the command [`MUST_FAIL`] in YAML, where `!` would begin a tag.
 pub(super) const FAILS: &str = "fails";

@@ -8,12 +8,13 @@
 
 use std::ops::Range;
 
-use crate::base::input_text::first_disguised;
-use crate::script::quoting::{begins_comment, read_json_string};
-use crate::script::source_line::SourceLine;
-use crate::script::usage::MUST_FAIL;
-use crate::store::Value;
-use crate::store::literal::{self, LiteralError, LocatedLiteralError};
+use splitbrain_core::base::input_text::first_disguised;
+use splitbrain_core::store::Value;
+use splitbrain_core::store::literal::{self, LiteralError, LocatedLiteralError};
+
+use crate::quoting::{begins_comment, read_json_string};
+use crate::source_line::SourceLine;
+use crate::usage::MUST_FAIL;
 
 /// The beginning of a command in a line, before the command is looked up.
 pub(super) struct TypedCommand<'l> {

@@ -7,11 +7,11 @@ use std::sync::LazyLock;
 
 use nix::libc;
 
-use crate::supervisor::futexes::{futex, set_robust_list};
-use crate::supervisor::registers::Registers;
-use crate::supervisor::state::Supervisor;
-use crate::supervisor::thread::{Cause, Decision};
-use crate::supervisor::{clock, date, libraries, network, numbers, process_list, signals, timers, waiting};
+use crate::futexes::{futex, set_robust_list};
+use crate::registers::Registers;
+use crate::state::Supervisor;
+use crate::thread::{Cause, Decision};
+use crate::{clock, date, libraries, network, numbers, process_list, signals, timers, waiting};
 
 /// Returns what becomes of the call that the thread with this id makes.
 type Answering = fn(&mut Supervisor, i32, &Registers) -> Decision;

@@ -2,13 +2,13 @@
 
 use nix::libc;
 
-use crate::supervisor::process::SHOWN_TIME;
-use crate::supervisor::registers::Registers;
-use crate::supervisor::state::Supervisor;
-use crate::supervisor::thread::Decision::{self, Answer, Wait};
-use crate::supervisor::thread::{AtEnd, Cause, Task};
-use crate::supervisor::time::{EPOCH, Nanoseconds, SECOND, UPTIME, shows_date};
-use crate::supervisor::vdso::ShownTime;
+use crate::process::SHOWN_TIME;
+use crate::registers::Registers;
+use crate::state::Supervisor;
+use crate::thread::Decision::{self, Answer, Wait};
+use crate::thread::{AtEnd, Cause, Task};
+use crate::time::{EPOCH, Nanoseconds, SECOND, UPTIME, shows_date};
+use crate::vdso::ShownTime;
 
 /// How often a program may ask for the time, before that counts as waiting for a later one.
 const LOOKS_AT_CLOCK: u64 = 1_000;

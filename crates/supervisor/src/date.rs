@@ -7,12 +7,12 @@
 use nix::errno::Errno;
 use nix::libc;
 
-use crate::supervisor::memory::Memory;
-use crate::supervisor::process::SHOWN_TIME;
-use crate::supervisor::registers::Registers;
-use crate::supervisor::state::{Supervisor, TimerClock};
-use crate::supervisor::thread::{Decision, State};
-use crate::supervisor::time::{Nanoseconds, SECOND, UPTIME, shows_date};
+use crate::memory::Memory;
+use crate::process::SHOWN_TIME;
+use crate::registers::Registers;
+use crate::state::{Supervisor, TimerClock};
+use crate::thread::{Decision, State};
+use crate::time::{Nanoseconds, SECOND, UPTIME, shows_date};
 
 /// The first second that Linux refuses as a date: 30 years before its 64-bit nanoseconds overflow.
 const MAX_SECONDS: i64 = 8_277_292_036;

@@ -10,12 +10,12 @@ use nix::libc;
 use nix::sys::ptrace;
 use nix::sys::signal::Signal::SIGQUIT;
 use nix::unistd::Pid;
+use splitbrain_core::base::traceback::running_frame_in;
 
-use crate::base::traceback::running_frame_in;
-use crate::supervisor::registers::Registers;
-use crate::supervisor::state::Supervisor;
-use crate::supervisor::symbols::{function_at, loaded_function};
-use crate::supervisor::tracing::{Signal, WaitStatus, wait_for};
+use crate::registers::Registers;
+use crate::state::Supervisor;
+use crate::symbols::{function_at, loaded_function};
+use crate::tracing::{Signal, WaitStatus, wait_for};
 
 /// The most stops of a thread while it prints stacks, and the most bytes that are read of them.
 const MOST_DUMP_STOPS: usize = 100_000;

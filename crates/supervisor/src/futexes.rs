@@ -2,11 +2,11 @@
 
 use nix::libc;
 
-use crate::supervisor::date::ends_at_date;
-use crate::supervisor::registers::Registers;
-use crate::supervisor::state::Supervisor;
-use crate::supervisor::thread::Decision::{self, Answer, GiveUp, Wait};
-use crate::supervisor::thread::{Cause, Futex, State, Wait as ThreadWait};
+use crate::date::ends_at_date;
+use crate::registers::Registers;
+use crate::state::Supervisor;
+use crate::thread::Decision::{self, Answer, GiveUp, Wait};
+use crate::thread::{Cause, Futex, State, Wait as ThreadWait};
 
 /// The clock that shows the date, and the one that counts from the start of the machine.
 const REAL_TIME: u64 = 0;

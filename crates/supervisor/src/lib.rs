@@ -26,6 +26,8 @@
 //!
 //! Deliberately missing: processors other than x86-64, and loops that wait for a change in memory without a call.
 
+#![cfg(target_arch = "x86_64")]
+
 mod calls;
 mod clock;
 mod date;

@@ -5,11 +5,11 @@ use std::fs;
 
 use nix::libc;
 
-use crate::supervisor::registers::Registers;
-use crate::supervisor::state::Supervisor;
-use crate::supervisor::symbols::place_of;
-use crate::supervisor::thread::Decision::{self, Make, MakeAs};
-use crate::supervisor::thread::{AtEnd, Task};
+use crate::registers::Registers;
+use crate::state::Supervisor;
+use crate::symbols::place_of;
+use crate::thread::Decision::{self, Make, MakeAs};
+use crate::thread::{AtEnd, Task};
 
 const LIBRARY: &str = "/libstdc++.so.";
 /// `std::random_device::_M_getval()`.

@@ -6,14 +6,14 @@ use std::process::{ExitCode, Stdio};
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
+use splitbrain_container::die_of;
+use splitbrain_core::base::{Draw, NodeName, beginning, limits};
+use splitbrain_core::wire::envelope::{CLOCK, GiveUp, MASTER};
 
-use crate::base::{Draw, NodeName, beginning, limits};
-use crate::container::die_of;
-use crate::supervisor::network::{Network, PlaceInNetwork};
-use crate::supervisor::program::OUTPUT_AT_THE_BEGINNING;
-use crate::supervisor::state::{End, Supervisor};
-use crate::supervisor::watch::processor_limit_ms;
-use crate::wire::envelope::{CLOCK, GiveUp, MASTER};
+use crate::network::{Network, PlaceInNetwork};
+use crate::program::OUTPUT_AT_THE_BEGINNING;
+use crate::state::{End, Supervisor};
+use crate::watch::processor_limit_ms;
 
 /// A line of the master.
 #[derive(Deserialize)]

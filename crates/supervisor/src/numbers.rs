@@ -7,11 +7,11 @@ use std::sync::LazyLock;
 use nix::libc;
 use rustix::fs::{MemfdFlags, memfd_create};
 
-use crate::supervisor::registers::Registers;
-use crate::supervisor::state::Supervisor;
-use crate::supervisor::thread::Decision::{self, Answer, Make, MakeAs};
-use crate::supervisor::thread::{AtEnd, FileContent, Task};
-use crate::supervisor::time::{Nanoseconds, SECOND, UPTIME};
+use crate::registers::Registers;
+use crate::state::Supervisor;
+use crate::thread::Decision::{self, Answer, Make, MakeAs};
+use crate::thread::{AtEnd, FileContent, Task};
+use crate::time::{Nanoseconds, SECOND, UPTIME};
 
 /// How many random numbers a program can read from one file.
 const RANDOM_BYTES: usize = 1 << 16;

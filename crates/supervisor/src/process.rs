@@ -9,9 +9,9 @@ use std::path::Path;
 use nix::unistd::Pid;
 use rustix::process::{PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
-use crate::supervisor::memory::Memory;
-use crate::supervisor::tracing::Signal;
-use crate::supervisor::vdso::ShownTime;
+use crate::memory::Memory;
+use crate::tracing::Signal;
+use crate::vdso::ShownTime;
 
 /// A process of the program.
 #[derive(Debug)]

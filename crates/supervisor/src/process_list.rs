@@ -7,10 +7,10 @@ use std::fs;
 
 use rustix::fs::{SeekFrom, seek};
 
-use crate::supervisor::registers::Registers;
-use crate::supervisor::state::Supervisor;
-use crate::supervisor::thread::Decision::{self, Answer, Make, MakeAs};
-use crate::supervisor::thread::{AtEnd, Task};
+use crate::registers::Registers;
+use crate::state::Supervisor;
+use crate::thread::Decision::{self, Answer, Make, MakeAs};
+use crate::thread::{AtEnd, Task};
 
 /// The length of an entry: an inode, a position, a length, a kind, and a name of up to twelve digits with a 0 at its
 /// end.

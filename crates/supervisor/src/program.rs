@@ -17,19 +17,19 @@ use rustix::process::{TimeStampCounterReadability, set_time_stamp_counter_readab
 use seccompiler::{
     BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter, SeccompRule, TargetArch,
 };
-
-use crate::base::{Dice, Draw};
-use crate::container::{
+use splitbrain_container::{
     SERVER_CAPABILITIES, TURN_SECONDS, keep_capabilities, node_command, not_started, restrict_socket_families,
 };
-use crate::supervisor::calls::{CALLS, CALLS_WITH_NETWORK, Stops};
-use crate::supervisor::process::{Process, is_go};
-use crate::supervisor::program_end::EndRequest;
-use crate::supervisor::state::Supervisor;
-use crate::supervisor::streams::Streams;
-use crate::supervisor::thread::Thread;
-use crate::supervisor::time::{EPOCH, SECOND};
-use crate::supervisor::watch::Watch;
+use splitbrain_core::base::{Dice, Draw};
+
+use crate::calls::{CALLS, CALLS_WITH_NETWORK, Stops};
+use crate::process::{Process, is_go};
+use crate::program_end::EndRequest;
+use crate::state::Supervisor;
+use crate::streams::Streams;
+use crate::thread::Thread;
+use crate::time::{EPOCH, SECOND};
+use crate::watch::Watch;
 
 /// How many bytes a program may write before it has taken its first line. One that writes more writes without end.
 pub(super) const OUTPUT_AT_THE_BEGINNING: usize = 1 << 24;

@@ -6,10 +6,10 @@ use std::{fs, io};
 use nix::libc;
 use nix::sys::signal::{self, kill};
 use nix::unistd::{Pid, getpgid};
+use splitbrain_container::WENT_INTO_BACKGROUND;
 
-use crate::container::WENT_INTO_BACKGROUND;
-use crate::supervisor::state::{End, Supervisor};
-use crate::supervisor::tracing::Signal;
+use crate::state::{End, Supervisor};
+use crate::tracing::Signal;
 
 /// The signals that end a program. If a command of the script sends one, the end is expected; SIGABRT and SIGSEGV let
 /// the program seem to crash.

@@ -8,12 +8,12 @@ use std::io;
 
 use nix::libc;
 
-use crate::supervisor::state::Supervisor;
-use crate::supervisor::streams::is_readable;
-use crate::supervisor::thread::{AtEnd, Cause, Next, State, Task, Thread, Wait};
-use crate::supervisor::time::Nanoseconds;
-use crate::supervisor::waiting::reads;
-use crate::supervisor::writing::is_writable;
+use crate::state::Supervisor;
+use crate::streams::is_readable;
+use crate::thread::{AtEnd, Cause, Next, State, Task, Thread, Wait};
+use crate::time::Nanoseconds;
+use crate::waiting::reads;
+use crate::writing::is_writable;
 
 /// How far the program's clock may run ahead within a step: runtimes sleep for some microseconds to wait for each other.
 const AHEAD: Nanoseconds = 100_000;

@@ -6,14 +6,14 @@ use nix::libc;
 use nix::sys::ptrace;
 use nix::unistd::{Pid, getpgid};
 
-use crate::supervisor::numbers::NO_SUCH_PROCESS;
-use crate::supervisor::process::about_file;
-use crate::supervisor::registers::Registers;
-use crate::supervisor::state::Supervisor;
-use crate::supervisor::thread::Decision::{self, Answer, MakeAs};
-use crate::supervisor::thread::{AtEnd, Cause, Next, Task, Wait};
-use crate::supervisor::time::SECOND;
-use crate::supervisor::tracing::{Signal, blocked_signals};
+use crate::numbers::NO_SUCH_PROCESS;
+use crate::process::about_file;
+use crate::registers::Registers;
+use crate::state::Supervisor;
+use crate::thread::Decision::{self, Answer, MakeAs};
+use crate::thread::{AtEnd, Cause, Next, Task, Wait};
+use crate::time::SECOND;
+use crate::tracing::{Signal, blocked_signals};
 
 /// Where the number of the sender stands in a `siginfo`, and where the reason.
 pub(super) const SENDER: u64 = 16;

@@ -5,18 +5,18 @@ use std::fs::File;
 use std::sync::Arc;
 
 use nix::unistd::Pid;
+use splitbrain_core::base::Dice;
 
-use crate::base::Dice;
-use crate::supervisor::memory::Memory;
-use crate::supervisor::network::Network;
-use crate::supervisor::process::Process;
-use crate::supervisor::program_end::EndRequest;
-use crate::supervisor::registers::Registers;
-use crate::supervisor::streams::Streams;
-use crate::supervisor::thread::{Cause, Next, State, Thread, Wait};
-use crate::supervisor::time::Nanoseconds;
-use crate::supervisor::tracing::{Signal, WaitStatus};
-use crate::supervisor::watch::Watch;
+use crate::memory::Memory;
+use crate::network::Network;
+use crate::process::Process;
+use crate::program_end::EndRequest;
+use crate::registers::Registers;
+use crate::streams::Streams;
+use crate::thread::{Cause, Next, State, Thread, Wait};
+use crate::time::Nanoseconds;
+use crate::tracing::{Signal, WaitStatus};
+use crate::watch::Watch;
 
 /// How a program ended.
 #[derive(Clone, Debug, PartialEq, Eq)]

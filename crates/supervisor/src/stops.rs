@@ -6,13 +6,13 @@ use nix::libc;
 use nix::sys::ptrace;
 use nix::unistd::Pid;
 
-use crate::supervisor::calls::answer_to;
-use crate::supervisor::process::about_file;
-use crate::supervisor::registers::Registers;
-use crate::supervisor::state::{End, Supervisor};
-use crate::supervisor::thread::{AtEnd, Cause, Decision, Look, LookAnswer, Next, Task};
-use crate::supervisor::tracing::{Signal, WaitStatus, wait_for};
-use crate::supervisor::waiting::reads;
+use crate::calls::answer_to;
+use crate::process::about_file;
+use crate::registers::Registers;
+use crate::state::{End, Supervisor};
+use crate::thread::{AtEnd, Cause, Decision, Look, LookAnswer, Next, Task};
+use crate::tracing::{Signal, WaitStatus, wait_for};
+use crate::waiting::reads;
 
 /// How many stops a turn may have, so that others have their turns beside a thread that never waits.
 const LONGEST_TURN: u32 = 10_000;

@@ -4,7 +4,7 @@ use std::fs;
 
 use object::{Object as _, ObjectSegment as _, ObjectSymbol as _};
 
-use crate::supervisor::process::{Mapping, mapping_at};
+use crate::process::{Mapping, mapping_at};
 
 /// Says in which function and file of a process an address is, as far as that is known: `in wait_for_flag of node`.
 pub(super) fn function_at(process: i32, address: u64) -> Option<String> {

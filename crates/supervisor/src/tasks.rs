@@ -1,21 +1,20 @@
 //! The beginnings and ends of processes and threads.
 
-use std::fs;
-use std::io;
+use std::{fs, io};
 
 use nix::libc;
 use nix::sys::ptrace;
 use nix::unistd::Pid;
 
-use crate::supervisor::memory::Memory;
-use crate::supervisor::network::Network;
-use crate::supervisor::process::{Mapping, Process, SCRATCH_BYTES, SHOWN_TIME, is_go, mapping_at};
-use crate::supervisor::registers::Registers;
-use crate::supervisor::state::{End, Supervisor, Target};
-use crate::supervisor::thread::{AtEnd, Cause, Futex, Next, Task, Thread};
-use crate::supervisor::time::Nanoseconds;
-use crate::supervisor::tracing::{Signal, WaitStatus, wait_for};
-use crate::supervisor::vdso::{ShownTime, replace_functions};
+use crate::memory::Memory;
+use crate::network::Network;
+use crate::process::{Mapping, Process, SCRATCH_BYTES, SHOWN_TIME, is_go, mapping_at};
+use crate::registers::Registers;
+use crate::state::{End, Supervisor, Target};
+use crate::thread::{AtEnd, Cause, Futex, Next, Task, Thread};
+use crate::time::Nanoseconds;
+use crate::tracing::{Signal, WaitStatus, wait_for};
+use crate::vdso::{ShownTime, replace_functions};
 
 impl Supervisor {
     /// Takes note of a thread or process that a thread has made, and gives it a number that is equal in each run.

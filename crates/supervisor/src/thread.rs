@@ -3,9 +3,9 @@
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
-use crate::supervisor::registers::Registers;
-use crate::supervisor::time::Nanoseconds;
-use crate::supervisor::tracing::Signal;
+use crate::registers::Registers;
+use crate::time::Nanoseconds;
+use crate::tracing::Signal;
 
 /// A thread of the program.
 #[derive(Debug)]

@@ -7,14 +7,14 @@ use nix::libc;
 use nix::sys::signal;
 use nix::unistd::Pid;
 
-use crate::supervisor::process::about_file;
-use crate::supervisor::registers::Registers;
-use crate::supervisor::state::{Supervisor, Target, Timer, TimerClock, TimerSignal};
-use crate::supervisor::streams::is_readable;
-use crate::supervisor::thread::Decision::{self, Answer, GiveUp, MakeAs};
-use crate::supervisor::thread::{AtEnd, Task};
-use crate::supervisor::time::{Nanoseconds, SECOND, shows_date};
-use crate::supervisor::tracing::{Signal, set_information};
+use crate::process::about_file;
+use crate::registers::Registers;
+use crate::state::{Supervisor, Target, Timer, TimerClock, TimerSignal};
+use crate::streams::is_readable;
+use crate::thread::Decision::{self, Answer, GiveUp, MakeAs};
+use crate::thread::{AtEnd, Task};
+use crate::time::{Nanoseconds, SECOND, shows_date};
+use crate::tracing::{Signal, set_information};
 
 impl Supervisor {
     /// Lets the timer with the earliest deadline expire.

@@ -3,8 +3,8 @@
 
 use object::{Object as _, ObjectSymbol as _};
 
-use crate::supervisor::memory::Memory;
-use crate::supervisor::time::{EPOCH, Nanoseconds, SECOND, UPTIME};
+use crate::memory::Memory;
+use crate::time::{EPOCH, Nanoseconds, SECOND, UPTIME};
 
 /// The most bytes that the vDSO has.
 const VDSO_BYTES: usize = 1 << 14;

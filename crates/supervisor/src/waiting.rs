@@ -9,12 +9,12 @@ use nix::libc;
 use rustix::fs::{OFlags, fcntl_getfl};
 use rustix::net::sockopt::{Timeout, socket_timeout};
 
-use crate::supervisor::registers::Registers;
-use crate::supervisor::state::Supervisor;
-use crate::supervisor::streams::is_readable;
-use crate::supervisor::thread::Decision::{self, Answer, Make, MakeAs, Wait};
-use crate::supervisor::thread::{AtEnd, Cause, Look, LookAnswer, Task, Wait as InCall};
-use crate::supervisor::time::{Nanoseconds, SECOND};
+use crate::registers::Registers;
+use crate::state::Supervisor;
+use crate::streams::is_readable;
+use crate::thread::Decision::{self, Answer, Make, MakeAs, Wait};
+use crate::thread::{AtEnd, Cause, Look, LookAnswer, Task, Wait as InCall};
+use crate::time::{Nanoseconds, SECOND};
 
 const NO_CHILD: Decision = Answer(-(libc::ECHILD as i64));
 

@@ -1,18 +1,16 @@
 //! Finds a thread that the kernel blocks in a call without a row in the table of calls, or that computes without end, and
 //! stops it. Without that the supervisor would wait for ever, since no other thread runs that could end the wait.
 
-use std::fs;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-
-use crate::base::parse_decimal;
-use crate::base::thread_status::ThreadStatus;
-use crate::container::TURN_SECONDS;
+use splitbrain_container::TURN_SECONDS;
+use splitbrain_core::base::parse_decimal;
+use splitbrain_core::base::thread_status::ThreadStatus;
 
 /// The processor time in which a thread that was over its limit has to print its stack.
 const LAST_TURN_MS: u64 = 200;

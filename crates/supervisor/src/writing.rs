@@ -9,9 +9,9 @@ use nix::libc;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::unistd::Pid;
 
-use crate::supervisor::registers::Registers;
-use crate::supervisor::state::Supervisor;
-use crate::supervisor::thread::{AtEnd, Cause, Next, Task};
+use crate::registers::Registers;
+use crate::state::Supervisor;
+use crate::thread::{AtEnd, Cause, Next, Task};
 
 impl Supervisor {
     /// Returns how much a call has written that was stopped because it did not get any further; `None` for another call, or

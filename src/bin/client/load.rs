@@ -7,11 +7,11 @@ use std::rc::Rc;
 use clap::builder::{PathBufValueParser, TypedValueParser as _};
 use clap::{Args, ValueEnum};
 use indicatif::{ProgressBar, ProgressStyle};
-use splitbrain::base::{NodeName, Span, SystemError, Verdict, counted, whole_number};
-use splitbrain::by_hand::console::ClusterArguments;
-use splitbrain::by_hand::load::{CLIENTS, LatencyPercentiles, Load, LoadEnd, LoadFigures, put_load as put};
-use splitbrain::realtime::engine::FatalError;
-use splitbrain::realtime::options::NodeOptions;
+use splitbrain_core::base::{NodeName, Span, SystemError, Verdict, counted, whole_number};
+use splitbrain_realtime::engine::FatalError;
+use splitbrain_realtime::options::NodeOptions;
+use splitbrain_tools::standalone::console::ClusterArguments;
+use splitbrain_tools::standalone::load::{CLIENTS, LatencyPercentiles, Load, LoadEnd, LoadFigures, put_load as put};
 
 use crate::page;
 

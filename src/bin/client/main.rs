@@ -10,14 +10,13 @@ use std::process::ExitCode;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory as _, Parser, Subcommand};
-use splitbrain::base::{NodeName, Span, whole_number};
-use splitbrain::by_hand::console::{self, ClusterArguments, DebugArguments};
-use splitbrain::console::colour::{exit_with, with_suggestion};
-use splitbrain::experiment::HELP_WIDTH;
-use splitbrain::node;
-use splitbrain::protocol::PROTOCOLS;
-use splitbrain::realtime::engine::FatalError;
-use splitbrain::realtime::options::NodeOptions;
+use splitbrain_core::base::{NodeName, Span, whole_number};
+use splitbrain_protocols::{PROTOCOLS, node};
+use splitbrain_realtime::engine::FatalError;
+use splitbrain_realtime::options::NodeOptions;
+use splitbrain_sim::experiment::HELP_WIDTH;
+use splitbrain_tools::console::colour::{exit_with, with_suggestion};
+use splitbrain_tools::standalone::console::{self, ClusterArguments, DebugArguments};
 
 /// Run a client of a replicated key-value store, with an interactive console.
 ///

@@ -5,12 +5,12 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use splitbrain::base::whole_file::may_be_replaced;
-use splitbrain::base::{SystemError, counted, decimal};
-use splitbrain::by_hand::load::{LatencyPercentiles, Load, LoadFigures};
-use splitbrain::diagram::{PAGE_MARK, document, escaped};
+use splitbrain_core::base::{SystemError, counted, decimal};
+use splitbrain_diagram::{PAGE_MARK, document, escaped};
+use splitbrain_host::whole_file::may_be_replaced;
+use splitbrain_tools::standalone::load::{LatencyPercentiles, Load, LoadFigures};
 
-const STYLE: &str = include_str!("../../diagram/page/load.css");
+const STYLE: &str = include_str!("load.css");
 
 /// Returns the page of a load. `setting` describes the load.
 pub fn load_page(figures: &LoadFigures, setting: &str) -> String {

@@ -3,11 +3,11 @@
 use std::cell::Cell;
 use std::collections::BTreeSet;
 
-use splitbrain::base::Verdict;
-use splitbrain::checker::{Budget, HistoryVerdict, Question, judge, judge_sessions};
-use splitbrain::history::{Call, on_keys, read_history};
-use splitbrain::protocol::Consistency;
-use splitbrain::store::Operation;
+use splitbrain_checker::consistency::{Budget, HistoryVerdict, Question, judge, judge_sessions};
+use splitbrain_checker::history::{Call, on_keys, read_history};
+use splitbrain_core::base::Verdict;
+use splitbrain_core::store::Operation;
+use splitbrain_protocols::Consistency;
 
 /// The number of checks of the time limit after which the search is given up. The search makes one check for several
 /// thousand steps, so this is about 100,000 steps, and the same on every machine.

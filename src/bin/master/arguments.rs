@@ -10,7 +10,7 @@ mod test;
 
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
-use splitbrain::experiment::HELP_WIDTH;
+use splitbrain_sim::experiment::HELP_WIDTH;
 
 pub use explore::{ExploreArguments, ExploreCommand, FaultsOf, MergeArguments};
 pub use grade::{GradeArguments, OnOrOff};

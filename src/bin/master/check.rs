@@ -4,14 +4,14 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
-use splitbrain::base::input_text::decode;
-use splitbrain::base::{ShellCommand, SystemError, Verdict};
-use splitbrain::checker::{Budget, Guarantee, HistoryVerdict, ModelName, Question, judge, verdict_word};
-use splitbrain::cluster::Interruption;
-use splitbrain::console::{HISTORY, TRACE};
-use splitbrain::container::follow_parent;
-use splitbrain::history::{Call, HistoryError, SavedHistory, on_keys};
-use splitbrain::workload::{ConsistencyModel, MODELS, SavedWorkload, workloads_of};
+use splitbrain_checker::consistency::{Budget, Guarantee, HistoryVerdict, ModelName, Question, judge, verdict_word};
+use splitbrain_checker::history::{Call, HistoryError, SavedHistory, on_keys};
+use splitbrain_checker::workload::{ConsistencyModel, MODELS, SavedWorkload, workloads_of};
+use splitbrain_container::follow_parent;
+use splitbrain_core::base::input_text::decode;
+use splitbrain_core::base::{ShellCommand, SystemError, Verdict};
+use splitbrain_sim::cluster::Interruption;
+use splitbrain_tools::console::{HISTORY, TRACE};
 
 use crate::arguments::CheckArguments;
 use crate::check_process::{CheckProcess, Judged};

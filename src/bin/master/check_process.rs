@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGKILL, SIGTERM};
-use splitbrain::base::{SystemError, Verdict};
-use splitbrain::cluster::Interruption;
+use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_sim::cluster::Interruption;
 
 use crate::arguments::CheckArguments;
 use crate::common::OWN_PROGRAM;

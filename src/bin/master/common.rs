@@ -6,14 +6,16 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::CommandFactory as _;
-use splitbrain::base::input_text::without_mark;
-use splitbrain::base::{ShellCommand, SystemError, Verdict, limits};
-use splitbrain::cluster::{InMemory, Interruption, Processes, Removal, Spawner, TimeMode, Waits};
-use splitbrain::console::colour::standard_error;
-use splitbrain::console::{TRACE, fitted};
-use splitbrain::experiment::{Script, TABLE};
-use splitbrain::golden::{Mode, SCRIPTS};
-use splitbrain::script::{DiagnosticReport, Notation, Source, nearest};
+use splitbrain_core::base::input_text::without_mark;
+use splitbrain_core::base::{ShellCommand, SystemError, Verdict, limits};
+use splitbrain_process::listen_for_signals;
+use splitbrain_process::{Processes, Removal, TimeMode};
+use splitbrain_script::{DiagnosticReport, Notation, Source, nearest};
+use splitbrain_sim::cluster::{InMemory, Interruption, Spawner, Waits};
+use splitbrain_sim::experiment::{Script, TABLE};
+use splitbrain_tools::console::colour::standard_error;
+use splitbrain_tools::console::{TRACE, fitted};
+use splitbrain_tools::golden::{Mode, SCRIPTS};
 
 use crate::arguments::{MasterArguments, WallLimits};
 use crate::repeat::can_be_read_again;
@@ -171,7 +173,7 @@ pub fn tell(text: impl std::fmt::Display) {
 
 /// Listens for signals, and tells the user of long waits.
 pub fn listen() -> Result<Interruption, SystemError> {
-    let interruption = Interruption::listen()?;
+    let interruption = listen_for_signals()?;
     announce(interruption.waits())?;
     Ok(interruption)
 }
@@ -220,7 +222,7 @@ pub fn open_trace(path: &Path) -> Result<BufReader<fs::File>, SystemError> {
 
 /// Removes a folder when the returned value is dropped, or when the master ends in any other way.
 pub fn remove_at_exit(folder: &Path, interruption: &Interruption) -> Removal {
-    interruption.remove_at_exit(folder, PathBuf::from(OWN_PROGRAM))
+    Removal::at_exit(interruption, folder, PathBuf::from(OWN_PROGRAM))
 }
 
 /// Returns what starts nodes: in the master's memory, or as processes that keep their files in the folder `nodes`.

@@ -2,15 +2,17 @@
 
 use std::io;
 
-use splitbrain::base::{SystemError, Verdict};
-use splitbrain::cluster::{Interruption, Orphans, TimeMode};
-use splitbrain::experiment::{
+use splitbrain_container::Orphans;
+use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::trace::{Memory, Sink, Statistics};
+use splitbrain_process::TimeMode;
+use splitbrain_protocols::Protocol;
+use splitbrain_script::{DiagnosticReport, Source};
+use splitbrain_sim::cluster::Interruption;
+use splitbrain_sim::experiment::{
     Comparison, OnFinding, OutputForm, ProtocolResult, RunOptions, Script, SnapshotOutput, check, check_comparable,
     parse_checked, protocols_to_compare, run_script,
 };
-use splitbrain::protocol::Protocol;
-use splitbrain::script::{DiagnosticReport, Source};
-use splitbrain::trace::{Memory, Sink, Statistics};
 
 use crate::arguments::{CompareArguments, ReportFormat};
 use crate::common::{Extent, Failure, listen, print, read_source, remove_at_exit, spawner, tell, warn_of};

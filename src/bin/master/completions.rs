@@ -2,8 +2,8 @@
 
 use clap::{Command, CommandFactory as _};
 use clap_complete::{Shell, generate};
-use splitbrain::base::Verdict;
-use splitbrain::experiment::TABLE;
+use splitbrain_core::base::Verdict;
+use splitbrain_sim::experiment::TABLE;
 
 use crate::arguments::MasterArguments;
 use crate::common::{Failure, print};

@@ -6,14 +6,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use splitbrain::base::{Shard, ShellCommand, SystemError, Verdict};
-use splitbrain::cluster::{Interruption, Orphans, Processes, TimeMode, WallLimit};
-use splitbrain::explore::{
-    Coverage, FailingSchedule, FailureCount, FinishedSchedule, Flaw, ProgramRunner, ProgramSchedule, ProgramUnderTest,
-    ReportedSchedule, ScheduleOutcome, ScheduleRunner, Search, SearchReport, SearchedPart, SeedRange, ServersUnderTest,
-    Tally, draw_schedule, is_same_on_processes, run_schedule, search,
+use splitbrain_container::Orphans;
+use splitbrain_core::base::{Shard, ShellCommand, SystemError, Verdict};
+use splitbrain_explore::{
+    Coverage, FailingSchedule, FailureCount, FinishedSchedule, Flaw, ProgramSchedule, ProgramUnderTest,
+    ScheduleOutcome, ScheduleRunner, Search, SeedRange, ServersUnderTest, Tally, draw_schedule, run_schedule, search,
 };
-use splitbrain::protocol::{Protocol, raft};
+use splitbrain_process::listen_for_signals;
+use splitbrain_process::{Processes, TimeMode, WallLimit};
+use splitbrain_protocols::{Protocol, raft};
+use splitbrain_sim::cluster::Interruption;
+use splitbrain_tools::search::{ProgramRunner, ReportedSchedule, SearchReport, SearchedPart, is_same_on_processes};
 use tempfile::TempDir;
 
 use crate::arguments::{ExploreArguments, ExploreCommand, FaultsOf, WallLimits};
@@ -38,7 +41,7 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, Failure> {
     check_out(&arguments.out)?;
     let has_program = arguments.run.is_some() || arguments.script.is_some();
     let orphans = has_program.then(Orphans::adopt).transpose()?;
-    let interruption = Interruption::listen()?;
+    let interruption = listen_for_signals()?;
     // Schedules in memory never wait, and would pay for the notices in each command.
     if has_program {
         announce(interruption.waits())?;
@@ -341,7 +344,7 @@ fn shorten_for_program(
         });
         return Ok((found, Some(count)));
     }
-    let shorter = found.shortened_for_program(schedule, &mut new_runner()?.0, &|| progress.note_attempt());
+    let shorter = new_runner()?.0.shrink(&found, schedule, &|| progress.note_attempt());
     if shorter.is_none() && interruption.early_end().is_none() {
         let seed = found.seed;
         tell(format_args!("warning: seed {seed} failed once but not when rerun: the program is nondeterministic"));

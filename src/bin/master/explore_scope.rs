@@ -5,13 +5,15 @@ use std::path::Path;
 use std::thread::available_parallelism;
 
 use serde_json::json;
-use splitbrain::base::Verdict;
-use splitbrain::cluster::{Interruption, WallLimit};
-use splitbrain::explore::{
-    FailingSchedule, ReportedSchedule, Scope, ScopeEnd, ScopeOutcome, ScopeProgress, ScopeSearch, ScopeSubject,
-    ServersUnderTest, StateView, search_scope,
+use splitbrain_core::base::Verdict;
+use splitbrain_explore::{
+    FailingSchedule, Scope, ScopeEnd, ScopeOutcome, ScopeProgress, ScopeSearch, ScopeSubject, ServersUnderTest,
+    StateView, search_scope,
 };
-use splitbrain::protocol::{Protocol, raft};
+use splitbrain_process::WallLimit;
+use splitbrain_process::listen_for_signals;
+use splitbrain_protocols::{Protocol, raft};
+use splitbrain_tools::search::ReportedSchedule;
 
 use crate::arguments::{ExploreArguments, ReportFormat};
 use crate::common::{Failure, print, prose, tell};
@@ -21,7 +23,7 @@ use crate::search_progress::ProgressLine;
 /// Searches a scope, and prints what is known of it then.
 pub fn explore_scope(scope: Scope, arguments: &ExploreArguments) -> Result<Verdict, Failure> {
     check_out(&arguments.out)?;
-    let interruption = Interruption::listen()?;
+    let interruption = listen_for_signals()?;
     let _limit = arguments.wall_limit.map(|seconds| WallLimit::start(seconds, &interruption)).transpose()?;
     let protocol = arguments.protocol.as_deref().and_then(Protocol::named).unwrap_or(&raft::PROTOCOL);
     let bug = arguments.bug();

@@ -5,9 +5,10 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use splitbrain::base::{ShellCommand, SystemError, Verdict, shell_word};
-use splitbrain::checker::SHOW_ANY_SCRIPT;
-use splitbrain::explore::{ReportedSchedule, SearchReport, ServersUnderTest};
+use splitbrain_checker::consistency::SHOW_ANY_SCRIPT;
+use splitbrain_core::base::{ShellCommand, SystemError, Verdict, shell_word};
+use splitbrain_explore::ServersUnderTest;
+use splitbrain_tools::search::{ReportedSchedule, SearchReport};
 
 use crate::arguments::ReportFormat;
 use crate::common::{Failure, print, prose};

@@ -4,10 +4,10 @@ use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use splitbrain::base::{ShellCommand, Verdict};
-use splitbrain::experiment::parse_checked;
-use splitbrain::golden::write_whole;
-use splitbrain::script;
+use splitbrain_core::base::{ShellCommand, Verdict};
+use splitbrain_script as script;
+use splitbrain_sim::experiment::parse_checked;
+use splitbrain_tools::golden::write_whole;
 
 use crate::arguments::FormatArguments;
 use crate::common::{Extent, Failure, is_standard_input, print, read_source, warn_of_words};

@@ -3,11 +3,13 @@
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
-use splitbrain::base::{Verdict, counted};
-use splitbrain::cluster::{Interruption, Orphans};
-use splitbrain::console::{erase_progress, fitted};
-use splitbrain::container::ResourceLimits;
-use splitbrain::grade::{self, BoxRules, Course, EarlierResults, GradeError, GradingEvent, read_scripts, summary_line};
+use splitbrain_container::{Orphans, ResourceLimits};
+use splitbrain_core::base::{Verdict, counted};
+use splitbrain_process::listen_for_signals;
+use splitbrain_tools::console::{erase_progress, fitted};
+use splitbrain_tools::grade::{
+    self, BoxRules, Course, EarlierResults, GradeError, GradingEvent, read_scripts, summary_line,
+};
 
 use crate::arguments::{GradeArguments, OnOrOff};
 use crate::common::{Failure, print_for_reader, tell};
@@ -29,7 +31,7 @@ impl From<GradeError> for Failure {
 pub fn grade(arguments: &GradeArguments) -> Result<Verdict, Failure> {
     let course = course(arguments)?;
     let _orphans = Orphans::adopt()?;
-    let interruption = Interruption::listen()?;
+    let interruption = listen_for_signals()?;
     let name_of = |folder: &PathBuf| folder.file_name().map_or(0, |name| name.to_string_lossy().chars().count());
     let name_width = course.submissions.iter().map(name_of).max().unwrap_or_default();
     let all = (course.submissions.len() * course.scripts.len() * course.seeds.len()) as u64;

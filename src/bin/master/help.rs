@@ -1,9 +1,9 @@
 //! `master help`: explains the program, its subcommands, and the commands of scripts.
 
 use clap::CommandFactory as _;
-use splitbrain::base::Verdict;
-use splitbrain::experiment::{nearest_command, reference, reference_of, reference_of_topic, reference_of_yaml};
-use splitbrain::explore::planted::BUGS;
+use splitbrain_core::base::Verdict;
+use splitbrain_explore::planted::BUGS;
+use splitbrain_sim::experiment::{nearest_command, reference, reference_of, reference_of_topic, reference_of_yaml};
 
 use crate::arguments::MasterArguments;
 use crate::common::{Failure, print, prose};

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use splitbrain::base::{SystemError, Verdict};
-use splitbrain::console::HISTORY;
-use splitbrain::history::{Request, for_elle, for_knossos, read_history, transactions_for_elle};
-use splitbrain::store::Value;
+use splitbrain_checker::history::{Request, for_elle, for_knossos, read_history, transactions_for_elle};
+use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::store::Value;
+use splitbrain_tools::console::HISTORY;
 
 use crate::arguments::{HistoryArguments, HistoryChecker};
 use crate::common::{Failure, print};

@@ -35,32 +35,31 @@ use std::io::{self, BufWriter, IsTerminal as _};
 use std::path::Path;
 use std::process::ExitCode;
 
+use answers::broken_promise;
+use arguments::{MaelstromCommand, MasterArguments, MasterCommand, RunArguments, ShownPackets};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory as _, Parser as _};
+use common::{Extent, Failure, is_standard_input, listen, mode, read_source, remove_at_exit, spawner, tell, warn_of};
 use mimalloc::MiMalloc;
-use splitbrain::base::whole_file::may_be_replaced;
-use splitbrain::base::{ShellCommand, SystemError, Verdict};
-use splitbrain::cluster::{Interruption, Orphans};
-use splitbrain::console::colour::{exit_with, has_colours, standard_error, transcript_sink, with_suggestion};
-use splitbrain::console::{RecordDestination, RecordError, RunRecord, prompt, redirect_output_to_terminal};
-use splitbrain::container::follow_parent;
-use splitbrain::experiment::{
+use repeat::{can_be_read_again, record_line, repeat_line};
+use snapshots::FinishedRun;
+use splitbrain_container::{Orphans, follow_parent};
+use splitbrain_core::base::{ShellCommand, SystemError, Verdict};
+use splitbrain_core::trace::{
+    ConnectionCounts, Observer, PacketCapture, PacketLog, Sink, TakenSnapshots, TraceHash, WRITTEN_BY,
+};
+use splitbrain_host::signals;
+use splitbrain_host::whole_file::may_be_replaced;
+use splitbrain_protocols::{Consistency, Protocol};
+use splitbrain_script::Source;
+use splitbrain_sim::cluster::Interruption;
+use splitbrain_sim::experiment::{
     OnFinding, OutputForm, PlainOutput, RunOptions, Script, ScriptOutcome, SnapshotOutput, check, own_program,
     parse_checked, run_script_in_revision,
 };
-use splitbrain::golden::{Mode, SentTypes, UNANSWERED};
-use splitbrain::node::signals;
-use splitbrain::protocol::{Consistency, Protocol};
-use splitbrain::script::Source;
-use splitbrain::trace::{
-    ConnectionCounts, Observer, PacketCapture, PacketLog, Sink, TakenSnapshots, TraceHash, WRITTEN_BY,
-};
-
-use answers::broken_promise;
-use arguments::{MaelstromCommand, MasterArguments, MasterCommand, RunArguments, ShownPackets};
-use common::{Extent, Failure, is_standard_input, listen, mode, read_source, remove_at_exit, spawner, tell, warn_of};
-use repeat::{can_be_read_again, record_line, repeat_line};
-use snapshots::FinishedRun;
+use splitbrain_tools::console::colour::{exit_with, has_colours, standard_error, transcript_sink, with_suggestion};
+use splitbrain_tools::console::{RecordDestination, RecordError, RunRecord, prompt, redirect_output_to_terminal};
+use splitbrain_tools::golden::{Mode, SentTypes, UNANSWERED};
 
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;

@@ -8,8 +8,8 @@ use std::{fs, io};
 
 use rustix::process::{Resource, getrlimit};
 use signal_hook::consts::SIGABRT;
-use splitbrain::base::{SystemError, Verdict};
-use splitbrain::trace::{Event, EventHeader, Observer};
+use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::trace::{Event, EventHeader, Observer};
 
 /// How many events come between two looks at the memory. Short runs are never looked at.
 const EVENTS_BETWEEN_LOOKS: u64 = 4_096;

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Deserializer;
 use serde_json::value::RawValue;
-use splitbrain::base::{SystemError, Verdict};
-use splitbrain::explore::merge;
+use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_tools::search::merge;
 
 use crate::arguments::MergeArguments;
 use crate::common::Failure;

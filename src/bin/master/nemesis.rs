@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use splitbrain::base::{Dice, Draw, NodeName};
+use splitbrain_core::base::{Dice, Draw, NodeName};
 
 use crate::arguments::{MaelstromArguments, NemesisFault};
 

@@ -9,14 +9,15 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::str::FromStr;
 
-use splitbrain::container::{self, Guarded, NetworkPlace, SharedFolders};
-use splitbrain::explore::planted::PlantedBug;
+use splitbrain_container as container;
+use splitbrain_container::{Guarded, NetworkPlace, SharedFolders};
 #[cfg(target_arch = "x86_64")]
-use splitbrain::gateway::{Access, ClientCommands, Gateway};
-use splitbrain::node;
-use splitbrain::protocol::{Consistency, Protocol};
+use splitbrain_core::gateway::{Access, ClientCommands, Gateway};
+use splitbrain_explore::planted::PlantedBug;
+use splitbrain_protocols::{Consistency, Protocol, node};
 #[cfg(target_arch = "x86_64")]
-use splitbrain::supervisor::{self, SupervisedNode};
+use splitbrain_supervisor as supervisor;
+use splitbrain_supervisor::SupervisedNode;
 
 /// Runs as the node or helper process that the arguments after `node` describe, until that ends. Returns its exit code.
 pub fn be_a_node(words: impl Iterator<Item = OsString>) -> ExitCode {
@@ -80,7 +81,7 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
             let sandbox = serde_json::from_slice(words.next()?.as_encoded_bytes())?;
             return container::run_in_sandbox(&sandbox, &words.command()?);
         }
-        "grade" => splitbrain::grade::do_job(words.next()?.as_ref()).iter().for_each(|grade| println!("{grade}")),
+        "grade" => splitbrain_tools::grade::do_job(words.next()?.as_ref()).iter().for_each(|grade| println!("{grade}")),
         "first" => return container::run_first_process(&words.command()?),
         #[cfg(target_arch = "x86_64")]
         "supervise" => {

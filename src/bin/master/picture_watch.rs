@@ -6,7 +6,7 @@ use std::io::{self, BufWriter, Read as _, Write};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use splitbrain::diagram::{View, is_far_too_high, read_diagram};
+use splitbrain_diagram::{View, is_far_too_high, read_diagram};
 
 use crate::common::open_trace;
 

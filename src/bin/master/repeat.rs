@@ -5,9 +5,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use splitbrain::base::{ShellCommand, limits};
-use splitbrain::cluster::TimeMode;
-use splitbrain::protocol::Protocol;
+use splitbrain_core::base::{ShellCommand, limits};
+use splitbrain_process::TimeMode;
+use splitbrain_protocols::Protocol;
 
 use crate::arguments::{CompareArguments, RunArguments, TIME_MODES, WallLimits};
 

@@ -2,11 +2,13 @@
 
 use std::fmt::Display;
 
-use splitbrain::base::{SystemError, Verdict, counted};
-use splitbrain::cluster::{self, Orphans, RecordingEnd, RecordingReplay, ReplayStop, Replayed, TimeMode, TraceReplay};
-use splitbrain::console::TRACE;
-use splitbrain::trace::Ending;
-use splitbrain::wire::control::Revision;
+use splitbrain_container::Orphans;
+use splitbrain_core::base::{SystemError, Verdict, counted};
+use splitbrain_core::trace::Ending;
+use splitbrain_core::wire::control::Revision;
+use splitbrain_process::TimeMode;
+use splitbrain_sim::cluster::{self, RecordingEnd, RecordingReplay, ReplayStop, Replayed, TraceReplay};
+use splitbrain_tools::console::TRACE;
 
 use crate::arguments::ReplayArguments;
 use crate::common::{Failure, listen, open_trace, print, prose, remove_at_exit, spawner, tell};

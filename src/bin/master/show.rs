@@ -5,23 +5,25 @@ use std::io::{self, BufRead, BufReader, BufWriter, IsTerminal as _, Read as _};
 use std::path::{Path, PathBuf};
 
 use anstyle::{AnsiColor, Style};
-use splitbrain::base::wrap::wrapped;
-use splitbrain::base::{NodeName, SystemError, Time, Verdict};
-use splitbrain::base::{ShellCommand, whole_file::may_be_replaced};
-use splitbrain::cluster::{Interruption, Orphans, Spawner, TimeMode, under_matching_revision};
-use splitbrain::console::colour::{has_colours, standard_error};
-use splitbrain::console::{TRACE, width};
-use splitbrain::diagram::{
+use splitbrain_container::Orphans;
+use splitbrain_core::base::wrap::wrapped;
+use splitbrain_core::base::{NodeName, ShellCommand, SystemError, Time, Verdict};
+use splitbrain_core::trace::{Memory, Sink, TraceError, TraceLines};
+use splitbrain_core::wire::control::Revision;
+use splitbrain_diagram::{
     Diagram, DiagramLength, DrawnOperation, Judgement, MOST_PICTURE_HEIGHT, PAGE_MARK, PICTURE_MARK, Tone, View,
     columns, comparison_page, message_types, page, past, picture, read_diagram, read_states, side_by_side, visible,
 };
-use splitbrain::experiment::{
+use splitbrain_explore::planted::PlantedBug;
+use splitbrain_host::whole_file::may_be_replaced;
+use splitbrain_process::TimeMode;
+use splitbrain_protocols::Protocol;
+use splitbrain_sim::cluster::{Interruption, Spawner, under_matching_revision};
+use splitbrain_sim::experiment::{
     OnFinding, OutputForm, RunOptions, SnapshotOutput, check, own_program, parse_checked, run_script,
 };
-use splitbrain::explore::planted::PlantedBug;
-use splitbrain::protocol::Protocol;
-use splitbrain::trace::{Memory, Sink, TraceError, TraceLines};
-use splitbrain::wire::control::Revision;
+use splitbrain_tools::console::colour::{has_colours, standard_error};
+use splitbrain_tools::console::{TRACE, width};
 
 use crate::arguments::ShowArguments;
 use crate::common::{

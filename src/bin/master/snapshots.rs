@@ -3,16 +3,16 @@
 use std::io;
 use std::path::Path;
 
-use splitbrain::base::{SystemError, Verdict};
-use splitbrain::cluster::Interruption;
-use splitbrain::experiment::{
+use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::trace::{Sink, TakenSnapshots};
+use splitbrain_core::wire::control::Revision;
+use splitbrain_protocols::Protocol;
+use splitbrain_sim::cluster::Interruption;
+use splitbrain_sim::experiment::{
     OnFinding, OutputForm, RunOptions, Script, ScriptOutcome, SnapshotOutput, own_program, run_script_in_revision,
     snapshot_names,
 };
-use splitbrain::golden::{self, ComparedRun, EarlierRules, Mode};
-use splitbrain::protocol::Protocol;
-use splitbrain::trace::{Sink, TakenSnapshots};
-use splitbrain::wire::control::Revision;
+use splitbrain_tools::golden::{self, ComparedRun, EarlierRules, Mode};
 
 use crate::arguments::RunArguments;
 use crate::common::{name_of, spawner, tell};

@@ -6,16 +6,17 @@ use std::path::{Path, PathBuf};
 
 use anstream::AutoStream;
 use clap::ColorChoice;
-use splitbrain::base::Verdict;
-use splitbrain::base::whole_file::make_folder_of;
-use splitbrain::cluster::{Interruption, Orphans};
-use splitbrain::console::terminal_width;
-use splitbrain::golden::{
+use splitbrain_container::Orphans;
+use splitbrain_core::base::Verdict;
+use splitbrain_core::trace::Sink;
+use splitbrain_host::whole_file::make_folder_of;
+use splitbrain_process::listen_for_signals;
+use splitbrain_protocols::Protocol;
+use splitbrain_tools::console::terminal_width;
+use splitbrain_tools::golden::{
     self, DiscoveryError, EarlierRules, HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter,
     Mode, ReportError, Reporter, Reporters, ScriptSelection, Suite, WorkflowReporter,
 };
-use splitbrain::protocol::Protocol;
-use splitbrain::trace::Sink;
 
 use crate::arguments::{Format, TestArguments};
 use crate::common::{Failure, mode, tell};
@@ -33,7 +34,7 @@ pub fn test(arguments: &TestArguments) -> Result<Verdict, Failure> {
     })?;
     // These come first, so that a signal leaves neither a process nor a temporary folder behind.
     let _orphans = Orphans::adopt()?;
-    let interruption = Interruption::listen()?;
+    let interruption = listen_for_signals()?;
     match golden::test(&suite(arguments, mode), &interruption, &mut reports) {
         Ok(verdict) => Ok(verdict),
         Err(DiscoveryError::Environment(error)) => Err(error.into()),

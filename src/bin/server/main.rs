@@ -7,18 +7,17 @@ use std::process::ExitCode;
 
 use clap::error::ErrorKind;
 use clap::{CommandFactory as _, Parser};
-use splitbrain::base::{NodeName, Verdict};
-use splitbrain::by_hand::console::{self, ClusterArguments, DebugArguments};
-use splitbrain::console::colour::{exit_with, with_suggestion};
-use splitbrain::experiment::HELP_WIDTH;
-use splitbrain::node;
-use splitbrain::protocol::{PROTOCOLS, Protocol};
-use splitbrain::realtime::engine::FatalError;
-use splitbrain::realtime::folder::{ServerFolder, ServerFolderError};
-use splitbrain::realtime::founding::Quorum;
-use splitbrain::realtime::options::NodeOptions;
-use splitbrain::realtime::server::ServerOptions;
-use splitbrain::wire::control::{PreVoteMode, ProtocolOptions, ReadMode};
+use splitbrain_core::base::{NodeName, Verdict};
+use splitbrain_core::wire::control::{PreVoteMode, ProtocolOptions, ReadMode};
+use splitbrain_protocols::{PROTOCOLS, Protocol, node};
+use splitbrain_realtime::engine::FatalError;
+use splitbrain_realtime::folder::{ServerFolder, ServerFolderError};
+use splitbrain_realtime::founding::Quorum;
+use splitbrain_realtime::options::NodeOptions;
+use splitbrain_realtime::server::ServerOptions;
+use splitbrain_sim::experiment::HELP_WIDTH;
+use splitbrain_tools::console::colour::{exit_with, with_suggestion};
+use splitbrain_tools::standalone::console::{self, ClusterArguments, DebugArguments};
 
 /// Run one server of a replicated key-value store, with an interactive console.
 ///

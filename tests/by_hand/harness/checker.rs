@@ -13,7 +13,7 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use splitbrain::store::{Operation, Value};
+use splitbrain_core::store::{Operation, Value};
 
 use super::history::{Asked, Block, Request};
 

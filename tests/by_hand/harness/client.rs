@@ -3,8 +3,8 @@
 use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
-use splitbrain::base::NodeName;
-use splitbrain::by_hand::console::{ConsoleCommand, ConsoleReader};
+use splitbrain_core::base::NodeName;
+use splitbrain_tools::standalone::console::{ConsoleCommand, ConsoleReader};
 
 use super::console::Console;
 use super::history::{Answered, Asked};

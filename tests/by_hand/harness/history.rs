@@ -2,8 +2,8 @@
 
 use std::time::Instant;
 
-use splitbrain::base::NodeName;
-use splitbrain::store::Operation;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::store::Operation;
 
 /// The client, and the number of the operation in its session: unique in a history.
 pub type Request = (NodeName, u64);

@@ -7,10 +7,10 @@ use std::net::TcpStream;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use splitbrain::base::{NodeName, Span};
-use splitbrain::realtime::founding::{DiskStanding, Founding};
-use splitbrain::store::Operation;
-use splitbrain::wire::{Digest, ServerRole, Stamp};
+use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::store::Operation;
+use splitbrain_core::wire::{Digest, ServerRole, Stamp};
+use splitbrain_realtime::founding::{DiskStanding, Founding};
 
 use super::waiting::PATIENCE;
 

@@ -2,9 +2,9 @@
 
 use std::convert::Infallible;
 
-use splitbrain::base::{Time, Verdict};
-use splitbrain::machine::{Input, Machine, Outputs, Violation};
 use splitbrain::{Cluster, ScheduleCheck, Scope};
+use splitbrain_core::base::{Time, Verdict};
+use splitbrain_core::machine::{Input, Machine, Outputs, Violation};
 use test_needs::needs;
 
 use super::{Directory, assert_says};

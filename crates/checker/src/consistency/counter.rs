@@ -3,8 +3,8 @@
 //! A read finds all additions that ended before it began, and some of those that began before its end. A sum between
 //! these bounds may still be impossible: only a search shows that.
 
-use crate::checker::key::KeyHistory;
-use crate::checker::operation::HistoryAction;
+use crate::consistency::key::KeyHistory;
+use crate::consistency::operation::HistoryAction;
 
 /// Returns the index of the read that ends first among those outside their bounds.
 pub(super) fn read_out_of_bounds(history: &KeyHistory<'_>) -> Option<usize> {

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::checker::operation::{CheckedOperation, HistoryAction, ModelName};
+use crate::consistency::operation::{CheckedOperation, HistoryAction, ModelName};
 
 /// An action whose values are indices of [`KeyHistory::texts`].
 pub(super) type Action = HistoryAction<usize>;

@@ -3,10 +3,10 @@
 //! Trying orders takes longest where there is none, because then all are tried. So the answers are asked first: where
 //! they show a wrong one, only the part before it is searched.
 
-use crate::checker::key::{Budget, Found, KeyHistory, NumberedKey};
-use crate::checker::operation::{HistoryAction, ModelName};
-use crate::checker::search::search;
-use crate::checker::{counter, ordered, register};
+use crate::consistency::key::{Budget, Found, KeyHistory, NumberedKey};
+use crate::consistency::operation::{HistoryAction, ModelName};
+use crate::consistency::search::search;
+use crate::consistency::{counter, ordered, register};
 
 /// Whether an order explains all answers on a key. Operations are named by their indices.
 #[derive(Debug)]

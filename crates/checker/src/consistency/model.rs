@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::checker::operation::{HistoryAction, ModelName};
-use crate::checker::word::TextHash;
+use crate::consistency::operation::{HistoryAction, ModelName};
+use crate::consistency::word::TextHash;
 
 /// An action under a model, in a form that can be compared quickly.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value as Json;
+use splitbrain_core::base::{Time, counted};
+use splitbrain_core::store::{Operation, Value};
 
-use crate::base::{Time, counted};
 use crate::history::{
     Call, CallOutcome, HistoryError, Request, as_edn, as_key, as_text, elements_of, is_word, read_value, set_as_list,
 };
-use crate::store::{Operation, Value};
 
 /// An operation of a client, as the checkers need it.
 #[derive(Clone, Debug, PartialEq, Eq)]

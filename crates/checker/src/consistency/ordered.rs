@@ -5,8 +5,8 @@
 //! read is behind what it found. Then only real time can contradict: no operation may be ordered after another one that
 //! began only when the first had ended.
 
-use crate::checker::key::{Action, Candidate, Found, KeyHistory, first_bytes};
-use crate::checker::operation::HistoryAction;
+use crate::consistency::key::{Action, Candidate, Found, KeyHistory, first_bytes};
+use crate::consistency::operation::HistoryAction;
 
 /// The position of an operation: how long the text or how large the set was before it, and whether the operation adds
 /// to that. So a read comes before the change at the same length.
@@ -202,9 +202,10 @@ fn positions_in_set(history: &KeyHistory<'_>) -> Option<Option<Vec<Option<Positi
 
 #[cfg(test)]
 mod tests {
+    use splitbrain_core::base::{Dice, Draw};
+
     use super::*;
-    use crate::base::{Dice, Draw};
-    use crate::checker::operation::ModelName;
+    use crate::consistency::operation::ModelName;
 
     #[test]
     fn pieces_find_the_prefixes_that_a_linear_search_finds() {

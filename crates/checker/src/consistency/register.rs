@@ -9,8 +9,8 @@
 //!
 //! Deliberately missing: compare-and-sets that failed. They do not show which value they found.
 
-use crate::checker::key::{Candidate, Found, KeyHistory};
-use crate::checker::operation::HistoryAction;
+use crate::consistency::key::{Candidate, Found, KeyHistory};
+use crate::consistency::operation::HistoryAction;
 
 /// What operations do with one value.
 #[derive(Clone, Default)]

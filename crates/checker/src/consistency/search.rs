@@ -21,10 +21,10 @@ mod open;
 
 use std::collections::BTreeMap;
 
-use crate::checker::key::{Budget, Candidate, Found, KeyHistory, STEPS_BETWEEN_LOOKS};
-use crate::checker::model::{Beginnings, Effect, ModelState, scattered};
-use crate::checker::operation::{HistoryAction, ModelName};
-use crate::checker::search::open::{OpenList, OpenUnknown};
+use crate::consistency::key::{Budget, Candidate, Found, KeyHistory, STEPS_BETWEEN_LOOKS};
+use crate::consistency::model::{Beginnings, Effect, ModelState, scattered};
+use crate::consistency::operation::{HistoryAction, ModelName};
+use crate::consistency::search::open::{OpenList, OpenUnknown};
 
 /// Among how many operations rule 3 looks for a write. If the next read is further away, one is taken to be there.
 const LOOK_AHEAD: usize = 128;

@@ -7,10 +7,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::checker::key::{Budget, Found, STEPS_BETWEEN_LOOKS};
-use crate::checker::model::{Effect, ModelState};
-use crate::checker::operation::ModelName;
-use crate::checker::operation::{BEFORE_ALL, CheckedOperation, HistoryAction};
+use crate::consistency::key::{Budget, Found, STEPS_BETWEEN_LOOKS};
+use crate::consistency::model::{Effect, ModelState};
+use crate::consistency::operation::{BEFORE_ALL, CheckedOperation, HistoryAction, ModelName};
 
 /// Searches for an order. `operations` must be in the order of their invocations.
 pub(super) fn search(operations: &[&CheckedOperation], model: ModelName, budget: &Budget<'_>) -> Found {

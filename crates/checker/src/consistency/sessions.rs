@@ -6,12 +6,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{NodeName, Verdict, counted};
-use crate::checker::verdict::HistoryVerdict;
+use splitbrain_core::base::{NodeName, Verdict, counted};
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::trace::{FailureKind, Problem};
+use splitbrain_core::wire::Stamp;
+
+use crate::consistency::verdict::HistoryVerdict;
 use crate::history::{Call, CallOutcome};
-use crate::store::{Operation, Value};
-use crate::trace::{FailureKind, Problem};
-use crate::wire::Stamp;
 
 /// A write that a client has made or read, with the call that did so.
 #[derive(Clone, Copy)]
@@ -143,8 +144,9 @@ fn explain(call: &Call, known: &Call) -> Problem {
 
 #[cfg(test)]
 mod tests {
+    use splitbrain_core::base::{Dice, Draw};
+
     use super::*;
-    use crate::base::{Dice, Draw};
     use crate::history::read_history;
 
     /// Returns the calls of client c1 that were answered: the operation, its value, and the clock of the stamp, 0 if

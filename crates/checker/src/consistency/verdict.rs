@@ -1,15 +1,17 @@
 //! Judges a history, and explains the verdict.
 
-use crate::base::{ShellCommand, Verdict, counted};
-use crate::checker::key::{Budget, Found, NumberedKey};
-use crate::checker::linearizable::{KeyVerdict, judge_key, order_before};
-use crate::checker::operation::{
-    CheckedOperation, FREE, HistoryAction, ModelName, actions_to, begin_with, by_key, let_nil_be_a_value, operations_of,
+use splitbrain_core::base::{ShellCommand, Verdict, counted};
+use splitbrain_core::trace::Problem;
+
+use crate::consistency::key::{Budget, Found, NumberedKey};
+use crate::consistency::linearizable::{KeyVerdict, judge_key, order_before};
+use crate::consistency::operation::{
+    BEFORE_ALL, CheckedOperation, FREE, HistoryAction, ModelName, actions_to, begin_with, by_key, let_nil_be_a_value,
+    operations_of,
 };
-use crate::checker::sequential;
-use crate::checker::wrong_answer::{SHOWN, WrongAnswer, events_of, shortly};
+use crate::consistency::sequential;
+use crate::consistency::wrong_answer::{SHOWN, WrongAnswer, events_of, shortly};
 use crate::history::{Call, HistoryError};
-use crate::trace::Problem;
 
 /// The result of checking a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -122,7 +124,7 @@ fn judge_operations(
         Guarantee::Sequential => judge_whole(operations, model, budget),
     };
     let unknown = operations.iter().filter(|operation| operation.ended.is_none()).count();
-    let count = counted(operations.len() as u64, "operation");
+    let count = counted(operations.iter().filter(|one| one.process != BEFORE_ALL).count() as u64, "operation");
     let count = format!("{count} on {}", counted(by_key(operations).len() as u64, "key"));
     // Golden files contain the text of a history that holds, so that text never changes.
     let exercised = match (violated.is_empty(), unknown) {

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::{ShellCommand, counted};
-use crate::checker::key::{Budget, Found, NumberedKey};
-use crate::checker::linearizable::find_order;
-use crate::checker::operation::{CheckedOperation, HistoryAction, ModelName};
-use crate::trace::{Exhibit, Problem};
+use splitbrain_core::base::{ShellCommand, counted};
+use splitbrain_core::trace::{Exhibit, Problem};
+
+use crate::consistency::key::{Budget, Found, NumberedKey};
+use crate::consistency::linearizable::find_order;
+use crate::consistency::operation::{CheckedOperation, HistoryAction, ModelName};
 
 /// The label before the command that shows the causes of a wrong answer.
 pub const WHY_LABEL: &str = "what led to it";

@@ -3,12 +3,11 @@
 use std::borrow::Cow;
 
 use serde_json::Value as Json;
-
-use crate::base::{NodeName, Time};
-use crate::store::{Operation, Value};
-use crate::trace::WorkloadTag;
-use crate::wire::control::InvokeOk;
-use crate::wire::{Completion, ErrorCode, Stamp};
+use splitbrain_core::base::{NodeName, Time};
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::trace::WorkloadTag;
+use splitbrain_core::wire::control::InvokeOk;
+use splitbrain_core::wire::{Completion, ErrorCode, Stamp};
 
 /// A call: one request of a client, from its invocation to its end.
 #[derive(Clone, Debug, PartialEq)]

@@ -1,6 +1,6 @@
 //! The reasons why a history cannot be read.
 
-use crate::base::counted;
+use splitbrain_core::base::counted;
 
 /// The version of the format. It increases when a field or a type is removed or changes its meaning, and not when one
 /// is added.

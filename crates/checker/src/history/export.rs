@@ -2,10 +2,11 @@
 
 use std::fmt::Write as _;
 
+use splitbrain_core::store::{Operation, Value};
+
 use crate::history::call::{Call, CallOutcome, Moment, Request};
 use crate::history::pairing::NANOSECONDS_IN_A_MICROSECOND;
 use crate::history::value::as_edn;
-use crate::store::{Operation, Value};
 
 /// Returns the history of one key for Knossos and its model `cas-register`.
 ///

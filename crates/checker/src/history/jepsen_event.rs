@@ -7,8 +7,9 @@
 use std::mem::replace;
 
 use serde_json::{Map, Value as Json};
+use splitbrain_core::base::{NodeName, Time};
+use splitbrain_core::wire::ErrorCode;
 
-use crate::base::{NodeName, Time};
 use crate::history::call::{Answer, Call, CallOutcome, Moment};
 use crate::history::edn::{Edn, EdnError};
 use crate::history::error::HistoryError;
@@ -16,7 +17,6 @@ use crate::history::pairing::{
     EventOrder, HistoryDoubt, HistoryWarnings, NANOSECONDS_IN_A_MICROSECOND, Pairing, Phase,
 };
 use crate::history::value::{as_edn, converted, quoted};
-use crate::wire::ErrorCode;
 
 /// The fields on which a verdict depends.
 const CHECKED_FIELDS: [&str; 7] = ["process", "type", "f", "value", "key", "error", "final?"];

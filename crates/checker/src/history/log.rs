@@ -11,18 +11,18 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
 
 use serde_json::Value as Json;
-
-use crate::base::{NodeKind, NodeName, SystemError};
-use crate::history::call::{Answer, Call, CallOutcome, Moment, Request, error_code};
-use crate::history::error::HISTORY_VERSION;
-use crate::history::pairing::NANOSECONDS_IN_A_MICROSECOND;
-use crate::store::Operation;
-use crate::trace::{
+use splitbrain_core::base::{NodeKind, NodeName, SystemError};
+use splitbrain_core::store::Operation;
+use splitbrain_core::trace::{
     Event, EventHeader, JsonLine, MessageEnd, MessageName, NodeEvent, NodeProgram, Observer, OperationEvent, Requests,
     Sink, WorkloadTag,
 };
-use crate::wire::control::InvokeOk;
-use crate::wire::{Completion, ErrorCode};
+use splitbrain_core::wire::control::InvokeOk;
+use splitbrain_core::wire::{Completion, ErrorCode};
+
+use crate::history::call::{Answer, Call, CallOutcome, Moment, Request, error_code};
+use crate::history::error::HISTORY_VERSION;
+use crate::history::pairing::NANOSECONDS_IN_A_MICROSECOND;
 
 /// The calls of a run so far, in the order of their invocations.
 #[derive(Clone, Debug, Default, PartialEq)]

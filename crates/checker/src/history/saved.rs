@@ -8,16 +8,16 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use serde_json::value::RawValue;
+use splitbrain_core::base::{NodeName, Time};
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::trace::WorkloadTag;
+use splitbrain_core::wire::{ErrorCode, Stamp};
 
-use crate::base::{NodeName, Time};
 use crate::history::call::{Answer, Call, CallOutcome, Moment, Request};
 use crate::history::error::{HISTORY_VERSION, HistoryError};
 use crate::history::jepsen::read_jepsen;
 use crate::history::pairing::{EventOrder, NANOSECONDS_IN_A_MICROSECOND, Pairing, Phase};
 use crate::history::value::exact_json;
-use crate::store::{Operation, Value};
-use crate::trace::WorkloadTag;
-use crate::wire::{ErrorCode, Stamp};
 
 #[derive(Deserialize)]
 struct Header {

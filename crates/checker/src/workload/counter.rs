@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value as Json, json};
+use splitbrain_core::base::Dice;
 
-use crate::base::Dice;
 use crate::history::{Call, CallOutcome, kind_of_body};
 use crate::workload::{Workload, WorkloadKind, WorkloadReport, expect_field, note_silent_servers};
 

@@ -1,8 +1,8 @@
 //! `echo`: a server answers with what it was sent.
 
 use serde_json::{Value as Json, json};
+use splitbrain_core::base::Dice;
 
-use crate::base::Dice;
 use crate::history::Call;
 use crate::workload::{Workload, WorkloadKind, WorkloadReport, expect_field};
 

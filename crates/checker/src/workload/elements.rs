@@ -5,11 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
+use splitbrain_core::base::{Dice, NodeName, Span};
+use splitbrain_core::trace::{Exhibit, LostElement, Problem};
+use splitbrain_core::wording::RunWarning;
 
-use crate::base::{Dice, NodeName, Span};
 use crate::history::{Call, Moment, kind_of_body};
-use crate::trace::{Exhibit, LostElement, Problem};
-use crate::wording::RunWarning;
 use crate::workload::{
     Figure, Topology, Workload, WorkloadKind, WorkloadOptions, WorkloadReport, expect_field, note_silent_servers,
 };

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
+use splitbrain_core::base::Dice;
+use splitbrain_core::trace::Problem;
 
-use crate::base::Dice;
 use crate::history::Call;
-use crate::trace::Problem;
 use crate::workload::{Figure, Workload, WorkloadKind, WorkloadOptions, WorkloadReport, expect_field};
 
 pub(super) const KAFKA: WorkloadKind = WorkloadKind {
@@ -306,8 +306,9 @@ fn check_poll(poll: &Call, logs: &BTreeMap<String, Log>, problems: &mut Vec<Prob
 
 #[cfg(test)]
 mod tests {
+    use splitbrain_core::base::{NodeName, Time};
+
     use super::*;
-    use crate::base::{NodeName, Time};
     use crate::history::{CallOutcome, Moment};
 
     /// Returns a request with its answer; `None` if there was no answer.

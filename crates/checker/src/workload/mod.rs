@@ -21,13 +21,13 @@ mod unique_ids;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value as Json;
+use splitbrain_core::base::{Dice, NodeName, Span, decimal};
+use splitbrain_core::store::Operation;
+use splitbrain_core::trace::Problem;
+use splitbrain_core::wire::ErrorCode;
+use splitbrain_core::wording::RunWarning;
 
-use crate::base::{Dice, NodeName, Span, decimal};
 use crate::history::{Call, CallOutcome, Moment, Request, error_code, kind_of_body};
-use crate::store::Operation;
-use crate::trace::Problem;
-use crate::wire::ErrorCode;
-use crate::wording::RunWarning;
 
 pub use isolation::{ConsistencyModel, IsolationLevel};
 pub use saved::{MODELS, SavedWorkload, workload_of_request, workloads_of};

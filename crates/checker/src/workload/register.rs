@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
+use splitbrain_core::base::Dice;
+use splitbrain_core::trace::Problem;
+use splitbrain_core::wire::ErrorCode;
 
-use crate::base::Dice;
-use crate::checker::{Budget, Explanation, ModelName, explanation, impossible_answer};
+use crate::consistency::{Budget, Explanation, ModelName, explanation, impossible_answer};
 use crate::history::{Call, CallOutcome, kind_of_body};
-use crate::trace::Problem;
-use crate::wire::ErrorCode;
 use crate::workload::{OtherRequests, Workload, WorkloadKind, WorkloadOptions, WorkloadReport, expect_field};
 
 pub(super) const LIN_KV: WorkloadKind = WorkloadKind {

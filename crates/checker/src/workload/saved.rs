@@ -4,14 +4,13 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
+use splitbrain_core::base::{NodeName, Span, Time, Verdict, counted};
+use splitbrain_core::trace::{Problem, WorkloadTag};
 
-use crate::base::{NodeName, Span, Time, Verdict, counted};
 use crate::history::{
     Call, CallOutcome, HistoryError, Moment, Request, SavedHistory, kind_of_body, read_value, set_as_list,
     with_plain_literals,
 };
-use crate::trace::Problem;
-use crate::trace::WorkloadTag;
 use crate::workload::{
     ConsistencyModel, NO_ACKNOWLEDGED_WRITE, Term, Topology, WORKLOADS, Workload, WorkloadKind, WorkloadOptions,
     WriteEvidence, check_validity, what_never_succeeded,

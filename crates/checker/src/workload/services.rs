@@ -6,9 +6,8 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
-
-use crate::base::{Dice, Draw, NodeName};
-use crate::wire::ErrorCode;
+use splitbrain_core::base::{Dice, Draw, NodeName};
+use splitbrain_core::wire::ErrorCode;
 
 /// A service and its state.
 pub enum Service {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::NodeName;
+use splitbrain_core::base::NodeName;
 
 /// A graph in which servers are neighbours.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -12,10 +12,10 @@ mod trial;
 mod version_order;
 
 use serde_json::{Value as Json, json};
+use splitbrain_core::base::Dice;
+use splitbrain_core::trace::{Exhibit, Problem};
 
-use crate::base::Dice;
 use crate::history::Call;
-use crate::trace::{Exhibit, Problem};
 use crate::workload::isolation::{ConsistencyModel, Cycle, Dependencies, IsolationLevel, Relation};
 use crate::workload::transactions::observations::Observations;
 use crate::workload::transactions::version_order::{Case, Search, find_order};

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
+use splitbrain_core::base::Dice;
+use splitbrain_core::trace::Problem;
 
-use crate::base::Dice;
 use crate::history::Call;
-use crate::trace::Problem;
 use crate::workload::{Workload, WorkloadKind, WorkloadReport, expect_field};
 
 pub(super) const UNIQUE_IDS: WorkloadKind = WorkloadKind {

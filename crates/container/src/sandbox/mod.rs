@@ -35,12 +35,12 @@ use rustix::thread::{CapabilitySet, set_thread_gid, set_thread_groups, set_threa
 use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
 use serde::{Deserialize, Serialize};
 
-use crate::container::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
-use crate::container::guard::{end_like, not_started};
-use crate::container::host_errors::{is_refusal, while_trying};
-use crate::container::namespaces::{enter_new_namespaces, keep_ids, start_loopback};
-use crate::container::process_tree::{adopt_orphans, end_children, exit_status, fork_single_thread};
-use crate::container::socket_filter::restrict_socket_families;
+use crate::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
+use crate::guard::{end_like, not_started};
+use crate::host_errors::{is_refusal, while_trying};
+use crate::namespaces::{enter_new_namespaces, keep_ids, start_loopback};
+use crate::process_tree::{adopt_orphans, end_children, exit_status, fork_single_thread};
+use crate::socket_filter::restrict_socket_families;
 
 pub use root::{SYSTEM_FOLDERS, SandboxFolders};
 pub use watch::{ExceededLimit, ResourceLimits, is_disk_full};

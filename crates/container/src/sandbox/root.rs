@@ -10,7 +10,7 @@ use rustix::mount::{MountFlags, UnmountFlags, mount, mount_bind, mount_bind_recu
 use rustix::process::{pivot_root, umask};
 use serde::{Deserialize, Serialize};
 
-use crate::container::host_errors::while_trying;
+use crate::host_errors::while_trying;
 
 /// The folders of the machine that every box can read.
 pub const SYSTEM_FOLDERS: [&str; 8] = ["/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32", "/etc"];

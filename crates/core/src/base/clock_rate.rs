@@ -7,7 +7,6 @@ use crate::base::text::decimal;
 
 /// The rate of a clock, in millionths of the rate of a true clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[doc(hidden)]
 pub struct ClockRate(pub u64);
 
 impl ClockRate {

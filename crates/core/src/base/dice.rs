@@ -7,7 +7,6 @@ use crate::base::draw::Draw;
 
 /// A generator of random draws: a key, and the number of draws made from it so far.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Dice {
     key: Draw,
     drawn: u64,

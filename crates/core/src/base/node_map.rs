@@ -6,7 +6,6 @@ use crate::base::identity::{NodeKind, NodeName};
 
 /// A map from nodes to values: a sorted vector in which the position of most nodes follows from their number.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct NodeMap<T> {
     /// The nodes and their values, sorted by name.
     entries: Vec<(NodeName, T)>,

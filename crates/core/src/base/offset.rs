@@ -7,7 +7,6 @@ use crate::base::time::{NotASpan, Span};
 
 /// A length of time with its direction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[doc(hidden)]
 pub enum Offset {
     /// Into the future.
     Ahead(Span),

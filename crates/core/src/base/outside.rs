@@ -8,7 +8,6 @@ use crate::base::NodeName;
 
 /// A service outside of a run, with the address at which nodes reach it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct OutsideService {
     /// The host name that nodes use for the service.
     pub name: String,

@@ -7,7 +7,6 @@ use std::str::FromStr;
 /// The `index`-th of `count` shards, which holds the `index`-th piece of work and every `count`-th piece after it. Each
 /// piece is in exactly one shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
 pub struct Shard {
     count: NonZeroUsize,
     /// From 1 to `count`.
@@ -57,7 +56,6 @@ impl fmt::Display for Shard {
 /// The error of a text that names no shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("expected a shard I/N with I from 1 to N, such as 2/3")]
-#[doc(hidden)]
 pub struct ShardError;
 
 impl FromStr for Shard {

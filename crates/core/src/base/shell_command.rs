@@ -16,7 +16,6 @@ const SUBCOMMANDS: &str =
     "run fmt test grade compare replay show explore check history maelstrom help completions node";
 
 /// A command line for a POSIX shell.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct ShellCommand(String);
@@ -89,7 +88,6 @@ impl Display for ShellCommand {
 }
 
 /// Quotes a text so that a shell reads it as one word. For whole commands use [`ShellCommand`].
-#[doc(hidden)]
 pub fn shell_word(word: impl AsRef<OsStr>) -> String {
     let word = word.as_ref();
     let Some(text) = word.to_str().filter(|text| text.chars().all(is_printable)) else { return escaped(word) };

@@ -5,13 +5,11 @@ use std::ops::RangeInclusive;
 use std::str::FromStr;
 
 /// Writes a count with its noun: `1 key`, `2 keys`.
-#[doc(hidden)]
 pub fn counted(count: u64, noun: &str) -> String {
     if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") }
 }
 
 /// Writes `number` / 10^`places` as a decimal number without trailing zeros: 15 with one place is `1.5`.
-#[doc(hidden)]
 pub fn decimal(number: u64, places: usize) -> String {
     let digits = format!("{number:0width$}", width = places + 1);
     let (whole, fraction) = digits.split_at(digits.len() - places);
@@ -21,7 +19,6 @@ pub fn decimal(number: u64, places: usize) -> String {
 
 /// Parses a decimal number such as `1.5`, and returns it times 10^`places`, as [`decimal`] takes it. `None` if the text
 /// is no such number, has more places, or is too large.
-#[doc(hidden)]
 pub fn parse_decimal(text: &str, places: usize) -> Option<u64> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
     let is_number = |digits: &str| !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
@@ -35,7 +32,6 @@ pub fn parse_decimal(text: &str, places: usize) -> Option<u64> {
 ///
 /// # Errors
 /// The parser fails if the text is no whole number or is out of range; the error says which numbers are valid.
-#[doc(hidden)]
 pub fn whole_number<T: FromStr>(
     range: RangeInclusive<u64>,
 ) -> impl Fn(&str) -> Result<T, String> + Clone + Send + Sync {
@@ -51,7 +47,6 @@ pub fn whole_number<T: FromStr>(
 
 /// Returns the first characters of a text, with `…` if there are more.
 #[must_use]
-#[doc(hidden)]
 pub fn beginning(text: &str, letters: usize) -> String {
     text.char_indices().nth(letters).map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
 }
@@ -59,7 +54,6 @@ pub fn beginning(text: &str, letters: usize) -> String {
 /// Returns whether terminals and browsers show a character as it is. Control characters, blanks other than the space,
 /// characters without a width or that change the direction of text, and those that XML forbids must be escaped.
 #[must_use]
-#[doc(hidden)]
 pub fn is_printable(letter: char) -> bool {
     let is_unseen = matches!(letter, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}');
     !letter.is_control() && !is_unseen && (letter == ' ' || !letter.is_whitespace())

@@ -14,7 +14,6 @@ use crate::store::Operation;
 /// Invariants: each block's `previous` is the hash of the block before, and the first has none. The nonce rule accepts
 /// each block's nonce.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Chain {
     /// The blocks, which are shared with the messages that carry them.
     blocks: Vec<Rc<Block>>,

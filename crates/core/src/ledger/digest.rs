@@ -9,7 +9,6 @@ use crate::ledger::{Block, Chain};
 /// A digest of the blocks of a chain that never change, with everything that is shown of them. Each call continues from
 /// the last one, so no block is read twice.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct ChainDigest {
     /// The number of blocks that were read, and their digest.
     known: Cell<(u64, u128)>,

@@ -9,24 +9,17 @@
 //!
 //! Deliberately missing: which operations become blocks, and when. Each protocol decides that.
 
-#[doc(hidden)]
 pub mod block;
-#[doc(hidden)]
 pub mod chain;
 mod digest;
-#[doc(hidden)]
 pub mod hash;
 mod known;
-#[doc(hidden)]
 pub mod nonce;
-#[doc(hidden)]
 pub mod record;
 
 pub use block::{Block, BlockRecord, Checked, RequestId};
-#[doc(hidden)]
 pub use chain::Chain;
 pub use chain::{ChainError, Proof};
-#[doc(hidden)]
 pub use digest::ChainDigest;
 pub use hash::{Hash, NotAHash};
 pub use nonce::Nonce;

@@ -12,7 +12,6 @@ use crate::wire::envelope::expects_answer;
 use crate::wire::{Request, Response, StateChange};
 
 /// The program of a node.
-#[doc(hidden)]
 pub struct Program {
     /// The protocol's name. It shows whether a disk belongs to another protocol.
     pub name: &'static str,

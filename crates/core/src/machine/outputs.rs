@@ -129,7 +129,8 @@ impl Outputs {
     }
 
     /// Removes the messages for which `keep` returns false. It gets them in the order in which they would leave.
-    pub(crate) fn retain_messages(&mut self, mut keep: impl FnMut(NodeName, &Payload) -> bool) {
+    #[doc(hidden)]
+    pub fn retain_messages(&mut self, mut keep: impl FnMut(NodeName, &Payload) -> bool) {
         for outputs in [&mut self.early, &mut self.others] {
             outputs.retain(|output| match output {
                 Output::Send { to, payload } | Output::SendEarly { to, payload } => keep(*to, payload),
@@ -150,7 +151,8 @@ impl Outputs {
     }
 
     /// Removes all outputs in the order in which they take effect, with the records apart from the outputs after them.
-    pub(crate) fn drain_records(&mut self) -> (impl Iterator<Item = Vec<u8>> + '_, impl Iterator<Item = Output> + '_) {
+    #[doc(hidden)]
+    pub fn drain_records(&mut self) -> (impl Iterator<Item = Vec<u8>> + '_, impl Iterator<Item = Output> + '_) {
         let sync = (!self.records.is_empty()).then_some(Output::Sync);
         (self.records.drain(..), self.early.drain(..).chain(sync).chain(self.others.drain(..)))
     }

@@ -12,7 +12,6 @@ use crate::store::Value;
 /// Invariant: the digest is the wrapping sum of a digest of each key with its value, so it does not depend on their
 /// order.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct StoreDigest(Cell<Option<u128>>);
 
 impl StoreDigest {

@@ -9,7 +9,6 @@ use crate::store::{Operation, Value};
 
 /// The keys that operations have written, each with its values.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct WrittenValues(BTreeSet<(Value, Value)>);
 
 impl WrittenValues {

@@ -6,20 +6,13 @@
 //! Deliberately missing: the messages between nodes of one protocol, which that protocol defines, and any I/O.
 
 pub mod control;
-#[doc(hidden)]
 pub mod disk;
-#[doc(hidden)]
 pub mod envelope;
-#[doc(hidden)]
 pub mod error;
-#[doc(hidden)]
 pub mod json;
-#[doc(hidden)]
 pub mod printed;
 pub mod request;
-#[doc(hidden)]
 pub mod stamp;
-#[doc(hidden)]
 pub mod state;
 
 pub use control::Completion;

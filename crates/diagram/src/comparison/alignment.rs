@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use similar::{Algorithm, DiffOp, capture_diff_slices};
 
-use crate::diagram::columns::Line;
+use crate::columns::Line;
 
 /// The lines of two runs, in pairs.
 pub(super) struct Alignment<'a> {

@@ -8,12 +8,12 @@
 use std::collections::BTreeMap;
 
 use similar::{Algorithm, DiffOp, capture_diff_slices};
+use splitbrain_core::base::{NodeName, beginning, counted};
 
-use crate::base::{NodeName, beginning, counted};
-use crate::diagram::columns::{Line, Tone, View, lines};
-use crate::diagram::comparison::alignment::{Alignment, Likeness, Row};
-use crate::diagram::html::{document, escaped};
-use crate::diagram::{Diagram, DrawnOperation, NoteKind};
+use crate::columns::{Line, Tone, View, lines};
+use crate::comparison::alignment::{Alignment, Likeness, Row};
+use crate::html::{document, escaped};
+use crate::{Diagram, DrawnOperation, NoteKind};
 
 const STYLE: &str = include_str!("../page/comparison.css");
 const SCRIPT: &str = include_str!("../page/comparison.js");
@@ -285,7 +285,7 @@ fn marked(texts: &[String; 2]) -> [String; 2] {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::diagram::comparison::tests::{Event, run, whole_view};
+    use crate::comparison::tests::{Event, run, whole_view};
 
     fn page(one: &[Event<'_>], other: &[Event<'_>]) -> String {
         comparison_page([(&run(one), "one"), (&run(other), "<other>")], &whole_view())

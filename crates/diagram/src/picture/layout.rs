@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::{NodeName, Time};
-use crate::diagram::columns::View;
-use crate::diagram::words::changes_in_words;
-use crate::diagram::{
+use splitbrain_core::base::{NodeName, Time};
+
+use crate::columns::View;
+use crate::words::changes_in_words;
+use crate::{
     Cause, Diagram, DrawnFault, DrawnMessage, Fate, Judgement, NoteKind, Past, RESTARTED, StepKind, TimePoint,
 };
 

@@ -2,12 +2,13 @@
 
 use std::rc::Rc;
 
-use crate::base::{NodeKind, NodeName};
-use crate::explore::planted::nodes::NodeBug;
-use crate::machine::{Payload, SessionResponse};
-use crate::node::NodeOutput;
-use crate::wire::request::{CompareAndSet, CompareAndSetOk, Read, ReadOk, Write, WriteOk};
-use crate::wire::{ErrorBody, Request, Response};
+use splitbrain_core::base::{NodeKind, NodeName};
+use splitbrain_core::machine::{Payload, SessionResponse};
+use splitbrain_core::wire::request::{CompareAndSet, CompareAndSetOk, Read, ReadOk, Write, WriteOk};
+use splitbrain_core::wire::{ErrorBody, Request, Response};
+use splitbrain_protocols::node::NodeOutput;
+
+use crate::planted::nodes::NodeBug;
 
 /// Repeats a request under a new number, so that servers take it for a new request.
 #[derive(Default)]

@@ -1,9 +1,10 @@
 //! Bugs of disks: a sync that is acknowledged too early, and a log that is recovered without its checksums.
 
-use crate::explore::planted::nodes::NodeBug;
-use crate::node::NodeOutput;
-use crate::node::log::frame::{self, SECTOR_BYTES};
-use crate::wire::disk::DiskOutput;
+use splitbrain_core::wire::disk::DiskOutput;
+use splitbrain_protocols::node::NodeOutput;
+use splitbrain_protocols::node::log::frame::{self, SECTOR_BYTES};
+
+use crate::planted::nodes::NodeBug;
 
 /// Acknowledges a sync at once, and does it only at the next step of the server.
 #[derive(Default)]

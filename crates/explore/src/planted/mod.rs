@@ -2,7 +2,7 @@
 //! about a correct cluster proves nothing.
 //!
 //! `servers.rs` has the bugs that any server may have. Those of one protocol are [beside its
-//! servers](crate::protocol::ServerBug). `clients.rs` and `disks.rs` have the bugs of clients and disks, and
+//! servers](splitbrain_protocols::ServerBug). `clients.rs` and `disks.rs` have the bugs of clients and disks, and
 //! `network.rs` those of the network. `nodes.rs` puts these between a node and the cluster.
 //!
 //! To add a bug, add a row to [`BUGS`], and a script that shows the bug as `tests/planted/NAME.txt`.
@@ -17,22 +17,23 @@ pub use servers::{Bug, planted};
 
 use std::sync::LazyLock;
 
-use crate::base::{NodeKind, NodeName, SystemError};
-use crate::cluster::{Host, NodeFiles, NodeStart, ServerProgram, Spawner};
-use crate::explore::planted::clients::{FollowsOldAnswers, RenumbersRetries, WritesWithoutClock};
-use crate::explore::planted::disks::{KeepsTornRecords, SyncsLate};
-use crate::explore::planted::network::{KeepsCut, MisnamesSenders};
-use crate::explore::planted::nodes::{NodeBug, with_bug};
-use crate::explore::planted::servers::{
+use splitbrain_core::base::{NodeKind, NodeName, SystemError};
+use splitbrain_core::ledger::Proof;
+use splitbrain_core::machine::{AnyMachine, Setup};
+use splitbrain_protocols::gossip::{self, GossipBug, GossipServer};
+use splitbrain_protocols::multi_paxos::{self, PaxosBug, PaxosServer};
+use splitbrain_protocols::raft::{self, RaftBug, RaftServer};
+use splitbrain_protocols::{BuggyServer, Protocol};
+use splitbrain_sim::cluster::{Host, NodeFiles, NodeStart, ServerProgram, Spawner};
+
+use crate::planted::clients::{FollowsOldAnswers, RenumbersRetries, WritesWithoutClock};
+use crate::planted::disks::{KeepsTornRecords, SyncsLate};
+use crate::planted::network::{KeepsCut, MisnamesSenders};
+use crate::planted::nodes::{NodeBug, with_bug};
+use crate::planted::servers::{
     AnswersAnyway, Deaf, ForgetsLostDisk, HidesRefusals, KeepsNo, NeverSends, SendsBeforeSync, deaf_after_restart,
     is_stabilization,
 };
-use crate::ledger::Proof;
-use crate::machine::{AnyMachine, Setup};
-use crate::protocol::gossip::{self, GossipBug, GossipServer};
-use crate::protocol::multi_paxos::{self, PaxosBug, PaxosServer};
-use crate::protocol::raft::{self, RaftBug, RaftServer};
-use crate::protocol::{BuggyServer, Protocol};
 
 /// A bug that can be planted by its name.
 pub struct PlantedBug {

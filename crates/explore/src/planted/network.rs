@@ -1,8 +1,9 @@
 //! Bugs of the network: messages that arrive under the name of another server, and a link that stays cut.
 
-use crate::base::NodeName;
-use crate::explore::planted::nodes::NodeBug;
-use crate::machine::Payload;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::machine::Payload;
+
+use crate::planted::nodes::NodeBug;
 
 /// Delivers every other message between servers under the name of the server that sent the one before it.
 #[derive(Default)]

@@ -5,12 +5,12 @@ use std::borrow::Cow;
 use std::fs;
 use std::marker::PhantomData;
 
-use crate::base::{NodeKind, NodeName, SystemError};
-use crate::cluster::{Host, NodeFiles, NodeStart, ProtocolError, Spawner};
-use crate::machine::{AnyInput, Payload};
-use crate::node::{NodeOutput, StepInput, StepOutput};
-use crate::wire::control::{Inspect, InspectOk};
-use crate::wire::envelope::StepHeader;
+use splitbrain_core::base::{NodeKind, NodeName, SystemError};
+use splitbrain_core::machine::{AnyInput, Payload};
+use splitbrain_core::wire::control::{Inspect, InspectOk};
+use splitbrain_core::wire::envelope::StepHeader;
+use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
+use splitbrain_sim::cluster::{Host, NodeFiles, NodeStart, ProtocolError, Spawner};
 
 /// A bug of one node, which lasts as long as the node runs.
 pub trait NodeBug: Default + 'static {

@@ -1,15 +1,15 @@
 //! Bugs that any server may have. They change the inputs of a correct server, or what it writes and sends.
 //!
-//! Deliberately missing: bugs within a protocol. These are [`ServerBug`](crate::protocol::ServerBug)s beside its servers.
+//! Deliberately missing: bugs within a protocol. These are [`ServerBug`](splitbrain_protocols::ServerBug)s beside its servers.
 
 use std::any::Any;
 
-use crate::base::{Incarnation, Time};
-use crate::machine::{AnyInput, AnyMachine, DecodeError, InputError, Output, Outputs, Payload, Setup};
-use crate::protocol::Protocol;
-use crate::wire::control::{Control, Inspect, InspectOk};
-use crate::wire::request::{Read, WriteOk};
-use crate::wire::{Request, Response, StateChange};
+use splitbrain_core::base::{Incarnation, Time};
+use splitbrain_core::machine::{AnyInput, AnyMachine, DecodeError, InputError, Output, Outputs, Payload, Setup};
+use splitbrain_core::wire::control::{Control, Inspect, InspectOk};
+use splitbrain_core::wire::request::{Read, WriteOk};
+use splitbrain_core::wire::{Request, Response, StateChange};
+use splitbrain_protocols::Protocol;
 
 /// A bug around a correct server.
 pub trait Bug {

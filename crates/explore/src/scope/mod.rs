@@ -52,9 +52,9 @@ use std::ops::RangeInclusive;
 use std::str::FromStr;
 
 use serde::Serialize;
+use splitbrain_core::base::{Verdict, counted};
 
-use crate::base::{Verdict, counted};
-use crate::explore::search::FailingSchedule;
+use crate::search::FailingSchedule;
 
 pub use script::{ScopeSubject, StateView};
 pub use walk::{ScopeSearch, search_scope};

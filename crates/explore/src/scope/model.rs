@@ -9,10 +9,8 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
-use crate::explore::scope::Scope;
-use crate::explore::scope::script::{
-    Activity, KeyAccess, NodeObservation, ScopeAction, ScopeSubject, Slot, Transition,
-};
+use crate::scope::Scope;
+use crate::scope::script::{Activity, KeyAccess, NodeObservation, ScopeAction, ScopeSubject, Slot, Transition};
 
 /// The state of a cluster between two transitions.
 ///

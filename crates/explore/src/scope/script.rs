@@ -8,21 +8,21 @@ use std::hash::Hash as _;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use splitbrain_core::base::{NodeName, Span, SystemError, Time};
+use splitbrain_core::trace::{Event, EventHeader, Measure, NodeEvent, Observer, ServerActivity};
+use splitbrain_core::wire::ServerRole;
+use splitbrain_protocols::gossip::{GossipBug, GossipServer};
+use splitbrain_protocols::multi_paxos::{PaxosBug, PaxosServer};
+use splitbrain_protocols::raft::{RaftBug, RaftServer};
+use splitbrain_protocols::{BuggyServer, Consistency, Protocol};
+use splitbrain_sim::cluster::Interruption;
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
-use crate::base::{NodeName, Span, SystemError, Time};
-use crate::cluster::Interruption;
-use crate::explore::live::{LiveRun, RunEnd};
-use crate::explore::run::{FirstFlaw, Flaw, ServersUnderTest, drive_schedule, run_watched_schedule};
-use crate::explore::schedule::VERIFY_ALL;
-use crate::explore::scope::{MOST_OPERATIONS, MOST_SERVERS, Scope};
-use crate::explore::server_invariant::ServerInvariant;
-use crate::protocol::gossip::{GossipBug, GossipServer};
-use crate::protocol::multi_paxos::{PaxosBug, PaxosServer};
-use crate::protocol::raft::{RaftBug, RaftServer};
-use crate::protocol::{BuggyServer, Consistency, Protocol};
-use crate::trace::{Event, EventHeader, Measure, NodeEvent, Observer, ServerActivity};
-use crate::wire::ServerRole;
+use crate::live::{LiveRun, RunEnd};
+use crate::run::{FirstFlaw, Flaw, ServersUnderTest, drive_schedule, run_watched_schedule};
+use crate::schedule::VERIFY_ALL;
+use crate::scope::{MOST_OPERATIONS, MOST_SERVERS, Scope};
+use crate::server_invariant::ServerInvariant;
 
 /// One step of a schedule.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -7,13 +7,14 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use crate::base::Verdict;
-use crate::explore::live::LiveRun;
-use crate::explore::scope::model::{GlobalState, LinkSet, ScopeModel};
-use crate::explore::scope::script::{Epilogue, FailedScript, ScopeAction, ScopeSubject, Slot, Transition};
-use crate::explore::scope::{Scope, ScopeEnd, ScopeOutcome, ScopeProgress, grouped};
-use crate::explore::search::FailingSchedule;
-use crate::explore::tally::NOTHING_JUDGED;
+use splitbrain_core::base::Verdict;
+
+use crate::live::LiveRun;
+use crate::scope::model::{GlobalState, LinkSet, ScopeModel};
+use crate::scope::script::{Epilogue, FailedScript, ScopeAction, ScopeSubject, Slot, Transition};
+use crate::scope::{Scope, ScopeEnd, ScopeOutcome, ScopeProgress, grouped};
+use crate::search::FailingSchedule;
+use crate::tally::NOTHING_JUDGED;
 
 /// The most states of a search. Each takes about 100 bytes, with its share of the model.
 const MOST_STATES: u64 = 100_000_000;

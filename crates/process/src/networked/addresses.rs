@@ -5,10 +5,9 @@ use std::fs;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
 
-use crate::base::{NodeName, OutsideService, SystemError};
-use crate::container::{
-    FIRST_RELAY, NAME_SERVER_SETTINGS, ORDER_OF_ADDRESSES, RelayRoute, SOURCES_OF_NAMES, address_of, ipv6_of,
-};
+use splitbrain_container::{NAME_SERVER_SETTINGS, ORDER_OF_ADDRESSES, RelayRoute, SOURCES_OF_NAMES};
+use splitbrain_core::addresses::{FIRST_RELAY, address_of, ipv6_of};
+use splitbrain_core::base::{NodeName, OutsideService, SystemError};
 
 /// The file `/etc/hosts` of the nodes, which all of them share.
 pub struct HostsFile {

@@ -11,11 +11,10 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use rustix::process::geteuid;
 use rustix::thread::{CapabilitySet, capabilities};
+use splitbrain_container::{REFUSED, receive_descriptors, send_descriptors};
+use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_core::machine::Packet;
 use tun_rs::{VIRTIO_NET_HDR_LEN, VirtioNetHdr, gso_split};
-
-use crate::base::{NodeName, SystemError};
-use crate::container::{REFUSED, receive_descriptors, send_descriptors};
-use crate::machine::Packet;
 
 /// A node that was started, and whose guard may still be making the network.
 pub struct StartedNode {

@@ -3,25 +3,28 @@
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
 use std::os::fd::AsFd as _;
+use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
+use std::process::Stdio;
 
 use nix::poll::{PollFd, PollFlags};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, getpgid};
+use splitbrain_container::{answer_packet, node_command};
+use splitbrain_core::addresses::recipient;
+use splitbrain_core::base::SystemError;
+use splitbrain_core::late_output::LateOutput;
+use splitbrain_core::machine::{Packet, Payload};
+use splitbrain_core::wire::envelope::StepHeader;
+use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
+use splitbrain_sim::cluster::{
+    ErrorStream, Host, HostedProcess, NetworkDevice, NodeCommand, Ports, ProgramEnd, ProgramOutput, ProtocolError,
+    ReadinessProbe, ReadinessSigns, WallClockProgram,
+};
 use tun_rs::VIRTIO_NET_HDR_LEN;
 
-use crate::base::SystemError;
-use crate::cluster::hosts::networked::device::{NodeNetwork, cut_packet};
-use crate::cluster::hosts::networked::{
-    ErrorStream, NetworkDevice, NodeCommand, Ports, ProgramEnd, ReadinessProbe, ReadinessSigns,
-};
-use crate::cluster::hosts::pipes::NodePipes;
-use crate::cluster::hosts::{Host, HostedProcess, ProgramOutput, WallClockProgram};
-use crate::cluster::protocol_error::ProtocolError;
-use crate::container::{LateOutput, answer_packet, recipient};
-use crate::machine::{Packet, Payload};
-use crate::node::{NodeOutput, StepInput, StepOutput};
-use crate::wire::envelope::StepHeader;
+use crate::networked::device::{NodeNetwork, cut_packet};
+use crate::pipes::NodePipes;
 
 /// The most bytes that the device returns at once: a packet with the header of the device.
 const PACKET_BYTES: usize = 65_536 + VIRTIO_NET_HDR_LEN;
@@ -46,7 +49,7 @@ pub struct NetworkedHost {
 impl NetworkedHost {
     /// Takes over a process with its network. The node is ready when it has given `signs`. `log_start` is the length
     /// that its log had before this start.
-    pub(in crate::cluster::hosts) fn new(
+    pub(crate) fn new(
         pipes: NodePipes,
         network: NodeNetwork,
         executable: PathBuf,
@@ -78,7 +81,17 @@ impl NetworkDevice for NetworkedHost {
     }
 
     fn start_command(&self, words: &[String], errors: ErrorStream) -> Result<NodeCommand, SystemError> {
-        NodeCommand::start(&self.executable, self.network.first, words, errors)
+        let start = || {
+            let output = tempfile::tempfile()?;
+            let apart = (errors == ErrorStream::Apart).then(tempfile::tempfile).transpose()?;
+            let mut command = node_command(&self.executable, std::process::id());
+            command.arg("within").arg("--first").arg(self.network.first.to_string());
+            command.arg("--folder").arg(std::env::current_dir()?).arg("--").args(words);
+            command.process_group(0).stdin(Stdio::null()).stdout(output.try_clone()?);
+            let child = command.stderr(apart.as_ref().unwrap_or(&output).try_clone()?).spawn()?;
+            std::io::Result::Ok(NodeCommand::of_child(child, [output].into_iter().chain(apart).collect()))
+        };
+        start().map_err(SystemError::while_trying(|| format!("run `{}`", words.join(" "))))
     }
 
     fn signal_program(&self, signal: Signal) {

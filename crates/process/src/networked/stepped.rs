@@ -3,14 +3,11 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::cluster::hosts::networked::SteppedNetwork;
-use crate::cluster::hosts::networked::program_end::ProgramEnd;
-use crate::cluster::hosts::networked::readiness::ReadinessProbe;
-use crate::cluster::hosts::process_host::ProcessHost;
-use crate::cluster::hosts::{Host, HostedProcess};
-use crate::cluster::protocol_error::{ProtocolError, Quoted};
-use crate::node::{StepInput, StepOutput};
-use crate::wire::envelope::StepHeader;
+use splitbrain_core::wire::envelope::StepHeader;
+use splitbrain_protocols::node::{StepInput, StepOutput};
+use splitbrain_sim::cluster::{Host, HostedProcess, ProgramEnd, ProtocolError, Quoted, ReadinessProbe, SteppedNetwork};
+
+use crate::process_host::ProcessHost;
 
 /// A node whose supervisor carries packets and commands in steps.
 pub struct SteppedHost {
@@ -21,7 +18,7 @@ pub struct SteppedHost {
 }
 
 impl SteppedHost {
-    pub(in crate::cluster::hosts) fn new(host: ProcessHost, readiness: ReadinessProbe, commands: PathBuf) -> Self {
+    pub(crate) fn new(host: ProcessHost, readiness: ReadinessProbe, commands: PathBuf) -> Self {
         Self { host, readiness, commands }
     }
 }

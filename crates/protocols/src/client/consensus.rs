@@ -14,11 +14,11 @@
 use std::collections::VecDeque;
 use std::convert::Infallible;
 
-use crate::base::{NodeName, Span, Time};
-use crate::machine::{Input, Machine, Outputs, Setup, Violation};
-use crate::store::Operation;
-use crate::wire::control::{Control, Invoke};
-use crate::wire::{Completion, ErrorBody, ErrorCode, Request, Response};
+use splitbrain_core::base::{NodeName, Span, Time};
+use splitbrain_core::machine::{Input, Machine, Outputs, Setup, Violation};
+use splitbrain_core::store::Operation;
+use splitbrain_core::wire::control::{Control, Invoke};
+use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode, Request, Response};
 
 /// The timer for the next repetition of a request, and for the limits of operations.
 const RETRY: &str = "retry";
@@ -242,12 +242,13 @@ impl Machine for ConsensusSession {
 
 #[cfg(test)]
 mod tests {
+    use splitbrain_core::base::Incarnation;
+    use splitbrain_core::machine::{Output, Payload};
+    use splitbrain_core::store::Value;
+    use splitbrain_core::wire::control::{ProtocolOptions, Timeouts};
+    use splitbrain_core::wire::request::WriteOk;
+
     use super::*;
-    use crate::base::Incarnation;
-    use crate::machine::{Output, Payload};
-    use crate::store::Value;
-    use crate::wire::control::{ProtocolOptions, Timeouts};
-    use crate::wire::request::WriteOk;
 
     const RETRY_MS: u64 = 300;
     const SERVER: NodeName = NodeName::server(1);

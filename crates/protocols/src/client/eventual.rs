@@ -14,11 +14,11 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 
-use crate::base::{Draw, NodeName, Span, Time};
-use crate::machine::{Input, Machine, Outputs, Setup, Violation};
-use crate::store::{Operation, Value};
-use crate::wire::control::{Control, Invoke, InvokeOk};
-use crate::wire::{Completion, ErrorBody, ErrorCode, Request, Response, Stamp};
+use splitbrain_core::base::{Draw, NodeName, Span, Time};
+use splitbrain_core::machine::{Input, Machine, Outputs, Setup, Violation};
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::wire::control::{Control, Invoke, InvokeOk};
+use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode, Request, Response, Stamp};
 
 /// The timer for the next repetition of a request, and for the limit of the operation.
 const RETRY: &str = "retry";

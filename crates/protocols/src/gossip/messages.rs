@@ -3,11 +3,11 @@
 use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
+use splitbrain_core::ledger::{Nonce, RequestId};
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::wire::Stamp;
 
-use crate::ledger::{Nonce, RequestId};
-use crate::protocol::messages::protocol_messages;
-use crate::store::{Operation, Value};
-use crate::wire::Stamp;
+use crate::messages::protocol_messages;
 
 /// A write, with everything that another server needs to apply it and to make the same block.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

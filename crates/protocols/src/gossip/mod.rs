@@ -29,8 +29,9 @@ mod stabilization;
 pub use messages::{GossipMessage, GossipWrite};
 pub use server::{GossipBug, GossipServer};
 
-use crate::machine::Message as _;
-use crate::protocol::{Consistency, Protocol};
+use splitbrain_core::machine::Message as _;
+
+use crate::{Consistency, Protocol};
 
 /// The entry of gossip in the list of protocols.
 pub const PROTOCOL: Protocol = Protocol {
@@ -42,4 +43,4 @@ pub const PROTOCOL: Protocol = Protocol {
 };
 
 #[cfg(doc)]
-use crate::wire::Stamp;
+use splitbrain_core::wire::Stamp;

@@ -11,12 +11,12 @@
 use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
+use splitbrain_core::base::Incarnation;
+use splitbrain_core::ledger::{Hash, RequestId};
+use splitbrain_core::wire::Stamp;
+use splitbrain_core::wire::json::{ObjectWriter, write_json};
 
-use crate::base::Incarnation;
-use crate::ledger::{Hash, RequestId};
-use crate::protocol::gossip::messages::GossipWrite;
-use crate::wire::Stamp;
-use crate::wire::json::{ObjectWriter, write_json};
+use crate::gossip::messages::GossipWrite;
 
 /// Most records take at most this many bytes.
 const USUAL_BYTES: usize = 512;
@@ -88,10 +88,11 @@ fn write_entry(out: &mut Vec<u8>, entry: &GossipWrite) {
 
 #[cfg(test)]
 mod tests {
+    use splitbrain_core::base::NodeName;
+    use splitbrain_core::ledger::Nonce;
+    use splitbrain_core::store::Value;
+
     use super::*;
-    use crate::base::NodeName;
-    use crate::ledger::Nonce;
-    use crate::store::Value;
 
     /// Existing disks hold records that `serde_json` has written.
     #[test]

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use splitbrain_core::base::limits;
+use splitbrain_core::ledger::{Chain, ChainDigest, ChainError, Hash};
+use splitbrain_core::store::{StoreDigest, Value};
+use splitbrain_core::wire::control::{Inspect, InspectOk, Part, PartSummary};
+use splitbrain_core::wire::{Digest, Stamp, StateChange};
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::base::limits;
-use crate::ledger::{Chain, ChainDigest, ChainError, Hash};
-use crate::protocol::gossip::messages::GossipWrite;
-use crate::store::{StoreDigest, Value};
-use crate::wire::control::{Inspect, InspectOk, Part, PartSummary};
-use crate::wire::{Digest, Stamp, StateChange};
+use crate::gossip::messages::GossipWrite;
 
 /// A server's store and chain.
 ///
@@ -144,9 +144,10 @@ fn digest_of(entry: &GossipWrite) -> u128 {
 
 #[cfg(test)]
 mod tests {
+    use splitbrain_core::base::{Incarnation, NodeName};
+    use splitbrain_core::ledger::{Nonce, RequestId};
+
     use super::*;
-    use crate::base::{Incarnation, NodeName};
-    use crate::ledger::{Nonce, RequestId};
 
     fn entry(key: &str, value: &str, clock: u64, server: u32) -> GossipWrite {
         GossipWrite {

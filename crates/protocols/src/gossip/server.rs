@@ -6,20 +6,21 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use crate::base::{Incarnation, NodeName, Time, limits};
-use crate::ledger::{ChainError, Hash, Nonce, RequestId};
-use crate::machine::{Input, Machine, Outputs, Payload, Setup, Violation};
-use crate::protocol::gossip::messages::{GossipMessage, GossipWrite, Replicated, StorePiece};
-use crate::protocol::gossip::record::GossipRecord;
-use crate::protocol::gossip::replica::Replica;
-#[doc(hidden)]
-pub use crate::protocol::gossip::server::bugs::GossipBug;
-use crate::protocol::gossip::stabilization::{PIECES, Stabilization};
-use crate::store::Operation;
-use crate::wire::control::{Control, Inspect, InspectOk};
-use crate::wire::request::{CompareAndSet, Read, ReadOk, Request, Response, Write, WriteOk};
-use crate::wire::stamp::check_clock;
-use crate::wire::{ErrorBody, ErrorCode, Stamp, StateChange};
+use splitbrain_core::base::{Incarnation, NodeName, Time, limits};
+use splitbrain_core::ledger::{ChainError, Hash, Nonce, RequestId};
+use splitbrain_core::machine::{Input, Machine, Outputs, Payload, Setup, Violation};
+
+use crate::gossip::messages::{GossipMessage, GossipWrite, Replicated, StorePiece};
+use crate::gossip::record::GossipRecord;
+use crate::gossip::replica::Replica;
+pub use crate::gossip::server::bugs::GossipBug;
+use splitbrain_core::store::Operation;
+use splitbrain_core::wire::control::{Control, Inspect, InspectOk};
+use splitbrain_core::wire::request::{CompareAndSet, Read, ReadOk, Request, Response, Write, WriteOk};
+use splitbrain_core::wire::stamp::check_clock;
+use splitbrain_core::wire::{ErrorBody, ErrorCode, Stamp, StateChange};
+
+use crate::gossip::stabilization::{PIECES, Stabilization};
 
 /// A gossip server.
 ///

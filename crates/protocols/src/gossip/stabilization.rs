@@ -10,11 +10,12 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::rc::Rc;
 
-use crate::base::{NodeName, Span, limits};
-use crate::machine::{Outputs, Payload};
-use crate::protocol::gossip::messages::{GossipMessage, StabilizePhase, StorePiece};
-use crate::protocol::gossip::replica::Replica;
-use crate::wire::control::StabilizeRound;
+use splitbrain_core::base::{NodeName, Span, limits};
+use splitbrain_core::machine::{Outputs, Payload};
+use splitbrain_core::wire::control::StabilizeRound;
+
+use crate::gossip::messages::{GossipMessage, StabilizePhase, StorePiece};
+use crate::gossip::replica::Replica;
 
 /// The timer that sends the next pieces.
 pub const PIECES: &str = "pieces";

@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::NodeName;
-use crate::protocol::invariants::chosen_log::{ChosenLog, ExpectedResponse};
-use crate::protocol::invariants::invariant::{Invariant, InvariantViolation, check};
-use crate::protocol::invariants::protocol_types::ProtocolTypes;
-use crate::store::Value;
-use crate::wire::control::ReadMode;
-use crate::wire::{Request, Response};
+use splitbrain_core::base::NodeName;
+use splitbrain_core::store::Value;
+use splitbrain_core::wire::control::ReadMode;
+use splitbrain_core::wire::{Request, Response};
+
+use crate::invariants::chosen_log::{ChosenLog, ExpectedResponse};
+use crate::invariants::invariant::{Invariant, InvariantViolation, check};
+use crate::invariants::protocol_types::ProtocolTypes;
 
 /// A get that adds no block.
 #[derive(Debug)]

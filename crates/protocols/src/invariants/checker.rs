@@ -6,17 +6,18 @@
 
 use std::rc::Rc;
 
-use crate::base::NodeName;
-use crate::machine::Payload;
-use crate::protocol::invariants::answers::Answers;
-use crate::protocol::invariants::chosen_log::ChosenLog;
-use crate::protocol::invariants::invariant::{Invariant, InvariantViolation, check};
-use crate::protocol::invariants::leaders::Leaders;
-use crate::protocol::invariants::protocol_types::LogEntry;
-use crate::protocol::invariants::protocol_under_test::{MessageClaim, ProtocolUnderTest, ServerStep, message_in};
-use crate::protocol::invariants::server_name;
-use crate::protocol::invariants::state::{ObservedRole, ServerState};
-use crate::wire::control::ReadMode;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::machine::Payload;
+use splitbrain_core::wire::control::ReadMode;
+
+use crate::invariants::answers::Answers;
+use crate::invariants::chosen_log::ChosenLog;
+use crate::invariants::invariant::{Invariant, InvariantViolation, check};
+use crate::invariants::leaders::Leaders;
+use crate::invariants::protocol_types::LogEntry;
+use crate::invariants::protocol_under_test::{MessageClaim, ProtocolUnderTest, ServerStep, message_in};
+use crate::invariants::server_name;
+use crate::invariants::state::{ObservedRole, ServerState};
 
 /// The states of one server.
 #[derive(Debug, Default)]

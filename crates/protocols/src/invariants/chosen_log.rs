@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::NodeName;
-use crate::protocol::invariants::protocol_types::{LogEntry, ProtocolTypes};
-use crate::store::{Operation, Value};
-use crate::wire::{ErrorCode, Response};
+use splitbrain_core::base::NodeName;
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::wire::{ErrorCode, Response};
+
+use crate::invariants::protocol_types::{LogEntry, ProtocolTypes};
 
 /// The result of a request at its place in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]

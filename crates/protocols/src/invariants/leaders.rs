@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::protocol::invariants::invariant::{Invariant, InvariantViolation, check};
-use crate::protocol::invariants::protocol_types::ProtocolTypes;
+use crate::invariants::invariant::{Invariant, InvariantViolation, check};
+use crate::invariants::protocol_types::ProtocolTypes;
 
 /// The log that was led under one ballot or term.
 #[derive(Debug)]

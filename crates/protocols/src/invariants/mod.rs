@@ -18,7 +18,7 @@ pub use protocol_types::{LogEntry, ProtocolTypes};
 pub use protocol_under_test::{MessageClaim, ProtocolUnderTest, ServerStep};
 pub use state::{ObservedRole, ServerState};
 
-use crate::base::NodeName;
+use splitbrain_core::base::NodeName;
 
 /// Returns the name of a server in scripts. The checker numbers servers from 0.
 pub fn server_name(index: usize) -> NodeName {

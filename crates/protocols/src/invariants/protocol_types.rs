@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::rc::Rc;
 
-use crate::ledger::Block;
+use splitbrain_core::ledger::Block;
 
 /// The types of a protocol. The type that implements this trait holds no data itself.
 pub trait ProtocolTypes: Copy + Debug + Default + Eq + 'static {

@@ -2,13 +2,14 @@
 
 use std::fmt::Debug;
 
-use crate::base::NodeName;
-use crate::machine::{Machine, Payload};
-use crate::protocol::ServerBug;
-use crate::protocol::invariants::checker::Checker;
-use crate::protocol::invariants::invariant::InvariantViolation;
-use crate::protocol::invariants::protocol_types::ProtocolTypes;
-use crate::protocol::invariants::state::ServerState;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::machine::{Machine, Payload};
+
+use crate::ServerBug;
+use crate::invariants::checker::Checker;
+use crate::invariants::invariant::InvariantViolation;
+use crate::invariants::protocol_types::ProtocolTypes;
+use crate::invariants::state::ServerState;
 
 /// The messages of a protocol's servers.
 pub type MessageOf<S> = <<S as ProtocolUnderTest>::Server as Machine>::Peer;

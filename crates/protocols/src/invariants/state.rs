@@ -1,6 +1,6 @@
 //! The state of a server, as far as the checker needs it.
 
-use crate::protocol::invariants::protocol_types::ProtocolTypes;
+use crate::invariants::protocol_types::ProtocolTypes;
 
 /// The state of a server.
 #[derive(Clone, Debug, PartialEq, Eq)]

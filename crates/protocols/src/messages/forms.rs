@@ -1,9 +1,8 @@
 //! Checks of the JSON and the binary form of a protocol's messages.
 
 use proptest::prelude::*;
-
-use crate::machine::Message;
-use crate::wire::envelope::kind_of;
+use splitbrain_core::machine::Message;
+use splitbrain_core::wire::envelope::kind_of;
 
 /// Great numbers, to be put where a message may have a length.
 const GREAT_LENGTHS: [u64; 3] = [1 << 32, 1 << 60, u64::MAX];

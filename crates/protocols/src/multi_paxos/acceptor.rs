@@ -5,12 +5,13 @@
 use std::borrow::Cow;
 use std::rc::Rc;
 
-use crate::ledger::{Block, ChainError};
-use crate::machine::Outputs;
-use crate::protocol::multi_paxos::ballot::Ballot;
-use crate::protocol::multi_paxos::messages::{Accept, AcceptedExtent};
-use crate::protocol::multi_paxos::record::PaxosRecord;
-use crate::protocol::replicated::{ReplicatedLog, ReplicatedRecord as _, split_at_height};
+use splitbrain_core::ledger::{Block, ChainError};
+use splitbrain_core::machine::Outputs;
+
+use crate::multi_paxos::ballot::Ballot;
+use crate::multi_paxos::messages::{Accept, AcceptedExtent};
+use crate::multi_paxos::record::PaxosRecord;
+use crate::replicated::{ReplicatedLog, ReplicatedRecord as _, split_at_height};
 
 /// The acceptor of a server.
 ///
@@ -238,10 +239,11 @@ impl Acceptor {
 
 #[cfg(test)]
 mod tests {
+    use splitbrain_core::base::NodeName;
+    use splitbrain_core::ledger::{Proof, RequestId};
+    use splitbrain_core::store::Operation;
+
     use super::*;
-    use crate::base::NodeName;
-    use crate::ledger::{Proof, RequestId};
-    use crate::store::Operation;
 
     /// Returns a chain of puts of these values.
     fn chain(values: &[&str]) -> Vec<Rc<Block>> {

@@ -3,9 +3,9 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use splitbrain_core::base::NodeName;
 
-use crate::base::NodeName;
-use crate::protocol::messages::read_term;
+use crate::messages::read_term;
 
 /// An attempt of a server to lead. Ballots are ordered by number, then by server, so no two servers share one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -17,8 +17,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::NodeName;
-use crate::protocol::multi_paxos::ballot::Ballot;
+use splitbrain_core::base::NodeName;
+
+use crate::multi_paxos::ballot::Ballot;
 
 /// What a server reports about itself in a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,17 +6,18 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use crate::base::NodeName;
-use crate::machine::{Outputs, Payload};
-use crate::protocol::multi_paxos::acceptor::Acceptor;
-use crate::protocol::multi_paxos::ballot::Ballot;
-use crate::protocol::multi_paxos::messages::{
+use splitbrain_core::base::NodeName;
+use splitbrain_core::machine::{Outputs, Payload};
+use splitbrain_core::wire::control::Revision;
+
+use crate::multi_paxos::acceptor::Acceptor;
+use crate::multi_paxos::ballot::Ballot;
+use crate::multi_paxos::messages::{
     Accept, Accepted, AcceptedExtent, Confirm, Decide, PaxosHeartbeatOk, PaxosMessage, Prepare, bytes_of,
 };
-use crate::protocol::replicated::{
+use crate::replicated::{
     Members, Progress, ReadConfirmations, ReplicatedLog, TRACKED_PIECE_BYTES, reached_by_majority, respond,
 };
-use crate::wire::control::Revision;
 
 /// The state of a server that leads.
 #[derive(Debug)]

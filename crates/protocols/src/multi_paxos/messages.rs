@@ -3,11 +3,11 @@
 use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
+use splitbrain_core::ledger::Block;
 
-use crate::ledger::Block;
-use crate::protocol::messages::protocol_messages;
-use crate::protocol::multi_paxos::ballot::Ballot;
-use crate::protocol::replicated::{Forward, LogPiece, ReadIndex, ReadIndexOk};
+use crate::messages::protocol_messages;
+use crate::multi_paxos::ballot::Ballot;
+use crate::replicated::{Forward, LogPiece, ReadIndex, ReadIndexOk};
 
 /// `heartbeat`: asks a server for its ballot, and whether it may lead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -135,7 +135,7 @@ pub struct Decide {
 pub struct Confirm {
     /// The ballot with which the sender leads.
     pub ballot: Ballot,
-    /// The last sequence number of [reads](crate::protocol::replicated::ReadConfirmations). The answer echoes it.
+    /// The last sequence number of [reads](crate::replicated::ReadConfirmations). The answer echoes it.
     pub sequence: u64,
 }
 

@@ -16,7 +16,7 @@
 //!    promises, accepts, counts for a majority or leads. It copies decided blocks.
 //! 4. Only `accept` leaves before its sender's disk has synced: it contains blocks, and a ballot that others have
 //!    already promised.
-//! 5. Gets may be answered [without a block](crate::protocol::replicated).
+//! 5. Gets may be answered [without a block](crate::replicated).
 //! 6. With more than ten servers a follower sends heartbeats only to its leader, as long as the leader answers.
 //! 7. A server that has heard nobody waits one more round for its leader, and a nominated server stays a candidate in
 //!    the round of its nomination. Both keep a healthy leader in its role.
@@ -40,12 +40,14 @@ mod server;
 pub use ballot::Ballot;
 pub use messages::PaxosMessage;
 pub use record::PaxosRecord;
+#[cfg(any(test, feature = "invariants"))]
 pub use server::under_test::MultiPaxos;
 pub use server::{PaxosBug, PaxosServer};
 
-use crate::ledger::Proof;
-use crate::machine::Message as _;
-use crate::protocol::{Consistency, Protocol};
+use splitbrain_core::ledger::Proof;
+use splitbrain_core::machine::Message as _;
+
+use crate::{Consistency, Protocol};
 
 /// The entry of Multi-Paxos in the list of protocols.
 pub const PROTOCOL: Protocol = Protocol {

@@ -4,10 +4,10 @@ use std::borrow::Cow;
 use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
+use splitbrain_core::ledger::Block;
 
-use crate::ledger::Block;
-use crate::protocol::multi_paxos::ballot::Ballot;
-use crate::protocol::replicated::ReplicatedRecord;
+use crate::multi_paxos::ballot::Ballot;
+use crate::replicated::ReplicatedRecord;
 
 /// A record. A change of its form needs a new format number of the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,10 +51,11 @@ impl ReplicatedRecord for PaxosRecord<'_> {
 
 #[cfg(test)]
 mod tests {
+    use splitbrain_core::base::NodeName;
+    use splitbrain_core::ledger::{Chain, RequestId};
+    use splitbrain_core::store::{Operation, Value};
+
     use super::*;
-    use crate::base::NodeName;
-    use crate::ledger::{Chain, RequestId};
-    use crate::store::{Operation, Value};
 
     #[test]
     fn a_record_comes_back_from_the_disk_as_it_was() {

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use crate::base::NodeName;
-use crate::ledger::Block;
-use crate::protocol::multi_paxos::ballot::Ballot;
-use crate::protocol::multi_paxos::leader::PaxosLeader;
-use crate::protocol::multi_paxos::messages::{AcceptedExtent, Blocks, bytes_of};
-use crate::protocol::replicated::{Leadership, TRACKED_PIECE_BYTES};
+use splitbrain_core::base::NodeName;
+use splitbrain_core::ledger::Block;
+
+use crate::multi_paxos::ballot::Ballot;
+use crate::multi_paxos::leader::PaxosLeader;
+use crate::multi_paxos::messages::{AcceptedExtent, Blocks, bytes_of};
+use crate::replicated::{Leadership, TRACKED_PIECE_BYTES};
 
 /// A server's role.
 #[derive(Debug, Default)]

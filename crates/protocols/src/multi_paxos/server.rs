@@ -13,30 +13,32 @@ mod elections;
 mod replication;
 #[cfg(test)]
 mod tests;
+#[cfg(any(test, feature = "invariants"))]
 pub mod under_test;
 
 use std::collections::BTreeMap;
 
-use crate::base::{Incarnation, NodeName, Span, Time};
-use crate::ledger::{Proof, Under};
-use crate::machine::{Input, Machine, Outputs, Setup, Violation};
-use crate::protocol::messages::check_term;
-use crate::protocol::multi_paxos::acceptor::Acceptor;
-use crate::protocol::multi_paxos::ballot::Ballot;
-use crate::protocol::multi_paxos::election::Election;
-use crate::protocol::multi_paxos::messages::{Accepted, Confirm, ConfirmOk, PaxosHeartbeatOk, PaxosMessage, PaxosPull};
-use crate::protocol::multi_paxos::record::PaxosRecord;
-use crate::protocol::multi_paxos::role::PaxosRole;
-#[doc(hidden)]
-pub use crate::protocol::multi_paxos::server::bugs::PaxosBug;
-use crate::protocol::replicated::{
+use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
+use splitbrain_core::ledger::{Proof, Under};
+use splitbrain_core::machine::{Input, Machine, Outputs, Setup, Violation};
+
+use crate::messages::check_term;
+use crate::multi_paxos::acceptor::Acceptor;
+use crate::multi_paxos::ballot::Ballot;
+use crate::multi_paxos::election::Election;
+use crate::multi_paxos::messages::{Accepted, Confirm, ConfirmOk, PaxosHeartbeatOk, PaxosMessage, PaxosPull};
+use crate::multi_paxos::record::PaxosRecord;
+use crate::multi_paxos::role::PaxosRole;
+pub use crate::multi_paxos::server::bugs::PaxosBug;
+use splitbrain_core::wire::control::{Control, Inspect, InspectOk, Revision};
+use splitbrain_core::wire::{ServerRole, StateChange};
+
+use crate::replicated::{
     ClientRequests, Members, Receipt, ReplicatedLog, ReportedStatus, ServerView, TransitTable, recover_records,
 };
-use crate::wire::control::{Control, Inspect, InspectOk, Revision};
-use crate::wire::{ServerRole, StateChange};
 
 #[cfg(doc)]
-use crate::protocol::multi_paxos::leader::PaxosLeader;
+use crate::multi_paxos::leader::PaxosLeader;
 
 /// The timer that ends a round of heartbeats.
 const ROUND: &str = "heartbeat";

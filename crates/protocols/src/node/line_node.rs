@@ -6,14 +6,15 @@ use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::os::fd::AsFd as _;
 use std::process::ExitCode;
 
-use crate::base::{NodeName, limits};
-use crate::machine::Program;
+use splitbrain_core::base::{NodeName, limits};
+use splitbrain_core::machine::Program;
+use splitbrain_core::wire::control::{Init, Inspect, LOCKSTEP};
+use splitbrain_core::wire::envelope::{LineToNode, MASTER, StepHeader, kind_of, write_line};
+use splitbrain_core::wire::json::write_json;
+use splitbrain_core::wire::{ErrorBody, ErrorCode};
+
 use crate::node::shell::{ShellError, SteppedNode, Storage};
 use crate::node::step::{LineError, StepInput, StepOutput};
-use crate::wire::control::{Init, Inspect, LOCKSTEP};
-use crate::wire::envelope::{LineToNode, MASTER, StepHeader, kind_of, write_line};
-use crate::wire::json::write_json;
-use crate::wire::{ErrorBody, ErrorCode};
 
 /// The longest line that a node accepts, in bytes, without its line break.
 const LINE_DOWN_BYTES: usize = limits::LINE_BYTES + limits::HEADER_BYTES;

@@ -2,19 +2,13 @@
 //!
 //! - `shell.rs` joins a machine and its log. `step.rs` defines the inputs and outputs of a step, and their lines;
 //!   `line_node.rs` reads and writes these on the pipes of a process.
-//! - `open_files.rs` raises the limit on open files.
-//! - `signals.rs` lists the signals that end a program, and reproduces the way in which a program ends by one.
 //!
 //! Deliberately missing: nodes on sockets, in real time; they are in the package `splitbrain-realtime`.
 
 mod line_node;
 pub mod log;
-#[cfg(feature = "programs")]
-pub mod open_files;
 mod program;
 mod shell;
-#[cfg(feature = "programs")]
-pub mod signals;
 mod step;
 
 pub use line_node::{PIPE_BYTES, conclude, refusal_of_message, serve};

@@ -1,8 +1,9 @@
 //! The machines that nodes run: servers of each protocol, and client sessions.
 
+use splitbrain_core::machine::{AnyMachine, Program, Setup};
+
 use crate::client::{ConsensusSession, EventualSession};
-use crate::machine::{AnyMachine, Program, Setup};
-use crate::protocol::{Consistency, Protocol};
+use crate::{Consistency, Protocol};
 
 /// Returns a server of this protocol.
 #[must_use]

@@ -9,13 +9,16 @@ use std::io;
 use std::path::Path;
 use std::rc::Rc;
 
-use crate::base::{NodeName, Time};
-use crate::machine::{AnyInput, AnyMachine, DecodeError, InputError, Output, Outputs, Payload, Program, Setup};
+use splitbrain_core::base::{NodeName, Time};
+use splitbrain_core::machine::{
+    AnyInput, AnyMachine, DecodeError, InputError, Output, Outputs, Payload, Program, Setup,
+};
+use splitbrain_core::wire::StateChange;
+use splitbrain_core::wire::control::{Init, Inspect, InspectOk};
+use splitbrain_core::wire::disk::{DiskSpace, FileName};
+
 use crate::node::log::{LockedFolder, Log, LogError, LogFile, LogOwner, Medium, OpenMode, OpenedLog};
 use crate::node::step::{NodeOutput, StepInput, StepOutput};
-use crate::wire::StateChange;
-use crate::wire::control::{Init, Inspect, InspectOk};
-use crate::wire::disk::{DiskSpace, FileName};
 
 /// The place of a node's log, and the cluster to which the log belongs.
 pub struct Storage {

@@ -6,16 +6,16 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use crate::base::{NodeName, Span};
-use crate::machine::{AnyInput, Payload};
-use crate::wire::control::{Control, Init, InitOk, LOCKSTEP};
-use crate::wire::disk::{DISK, DiskOutput, DiskSpace, DiskSpaceChange};
-use crate::wire::envelope::{
+use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::machine::{AnyInput, Payload};
+use splitbrain_core::wire::control::{Control, Init, InitOk, LOCKSTEP};
+use splitbrain_core::wire::disk::{DISK, DiskOutput, DiskSpace, DiskSpaceChange};
+use splitbrain_core::wire::envelope::{
     CLOCK, CancelTimer, Done, LineToNode, MASTER, SetTimer, StepHeader, Timer, write_early_message, write_line,
     write_step,
 };
-use crate::wire::json::write_json;
-use crate::wire::{Completion, StateChange};
+use splitbrain_core::wire::json::write_json;
+use splitbrain_core::wire::{Completion, StateChange};
 
 /// The input of a step.
 #[derive(Clone, Copy, Debug)]
@@ -30,7 +30,7 @@ pub enum StepInput<'a> {
 
 /// One output of a node, as the master sees it. Effects take place in the order of the outputs.
 ///
-/// A machine asks for records and syncs ([`Output`](crate::machine::Output)). A node, which may be a program of the
+/// A machine asks for records and syncs ([`Output`](splitbrain_core::machine::Output)). A node, which may be a program of the
 /// user's, reports changes to its files instead. All other outputs are equal.
 #[derive(Clone, Debug)]
 pub enum NodeOutput {

@@ -3,7 +3,7 @@
 //! The first entry of each term is a no-op, and terms only grow along a log. The positions of the no-ops therefore
 //! determine the term of every entry, and how many blocks there are before it.
 
-use crate::protocol::raft::messages::LogPosition;
+use crate::raft::messages::LogPosition;
 
 /// The terms of a log's entries. Indices begin at 1. Index 0, before all entries, has term 0.
 ///

@@ -1,6 +1,6 @@
 //! What a leader knows of a follower: how much of the log it was sent, and has acknowledged.
 
-use crate::protocol::replicated::Progress;
+use crate::replicated::Progress;
 
 /// A follower, as its leader sees it. While the follower's log may differ from the leader's, the leader probes: it
 /// sends one append at a time, until one fits. From then on it sends appends as soon as there are entries.

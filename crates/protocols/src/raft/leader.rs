@@ -11,16 +11,17 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use crate::base::NodeName;
-use crate::machine::{Outputs, Payload};
-use crate::protocol::raft::follower::RaftFollower;
-use crate::protocol::raft::log::RaftLog;
-use crate::protocol::raft::messages::{
+use splitbrain_core::base::NodeName;
+use splitbrain_core::machine::{Outputs, Payload};
+use splitbrain_core::wire::control::Revision;
+
+use crate::raft::follower::RaftFollower;
+use crate::raft::log::RaftLog;
+use crate::raft::messages::{
     Append, AppendOk, AppendRefused, Commit, RaftEntry, RaftHeartbeat, RaftHeartbeatOk, RaftMessage, TimeoutNow,
     bytes_of,
 };
-use crate::protocol::replicated::{ReadConfirmations, TRACKED_PIECE_BYTES, reached_by_majority, respond};
-use crate::wire::control::Revision;
+use crate::replicated::{ReadConfirmations, TRACKED_PIECE_BYTES, reached_by_majority, respond};
 
 /// The number of heartbeats that are sent in the shortest election timeout.
 pub const HEARTBEATS_IN_A_TIMEOUT: u32 = 3;

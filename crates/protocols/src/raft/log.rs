@@ -3,13 +3,14 @@
 use std::borrow::Cow;
 use std::rc::Rc;
 
-use crate::base::limits;
-use crate::ledger::{Block, ChainError, RequestId};
-use crate::machine::Outputs;
-use crate::protocol::raft::entry_terms::EntryTerms;
-use crate::protocol::raft::messages::{LogPosition, RaftEntry};
-use crate::protocol::raft::record::RaftRecord;
-use crate::protocol::replicated::{OperationResult, ReplicatedLog, ReplicatedRecord as _};
+use splitbrain_core::base::limits;
+use splitbrain_core::ledger::{Block, ChainError, RequestId};
+use splitbrain_core::machine::Outputs;
+
+use crate::raft::entry_terms::EntryTerms;
+use crate::raft::messages::{LogPosition, RaftEntry};
+use crate::raft::record::RaftRecord;
+use crate::replicated::{OperationResult, ReplicatedLog, ReplicatedRecord as _};
 
 /// A server's log. The indices of entries begin at 1.
 ///

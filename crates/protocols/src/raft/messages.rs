@@ -3,10 +3,10 @@
 use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
+use splitbrain_core::ledger::Block;
 
-use crate::ledger::Block;
-use crate::protocol::messages::{protocol_messages, read_term};
-use crate::protocol::replicated::{Forward, LogPiece, ReadIndex, ReadIndexOk, Receipt};
+use crate::messages::{protocol_messages, read_term};
+use crate::replicated::{Forward, LogPiece, ReadIndex, ReadIndexOk, Receipt};
 
 /// The index and term of an entry. Two logs that have an entry at the same position are equal up to there.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -157,7 +157,7 @@ pub struct RaftHeartbeat {
     pub commit: LogPosition,
     /// The last entry of the leader's log that the receiver has, as far as the leader knows.
     pub matched: LogPosition,
-    /// The last sequence number of [reads](crate::protocol::replicated::ReadConfirmations). The answer echoes it.
+    /// The last sequence number of [reads](crate::replicated::ReadConfirmations). The answer echoes it.
     pub sequence: u64,
 }
 

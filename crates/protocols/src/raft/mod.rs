@@ -20,7 +20,7 @@
 //! Source: Ongaro, Ousterhout 2014, "In Search of an Understandable Consensus Algorithm (Extended Version)", sections 5
 //! and 8, for what figure 2 guarantees; Ongaro 2014, "Consensus: Bridging Theory and Practice", sections 3.10
 //! (leadership transfer), 6.2 (a leader that hears no majority steps down), 6.4
-//! ([reads without a block](crate::protocol::replicated)) and 9.6 (pre-vote).
+//! ([reads without a block](crate::replicated)) and 9.6 (pre-vote).
 //!
 //! Deliberately missing: log compaction, because the whole chain is what the protocol provides; and changes of
 //! membership.
@@ -37,12 +37,14 @@ mod server;
 
 pub use messages::RaftMessage;
 pub use record::RaftRecord;
+#[cfg(any(test, feature = "invariants"))]
 pub use server::under_test::Raft;
 pub use server::{RaftBug, RaftServer};
 
-use crate::ledger::Proof;
-use crate::machine::Message as _;
-use crate::protocol::{Consistency, Protocol};
+use splitbrain_core::ledger::Proof;
+use splitbrain_core::machine::Message as _;
+
+use crate::{Consistency, Protocol};
 
 /// The entry of Raft in the list of protocols.
 pub const PROTOCOL: Protocol = Protocol {

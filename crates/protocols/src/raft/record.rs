@@ -3,10 +3,10 @@
 use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
+use splitbrain_core::base::NodeName;
 
-use crate::base::NodeName;
-use crate::protocol::raft::messages::RaftEntry;
-use crate::protocol::replicated::ReplicatedRecord;
+use crate::raft::messages::RaftEntry;
+use crate::replicated::ReplicatedRecord;
 
 /// A record. A change of its form needs a new format number of the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,9 +47,10 @@ impl ReplicatedRecord for RaftRecord<'_> {
 mod tests {
     use std::rc::Rc;
 
+    use splitbrain_core::ledger::{Chain, RequestId};
+    use splitbrain_core::store::{Operation, Value};
+
     use super::*;
-    use crate::ledger::{Chain, RequestId};
-    use crate::store::{Operation, Value};
 
     #[test]
     fn a_record_comes_back_from_the_disk_as_it_was() {

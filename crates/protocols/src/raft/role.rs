@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::base::NodeName;
-use crate::protocol::raft::leader::RaftLeader;
-use crate::protocol::replicated::Leadership;
+use splitbrain_core::base::NodeName;
+
+use crate::raft::leader::RaftLeader;
+use crate::replicated::Leadership;
 
 /// A server's role in its term.
 #[derive(Debug, Default)]

@@ -8,24 +8,26 @@ mod elections;
 mod replication;
 #[cfg(test)]
 mod tests;
+#[cfg(any(test, feature = "invariants"))]
 pub mod under_test;
 
-use crate::base::{Draw, Incarnation, NodeName, Span, Time};
-use crate::ledger::{Proof, Under};
-use crate::machine::{Input, Machine, Outputs, Setup, Violation};
-use crate::protocol::messages::check_term;
-use crate::protocol::raft::leader::{HEARTBEATS_IN_A_TIMEOUT, HeartbeatResult, RaftLeader};
-use crate::protocol::raft::log::RaftLog;
-use crate::protocol::raft::messages::{AppendOk, RaftMessage};
-use crate::protocol::raft::record::RaftRecord;
-use crate::protocol::raft::role::RaftRole;
-#[doc(hidden)]
-pub use crate::protocol::raft::server::bugs::RaftBug;
-use crate::protocol::replicated::{
+use splitbrain_core::base::{Draw, Incarnation, NodeName, Span, Time};
+use splitbrain_core::ledger::{Proof, Under};
+use splitbrain_core::machine::{Input, Machine, Outputs, Setup, Violation};
+
+use crate::messages::check_term;
+use crate::raft::leader::{HEARTBEATS_IN_A_TIMEOUT, HeartbeatResult, RaftLeader};
+use crate::raft::log::RaftLog;
+use crate::raft::messages::{AppendOk, RaftMessage};
+use crate::raft::record::RaftRecord;
+use crate::raft::role::RaftRole;
+pub use crate::raft::server::bugs::RaftBug;
+use splitbrain_core::wire::control::{Control, Inspect, InspectOk, PreVoteMode, Revision};
+use splitbrain_core::wire::{ServerRole, StateChange};
+
+use crate::replicated::{
     ClientRequests, Members, ReplicatedLog, ReportedStatus, ServerView, TransitTable, recover_records,
 };
-use crate::wire::control::{Control, Inspect, InspectOk, PreVoteMode, Revision};
-use crate::wire::{ServerRole, StateChange};
 
 /// The timer after which a server that hears no leader stands for election.
 const ELECTION: &str = "election";

@@ -8,21 +8,21 @@ use std::collections::VecDeque;
 use std::marker::PhantomData;
 use std::rc::Rc;
 
-use crate::base::{NodeName, limits};
-use crate::ledger::RequestId;
-use crate::machine::{Outputs, Setup};
-use crate::protocol::replicated::log::{ReplicatedLog, respond};
-use crate::protocol::replicated::messages::{Forward, ReplicatedMessage};
-use crate::protocol::replicated::pending_reads::PendingReads;
-use crate::protocol::replicated::read_confirmations::Leadership;
-use crate::protocol::replicated::request_table::Place;
-use crate::store::Operation;
-use crate::wire::Request;
-use crate::wire::control::ReadMode;
+use splitbrain_core::base::{NodeName, limits};
+use splitbrain_core::ledger::RequestId;
+use splitbrain_core::machine::{Outputs, Setup};
+use splitbrain_core::store::Operation;
+use splitbrain_core::wire::Request;
+use splitbrain_core::wire::control::ReadMode;
+
+use crate::replicated::log::{ReplicatedLog, respond};
+use crate::replicated::messages::{Forward, ReplicatedMessage};
+use crate::replicated::pending_reads::PendingReads;
+use crate::replicated::read_confirmations::Leadership;
+use crate::replicated::request_table::Place;
 
 /// Client requests that wait for an answer.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct ClientRequests<M> {
     own: NodeName,
     read_mode: ReadMode,
@@ -200,13 +200,14 @@ fn respond_if_decided(log: &ReplicatedLog, request: RequestId, height: u64, outp
 
 #[cfg(test)]
 mod tests {
+    use splitbrain_core::base::{Incarnation, Span};
+    use splitbrain_core::machine::Output;
+    use splitbrain_core::store::Value;
+    use splitbrain_core::wire::control::{ProtocolOptions, Timeouts};
+    use splitbrain_core::wire::request::Write;
+
     use super::*;
-    use crate::base::{Incarnation, Span};
-    use crate::machine::Output;
-    use crate::protocol::raft::messages::RaftMessage;
-    use crate::store::Value;
-    use crate::wire::control::{ProtocolOptions, Timeouts};
-    use crate::wire::request::Write;
+    use crate::raft::messages::RaftMessage;
 
     const CLIENTS: u32 = 24;
 

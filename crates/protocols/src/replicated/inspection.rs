@@ -1,11 +1,12 @@
 //! The reports of a server: its role and term when they change, and parts of its state on request.
 
-use crate::ledger::{EntryRecord, RequestId, RequestRecord, Under};
-use crate::protocol::replicated::log::ReplicatedLog;
-use crate::protocol::replicated::request_table::Place;
-use crate::store::Operation;
-use crate::wire::control::{Inspect, InspectOk, Part};
-use crate::wire::{ServerRole, StateChange};
+use splitbrain_core::ledger::{EntryRecord, RequestId, RequestRecord, Under};
+use splitbrain_core::store::Operation;
+use splitbrain_core::wire::control::{Inspect, InspectOk, Part};
+use splitbrain_core::wire::{ServerRole, StateChange};
+
+use crate::replicated::log::ReplicatedLog;
+use crate::replicated::request_table::Place;
 
 /// A server's role, its term or the number of its ballot, and how many requests and blocks are undecided.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

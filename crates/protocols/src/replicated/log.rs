@@ -2,17 +2,17 @@
 
 use std::rc::Rc;
 
+use splitbrain_core::base::limits;
+use splitbrain_core::ledger::{Block, Chain, ChainDigest, ChainError, Hash, Proof, RequestId};
+use splitbrain_core::machine::Outputs;
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::wire::control::PartSummary;
+use splitbrain_core::wire::request::{CompareAndSetOk, ReadOk, WriteOk};
+use splitbrain_core::wire::{Digest, ErrorBody, ErrorCode, Response, StateChange};
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::base::limits;
-use crate::ledger::{Block, Chain, ChainDigest, ChainError, Hash, Proof, RequestId};
-use crate::machine::Outputs;
-use crate::protocol::replicated::request_table::{Place, RequestTable};
-use crate::protocol::replicated::store::{OperationResult, Store};
-use crate::store::{Operation, Value};
-use crate::wire::control::PartSummary;
-use crate::wire::request::{CompareAndSetOk, ReadOk, WriteOk};
-use crate::wire::{Digest, ErrorBody, ErrorCode, Response, StateChange};
+use crate::replicated::request_table::{Place, RequestTable};
+use crate::replicated::store::{OperationResult, Store};
 
 /// A server's log, with the store that results from its decided blocks.
 ///
@@ -99,7 +99,7 @@ impl ReplicatedLog {
         self.requests.place(request)
     }
 
-    /// Forgets which requests are in the log. Only a planted [`ServerBug`](crate::protocol::ServerBug) does this.
+    /// Forgets which requests are in the log. Only a planted [`ServerBug`](crate::ServerBug) does this.
     #[doc(hidden)]
     pub fn forget_requests(&mut self) {
         self.requests.forget();

@@ -1,11 +1,10 @@
 //! The servers of a cluster: this one and the others.
 
-use crate::base::NodeName;
-use crate::machine::{Message, Outputs, Payload, Setup};
+use splitbrain_core::base::NodeName;
+use splitbrain_core::machine::{Message, Outputs, Payload, Setup};
 
 /// The members of a cluster, as one of them sees them.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Members {
     /// This server.
     pub own: NodeName,

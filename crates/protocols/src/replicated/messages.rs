@@ -4,21 +4,18 @@
 use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
-
-use crate::base::Incarnation;
-use crate::ledger::RequestId;
-use crate::machine::Message;
-use crate::store::Operation;
+use splitbrain_core::base::Incarnation;
+use splitbrain_core::ledger::RequestId;
+use splitbrain_core::machine::Message;
+use splitbrain_core::store::Operation;
 
 /// The message type of a replicated protocol.
-#[doc(hidden)]
 pub trait ReplicatedMessage: Message + From<Rc<Forward>> + From<ReadIndex> + From<ReadIndexOk> {}
 
 impl<M: Message + From<Rc<Forward>> + From<ReadIndex> + From<ReadIndexOk>> ReplicatedMessage for M {}
 
 /// `forward`: passes a client's request on to the leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Forward {
     /// The identity of the request.
     pub request: RequestId,
@@ -28,7 +25,6 @@ pub struct Forward {
 
 /// `read_index`: asks the leader for the length of the decided chain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct ReadIndex {
     /// Identifies the question. The answer repeats it.
     pub attempt: ReadAttempt,
@@ -36,7 +32,6 @@ pub struct ReadIndex {
 
 /// `read_index_ok`: the length of the decided chain when the question arrived, or shortly after.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct ReadIndexOk {
     /// The attempt that the question named.
     pub attempt: ReadAttempt,
@@ -46,7 +41,6 @@ pub struct ReadIndexOk {
 
 /// Identifies one question of a server about the length of the chain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct ReadAttempt {
     /// The incarnation of the server that asks.
     pub incarnation: Incarnation,

@@ -13,7 +13,7 @@ mod client_requests;
 mod inspection;
 mod log;
 mod members;
-mod messages;
+pub(crate) mod messages;
 mod pending_reads;
 mod progress;
 mod read_confirmations;
@@ -34,19 +34,12 @@ pub use inspection::ReportedStatus as Report;
 /// An older name of [`ServerView`], kept for programs that use this library.
 pub use inspection::ServerView as Beside;
 
+pub(crate) use client_requests::ClientRequests;
+pub(crate) use log::split_at_height;
+pub(crate) use members::Members;
+pub(crate) use messages::{Forward, ReadIndex, ReadIndexOk};
+pub(crate) use progress::{Progress, reached_by_majority};
+pub(crate) use read_confirmations::{Leadership, ReadConfirmations};
 #[doc(hidden)]
-pub use client_requests::ClientRequests;
-#[doc(hidden)]
-pub use log::split_at_height;
-#[doc(hidden)]
-pub use members::Members;
-#[doc(hidden)]
-pub use messages::{Forward, ReadAttempt, ReadIndex, ReadIndexOk, ReplicatedMessage};
-#[doc(hidden)]
-pub use progress::{Progress, reached_by_majority};
-#[doc(hidden)]
-pub use read_confirmations::{Leadership, ReadConfirmations};
-#[doc(hidden)]
-pub use record::{ReplicatedRecord, recover_records};
-#[doc(hidden)]
-pub use request_table::RequestTable;
+pub use record::ReplicatedRecord;
+pub(crate) use record::recover_records;

@@ -2,7 +2,7 @@
 //! get arrived.
 //!
 //! 1. The server asks the leader for the length of the decided chain, with a [`ReadAttempt`] that is used once.
-//! 2. The leader [asks all others](crate::protocol::replicated::ReadConfirmations) whether it still leads. Once a
+//! 2. The leader [asks all others](crate::replicated::ReadConfirmations) whether it still leads. Once a
 //!    majority has confirmed that, no other leader can have decided anything before the get arrived.
 //! 3. The server answers when it has itself decided that many blocks.
 //!
@@ -11,13 +11,14 @@
 //!
 //! Source: Ongaro 2014, "Consensus: Bridging Theory and Practice", section 6.4.
 
-use crate::base::{Incarnation, NodeName};
-use crate::ledger::RequestId;
-use crate::machine::Outputs;
-use crate::protocol::replicated::log::{ReplicatedLog, respond};
-use crate::protocol::replicated::messages::{ReadAttempt, ReadIndex, ReadIndexOk, ReplicatedMessage};
-use crate::protocol::replicated::read_confirmations::{Leadership, ReadConfirmations};
-use crate::store::{Operation, Value};
+use splitbrain_core::base::{Incarnation, NodeName};
+use splitbrain_core::ledger::RequestId;
+use splitbrain_core::machine::Outputs;
+use splitbrain_core::store::{Operation, Value};
+
+use crate::replicated::log::{ReplicatedLog, respond};
+use crate::replicated::messages::{ReadAttempt, ReadIndex, ReadIndexOk, ReplicatedMessage};
+use crate::replicated::read_confirmations::{Leadership, ReadConfirmations};
 
 /// The reads that a server has received and not answered, at most one for each client.
 #[derive(Debug)]

@@ -3,7 +3,6 @@
 /// How much of the leader's log a follower was sent, and has acknowledged. A follower that is up to date gets new
 /// entries at once. One that is behind gets the log in pieces, each after it has acknowledged the one before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Progress {
     /// The length of the log that the follower was sent.
     pub sent: u64,
@@ -77,7 +76,6 @@ impl Progress {
 }
 
 /// Returns the length that a majority of `servers` has reached. Servers that are missing in `reached` count as 0.
-#[doc(hidden)]
 pub fn reached_by_majority(reached: impl Iterator<Item = u64>, servers: usize) -> u64 {
     let mut reached: Vec<_> = reached.collect();
     reached.sort_unstable_by(|one, other| other.cmp(one));

@@ -10,13 +10,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::NodeName;
-use crate::protocol::replicated::messages::{ReadAttempt, ReadIndexOk};
-use crate::protocol::replicated::progress::reached_by_majority;
+use splitbrain_core::base::NodeName;
+
+use crate::replicated::messages::{ReadAttempt, ReadIndexOk};
+use crate::replicated::progress::reached_by_majority;
 
 /// Who leads, as seen by a server that handles requests.
 #[derive(Debug)]
-#[doc(hidden)]
 pub enum Leadership<'l> {
     /// This server leads, and confirms reads here.
     Own(&'l mut ReadConfirmations),
@@ -29,7 +29,6 @@ pub enum Leadership<'l> {
 ///
 /// Invariant: `sent` is in ascending order of sequence numbers and of lengths.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct ReadConfirmations {
     /// The last sequence number that was sent.
     sequence: u64,
@@ -107,8 +106,9 @@ impl ReadConfirmations {
 
 #[cfg(test)]
 mod tests {
+    use splitbrain_core::base::Incarnation;
+
     use super::*;
-    use crate::base::Incarnation;
 
     const ASKER: NodeName = NodeName::server(2);
 

@@ -6,9 +6,8 @@
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-
-use crate::base::Incarnation;
-use crate::machine::{Outputs, Violation};
+use splitbrain_core::base::Incarnation;
+use splitbrain_core::machine::{Outputs, Violation};
 
 /// About how many bytes a record takes, without its entries.
 const BYTES_BESIDE_ENTRIES: usize = 32;
@@ -16,7 +15,6 @@ const BYTES_BESIDE_ENTRIES: usize = 32;
 const USUAL_ENTRY_BYTES: usize = 128;
 
 /// A record of a replicated protocol.
-#[doc(hidden)]
 pub trait ReplicatedRecord: Serialize + DeserializeOwned {
     /// An incarnation began. A later incarnation that finds no record at all has lost its disk.
     const LIFE: Self;
@@ -49,7 +47,6 @@ pub trait ReplicatedRecord: Serialize + DeserializeOwned {
 ///
 /// # Errors
 /// If a record cannot be decoded, or does not continue those before it.
-#[doc(hidden)]
 pub fn recover_records<R: ReplicatedRecord>(
     incarnation: Incarnation,
     records: &[Vec<u8>],

@@ -3,10 +3,11 @@
 //! A client has one request at a time, and sends the next one after the answer. Therefore the table keeps only the last
 //! request of each client, and the one before as long as the block of the last one may still be removed.
 
-use std::collections::{BTreeMap, VecDeque, btree_map::Entry};
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, VecDeque};
 
-use crate::base::NodeName;
-use crate::ledger::RequestId;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::ledger::RequestId;
 
 /// The place of a request in a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,7 +24,6 @@ pub enum Place {
 ///
 /// Invariant: along the log, the requests of each client are in ascending order of session and sequence.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct RequestTable {
     last: BTreeMap<NodeName, Last>,
     /// For each undecided block, in order: the client of its request, and that client's previous request.

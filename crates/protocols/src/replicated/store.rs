@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::store::{Operation, StoreDigest, Value};
-use crate::wire::Digest;
-use crate::wire::control::PartSummary;
+use splitbrain_core::store::{Operation, StoreDigest, Value};
+use splitbrain_core::wire::Digest;
+use splitbrain_core::wire::control::PartSummary;
 
 /// The keys of a store with their values.
 #[derive(Clone, Debug, Default)]

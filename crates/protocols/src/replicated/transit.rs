@@ -12,9 +12,9 @@
 
 use std::any::Any;
 
-use crate::base::{NodeMap, NodeName, Span, Time};
-use crate::machine::{Message, Outputs, Payload, Setup};
-use crate::wire::control::Revision;
+use splitbrain_core::base::{NodeMap, NodeName, Span, Time};
+use splitbrain_core::machine::{Message, Outputs, Payload, Setup};
+use splitbrain_core::wire::control::Revision;
 
 /// Pieces longer than this are tracked. Shorter ones are repeated with backoff: see `progress.rs`. A smaller value
 /// would change the transcripts of ordinary scripts, in which a server misses some dozen puts.

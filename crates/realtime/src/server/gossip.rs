@@ -5,15 +5,15 @@
 
 use std::collections::BTreeMap;
 
-use crate::bounds;
+use splitbrain_core::base::{NodeName, Span, SystemError, Time};
+use splitbrain_core::wire::control::{Control, StabilizeRound};
+use splitbrain_core::wire::state::Digest;
+use splitbrain_protocols::Consistency;
+
 use crate::engine::FatalError;
 use crate::frame::Frame;
 use crate::server::RunningServer;
-use crate::system;
-use splitbrain_core::base::{NodeName, Span, SystemError, Time};
-use splitbrain_core::protocol::Consistency;
-use splitbrain_core::wire::control::{Control, StabilizeRound};
-use splitbrain_core::wire::state::Digest;
+use crate::{bounds, system};
 
 /// The digests of the stores, and the times of the exchanges.
 pub(super) struct Exchanges {

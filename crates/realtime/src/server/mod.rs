@@ -16,12 +16,15 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::rc::Rc;
 
+use splitbrain_core::base::{NodeName, SystemError, Time, Verdict};
+use splitbrain_core::machine::{AnyInput, Payload, Setup};
+use splitbrain_core::wire::control::{Control, ProtocolOptions, Timeouts};
+use splitbrain_core::wire::{Digest, Request, ServerRole, StateChange};
+use splitbrain_protocols::node;
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::bounds;
 use crate::cluster::ServerAddress;
-use crate::dialing;
 use crate::engine::{Engine, FatalError};
 use crate::folder::ServerFolder;
 use crate::founding::{Founders, Quorum};
@@ -31,11 +34,7 @@ use crate::peers::{PeerEvent, Peers};
 use crate::recording::Recorder;
 use crate::server::gossip::Exchanges;
 use crate::system::{self, RealClock, Signals};
-use splitbrain_core::base::{NodeName, SystemError, Time, Verdict};
-use splitbrain_core::machine::{AnyInput, Payload, Setup};
-use splitbrain_core::node;
-use splitbrain_core::wire::control::{Control, ProtocolOptions, Timeouts};
-use splitbrain_core::wire::{Digest, Request, ServerRole, StateChange};
+use crate::{bounds, dialing};
 
 pub use commands::ServerHandle;
 

@@ -2,18 +2,21 @@
 
 use std::collections::BTreeSet;
 
-use crate::script::arguments::kind::{ParameterKind, ReadValue};
-use crate::script::arguments::reader::ArgumentReader;
-use crate::script::diagnostic::Diagnostic;
-use crate::script::excerpt::in_backquotes;
-use crate::script::nearest::nearest_choice;
-use crate::script::parameter::Syntax;
-use crate::script::words::Word;
+use crate::arguments::kind::{ParameterKind, ReadValue};
+use crate::arguments::reader::ArgumentReader;
+use crate::diagnostic::Diagnostic;
+use crate::excerpt::in_backquotes;
+use crate::nearest::nearest_choice;
+use crate::parameter::Syntax;
+use crate::words::Word;
 
-/// A type whose values a script chooses by a word.
-pub trait Choices: Sized + 'static {
+/// A kind of parameter whose values a script chooses by a word.
+pub trait Choices: 'static {
+    /// The type of the values. It is `Self`, unless that type belongs to another crate.
+    type Chosen: 'static;
+
     /// Returns the words with their values, in the order in which mistakes list them.
-    fn choices() -> Vec<Choice<Self>>;
+    fn choices() -> Vec<Choice<Self::Chosen>>;
 }
 
 /// A word that can be chosen, the argument that may follow it, and the value that both stand for.
@@ -52,7 +55,7 @@ impl<T: 'static> Choice<T> {
 }
 
 impl<T: Choices> ParameterKind for T {
-    type Value = T;
+    type Value = T::Chosen;
     const SYNTAX: Syntax = Syntax::Choice;
 
     fn usage(_name: &str) -> String {
@@ -63,7 +66,7 @@ impl<T: Choices> ParameterKind for T {
         <T as Choices>::choices().into_iter().map(|choice| choice.usage).collect()
     }
 
-    fn read<'r>(reader: &mut ArgumentReader<'r>, name: &str, word: &Word<'r>) -> ReadValue<T> {
+    fn read<'r>(reader: &mut ArgumentReader<'r>, name: &str, word: &Word<'r>) -> ReadValue<T::Chosen> {
         let choices = <T as Choices>::choices();
         match choices.iter().find(|choice| choice.word == word.text) {
             Some(choice) => (choice.read)(reader, word),
@@ -84,29 +87,29 @@ impl<T: Choices> ParameterKind for T {
 pub struct List<T, const SEPARATOR: char>(T);
 
 impl<T: Choices, const SEPARATOR: char> ParameterKind for List<T, SEPARATOR> {
-    type Value = Vec<T>;
+    type Value = Vec<T::Chosen>;
     const SYNTAX: Syntax = if SEPARATOR == ' ' { Syntax::List } else { Syntax::Word };
 
     fn usage(name: &str) -> String {
         if SEPARATOR == ' ' { format!("{name}...") } else { format!("{name}{SEPARATOR}...") }
     }
 
-    fn read<'r>(reader: &mut ArgumentReader<'r>, name: &str, word: &Word<'r>) -> ReadValue<Vec<T>> {
+    fn read<'r>(reader: &mut ArgumentReader<'r>, name: &str, word: &Word<'r>) -> ReadValue<Self::Value> {
         let words: Vec<_> = match SEPARATOR {
             ' ' => reader.take_rest(word),
             ',' => reader.comma_separated(word),
             _ => word.split(SEPARATOR).collect(),
         };
-        let (found, values): (Vec<_>, Vec<_>) = reader.known_choices(name, &words).into_iter().unzip();
+        let (found, values): (Vec<_>, Vec<_>) = reader.known_choices::<T>(name, &words).into_iter().unzip();
         Some((values, found.join(&SEPARATOR.to_string())))
     }
 }
 
 /// A set of the words that can be chosen, at least one, separated by commas. Their order has no meaning.
-impl<T: Choices + Ord> ParameterKind for BTreeSet<T> {
-    type Value = Self;
+impl<T: Choices<Chosen: Ord>> ParameterKind for BTreeSet<T> {
+    type Value = BTreeSet<T::Chosen>;
 
-    fn read<'r>(reader: &mut ArgumentReader<'r>, name: &str, word: &Word<'r>) -> ReadValue<Self> {
+    fn read<'r>(reader: &mut ArgumentReader<'r>, name: &str, word: &Word<'r>) -> ReadValue<Self::Value> {
         let words = reader.comma_separated(word);
         let found = reader.known_choices::<T>(name, &words);
         // The canonical text has the words in the order of the choices, so that equal sets have equal texts.
@@ -123,9 +126,9 @@ pub(super) fn words_of<T>(choices: &[Choice<T>]) -> Vec<&'static str> {
 
 impl<'r> ArgumentReader<'r> {
     /// Returns the valid ones of the words, each once, with their values. Reports all others.
-    fn known_choices<T: Choices>(&mut self, name: &str, words: &[Word<'r>]) -> Vec<(&'static str, T)> {
+    fn known_choices<T: Choices>(&mut self, name: &str, words: &[Word<'r>]) -> Vec<(&'static str, T::Chosen)> {
         let choices = T::choices();
-        let mut found: Vec<(&'static str, T)> = Vec::new();
+        let mut found: Vec<(&'static str, T::Chosen)> = Vec::new();
         for word in words {
             match choices.iter().find(|choice| choice.word == word.text) {
                 Some(choice) if found.iter().any(|(known, _)| *known == choice.word) => {

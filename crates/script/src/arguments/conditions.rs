@@ -5,12 +5,13 @@
 
 use std::fmt;
 
-use crate::base::NodeName;
-use crate::script::arguments::kind::{parameter_kinds, with_text};
-use crate::script::arguments::links::EVERYBODY;
-use crate::script::arguments::reader::ArgumentReader;
-use crate::script::reference::NodeReference;
-use crate::script::words::Word;
+use splitbrain_core::base::NodeName;
+
+use crate::arguments::kind::{parameter_kinds, with_text};
+use crate::arguments::links::EVERYBODY;
+use crate::arguments::reader::ArgumentReader;
+use crate::reference::NodeReference;
+use crate::words::Word;
 
 /// The event that a command waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]

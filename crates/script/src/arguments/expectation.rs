@@ -17,18 +17,19 @@
 
 use std::fmt;
 
-use crate::base::NodeKind;
-use crate::script::arguments::kind::{parameter_kinds, with_text};
-use crate::script::arguments::pattern::OutputPattern;
-use crate::script::arguments::reader::ArgumentReader;
-use crate::script::diagnostic::Diagnostic;
-use crate::script::excerpt::in_backquotes;
-use crate::script::nearest::nearest_choice;
-use crate::script::parameter::Syntax;
-use crate::script::quoting::quote_all;
-use crate::script::reference::{NodeReference, Target, in_a_list};
-use crate::script::table::in_quotes;
-use crate::script::words::Word;
+use splitbrain_core::base::NodeKind;
+
+use crate::arguments::kind::{parameter_kinds, with_text};
+use crate::arguments::pattern::OutputPattern;
+use crate::arguments::reader::ArgumentReader;
+use crate::diagnostic::Diagnostic;
+use crate::excerpt::in_backquotes;
+use crate::nearest::nearest_choice;
+use crate::parameter::Syntax;
+use crate::quoting::quote_all;
+use crate::reference::{NodeReference, Target, in_a_list};
+use crate::table::in_quotes;
+use crate::words::Word;
 
 /// An expectation of a script.
 #[derive(Clone, Debug, PartialEq, Eq)]

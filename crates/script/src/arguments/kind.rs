@@ -1,8 +1,8 @@
 //! Kinds of parameters, and macros that declare them and the commands that have them.
 
-use crate::script::arguments::reader::ArgumentReader;
-use crate::script::parameter::{ArgumentPosition, Parameter, Syntax};
-use crate::script::words::Word;
+use crate::arguments::reader::ArgumentReader;
+use crate::parameter::{ArgumentPosition, Parameter, Syntax};
+use crate::words::Word;
 
 /// A kind of parameter: the type of its values, its text in usage lines, and its parser.
 pub trait ParameterKind: 'static {
@@ -76,9 +76,9 @@ macro_rules! parameter_kinds {
             pub struct $kind;
         )?
 
-        impl $crate::script::ParameterKind for $kind {
+        impl $crate::ParameterKind for $kind {
             type Value = $value;
-            const SYNTAX: $crate::script::Syntax = $crate::script::Syntax::$syntax;
+            const SYNTAX: $crate::Syntax = $crate::Syntax::$syntax;
 
             $(fn usage(name: &str) -> String {
                 let usage: fn(&str) -> String = $usage;
@@ -86,15 +86,15 @@ macro_rules! parameter_kinds {
             })?
 
             fn read<'r>(
-                reader: &mut $crate::script::ArgumentReader<'r>,
+                reader: &mut $crate::ArgumentReader<'r>,
                 name: &str,
-                word: &$crate::script::words::Word<'r>,
-            ) -> $crate::script::ReadValue<$value> {
+                word: &$crate::words::Word<'r>,
+            ) -> $crate::ReadValue<$value> {
                 type Read<'r> = fn(
-                    &mut $crate::script::ArgumentReader<'r>,
+                    &mut $crate::ArgumentReader<'r>,
                     &str,
-                    &$crate::script::words::Word<'r>,
-                ) -> $crate::script::ReadValue<$value>;
+                    &$crate::words::Word<'r>,
+                ) -> $crate::ReadValue<$value>;
                 let read: Read<'r> = $read;
                 read(reader, name, word)
             }
@@ -138,6 +138,7 @@ pub trait Arguments: Sized + 'static {
 ///     }
 /// }
 /// ```
+#[macro_export]
 macro_rules! arguments {
     ($(#[$about:meta])* $visibility:vis struct $name:ident {
         $($field:ident: $kind:ty $(=> $place:ident($($with:expr),*))?),* $(,)?
@@ -145,18 +146,18 @@ macro_rules! arguments {
         $(#[$about])*
         #[derive(Debug)]
         $visibility struct $name {
-            $($field: <$kind as $crate::script::ParameterKind>::Value,)*
+            $($field: <$kind as $crate::ParameterKind>::Value,)*
         }
 
-        impl $crate::script::Arguments for $name {
-            fn parameters() -> Vec<$crate::script::Parameter> {
-                vec![$($crate::script::parameter::<$kind>(stringify!($field))$(.$place($($with),*))?),*]
+        impl $crate::Arguments for $name {
+            fn parameters() -> Vec<$crate::Parameter> {
+                vec![$($crate::parameter::<$kind>(stringify!($field))$(.$place($($with),*))?),*]
             }
 
-            fn read(reader: &mut $crate::script::ArgumentReader<'_>) -> Option<Self> {
-                $(let mut $field = <$kind as $crate::script::ParameterKind>::absent();)*
+            fn read(reader: &mut $crate::ArgumentReader<'_>) -> Option<Self> {
+                $(let mut $field = <$kind as $crate::ParameterKind>::absent();)*
                 reader.read(&mut [$(&mut |reader, name, word| {
-                    let (value, text) = <$kind as $crate::script::ParameterKind>::read(reader, name, word)?;
+                    let (value, text) = <$kind as $crate::ParameterKind>::read(reader, name, word)?;
                     $field = Some(value);
                     Some(text)
                 }),*]);
@@ -165,4 +166,3 @@ macro_rules! arguments {
         }
     };
 }
-pub(crate) use arguments;

@@ -15,14 +15,15 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use crate::base::NodeName;
-use crate::base::identity::parse_number;
-use crate::script::arguments::choices::{Choices, words_of};
-use crate::script::arguments::kind::{ParameterKind, ReadValue, parameter_kinds, with_text};
-use crate::script::arguments::reader::ArgumentReader;
-use crate::script::parameter::Syntax;
-use crate::script::reference::{ARROW, Role, Target, in_a_list, looks_like_a_name};
-use crate::script::words::Word;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::base::identity::parse_number;
+
+use crate::arguments::choices::{Choices, words_of};
+use crate::arguments::kind::{ParameterKind, ReadValue, parameter_kinds, with_text};
+use crate::arguments::reader::ArgumentReader;
+use crate::parameter::Syntax;
+use crate::reference::{ARROW, Role, Target, in_a_list, looks_like_a_name};
+use crate::words::Word;
 
 /// The links that a command names.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -176,7 +177,7 @@ pub enum Grouping<S> {
 pub struct Groups<S>(S);
 
 impl<S: Choices> ParameterKind for Groups<S> {
-    type Value = Grouping<S>;
+    type Value = Grouping<S::Chosen>;
     const SYNTAX: Syntax = Syntax::Groups;
 
     fn usage(_name: &str) -> String {
@@ -322,7 +323,7 @@ fn split_at_bars<'l>(word: &Word<'l>) -> Vec<Word<'l>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::script::reference::{NodeReference, Numbering};
+    use crate::reference::{NodeReference, Numbering};
 
     const S: fn(u32) -> NodeName = NodeName::server;
     const C: fn(u32) -> NodeName = NodeName::client;

@@ -1,13 +1,14 @@
 //! Parameters that are names: of operations and of snapshots.
 
-use crate::base::limits;
-use crate::script::arguments::kind::{ReadValue, parameter_kinds};
-use crate::script::arguments::reader::ArgumentReader;
-use crate::script::diagnostic::Diagnostic;
-use crate::script::excerpt::in_backquotes;
-use crate::script::names::NameUse;
-use crate::script::nearest::nearest;
-use crate::script::words::Word;
+use splitbrain_core::base::limits;
+
+use crate::arguments::kind::{ReadValue, parameter_kinds};
+use crate::arguments::reader::ArgumentReader;
+use crate::diagnostic::Diagnostic;
+use crate::excerpt::in_backquotes;
+use crate::names::NameUse;
+use crate::nearest::nearest;
+use crate::words::Word;
 
 parameter_kinds! {
     /// A new name for an operation, followed by `=`.

@@ -2,17 +2,18 @@
 
 use std::ops::{Range, RangeInclusive};
 
-use crate::base::identity::parse_number;
-use crate::base::{NodeKind, NodeName, limits};
-use crate::script::arguments::kind::{ReadValue, parameter_kinds};
-use crate::script::arguments::reader::ArgumentReader;
-use crate::script::command::ConsoleShape;
-use crate::script::diagnostic::Diagnostic;
-use crate::script::excerpt::in_backquotes;
-use crate::script::names::{JoinedNode, NodeId};
-use crate::script::nearest::nearest_choice;
-use crate::script::reference::{NodeReference, Role, Target, in_a_list, looks_like_a_name};
-use crate::script::words::Word;
+use splitbrain_core::base::identity::parse_number;
+use splitbrain_core::base::{NodeKind, NodeName, limits};
+
+use crate::arguments::kind::{ReadValue, parameter_kinds};
+use crate::arguments::reader::ArgumentReader;
+use crate::command::ConsoleShape;
+use crate::diagnostic::Diagnostic;
+use crate::excerpt::in_backquotes;
+use crate::names::{JoinedNode, NodeId};
+use crate::nearest::nearest_choice;
+use crate::reference::{NodeReference, Role, Target, in_a_list, looks_like_a_name};
+use crate::words::Word;
 
 parameter_kinds! {
     /// A server that this command joins: a new one, or one that joined as a server before.
@@ -217,7 +218,7 @@ impl<'r> ArgumentReader<'r> {
 }
 
 /// Returns the node that `server1` or `Client-1` was probably meant to name.
-pub(in crate::script) fn spelled_out(word: &str) -> Option<NodeName> {
+pub(crate) fn spelled_out(word: &str) -> Option<NodeName> {
     let word = word.to_lowercase();
     let of_kind = |kind: NodeKind| {
         let number = word.strip_prefix(&kind.to_string())?.trim_start_matches(['-', '_']);

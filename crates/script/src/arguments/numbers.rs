@@ -2,11 +2,12 @@
 
 use std::fmt::Display;
 
-use crate::base::offset::NotAnOffset;
-use crate::base::{ClockRate, Offset, Span, decimal, limits, parse_decimal};
-use crate::script::arguments::kind::{ReadValue, parameter_kinds, with_text};
-use crate::script::arguments::reader::ArgumentReader;
-use crate::script::words::Word;
+use splitbrain_core::base::offset::NotAnOffset;
+use splitbrain_core::base::{ClockRate, Offset, Span, decimal, limits, parse_decimal};
+
+use crate::arguments::kind::{ReadValue, parameter_kinds, with_text};
+use crate::arguments::reader::ArgumentReader;
+use crate::words::Word;
 
 parameter_kinds! {
     /// A length of time, such as `50ms`.

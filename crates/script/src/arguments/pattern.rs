@@ -7,7 +7,7 @@
 #[derive(Clone, Debug)]
 pub struct OutputPattern {
     text: String,
-    #[cfg(feature = "programs")]
+    #[cfg(feature = "regex")]
     compiled: regex::Regex,
 }
 
@@ -25,7 +25,7 @@ impl OutputPattern {
     }
 }
 
-#[cfg(feature = "programs")]
+#[cfg(feature = "regex")]
 impl OutputPattern {
     /// Compiles an expression, or returns why the text is none.
     pub(super) fn new(text: &str) -> Result<Self, String> {
@@ -42,7 +42,7 @@ impl OutputPattern {
     }
 }
 
-#[cfg(not(feature = "programs"))]
+#[cfg(not(feature = "regex"))]
 impl OutputPattern {
     pub(super) fn new(text: &str) -> Result<Self, String> {
         Ok(Self { text: text.to_owned() })

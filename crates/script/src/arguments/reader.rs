@@ -5,35 +5,36 @@
 
 use std::ops::Range;
 
-use crate::base::NodeName;
-use crate::script::command::{CommandInfo, ConsoleForm, ConsoleShape};
-use crate::script::diagnostic::{Diagnostic, Diagnostics};
-use crate::script::names::{KnownNames, NewNames};
-use crate::script::parameter::{ArgumentPosition, Parameter, Syntax};
-use crate::script::quoting::QUOTED;
-use crate::script::reference::{ARROW, Role, looks_like_a_name};
-use crate::script::source_line::SourceLine;
-use crate::script::table::FoundCommand;
-use crate::script::words::{SeparateParenthesis, TypedCommand, Word, WordForm, Words, is_in_parentheses};
-use crate::store::Value;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::store::Value;
+
+use crate::command::{CommandInfo, ConsoleForm, ConsoleShape};
+use crate::diagnostic::{Diagnostic, Diagnostics};
+use crate::names::{KnownNames, NewNames};
+use crate::parameter::{ArgumentPosition, Parameter, Syntax};
+use crate::quoting::QUOTED;
+use crate::reference::{ARROW, Role, looks_like_a_name};
+use crate::source_line::SourceLine;
+use crate::table::FoundCommand;
+use crate::words::{SeparateParenthesis, TypedCommand, Word, WordForm, Words, is_in_parentheses};
 
 /// The result of parsing a line, apart from the fields of the command.
 #[derive(Default)]
-pub(in crate::script) struct ParsedLine {
+pub(crate) struct ParsedLine {
     /// The canonical text for each parameter except a nested command. `None` if the argument was absent.
-    pub(in crate::script) arguments: Vec<Option<String>>,
+    pub(crate) arguments: Vec<Option<String>>,
     /// The place of the keyword or key of each parameter that has one and was given.
-    pub(in crate::script) keys: Vec<Option<Range<usize>>>,
+    pub(crate) keys: Vec<Option<Range<usize>>>,
     /// The roles that the line names.
-    pub(in crate::script) roles: Vec<Role>,
+    pub(crate) roles: Vec<Role>,
     /// The types of messages that the line names.
-    pub(in crate::script) message_types: Vec<String>,
+    pub(crate) message_types: Vec<String>,
     /// The names that the line defines for later lines.
-    pub(in crate::script) new_names: NewNames,
+    pub(crate) new_names: NewNames,
     /// The byte at which the nested command begins, if there is one.
-    pub(in crate::script) nested_at: Option<usize>,
+    pub(crate) nested_at: Option<usize>,
     /// The byte at which the comment after the last word begins, if there is one and no nested command.
-    pub(in crate::script) comment_at: Option<usize>,
+    pub(crate) comment_at: Option<usize>,
 }
 
 /// Returns the parameters whose arguments are typed after a command's name. At a console that is all but the first,
@@ -65,14 +66,14 @@ pub struct ArgumentReader<'r> {
     earlier: usize,
     pub(super) first_end: Option<(NodeName, Range<usize>)>,
     /// Whether quotes enclose keys and values, instead of being part of them.
-    pub(in crate::script) reads_quotes: bool,
+    pub(crate) reads_quotes: bool,
     /// The results apart from the fields of the command.
-    pub(in crate::script) parsed: ParsedLine,
+    pub(crate) parsed: ParsedLine,
 }
 
 impl<'r> ArgumentReader<'r> {
     /// Returns a reader for the arguments of a command.
-    pub(in crate::script) fn new<A>(
+    pub(crate) fn new<A>(
         typed: &'r TypedCommand<'r>,
         found: &FoundCommand<A>,
         known: &'r KnownNames,

@@ -5,16 +5,17 @@
 use std::fmt::Display;
 use std::ops::Range;
 
-use crate::base::{NodeKind, NodeName};
-use crate::script::arguments::reader::{ArgumentReader, typed_parameters};
-use crate::script::arguments::texts::{LITERALS_HELP, correct_literal};
-use crate::script::diagnostic::Diagnostic;
-use crate::script::excerpt::in_backquotes;
-use crate::script::names::{JoinedNode, NodeId};
-use crate::script::nearest::nearest;
-use crate::script::parameter::{ArgumentPosition, Parameter};
-use crate::script::reference::SourceSpan;
-use crate::script::words::{SEPARATORS, Word, WordError};
+use splitbrain_core::base::{NodeKind, NodeName};
+
+use crate::arguments::reader::{ArgumentReader, typed_parameters};
+use crate::arguments::texts::{LITERALS_HELP, correct_literal};
+use crate::diagnostic::Diagnostic;
+use crate::excerpt::in_backquotes;
+use crate::names::{JoinedNode, NodeId};
+use crate::nearest::nearest;
+use crate::parameter::{ArgumentPosition, Parameter};
+use crate::reference::SourceSpan;
+use crate::words::{SEPARATORS, Word, WordError};
 
 /// Returns whether this part of a usage line is a single placeholder, such as `KEY` or `"TEXT"`.
 fn is_placeholder(shown: &str) -> bool {

@@ -1,16 +1,16 @@
 //! Parameters that are texts: keys and values, texts for people, and command lines.
 
 use serde_json::Value as Json;
+use splitbrain_core::base::OutsideService;
+use splitbrain_core::base::outside::OutsideServiceError;
+use splitbrain_core::store::Value;
+use splitbrain_core::store::literal::LiteralError;
 
-use crate::base::OutsideService;
-use crate::base::outside::OutsideServiceError;
-use crate::script::arguments::kind::{ReadValue, parameter_kinds};
-use crate::script::arguments::reader::ArgumentReader;
-use crate::script::diagnostic::Diagnostic;
-use crate::script::excerpt::in_backquotes;
-use crate::script::words::Word;
-use crate::store::Value;
-use crate::store::literal::LiteralError;
+use crate::arguments::kind::{ReadValue, parameter_kinds};
+use crate::arguments::reader::ArgumentReader;
+use crate::diagnostic::Diagnostic;
+use crate::excerpt::in_backquotes;
+use crate::words::Word;
 
 parameter_kinds! {
     /// A key or value: a word or a quoted string, or at a console a Python literal.

@@ -1,20 +1,21 @@
 //! Parses lines that are typed at the console of a node: `s1: printStore` in a script, `printStore` at the console of a
 //! server by hand.
 
-use crate::base::input_text::{first_disguised, typed};
-use crate::base::{NodeKind, NodeName};
-use crate::script::arguments::spelled_out;
-use crate::script::command::{ConsoleForm, Phase};
-use crate::script::completion::{LineCompletion, LineToComplete, UsedKeys};
-use crate::script::diagnostic::{Diagnostic, Diagnostics};
-use crate::script::excerpt::in_backquotes;
-use crate::script::names::{JoinedNodes, NodeId};
-use crate::script::nearest::nearest;
-use crate::script::parser::{LineParser, is_readable};
-use crate::script::reference::{NodeReference, Numbering, SourceSpan};
-use crate::script::source_line::{LineOrigin, SourceLine};
-use crate::script::table::{ConsoleName, FoundCommand, Statement, Table};
-use crate::script::words::{SeparateParenthesis, TypedCommand, Word, WordForm, Words, command_name};
+use splitbrain_core::base::input_text::{first_disguised, typed};
+use splitbrain_core::base::{NodeKind, NodeName};
+
+use crate::arguments::spelled_out;
+use crate::command::{ConsoleForm, Phase};
+use crate::completion::{LineCompletion, LineToComplete, UsedKeys};
+use crate::diagnostic::{Diagnostic, Diagnostics};
+use crate::excerpt::in_backquotes;
+use crate::names::{JoinedNodes, NodeId};
+use crate::nearest::nearest;
+use crate::parser::{LineParser, is_readable};
+use crate::reference::{NodeReference, Numbering, SourceSpan};
+use crate::source_line::{LineOrigin, SourceLine};
+use crate::table::{ConsoleName, FoundCommand, Statement, Table};
+use crate::words::{SeparateParenthesis, TypedCommand, Word, WordForm, Words, command_name};
 
 /// The place at which the nodes of a cluster by hand joined. No line joins them, so that this place is never shown.
 const NOWHERE: SourceSpan = SourceSpan { line: 0, start: 0, end: 0 };

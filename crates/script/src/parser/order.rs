@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::script::command::{CommandInfo, Nested, Phase};
-use crate::script::diagnostic::{Diagnostic, Diagnostics};
-use crate::script::names::{KnownNames, NewNames};
-use crate::script::reference::SourceSpan;
-use crate::script::source_line::SourceLine;
+use crate::command::{CommandInfo, Nested, Phase};
+use crate::diagnostic::{Diagnostic, Diagnostics};
+use crate::names::{KnownNames, NewNames};
+use crate::reference::SourceSpan;
+use crate::source_line::SourceLine;
 
 /// The commands so far that determine which ones may follow.
 #[derive(Clone, Debug, Default)]

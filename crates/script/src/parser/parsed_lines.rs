@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, TryReserveError};
 
-use crate::script::reference::SourceSpan;
-use crate::script::remarks::{LineRemarks, Remark};
-use crate::script::table::Statement;
+use crate::reference::SourceSpan;
+use crate::remarks::{LineRemarks, Remark};
+use crate::table::Statement;
 
 /// The most different lines whose statements later lines can share.
 const MAX_SHARED_LINES: usize = 1 << 16;

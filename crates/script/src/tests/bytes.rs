@@ -1,8 +1,9 @@
 //! Tests the text of every mistake about the bytes of a script, and how the lines of any mistake are shown.
 
-use crate::base::limits;
-use crate::script::tests::{NODES, TABLE, reading};
-use crate::script::{Diagnostic, DiagnosticReport, LineParser, Source};
+use splitbrain_core::base::limits;
+
+use crate::tests::{NODES, TABLE, reading};
+use crate::{Diagnostic, DiagnosticReport, LineParser, Source};
 
 #[test]
 fn control_characters() {

@@ -1,9 +1,10 @@
 //! Tests the syntax and the meaning of lines at consoles.
 
-use crate::base::NodeName;
-use crate::script::tests::{Cut, NODES, Put, TABLE, action, reading};
-use crate::script::{ConsoleParser, LineParser};
-use crate::store::Value;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::store::Value;
+
+use crate::tests::{Cut, NODES, Put, TABLE, action, reading};
+use crate::{ConsoleParser, LineParser};
 
 /// Returns the canonical text of these lines, which follow [`NODES`].
 fn read(lines: &str) -> String {

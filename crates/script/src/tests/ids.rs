@@ -1,6 +1,6 @@
 //! Tests the text of every mistake about the numbers and names of nodes, and about the links between them.
 
-use crate::script::tests::{NODES, reading};
+use crate::tests::{NODES, reading};
 
 #[test]
 fn an_id_that_is_no_id() {

@@ -3,7 +3,7 @@
 //! Each test is named after the mistake. A script with several lines also shows how the lines after the mistake are
 //! parsed.
 
-use crate::script::tests::{NODES, reading};
+use crate::tests::{NODES, reading};
 
 #[test]
 fn an_unknown_command_that_is_near_a_known_one() {

@@ -15,13 +15,14 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::LazyLock;
 
+use splitbrain_core::base::{ClockRate, NodeKind, Offset, Span};
+
 use super::{
     Arguments, BegunOperation, Choice, Choices, Client, CommandInfo, CommandLine, ConnectionEnd, ConsoleForm,
     ConsoleShape, Datum, Duration, Entry, Expectation, Factor, Groups, Jump, LinkSelector, List, MessageSelector,
     Nested, NewClient, NewClients, NewOperation, NewServer, NewServers, NewSnapshot, Node, Number, Outputs, Phase,
     Rate, Seed, SendingPoint, Server, Servers, Source, Statement, Table, Text, WhenCondition, arguments,
 };
-use crate::base::{ClockRate, NodeKind, Offset, Span};
 
 /// Declares a type with several words to choose from, which have no effect here.
 macro_rules! words {
@@ -30,6 +31,8 @@ macro_rules! words {
         enum $name { $($variant),* }
 
         impl Choices for $name {
+            type Chosen = Self;
+
             fn choices() -> Vec<Choice<Self>> {
                 vec![$(Choice::word($word, Self::$variant)),*]
             }
@@ -49,6 +52,8 @@ enum Fault {
 }
 
 impl Choices for Fault {
+    type Chosen = Self;
+
     fn choices() -> Vec<Choice<Self>> {
         vec![
             Choice::word("lie", Self::Lie),
@@ -65,6 +70,8 @@ enum Change {
 }
 
 impl Choices for Change {
+    type Chosen = Self;
+
     fn choices() -> Vec<Choice<Self>> {
         vec![Choice::with::<Factor>("rate", "FACTOR", Self::Rate), Choice::with::<Jump>("jump", "OFFSET", Self::Jump)]
     }
@@ -77,6 +84,8 @@ enum Point {
 }
 
 impl Choices for Point {
+    type Chosen = Self;
+
     fn choices() -> Vec<Choice<Self>> {
         vec![
             Choice::with::<Outputs>("after", "N", Self::After),

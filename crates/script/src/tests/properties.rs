@@ -5,11 +5,11 @@ use std::any::Any;
 use std::rc::Rc;
 
 use proptest::prelude::*;
+use splitbrain_core::base::input_text::is_binary;
+use splitbrain_core::store::Value;
 
-use crate::base::input_text::is_binary;
-use crate::script::tests::{NODES, TABLE};
-use crate::script::{Diagnostic, Source, SourceSpan, Statement, parse};
-use crate::store::Value;
+use crate::tests::{NODES, TABLE};
+use crate::{Diagnostic, Source, SourceSpan, Statement, parse};
 
 /// Generates a valid line: its name and its words.
 pub(super) fn valid_line() -> impl Strategy<Value = (String, Vec<String>)> {

@@ -3,9 +3,10 @@
 use std::any::Any;
 use std::rc::Rc;
 
-use crate::base::{NodeName, Span};
-use crate::script::tests::{Cluster, Delay, Pause, Protocol, Protocols, Run, SetSeed, TABLE, action, reading};
-use crate::script::{LineParser, Phase, Source, Statement, parse};
+use splitbrain_core::base::{NodeName, Span};
+
+use crate::tests::{Cluster, Delay, Pause, Protocol, Protocols, Run, SetSeed, TABLE, action, reading};
+use crate::{LineParser, Phase, Source, Statement, parse};
 
 fn statements(text: &str) -> Vec<Statement<Rc<dyn Any>>> {
     let source = Source::from_bytes("a.txt", text.as_bytes().to_vec()).unwrap();

@@ -6,8 +6,8 @@ use std::rc::Rc;
 use proptest::prelude::*;
 
 use super::properties::{check, cluster_line, line_in_a_cluster, line_with_structure, valid_line, writing, written};
-use crate::script::tests::{NODES, TABLE};
-use crate::script::{DiagnosticReport, Notation, Script, Source, SourceSpan, Statement, parse, print};
+use crate::tests::{NODES, TABLE};
+use crate::{DiagnosticReport, Notation, Script, Source, SourceSpan, Statement, parse, print};
 
 fn read(text: &str) -> Result<Script<Rc<dyn Any>>, DiagnosticReport> {
     parse(&TABLE, &Source::from_bytes("a", text.as_bytes().to_vec())?)
@@ -265,7 +265,7 @@ proptest! {
 }
 
 /// Returns the remarks of a script after it was written and parsed again.
-fn canonical_remarks(script: &Script<Rc<dyn Any>>) -> crate::script::Remarks {
+fn canonical_remarks(script: &Script<Rc<dyn Any>>) -> crate::Remarks {
     sound(&print(script, Notation::Lines)).remarks
 }
 

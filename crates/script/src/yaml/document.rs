@@ -13,14 +13,14 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use granit_parser::{Event, Marker, Parser, ScalarStyle, Span, StrInput, StructureStyle};
+use splitbrain_core::base::limits;
 
-use crate::base::limits;
-use crate::script::diagnostic::{Diagnostic, Diagnostics};
-use crate::script::excerpt::{boundary_before, in_backquotes};
-use crate::script::reference::SourceSpan;
-use crate::script::remarks::LineRemarks;
-use crate::script::usage::is_null;
-use crate::script::yaml::syntax_errors::explain;
+use crate::diagnostic::{Diagnostic, Diagnostics};
+use crate::excerpt::{boundary_before, in_backquotes};
+use crate::reference::SourceSpan;
+use crate::remarks::LineRemarks;
+use crate::usage::is_null;
+use crate::yaml::syntax_errors::explain;
 
 /// The content of a YAML text.
 pub(super) struct Document {

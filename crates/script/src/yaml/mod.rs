@@ -25,13 +25,14 @@ mod print;
 mod steps;
 mod syntax_errors;
 
-use crate::base::limits;
-use crate::script::diagnostic::{Diagnostic, Diagnostics};
-use crate::script::reference::SourceSpan;
-use crate::script::remarks::LineRemarks;
-use crate::script::source_line::MappedLine;
-use crate::script::table::Table;
-use crate::script::yaml::document::Document;
+use splitbrain_core::base::limits;
+
+use crate::diagnostic::{Diagnostic, Diagnostics};
+use crate::reference::SourceSpan;
+use crate::remarks::LineRemarks;
+use crate::source_line::MappedLine;
+use crate::table::Table;
+use crate::yaml::document::Document;
 
 pub(super) use print::print;
 

@@ -1,15 +1,16 @@
 //! Writes a script in YAML. Parsing the result gives the same script.
 
-use crate::base::NodeName;
-use crate::script::command::Phase;
-use crate::script::notation::SECTIONS;
-use crate::script::parameter::{Parameter, Syntax};
-use crate::script::table::{Script, Statement};
-use crate::script::usage::{NESTED_KEY, flow_scalar, key_in_yaml, name_in_yaml};
-use crate::script::yaml::steps::{AT, AT_KEYS};
+use splitbrain_core::base::NodeName;
+
+use crate::command::Phase;
+use crate::notation::SECTIONS;
+use crate::parameter::{Parameter, Syntax};
+use crate::table::{Script, Statement};
+use crate::usage::{NESTED_KEY, flow_scalar, key_in_yaml, name_in_yaml};
+use crate::yaml::steps::{AT, AT_KEYS};
 
 /// Returns a script as a YAML document.
-pub(in crate::script) fn print<A>(script: &Script<A>) -> String {
+pub(crate) fn print<A>(script: &Script<A>) -> String {
     let mut printer = Printer { text: String::new(), indent: 0 };
     let [cluster, _, steps] = SECTIONS;
     // `cluster` has a key of its own. All other commands are steps: `network` is only for people who write YAML.

@@ -9,20 +9,21 @@
 mod data;
 mod links;
 
-use crate::base::NodeName;
-use crate::base::identity::parse_number;
-use crate::script::command::{CommandInfo, Phase};
-use crate::script::diagnostic::{Diagnostic, Diagnostics};
-use crate::script::excerpt::in_backquotes;
-use crate::script::nearest::nearest;
-use crate::script::notation::{SECTIONS, SKELETON};
-use crate::script::parameter::{ArgumentPosition, Parameter, Syntax};
-use crate::script::quoting::begins_comment;
-use crate::script::reference::{Role, SourceSpan};
-use crate::script::source_line::MappedLine;
-use crate::script::table::{Table, in_quotes};
-use crate::script::usage::{FAILS, MUST_FAIL, NESTED_KEY, PAR_EXAMPLE, hint_in_yaml, key_in_yaml};
-use crate::script::yaml::document::{Content, Entry, Node, Text};
+use splitbrain_core::base::NodeName;
+use splitbrain_core::base::identity::parse_number;
+
+use crate::command::{CommandInfo, Phase};
+use crate::diagnostic::{Diagnostic, Diagnostics};
+use crate::excerpt::in_backquotes;
+use crate::nearest::nearest;
+use crate::notation::{SECTIONS, SKELETON};
+use crate::parameter::{ArgumentPosition, Parameter, Syntax};
+use crate::quoting::begins_comment;
+use crate::reference::{Role, SourceSpan};
+use crate::source_line::MappedLine;
+use crate::table::{Table, in_quotes};
+use crate::usage::{FAILS, MUST_FAIL, NESTED_KEY, PAR_EXAMPLE, hint_in_yaml, key_in_yaml};
+use crate::yaml::document::{Content, Entry, Node, Text};
 
 /// The name of the step with a line at a console.
 pub(super) const AT: &str = "at";

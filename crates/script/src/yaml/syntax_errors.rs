@@ -1,10 +1,10 @@
 //! Explains the syntax errors of the YAML parser to authors of scripts.
 
 use granit_parser::ErrorKind;
+use splitbrain_core::base::limits;
 
-use crate::base::limits;
-use crate::script::diagnostic::Diagnostic;
-use crate::script::reference::SourceSpan;
+use crate::diagnostic::Diagnostic;
+use crate::reference::SourceSpan;
 
 /// Returns the mistake for an error at this place of a line. `bracket` is the innermost open bracket.
 pub(super) fn explain(kind: &ErrorKind, (line, place): (&str, SourceSpan), bracket: Option<SourceSpan>) -> Diagnostic {

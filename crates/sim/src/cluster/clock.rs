@@ -9,10 +9,11 @@
 //!
 //! Deliberately missing: timers, which `simulation/timers.rs` moves.
 
-use crate::base::{ClockRate, Offset, Span, Time};
+use splitbrain_core::base::{ClockRate, Offset, Span, Time};
+use splitbrain_core::fault::{ClockFault, TrackedFault, UnusedFault};
+use splitbrain_core::wording::NoEffect;
+
 use crate::cluster::queue::DueTime;
-use crate::fault::{ClockFault, TrackedFault, UnusedFault};
-use crate::wording::NoEffect;
 
 /// The number of parts of a microsecond. Rates are in millionths.
 const MILLION: u64 = ClockRate::TRUE.0;

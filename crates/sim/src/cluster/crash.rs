@@ -1,9 +1,9 @@
 //! A crash that the script has ordered for a later output of a node.
 
-use crate::base::NodeName;
-use crate::fault::{AwaitedMessage, CrashPoint, UnusedFault};
-use crate::node::NodeOutput;
-use crate::wording::NoEffect;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::fault::{AwaitedMessage, CrashPoint, UnusedFault};
+use splitbrain_core::wording::NoEffect;
+use splitbrain_protocols::node::NodeOutput;
 
 /// A crash that has not happened yet.
 #[derive(Clone, Debug)]

@@ -20,18 +20,14 @@ mod replay;
 mod run_error;
 mod simulation;
 
-#[cfg(feature = "programs")]
-pub use crate::container::Orphans;
 pub use disk::{FaultSource, NodeFiles};
 pub use hosts::{
-    Cancellation, CommandResult, ErrorStream, Host, InMemory, Interruption, LineCapture, NetworkedProgram, NodeCommand,
-    NodeStart, OngoingWait, ReadinessSigns, ServerProgram, SignalEffect, Spawner, Waits,
+    Beginning, Cancellation, CommandResult, ErrorStream, Host, HostedProcess, InMemory, Interruption, LineCapture,
+    NetworkDevice, NetworkedProgram, NodeCommand, NodeStart, OngoingWait, Ports, ProgramEnd, ProgramOutput,
+    ReadinessProbe, ReadinessSigns, ServerProgram, SignalEffect, Spawner, SteppedNetwork, Waits, WallClock,
+    WallClockProgram, fill_in, fill_in_with_network, how_it_died,
 };
-#[cfg(feature = "programs")]
-pub use hosts::{
-    Confinement, Processes, Removal, SAVED_FILES, TimeMode, WallLimit, fix_environment, keep_to_processor, last_lines,
-};
-pub use protocol_error::{NodeFailure, ProtocolError, Quoted, Transport};
+pub use protocol_error::{Activity, LineProblem, NodeFailure, ProtocolError, QUOTABLE_BYTES, Quoted, Transport};
 pub use replay::{
     RecordingEnd, RecordingReplay, ReplayDifference, ReplayStop, Replayed, TraceReplay, replay, under_matching_revision,
 };

@@ -2,11 +2,11 @@
 
 use std::fmt;
 
-use crate::base::{NodeName, beginning, limits};
-use crate::trace::StopReason;
-use crate::wire::control::Part;
-use crate::wire::envelope::GiveUp;
-use crate::wording::log_in_words;
+use splitbrain_core::base::{NodeName, beginning, limits};
+use splitbrain_core::trace::StopReason;
+use splitbrain_core::wire::control::Part;
+use splitbrain_core::wire::envelope::GiveUp;
+use splitbrain_core::wording::log_in_words;
 
 /// Returns the line that a node was about to take when it died. A program with a network of its own takes no lines.
 fn what_it_had(line: &Quoted) -> String {
@@ -45,7 +45,7 @@ pub enum Transport {
 
 impl Transport {
     /// Returns the advice for a program that listens with this protocol and has not answered `init`, without a subject.
-    pub(super) fn advice(self) -> &'static str {
+    pub fn advice(self) -> &'static str {
         match self {
             Self::Tcp => {
                 "listens on a TCP port: a server that uses sockets needs `network=ip` or `port=PORT` in `run` (for \
@@ -269,7 +269,7 @@ impl LineProblem {
 }
 
 /// How many bytes of a line suffice to quote it. That is one character, of at most four bytes, more than is shown.
-pub(super) const QUOTABLE_BYTES: usize = limits::QUOTED_BYTES + 4;
+pub const QUOTABLE_BYTES: usize = limits::QUOTED_BYTES + 4;
 
 /// A line in an error message. Only the beginning of a long line is kept.
 #[derive(Clone, PartialEq, Eq)]
@@ -283,7 +283,7 @@ impl Quoted {
     }
 
     /// Quotes a line of `length` bytes. `beginning` is the line, or at least [`QUOTABLE_BYTES`] of it.
-    pub(super) fn of_length(beginning: &[u8], length: usize) -> Self {
+    pub fn of_length(beginning: &[u8], length: usize) -> Self {
         let text = String::from_utf8_lossy(beginning);
         let text = text.trim_end();
         if text.len() <= limits::QUOTED_BYTES {

@@ -12,12 +12,13 @@ use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 
-use crate::base::{Incarnation, NodeName, Span, Time};
-use crate::machine::Payload;
+use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
+use splitbrain_core::machine::Payload;
+use splitbrain_core::trace::MessageName;
+use splitbrain_core::wire::control::Control;
+use splitbrain_core::wire::disk::DiskSpace;
+
 use crate::network::{HoldBypass, LinkEnds};
-use crate::trace::MessageName;
-use crate::wire::control::Control;
-use crate::wire::disk::DiskSpace;
 
 /// The class of an event. At one instant, events are ordered by class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -10,19 +10,20 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io::BufRead;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use crate::base::{NodeName, SystemError, Time, Verdict, counted};
+use splitbrain_core::base::{NodeName, SystemError, Time, Verdict, counted};
+use splitbrain_core::machine::{AnyInput, AnyMachine, Outputs};
+use splitbrain_core::trace::{Ending, MachineStart, SavedEvent, SavedNodeEvent, SavedTrace, TraceError, write_output};
+use splitbrain_core::wire::StateChange;
+use splitbrain_core::wire::control::{Init, Revision};
+use splitbrain_core::wire::disk::{DiskOutput, FileName};
+use splitbrain_core::wire::envelope::{LineToNode, StepHeader, kind_of};
+use splitbrain_protocols::node::{self, NodeOutput, StepInput, StepOutput};
+use splitbrain_protocols::{PROTOCOLS, Protocol};
+
 use crate::cluster::disk::NodeFiles;
 use crate::cluster::hosts::{Beginning, Host, Interruption, LineCapture, NodeStart, ServerProgram, Spawner, take_step};
 use crate::cluster::protocol_error::{ProtocolError, Quoted};
 use crate::cluster::run_error::RunError;
-use crate::machine::{AnyInput, AnyMachine, Outputs};
-use crate::node::{self, NodeOutput, StepInput, StepOutput};
-use crate::protocol::{PROTOCOLS, Protocol};
-use crate::trace::{Ending, MachineStart, SavedEvent, SavedNodeEvent, SavedTrace, TraceError, write_output};
-use crate::wire::StateChange;
-use crate::wire::control::{Init, Revision};
-use crate::wire::disk::{DiskOutput, FileName};
-use crate::wire::envelope::{LineToNode, StepHeader, kind_of};
 
 /// The result of a replay.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,8 +1,9 @@
 //! The reasons why a run stops before the end of its script.
 
-use crate::base::{NodeName, SystemError, Verdict, limits};
+use splitbrain_core::base::{NodeName, SystemError, Verdict, limits};
+use splitbrain_core::trace::StopReason;
+
 use crate::cluster::protocol_error::NodeFailure;
-use crate::trace::StopReason;
 
 /// The reason why a run stops before the end of its script.
 #[derive(Debug, thiserror::Error)]

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{NodeName, Span, Time, limits};
+use splitbrain_core::base::{NodeName, Span, Time, limits};
+use splitbrain_core::wording::CommandFailure;
+
 use crate::cluster::{ReadinessSigns, RunError};
 use crate::experiment::execution::advance;
 use crate::experiment::state::Experiment;
-use crate::wording::CommandFailure;
 
 /// Lets time pass until newly started servers are ready, if `run` says how they show it: with `port` they listen at
 /// this port, with `ready` they have written this text.

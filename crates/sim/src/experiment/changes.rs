@@ -3,14 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::{Incarnation, NodeName, Time, counted};
-use crate::store::Value;
-use crate::trace::{
+use splitbrain_core::base::{Incarnation, NodeName, Time, counted};
+use splitbrain_core::store::Value;
+use splitbrain_core::trace::{
     ConnectionEvent, ConnectionName, Death, Event, FileLoss, MessageEvent, MessageName, NodeEvent, OperationEvent,
     ScriptEvent, is_heartbeat,
 };
-use crate::wire::control::InvokeOk;
-use crate::wire::{Completion, ServerRole, StateChange};
+use splitbrain_core::wire::control::InvokeOk;
+use splitbrain_core::wire::{Completion, ServerRole, StateChange};
 
 /// What happened since the last command.
 #[derive(Default)]

@@ -3,12 +3,14 @@
 //! For the built-in protocols both are known, and a script for several of them must be valid under each. A user's own
 //! program may have a leader and any types of messages, so it is not checked.
 
-use crate::base::NodeName;
+use splitbrain_core::base::NodeName;
+use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
+use splitbrain_script as script;
+use splitbrain_script::{Diagnostic, DiagnosticReport, Source, nearest_choice};
+
 use crate::experiment::command::{Script, Statement};
 use crate::experiment::commands::TABLE;
 use crate::experiment::state::Settings;
-use crate::protocol::{Consistency, PROTOCOLS, Protocol};
-use crate::script::{self, Diagnostic, DiagnosticReport, Source, nearest_choice};
 
 /// Parses a script, and gives its statements to `check`.
 ///

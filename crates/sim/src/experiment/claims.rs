@@ -6,19 +6,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::{NodeName, counted};
+use splitbrain_core::base::{NodeName, counted};
+use splitbrain_core::ledger::BlockRecord;
+use splitbrain_core::store::Value;
+use splitbrain_core::trace::Death;
+use splitbrain_core::wire::control::Part;
+use splitbrain_core::wire::{Completion, ErrorCode, ServerRole};
+use splitbrain_protocols::replicated::ReportedStatus;
+use splitbrain_script::Claim;
+
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::inspection::{
     Inspected, StoreEntries, block_in_words, first_lines, group_equal, inspect_all, names, quoted, store_entries,
 };
 use crate::experiment::state::{Experiment, NamedOperation};
-use crate::ledger::BlockRecord;
-use crate::protocol::replicated::ReportedStatus;
-use crate::script::Claim;
-use crate::store::Value;
-use crate::trace::Death;
-use crate::wire::control::Part;
-use crate::wire::{Completion, ErrorCode, ServerRole};
 
 /// The result of checking a claim.
 #[derive(Clone, Debug, PartialEq, Eq)]

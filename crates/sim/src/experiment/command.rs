@@ -6,12 +6,14 @@
 use std::fmt;
 use std::rc::Rc;
 
-use crate::base::NodeName;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::store::Operation;
+use splitbrain_protocols::Protocol;
+use splitbrain_script as script;
+use splitbrain_script::{CommandInfo, Diagnostic, LinkSelector, SourceSpan, Target};
+
 use crate::cluster::RunError;
 use crate::experiment::state::{Experiment, Settings, StartedCommands};
-use crate::protocol::Protocol;
-use crate::script::{self, CommandInfo, Diagnostic, LinkSelector, SourceSpan, Target};
-use crate::store::Operation;
 
 /// A parsed and checked script.
 pub type Script = script::Script<Rc<dyn Command>>;

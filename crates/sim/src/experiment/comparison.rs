@@ -7,12 +7,13 @@
 mod object;
 mod table;
 
-use crate::base::Verdict;
+use splitbrain_core::base::Verdict;
+use splitbrain_core::trace::Figures;
+use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
+use splitbrain_script::Diagnostic;
+
 use crate::experiment::check::{listed_protocols, own_program};
 use crate::experiment::command::Statement;
-use crate::protocol::{Consistency, PROTOCOLS, Protocol};
-use crate::script::Diagnostic;
-use crate::trace::Figures;
 
 /// The results of one script under several protocols.
 #[derive(Clone, Debug, Default)]
@@ -89,9 +90,11 @@ pub fn check_comparable(statements: &[Statement]) -> Option<Diagnostic> {
 
 #[cfg(test)]
 mod tests {
+    use splitbrain_script as script;
+    use splitbrain_script::Source;
+
     use super::*;
     use crate::experiment::TABLE;
-    use crate::script::{self, Source};
 
     #[test]
     fn a_script_is_compared_under_the_protocols_that_it_lists() {

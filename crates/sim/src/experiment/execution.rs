@@ -1,13 +1,14 @@
 //! Lets time pass: runs events one by one, and after each event the reactions of the script, such as `when` commands.
 
-use crate::base::{Span, Time, limits};
+use splitbrain_core::base::{Span, Time, limits};
+use splitbrain_core::trace::ScriptEvent;
+use splitbrain_core::wording::RunWarning;
+use splitbrain_protocols::Consistency;
+use splitbrain_script::WhenCondition;
+
 use crate::cluster::{DiskExit, FaultSource, NodeExit, RunError, SimulatedCluster};
 use crate::experiment::command::Statement;
 use crate::experiment::state::{Experiment, WorkloadRun};
-use crate::protocol::Consistency;
-use crate::script::WhenCondition;
-use crate::trace::ScriptEvent;
-use crate::wording::RunWarning;
 
 /// Executes a command, and warns of network faults that the command lifted before they had an effect.
 pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {

@@ -1,10 +1,11 @@
 //! Reads the state of servers without changing it, and describes it.
 
-use crate::base::{NodeName, counted, limits};
+use splitbrain_core::base::{NodeName, counted, limits};
+use splitbrain_core::ledger::BlockRecord;
+use splitbrain_core::store::Value;
+
 use crate::cluster::{Quoted, RunError, SimulatedCluster};
 use crate::experiment::state::Experiment;
-use crate::ledger::BlockRecord;
-use crate::store::Value;
 
 /// A part of a server's state, or the reason why it cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,7 +1,7 @@
 //! Observers that write plain standard output, and warnings on standard error.
 
-use crate::base::SystemError;
-use crate::trace::{Event, EventHeader, Observer, ScriptEvent, Sink};
+use splitbrain_core::base::SystemError;
+use splitbrain_core::trace::{Event, EventHeader, Observer, ScriptEvent, Sink};
 
 /// Where snapshots are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

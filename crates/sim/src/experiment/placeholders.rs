@@ -3,7 +3,7 @@
 //! Deliberately missing: mistakes for text in braces that resembles no placeholder. awk, shells and JSON use braces
 //! too.
 
-use crate::script::{Diagnostic, SourceSpan, nearest};
+use splitbrain_script::{Diagnostic, SourceSpan, nearest};
 
 /// The placeholders in commands of servers with a network of their own.
 const KNOWN: [&str; 5] = ["{name}", "{id}", "{address}", "{data}", "{servers:PATTERN}"];

@@ -3,12 +3,13 @@
 //! If the command can name several nodes, the lines of each are indented below its name. That depends on the command
 //! alone, not on how many servers a role stands for, so that the output always has the same form.
 
-use crate::base::NodeName;
+use splitbrain_core::base::NodeName;
+use splitbrain_script::{Role, Target};
+
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::Statement;
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::Experiment;
-use crate::script::{Role, Target};
 
 /// Calls `print` with each node and the indentation of its lines. Roles stand for `eligible` servers only.
 pub fn print_each(

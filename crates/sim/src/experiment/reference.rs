@@ -1,10 +1,11 @@
 //! Writes the reference of commands, for `master help` and the manual, from the command table.
 
-use crate::base::wrap::{wrapped, wrapped_line};
+use splitbrain_core::base::wrap::{wrapped, wrapped_line};
+use splitbrain_core::wire::{Request, Response};
+use splitbrain_protocols::{PROTOCOLS, Protocol};
+use splitbrain_script::{CommandInfo, Phase, SKELETON, Topic, hint_in_yaml, nearest};
+
 use crate::experiment::commands::TABLE;
-use crate::protocol::{PROTOCOLS, Protocol};
-use crate::script::{CommandInfo, Phase, SKELETON, Topic, hint_in_yaml, nearest};
-use crate::wire::{Request, Response};
 
 /// The width of a line of help, in characters: that of a small terminal. Help is the same on every terminal.
 pub const HELP_WIDTH: usize = 80;

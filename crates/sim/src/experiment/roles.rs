@@ -9,13 +9,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::{Draw, NodeName};
+use splitbrain_core::base::{Draw, NodeName};
+use splitbrain_core::trace::ScriptEvent;
+use splitbrain_core::wording::RunWarning;
+use splitbrain_script::{Role, Target};
+
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::Statement;
 use crate::experiment::state::Experiment;
-use crate::script::{Role, Target};
-use crate::trace::ScriptEvent;
-use crate::wording::RunWarning;
 
 /// The nodes that each role of a command stands for.
 #[derive(Debug, Default)]

@@ -3,8 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use splitbrain_checker::workload::Service;
+use splitbrain_core::base::{NodeName, Span, Verdict};
+use splitbrain_core::fault::UnusedFault;
+use splitbrain_core::trace::{Event, Observer, ScriptEvent, Sink, StopReason, Trace};
+use splitbrain_core::wire::control::Revision;
+use splitbrain_core::wording::{NoEffect, RunWarning};
+use splitbrain_protocols::{Consistency, Protocol};
+use splitbrain_script::{Diagnostic, Nested, Phase, WhenCondition};
 
-use crate::base::{NodeName, Span, Verdict};
 use crate::cluster::{
     ClusterSettings, Interruption, MessageStorm, Quoted, RunError, ServerProgram, SimulatedCluster, Spawner,
 };
@@ -22,13 +29,6 @@ use crate::experiment::state::{
 };
 use crate::experiment::summary::LinkFaults;
 use crate::experiment::transcript::Transcript;
-use crate::fault::UnusedFault;
-use crate::protocol::{Consistency, Protocol};
-use crate::script::{Diagnostic, Nested, Phase, WhenCondition};
-use crate::trace::{Event, Observer, ScriptEvent, Sink, StopReason, Trace};
-use crate::wire::control::Revision;
-use crate::wording::{NoEffect, RunWarning};
-use crate::workload::Service;
 
 /// The most nodes that are started together if each joins by a command of its own.
 const JOINS_TOGETHER: usize = 16;

@@ -27,16 +27,17 @@ pub use settings::{DEFAULT_SEED, Settings};
 pub use unanswered::UnansweredOperations;
 pub use workload::{FinishedWorkload, Pace, WorkloadClient, WorkloadRun, Workloads};
 
-use crate::base::{NodeName, Span, limits};
+use splitbrain_core::base::{NodeName, Span, limits};
+use splitbrain_core::trace::{Event, ScriptEvent};
+use splitbrain_core::wire::control::{Control, Timeouts};
+use splitbrain_core::wording::RunWarning;
+use splitbrain_protocols::{Consistency, Protocol};
+use splitbrain_script::WhenCondition;
+
 use crate::cluster::{RunError, ServerProgram, SimulatedCluster, StartConfig, WatchId};
 use crate::experiment::command::Statement;
 use crate::experiment::state::reports::Reports;
 use crate::network::{FaultCommand, FaultId};
-use crate::protocol::{Consistency, Protocol};
-use crate::script::WhenCondition;
-use crate::trace::{Event, ScriptEvent};
-use crate::wire::control::{Control, Timeouts};
-use crate::wording::RunWarning;
 
 /// A run in progress.
 pub struct Experiment {

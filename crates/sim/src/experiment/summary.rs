@@ -12,11 +12,12 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use crate::base::{Incarnation, NodeName, SystemError, Time, counted};
+use splitbrain_core::base::{Incarnation, NodeName, SystemError, Time, counted};
+use splitbrain_core::trace::{Death, Event, EventHeader, NodeEvent, Observer, ScriptEvent};
+use splitbrain_core::wire::printed;
+
 use crate::experiment::changes::{ChangeCollector, Changes};
 use crate::network::LinkEnds;
-use crate::trace::{Death, Event, EventHeader, NodeEvent, Observer, ScriptEvent};
-use crate::wire::printed;
 
 /// The most characters of the line with changes.
 const WIDTH: usize = 78;

@@ -21,10 +21,11 @@
 
 use std::fmt;
 
-use crate::base::{SystemError, Time, counted};
+use splitbrain_core::base::{SystemError, Time, counted};
+use splitbrain_core::trace::{Event, EventHeader, Observer, ScriptEvent, Sink};
+
 use crate::experiment::changes::{ChangeCollector, Changes};
 use crate::experiment::output::SnapshotOutput;
-use crate::trace::{Event, EventHeader, Observer, ScriptEvent, Sink};
 
 /// Writes a transcript.
 pub struct Transcript {

@@ -5,8 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{Draw, NodeName};
-use crate::fault::{FaultRule, LinkFault, packet_protocol};
+use splitbrain_core::base::{Draw, NodeName};
+use splitbrain_core::fault::{FaultRule, LinkFault, packet_protocol};
+
 use crate::network::registry::FaultId;
 
 /// The precedence of a fault within its kind: the greatest decides.
@@ -160,7 +161,7 @@ impl FaultSet {
     }
 }
 
-/// Returns the types of the filters that [include](crate::fault::MessageFilter::includes) a message of this type.
+/// Returns the types of the filters that [include](splitbrain_core::fault::MessageFilter::includes) a message of this type.
 fn selectors(message_type: &str) -> impl Iterator<Item = Option<&str>> {
     [None, Some(message_type)].into_iter().chain(packet_protocol(message_type).map(Some))
 }

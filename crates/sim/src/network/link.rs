@@ -5,8 +5,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use crate::base::{Draw, NodeName, Time};
-use crate::fault::{CutLayer, FaultRule, LinkFault};
+use splitbrain_core::base::{Draw, NodeName, Time};
+use splitbrain_core::fault::{CutLayer, FaultRule, LinkFault};
+
 use crate::network::faults::{ActiveFault, FaultSet};
 use crate::network::registry::{FaultId, FaultRegistry};
 
@@ -31,7 +32,7 @@ pub fn have_link(one: NodeName, other: NodeName) -> bool {
 /// Invariants:
 /// 1. `epoch` grows with every cut; a message arrives only in the epoch of its send.
 /// 2. `last_arrival` never goes back within an epoch: messages stay in order, except for those that `reorder` picks, or
-///    whose delay has [`DeliveryOrder::ByDelay`](crate::fault::DeliveryOrder::ByDelay).
+///    whose delay has [`DeliveryOrder::ByDelay`](splitbrain_core::fault::DeliveryOrder::ByDelay).
 /// 3. The registry counts each fault that is in force here.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Link {

@@ -6,14 +6,15 @@
 //! the message reaches the end of the link, where a `hold` that was set meanwhile stops it. A cut that was set
 //! meanwhile shows in the link's epoch.
 
-use crate::base::{Draw, NodeName, Span, Time, limits};
-use crate::fault::{CERTAIN, DeliveryOrder, FaultRule, FilterAction, LinkFault, time_to_send};
-use crate::machine::Payload;
+use splitbrain_core::base::{Draw, NodeName, Span, Time, limits};
+use splitbrain_core::fault::{CERTAIN, DeliveryOrder, FaultRule, FilterAction, LinkFault, time_to_send};
+use splitbrain_core::machine::Payload;
+use splitbrain_core::trace::{LossReason, MessageEvent};
+
 use crate::network::faults::{ActiveFault, Precedence};
 use crate::network::link::{FaultKind, Link, LinkEnds};
 use crate::network::registry::{FaultId, FaultRegistry};
 use crate::network::switch::Switch;
-use crate::trace::{LossReason, MessageEvent};
 
 /// A message that is sent, or that was held and is sent on.
 #[derive(Clone, Copy, Debug)]
@@ -267,7 +268,7 @@ impl Link {
     }
 
     /// Decides about a message that has reached the end of the link. Only filters without an end apply here, since
-    /// [`MessageFilter::next`](crate::fault::MessageFilter::next) counts messages when they are sent.
+    /// [`MessageFilter::next`](splitbrain_core::fault::MessageFilter::next) counts messages when they are sent.
     pub fn arrive(&mut self, kind: &str, hold_bypass: HoldBypass, registry: &mut FaultRegistry) -> ArrivalResult {
         let Some((filter, action)) = self.newest_filter(kind, applies_at_arrival) else { return ArrivalResult::Passes };
         match hold_bypass {

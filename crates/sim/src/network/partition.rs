@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::base::{Draw, NodeName};
+use splitbrain_core::base::{Draw, NodeName};
+
 use crate::network::link::{LinkEnds, have_link};
 
 /// The links that a partition cuts and mends.

@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{Draw, NodeName};
-use crate::fault::{LinkFault, UnusedFault};
-use crate::trace::FaultChange;
-use crate::wording::NoEffect;
+use splitbrain_core::base::{Draw, NodeName};
+use splitbrain_core::fault::{LinkFault, UnusedFault};
+use splitbrain_core::trace::FaultChange;
+use splitbrain_core::wording::NoEffect;
 
 /// One execution of a command of the script. If the same command is executed again, it has another id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

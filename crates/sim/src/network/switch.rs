@@ -4,11 +4,12 @@
 //! direction. The key of a draw consists of the seed, the command and its occurrence, the link, the message type, and
 //! the number of the message: so one more message on a link changes no draw on another.
 
-use crate::base::{NodeMap, NodeName};
-use crate::fault::{CutLayer, FaultRule, FilterAction, LinkFault, MessageFilter, UnusedFault};
+use splitbrain_core::base::{NodeMap, NodeName};
+use splitbrain_core::fault::{CutLayer, FaultRule, FilterAction, LinkFault, MessageFilter, UnusedFault};
+use splitbrain_core::trace::FaultChange;
+
 use crate::network::link::{FaultKind, Link, LinkEnds, both_ways};
 use crate::network::registry::{FaultCommand, FaultId, FaultRegistry};
-use crate::trace::FaultChange;
 
 /// All links between nodes.
 #[derive(Clone, Debug, Default)]

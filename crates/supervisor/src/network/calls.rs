@@ -12,14 +12,14 @@ use rustix::io::Errno;
 use rustix::net::sockopt::socket_cookie;
 use rustix::net::{SendFlags, SocketAddrUnix, bind as bind_to, send};
 use smoltcp::wire::Ipv4Cidr;
+use splitbrain_core::addresses::{behind, stand_in_for};
 
-use crate::container::{behind, stand_in_for};
-use crate::supervisor::network::datagrams::missing_option;
-use crate::supervisor::network::{ConnectionEvent, Listener};
-use crate::supervisor::registers::Registers;
-use crate::supervisor::state::Supervisor;
-use crate::supervisor::thread::Decision::{self, Answer, Make, MakeAs, Wait};
-use crate::supervisor::thread::{AtEnd, Cause, Task};
+use crate::network::datagrams::missing_option;
+use crate::network::{ConnectionEvent, Listener};
+use crate::registers::Registers;
+use crate::state::Supervisor;
+use crate::thread::Decision::{self, Answer, Make, MakeAs, Wait};
+use crate::thread::{AtEnd, Cause, Task};
 
 const IPV4: u64 = libc::AF_INET as u64;
 const IPV6: u64 = libc::AF_INET6 as u64;
@@ -110,7 +110,7 @@ impl Supervisor {
     }
 
     /// Takes note of a socket that the kernel has made in place of one of the internet.
-    pub(in crate::supervisor) fn on_socket(&mut self, id: i32, call: &Registers, file: i64) {
+    pub(crate) fn on_socket(&mut self, id: i32, call: &Registers, file: i64) {
         let Ok(file) = u64::try_from(file) else { return };
         let cookie = self.process_of(id).copy_of(file).and_then(|copy| socket_cookie(&copy).ok());
         if let (Some(network), Some(cookie)) = (&mut self.network, cookie) {
@@ -122,7 +122,7 @@ impl Supervisor {
 
     /// Lets a thread accept a connection or read a datagram, if it does that at a socket of the internet: the kernel does not
     /// know from whom it is.
-    pub(in crate::supervisor) fn accept(&mut self, id: i32, call: &Registers) -> Decision {
+    pub(crate) fn accept(&mut self, id: i32, call: &Registers) -> Decision {
         if ![libc::SYS_accept, libc::SYS_accept4].contains(&call.call()) {
             return self.read_datagram(id, call);
         }
@@ -133,7 +133,7 @@ impl Supervisor {
     }
 
     /// Takes note of a connection that the program has accepted.
-    pub(in crate::supervisor) fn on_connection(&mut self, id: i32, call: &Registers, file: i64) {
+    pub(crate) fn on_connection(&mut self, id: i32, call: &Registers, file: i64) {
         let [listener, address, length, ..] = call.arguments();
         let process = self.threads[&id].process;
         let (Ok(file), Some((_, listener))) = (i32::try_from(file), self.socket(id, listener)) else { return };
@@ -154,7 +154,7 @@ impl Supervisor {
     }
 
     /// Tells the program what has become of a connection.
-    pub(in crate::supervisor) fn on_connection_event(&mut self, event: ConnectionEvent) {
+    pub(crate) fn on_connection_event(&mut self, event: ConnectionEvent) {
         let network = self.network.as_mut().expect("it has events");
         match event {
             ConnectionEvent::Answered(cookie, error) => {
@@ -191,7 +191,7 @@ impl super::Network {
     }
 }
 
-pub(in crate::supervisor) fn socket(_: &mut Supervisor, _: i32, call: &Registers) -> Decision {
+pub(crate) fn socket(_: &mut Supervisor, _: i32, call: &Registers) -> Decision {
     // The kernel ignores the upper half of these arguments.
     let [family, kind, ..] = call.arguments().map(|argument| argument & 0xffff_ffff);
     let is_stream = kind & KIND == libc::SOCK_STREAM as u64;
@@ -261,14 +261,14 @@ pub(super) fn bind_socket(
     Ok(())
 }
 
-pub(in crate::supervisor) fn bind(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
+pub(crate) fn bind(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
     let [file, address, ..] = call.arguments();
     let Some((own, cookie)) = supervisor.socket(id, file) else { return Make };
     let bound = supervisor.read_address(id, address);
     bound.and_then(|address| bind_socket(supervisor, &own, cookie, address)).map_or_else(refuse, |()| Answer(0))
 }
 
-pub(in crate::supervisor) fn listen(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
+pub(crate) fn listen(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
     let Some((own, cookie)) = supervisor.socket(id, call.arguments()[0]) else { return Make };
     let is_bound = supervisor.network.as_ref().is_some_and(|network| network.sockets[&cookie].local.is_some());
     if !is_bound && let Err(error) = bind_socket(supervisor, &own, cookie, ANYWHERE) {
@@ -284,7 +284,7 @@ pub(in crate::supervisor) fn listen(supervisor: &mut Supervisor, id: i32, call: 
     Make
 }
 
-pub(in crate::supervisor) fn connect(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
+pub(crate) fn connect(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
     let [file, address, ..] = call.arguments();
     let Some((own, cookie)) = supervisor.socket(id, file) else {
         // The cache of this machine for names knows no nodes.
@@ -331,7 +331,7 @@ pub(in crate::supervisor) fn connect(supervisor: &mut Supervisor, id: i32, call:
     Wait(Cause::Connection { cookie }, None)
 }
 
-pub(in crate::supervisor) fn getsockname(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
+pub(crate) fn getsockname(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
     let [file, address, length, ..] = call.arguments();
     let Some((_, cookie)) = supervisor.socket(id, file) else { return Make };
     let Socket { local, is_v6, .. } = supervisor.network.as_ref().expect("it has sockets").sockets[&cookie];
@@ -339,7 +339,7 @@ pub(in crate::supervisor) fn getsockname(supervisor: &mut Supervisor, id: i32, c
     Answer(0)
 }
 
-pub(in crate::supervisor) fn getpeername(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
+pub(crate) fn getpeername(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
     let [file, address, length, ..] = call.arguments();
     let Some((_, cookie)) = supervisor.socket(id, file) else { return Make };
     let Socket { remote, is_v6, .. } = supervisor.network.as_ref().expect("it has sockets").sockets[&cookie];
@@ -348,7 +348,7 @@ pub(in crate::supervisor) fn getpeername(supervisor: &mut Supervisor, id: i32, c
     Answer(0)
 }
 
-pub(in crate::supervisor) fn setsockopt(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
+pub(crate) fn setsockopt(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
     let [file, level, name, value, length, _] = call.arguments();
     let Some((_, cookie)) = supervisor.socket(id, file) else { return Make };
     if let Some(error) = missing_option(level, name) {
@@ -362,7 +362,7 @@ pub(in crate::supervisor) fn setsockopt(supervisor: &mut Supervisor, id: i32, ca
     if is_limit { Make } else { Answer(0) }
 }
 
-pub(in crate::supervisor) fn getsockopt(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
+pub(crate) fn getsockopt(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
     let [file, level, name, value, length, _] = call.arguments();
     let Some((_, cookie)) = supervisor.socket(id, file) else { return Make };
     if let Some(error) = missing_option(level, name) {

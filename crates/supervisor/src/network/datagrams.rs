@@ -26,14 +26,14 @@ use smoltcp::wire::{
     Icmpv4DstUnreachable, Icmpv4Packet, Icmpv4Repr, IpProtocol, Ipv4Cidr, Ipv4Packet, Ipv4Repr, UDP_HEADER_LEN,
     UdpPacket, UdpRepr,
 };
+use splitbrain_core::addresses::is_stand_in;
 
-use crate::container::is_stand_in;
-use crate::supervisor::network::Network;
-use crate::supervisor::network::calls::{ANYWHERE, Socket, bind_socket, refuse};
-use crate::supervisor::registers::Registers;
-use crate::supervisor::state::Supervisor;
-use crate::supervisor::thread::Decision::{self, Answer, Make, MakeAs};
-use crate::supervisor::thread::{AtEnd, Task};
+use crate::network::Network;
+use crate::network::calls::{ANYWHERE, Socket, bind_socket, refuse};
+use crate::registers::Registers;
+use crate::state::Supervisor;
+use crate::thread::Decision::{self, Answer, Make, MakeAs};
+use crate::thread::{AtEnd, Task};
 
 /// The longest datagram of IPv4.
 const LONGEST_DATAGRAM: usize = 65_507;
@@ -293,12 +293,12 @@ impl Supervisor {
     }
 
     /// Returns whether a call reads a datagram. The thread then stops again before it does.
-    pub(in crate::supervisor) fn reads_datagram(&self, id: i32, call: &Registers) -> bool {
+    pub(crate) fn reads_datagram(&self, id: i32, call: &Registers) -> bool {
         self.datagrams_of(id, call).is_some()
     }
 
     /// Lets a thread read, if possible a datagram with its sender, whom the kernel does not know.
-    pub(in crate::supervisor) fn read_datagram(&mut self, id: i32, call: &Registers) -> Decision {
+    pub(crate) fn read_datagram(&mut self, id: i32, call: &Registers) -> Decision {
         let Some((own, cookie)) = self.datagrams_of(id, call) else { return Make };
         let [file, message, ..] = call.arguments();
         let flags = flags_of(call);
@@ -332,7 +332,7 @@ impl Supervisor {
 
     /// Writes the sender of a datagram that a thread has read. `name` is the address for that in a `msghdr`. Returns the
     /// result of the call.
-    pub(in crate::supervisor) fn on_datagram(&mut self, id: i32, call: &Registers, name: u64, result: i64) -> i64 {
+    pub(crate) fn on_datagram(&mut self, id: i32, call: &Registers, name: u64, result: i64) -> i64 {
         let [_, message, .., address, length] = call.arguments();
         let has_message = [libc::SYS_recvmsg, libc::SYS_recvmmsg].contains(&call.call());
         if has_message {
@@ -459,7 +459,7 @@ fn answer(sent: Result<usize, Errno>) -> Decision {
 }
 
 /// `sendto` with an address.
-pub(in crate::supervisor) fn sendto(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
+pub(crate) fn sendto(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
     let [file, text, length, _, name, _] = call.arguments();
     let Some((own, cookie)) = supervisor.socket(id, file) else { return Make };
     if supervisor.is_stream(cookie) {
@@ -469,7 +469,7 @@ pub(in crate::supervisor) fn sendto(supervisor: &mut Supervisor, id: i32, call: 
     answer(supervisor.send_to(id, (&own, cookie), name, &[(text, length)]))
 }
 
-pub(in crate::supervisor) fn sendmsg(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
+pub(crate) fn sendmsg(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
     let [file, message, ..] = call.arguments();
     // A connected socket sends by itself.
     if supervisor.memory_of(id).number(message) == 0 {
@@ -483,7 +483,7 @@ pub(in crate::supervisor) fn sendmsg(supervisor: &mut Supervisor, id: i32, call:
     }
 }
 
-pub(in crate::supervisor) fn sendmmsg(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
+pub(crate) fn sendmmsg(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
     let [file, messages, count, ..] = call.arguments();
     let Some((own, cookie)) = supervisor.socket(id, file).filter(|(_, cookie)| !supervisor.is_stream(*cookie)) else {
         return Make;

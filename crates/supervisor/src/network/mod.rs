@@ -28,14 +28,14 @@ use smoltcp::iface::{Config, Interface, SocketHandle, SocketSet};
 use smoltcp::socket::tcp;
 use smoltcp::time::{Duration, Instant};
 use smoltcp::wire::{HardwareAddress, IpCidr, IpEndpoint, IpListenEndpoint};
+use splitbrain_container::{NAME_SERVER_SETTINGS, ORDER_OF_ADDRESSES, SOURCES_OF_NAMES};
+use splitbrain_core::addresses::{behind, in_family, is_stand_in};
+use splitbrain_core::gateway::Access;
+use splitbrain_core::late_output::LateOutput;
 
-use crate::container::{
-    LateOutput, NAME_SERVER_SETTINGS, ORDER_OF_ADDRESSES, SOURCES_OF_NAMES, behind, in_family, is_stand_in,
-};
-use crate::gateway::Access;
-use crate::supervisor::network::requests::Requests;
-use crate::supervisor::network::wire::Wire;
-use crate::supervisor::time::{Nanoseconds, SECOND};
+use crate::network::requests::Requests;
+use crate::network::wire::Wire;
+use crate::time::{Nanoseconds, SECOND};
 
 /// How many bytes of a connection wait for its program, or for the other node.
 const BUFFER_BYTES: usize = 1 << 18;

@@ -8,12 +8,13 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, getpgid};
 use serde::Deserialize;
 use serde_json::value::RawValue;
+use splitbrain_core::addresses::recipient;
+use splitbrain_core::late_output::LateOutput;
+use splitbrain_core::wire::envelope::MASTER;
 
-use crate::container::{LateOutput, recipient};
-use crate::supervisor::lockstep::Output;
-use crate::supervisor::process::Process;
-use crate::supervisor::state::{End, Supervisor};
-use crate::wire::envelope::MASTER;
+use crate::lockstep::Output;
+use crate::process::Process;
+use crate::state::{End, Supervisor};
 
 /// A message of the master, or a packet of another node.
 #[derive(Deserialize)]
@@ -49,12 +50,7 @@ struct PacketBody<'a> {
 
 impl Supervisor {
     /// Does what a line from `sender` says.
-    pub(in crate::supervisor) fn take_order(
-        &mut self,
-        sender: &str,
-        body: &RawValue,
-        output: &mut Output,
-    ) -> io::Result<()> {
+    pub(crate) fn take_order(&mut self, sender: &str, body: &RawValue, output: &mut Output) -> io::Result<()> {
         if let Ok(PacketBody { packet }) = serde_json::from_str(body.get()) {
             let packet = const_hex::decode(packet).map_err(|error| io::Error::other(error.to_string()))?;
             self.network.as_mut().expect("it takes orders").receive(packet);
@@ -117,7 +113,7 @@ impl Supervisor {
     }
 
     /// Returns whether the program has ended well, and has left processes that no command has started.
-    pub(in crate::supervisor) fn went_into_background(&self, end: &End) -> bool {
+    pub(crate) fn went_into_background(&self, end: &End) -> bool {
         let is_left = |(id, process): (&i32, &Process)| *id != self.program.as_raw() && !process.has_ended;
         *end == End::Exited(0)
             && self.network.as_ref().is_some_and(|network| network.commands.is_empty())
@@ -125,7 +121,7 @@ impl Supervisor {
     }
 
     /// Keeps how a command has ended, if the process is one. The master looks for that between two steps.
-    pub(in crate::supervisor) fn note_end_of_command(&mut self, process: i32, end: &End) {
+    pub(crate) fn note_end_of_command(&mut self, process: i32, end: &End) {
         let Some(network) = &mut self.network else { return };
         let Some(number) = network.commands.remove(&process) else { return };
         let code = match end {
@@ -149,7 +145,7 @@ impl Supervisor {
     }
 
     /// Writes to the log what processes have written since the command has ended that has left them in the background.
-    pub(in crate::supervisor) fn log_late_output(&mut self) -> io::Result<()> {
+    pub(crate) fn log_late_output(&mut self) -> io::Result<()> {
         let Some(network) = &mut self.network else { return Ok(()) };
         for output in network.late_output.values_mut() {
             output.move_to(&mut io::stderr())?;
@@ -163,7 +159,7 @@ impl Supervisor {
 
 impl Output {
     /// Sends the packets of a node on their way, and its answers to requests.
-    pub(in crate::supervisor) fn send_packets(&mut self, supervisor: &mut Supervisor) {
+    pub(crate) fn send_packets(&mut self, supervisor: &mut Supervisor) {
         let Some(network) = &mut supervisor.network else { return };
         for packet in network.take_sent() {
             // What is for no node gets lost, as in any network.

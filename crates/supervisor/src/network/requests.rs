@@ -8,12 +8,12 @@ use std::net::SocketAddrV4;
 use smoltcp::iface::SocketHandle;
 use smoltcp::socket::tcp;
 use smoltcp::wire::IpEndpoint;
+use splitbrain_core::gateway::{Access, ClientCommands, Failure, Received, response};
+use splitbrain_core::store::Operation;
+use splitbrain_core::wire::envelope::kind_of;
+use splitbrain_core::wire::{ErrorBody, ErrorCode, Request, Response};
 
-use crate::gateway::{Access, ClientCommands, Failure, Received, response};
-use crate::store::Operation;
-use crate::supervisor::network::Network;
-use crate::wire::envelope::kind_of;
-use crate::wire::{ErrorBody, ErrorCode, Request, Response};
+use crate::network::Network;
 
 /// How many bytes of a request, and of its answer, the stack holds at a time.
 const BUFFER_BYTES: usize = 1 << 14;

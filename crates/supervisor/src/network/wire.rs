@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use smoltcp::phy::{ChecksumCapabilities, Device, DeviceCapabilities, Medium, RxToken, TxToken};
 use smoltcp::time::Instant;
 use smoltcp::wire::{Ipv4Packet, Ipv4Repr};
-
-use crate::container::{answer_packet, in_family, is_stand_in};
+use splitbrain_container::answer_packet;
+use splitbrain_core::addresses::{in_family, is_stand_in};
 
 /// The largest packet. The fewer packets carry a stream, the fewer steps the nodes take.
 const PACKET_BYTES: usize = 16_384;

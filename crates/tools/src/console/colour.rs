@@ -10,11 +10,11 @@ use std::io::{self, IsTerminal as _, Write};
 use anstream::stream::RawStream;
 use anstream::{AutoStream, ColorChoice};
 use anstyle::{AnsiColor, Style};
+use splitbrain_core::base::wrap::wrapped_line;
+use splitbrain_core::trace::Sink;
 
-use crate::base::wrap::wrapped_line;
 use crate::console::prose::{InPlaceOfProgress, fitted};
 use crate::console::width::terminal_width;
-use crate::trace::Sink;
 
 /// Errors and failures.
 const BAD: Style = AnsiColor::Red.on_default().bold();
@@ -128,7 +128,8 @@ pub fn with_suggestion(mut error: clap::Error) -> clap::Error {
     use clap::error::{ContextKind, ContextValue};
     if let (Some(ContextValue::String(typed)), Some(ContextValue::Strings(valid))) =
         (error.get(ContextKind::InvalidValue), error.get(ContextKind::ValidValue))
-        && let Some(meant) = crate::script::nearest_choice(typed, valid.iter().map(String::as_str)).map(str::to_owned)
+        && let Some(meant) =
+            splitbrain_script::nearest_choice(typed, valid.iter().map(String::as_str)).map(str::to_owned)
     {
         error.insert(ContextKind::SuggestedValue, ContextValue::String(meant));
     }

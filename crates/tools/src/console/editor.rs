@@ -4,11 +4,10 @@
 //! or written, the editor works without it.
 
 use std::borrow::Cow;
-use std::fs;
-use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::{fs, io};
 
 use rustyline::completion::{Completer, Pair};
 use rustyline::error::ReadlineError;
@@ -20,10 +19,10 @@ use rustyline::{
     Cmd, CompletionType, ConditionalEventHandler, Config, Context, Editor, Event, EventContext, EventHandler,
     ExternalPrinter, Helper, KeyEvent,
 };
+use splitbrain_core::base::limits;
+use splitbrain_script::LineCompletion;
 
-use crate::base::limits;
 use crate::console::colour;
-use crate::script::LineCompletion;
 
 /// The text that is shown behind a line dropped with ^C, outside of a block and within one.
 const DROPPED: &str = "^C  (press Ctrl-D or type `exit` to quit)";

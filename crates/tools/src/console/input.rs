@@ -11,7 +11,8 @@ use std::io::{self, BufRead, IsTerminal as _, Read as _, Write as _};
 use std::ops::ControlFlow;
 use std::thread::{self, JoinHandle};
 
-use crate::base::{SystemError, limits};
+use splitbrain_core::base::{SystemError, limits};
+
 use crate::console::editor::{LineEditor, Typed, Typing, UnreadableLine};
 use crate::console::terminal::{LastLine, Printer, Screen, Terminal};
 

@@ -1,6 +1,6 @@
 //! The prompt of `master`, output on terminals, and the folder in which a run is recorded.
 //!
-//! The consoles of servers and clients in real time are in [`crate::by_hand::console`].
+//! The consoles of servers and clients in real time are in [`crate::standalone::console`].
 
 pub mod colour;
 mod editor;

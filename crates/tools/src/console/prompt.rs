@@ -15,19 +15,20 @@ use std::ops::ControlFlow;
 use std::rc::Rc;
 use std::sync::mpsc::{self, Receiver, Sender};
 
-use crate::base::input_text::typed;
-use crate::base::{SystemError, Verdict};
-use crate::cluster::{Interruption, Quoted, RunError, SignalEffect};
+use splitbrain_core::base::input_text::typed;
+use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::trace::{Observer, Sink};
+use splitbrain_script::{Diagnostic, DiagnosticReport, LineCompletion, LineParser, Source, UsedKeys};
+use splitbrain_sim::cluster::{Interruption, Quoted, RunError, SignalEffect};
+use splitbrain_sim::experiment::{
+    Command, CommandProgress, CommandSummary, OutputForm, RunOptions, Runner, Statement, TABLE, Transcript,
+    nearest_command, overview, reference_at_prompt, reference_of, reference_of_topic, shows_warnings_twice,
+};
+
 use crate::console::colour::{answer_line, has_colours, standard_error, transcript_sink};
 use crate::console::editor::{OpenLines, Typing};
 use crate::console::input::{ConsoleInput, InputLines, OpenedInput};
 use crate::console::prose::fitted;
-use crate::experiment::{
-    Command, CommandProgress, CommandSummary, OutputForm, RunOptions, Runner, Statement, TABLE, Transcript,
-    nearest_command, overview, reference_at_prompt, reference_of, reference_of_topic, shows_warnings_twice,
-};
-use crate::script::{Diagnostic, DiagnosticReport, LineCompletion, LineParser, Source, UsedKeys};
-use crate::trace::{Observer, Sink};
 
 /// The name of the source in mistakes and warnings.
 const NAME: &str = "prompt";

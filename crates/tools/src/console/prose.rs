@@ -7,9 +7,10 @@ use std::io::{self, Write};
 use std::os::fd::AsFd;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use crate::base::wrap::{wrapped, wrapped_line};
+use splitbrain_core::base::wrap::{wrapped, wrapped_line};
+use splitbrain_sim::experiment::HELP_WIDTH;
+
 use crate::console::width::terminal_width;
-use crate::experiment::HELP_WIDTH;
 
 /// Moves the cursor to the beginning of its line, and erases the line.
 const ERASE: &str = "\r\x1b[K";

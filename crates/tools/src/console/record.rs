@@ -18,17 +18,15 @@ use std::fmt;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use tempfile::TempDir;
-
-use crate::base::{ShellCommand, SystemError, Verdict, limits};
-use crate::experiment::{PlainOutput, SnapshotOutput, Transcript};
-use crate::history::History;
-use crate::trace::{Observer, Sink, TraceLines};
-
 use file::RecordFile;
 use folder::{FILES, SCRIPT, STDOUT, TRANSCRIPT};
 pub use folder::{HISTORY, RecordDestination, RecordError, TRACE, saved_files, server_logs};
 pub use kept::{BadLimit, KeptRecords};
+use splitbrain_checker::history::History;
+use splitbrain_core::base::{ShellCommand, SystemError, Verdict, limits};
+use splitbrain_core::trace::{Observer, Sink, TraceLines};
+use splitbrain_sim::experiment::{PlainOutput, SnapshotOutput, Transcript};
+use tempfile::TempDir;
 
 /// The length of the beginning of each file in a temporary folder, in bytes: for a run that can be repeated, and for
 /// one that cannot.

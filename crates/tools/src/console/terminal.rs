@@ -22,10 +22,10 @@ use nix::fcntl::OFlag;
 use nix::sys::termios::{SetArg, Termios, tcgetattr, tcsetattr};
 use nix::unistd::dup2_stdout;
 use rustyline::ExternalPrinter;
+use splitbrain_core::base::{SystemError, limits};
+use splitbrain_core::wire::printed;
 
-use crate::base::{SystemError, limits};
 use crate::console::colour::message;
-use crate::wire::printed;
 
 /// The time that the line editor may take to change the mode of the terminal, once it has started.
 const EDITOR_LIMIT: Duration = Duration::from_secs(1);

@@ -4,10 +4,11 @@ use std::fs::{self, File};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
-use crate::base::limits;
-use crate::experiment::{Statement, TABLE, listed_protocols, own_program};
-use crate::protocol::{PROTOCOLS, Protocol};
-use crate::script::{self, CommandInfo, Source};
+use splitbrain_core::base::limits;
+use splitbrain_protocols::{PROTOCOLS, Protocol};
+use splitbrain_script as script;
+use splitbrain_script::{CommandInfo, Source};
+use splitbrain_sim::experiment::{Statement, TABLE, listed_protocols, own_program};
 
 /// The name of the golden file for the transcript of a script.
 pub const TRANSCRIPT: &str = "transcript.txt";

@@ -5,9 +5,10 @@ use std::path::Path;
 use std::process::ExitStatus;
 use std::sync::mpsc::{Sender, channel};
 
+use splitbrain_core::base::{ShellCommand, SystemError, Verdict};
+use splitbrain_core::wire::control::Revision;
 use tempfile::TempDir;
 
-use crate::base::{ShellCommand, SystemError, Verdict};
 use crate::console::{KeptRecords, saved_files};
 use crate::golden::case::{Case, TRANSCRIPT, can_fail, has_checks, has_network, runs_program};
 use crate::golden::comparison::{self, accepted, compare, expect_own, kind_of};
@@ -23,7 +24,6 @@ use crate::golden::run::{GoldenFiles, RunResult, RunStarter, end_in_words};
 use crate::golden::run_page::{PageDrawer, time_of_line};
 use crate::golden::variation::variations;
 use crate::golden::wall_time::WallTime;
-use crate::wire::control::Revision;
 
 /// Runs cases, and compares their output with golden files.
 #[derive(Clone, Copy, Debug)]

@@ -6,10 +6,11 @@
 use std::ops::Range;
 use std::path::Path;
 
-use crate::experiment::ScriptOutcome;
+use splitbrain_core::trace::StopReason;
+use splitbrain_sim::experiment::ScriptOutcome;
+
 use crate::golden::difference::{DiffSide, TextDiff};
 use crate::golden::outcome::{CaseOutcome, CaseStatus, Finding, UNANSWERED};
-use crate::trace::StopReason;
 
 /// The prefix of the lines of a node's log in a finding, and in the reason why a run stopped.
 const OF_LOG: &str = "  | ";
@@ -154,10 +155,11 @@ fn names_error(line: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use splitbrain_core::base::{NodeName, Verdict};
+    use splitbrain_core::trace::FailureKind;
+    use splitbrain_sim::experiment::{ScriptFinding, UnansweredOperations};
+
     use super::*;
-    use crate::base::{NodeName, Verdict};
-    use crate::experiment::{ScriptFinding, UnansweredOperations};
-    use crate::trace::FailureKind;
 
     #[test]
     fn the_log_of_a_node_that_died_says_why_in_every_language() {

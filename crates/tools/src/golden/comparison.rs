@@ -1,11 +1,11 @@
 //! Compares one golden file with the output of a run.
 
-use std::fs;
-use std::io;
 use std::path::Path;
+use std::{fs, io};
 
-use crate::base::NodeName;
-use crate::base::input_text::{decode, without_mark};
+use splitbrain_core::base::NodeName;
+use splitbrain_core::base::input_text::{decode, without_mark};
+
 use crate::golden::case::TRANSCRIPT;
 use crate::golden::difference::TextDiff;
 use crate::golden::header::{GoldenKind, Header};

@@ -8,9 +8,7 @@ use std::ops::Range;
 
 use similar::algorithms::{Capture, Replace, myers};
 use similar::{DiffOp, DiffTag};
-
-use crate::base::counted;
-use crate::base::is_printable;
+use splitbrain_core::base::{counted, is_printable};
 
 /// How many equal lines are shown before and after lines that differ.
 const CONTEXT: usize = 3;

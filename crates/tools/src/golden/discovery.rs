@@ -10,11 +10,12 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
 
-use crate::base::{Shard, SystemError, Verdict};
+use splitbrain_core::base::{Shard, SystemError, Verdict};
+use splitbrain_protocols::Protocol;
+
 use crate::console::BadLimit;
 use crate::golden::case::{Case, ScriptCases, is_script, may_be_script};
 use crate::golden::folder::entries;
-use crate::protocol::Protocol;
 
 /// Which scripts to run.
 #[derive(Clone, Debug)]

@@ -2,9 +2,9 @@
 
 use std::fmt::Display;
 
-use crate::base::{SystemError, Verdict};
-use crate::experiment::{ScriptFinding, ScriptOutcome, TABLE};
-use crate::wire::control::Revision;
+use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::wire::control::Revision;
+use splitbrain_sim::experiment::{ScriptFinding, ScriptOutcome, TABLE};
 
 /// Whether golden files may match under the protocol rules of an earlier release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

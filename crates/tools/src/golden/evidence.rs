@@ -4,10 +4,11 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use crate::base::counted;
-use crate::cluster::last_lines;
+use splitbrain_core::base::counted;
+use splitbrain_core::wording::log_in_words;
+use splitbrain_process::last_lines;
+
 use crate::console::{KeptRecords, server_logs, show_command};
-use crate::wording::log_in_words;
 
 /// How much of the logs is shown: a report has many cases.
 const SERVERS_SHOWN: usize = 8;

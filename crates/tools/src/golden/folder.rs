@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
+use splitbrain_core::base::SystemError;
+use splitbrain_core::base::limits::GOLDEN_LOCK_WALL_SECONDS;
+use splitbrain_host::whole_file::{PARTIAL, write_whole};
 
-use crate::base::SystemError;
-use crate::base::limits::GOLDEN_LOCK_WALL_SECONDS;
-use crate::base::whole_file::{PARTIAL, write_whole};
 use crate::golden::case::{GOLDEN_ENDING, TRANSCRIPT};
 use crate::golden::comparison::expect_own;
 use crate::golden::run::ChildProcesses;

@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use crate::script::nearest;
+use splitbrain_script::nearest;
 
 /// The line that allows holes and comments in a golden file.
 pub(super) const WITH_HOLES: &str = "# with holes";

@@ -7,9 +7,10 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use crate::base::{SystemError, Time, counted};
+use splitbrain_core::base::{SystemError, Time, counted};
+use splitbrain_core::trace::{Event, EventHeader, Measure, Observer, is_heartbeat};
+
 use crate::golden::difference::{DiffLine, DiffSide, TextDiff, visible};
-use crate::trace::{Event, EventHeader, Measure, Observer, is_heartbeat};
 
 /// How many messages of each type a run has sent. Heartbeats are left out, as in the last line of a transcript.
 pub(super) type TypeCounts = BTreeMap<String, u64>;

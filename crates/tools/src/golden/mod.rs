@@ -41,7 +41,6 @@ mod suite;
 mod variation;
 mod wall_time;
 
-pub use crate::base::whole_file::write_whole;
 pub use case::{TRANSCRIPT, is_script};
 pub use case_runner::{SCRIPTS, SNAPSHOTS};
 pub use discovery::{DiscoveryError, ScriptSelection};
@@ -57,4 +56,5 @@ pub use report::{
 };
 pub use run::{ChildProcesses, end_in_words};
 pub use snapshots::{accept_snapshots, compare_snapshots, first_difference_from, unused_snapshots};
+pub use splitbrain_host::whole_file::write_whole;
 pub use suite::{Suite, test};

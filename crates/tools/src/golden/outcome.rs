@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 use std::process::ExitStatus;
 
-use crate::base::{Verdict, counted};
-use crate::experiment::{ScriptOutcome, UnansweredOperations};
+use splitbrain_core::base::{Verdict, counted};
+use splitbrain_sim::experiment::{ScriptOutcome, UnansweredOperations};
+
 use crate::golden::case::Case;
 use crate::golden::difference::TextDiff;
 use crate::golden::evidence::RunEvidence;

@@ -8,28 +8,28 @@
 //! Deliberately missing: a limit of wall time. A run has its own (`--wall-limit`, `base::limits`).
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::io::{ErrorKind, Read};
+use std::fs;
+use std::io::{self, ErrorKind, Read};
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::{fs, io};
 
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::Pid;
 use serde::de::DeserializeOwned;
+use splitbrain_core::base::SystemError;
+use splitbrain_core::wire::control::Revision;
+use splitbrain_sim::experiment::ScriptOutcome;
 use tempfile::TempDir;
 
-use crate::base::SystemError;
-use crate::experiment::ScriptOutcome;
 use crate::golden::case::{Case, TRANSCRIPT};
 use crate::golden::folder::golden_files;
 use crate::golden::message_count::TypeCounts;
 use crate::golden::mode::CI_VARIABLES;
 use crate::golden::wall_time::{WallTime, now};
-use crate::wire::control::Revision;
 
 /// The longest transcript that is kept, in bytes.
 const TRANSCRIPT_LIMIT: CaptureLimit = CaptureLimit { head: 64 * 1024 * 1024, tail: 0 };

@@ -9,7 +9,8 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 
-use crate::base::{Verdict, beginning};
+use splitbrain_core::base::{Verdict, beginning};
+
 use crate::golden::case::Case;
 use crate::golden::cause::cause;
 use crate::golden::evidence::{MOST_PAGE_BYTES, MOST_PAGES, MissingPage, RunPage};

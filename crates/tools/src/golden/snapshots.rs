@@ -6,7 +6,9 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use crate::base::SystemError;
+use splitbrain_core::base::SystemError;
+use splitbrain_core::trace::{Snapshot, TakenSnapshots};
+
 use crate::golden::case::{GOLDEN_ENDING, TRANSCRIPT};
 use crate::golden::cause::first_difference;
 use crate::golden::comparison;
@@ -14,7 +16,6 @@ use crate::golden::folder::{LockedGolden, golden_files};
 use crate::golden::header::GoldenKind;
 use crate::golden::outcome::FindingKind;
 use crate::golden::run::ChildProcesses;
-use crate::trace::{Snapshot, TakenSnapshots};
 
 /// Compares the snapshots with their golden files in `folder`. Returns those that differ, in the order in which
 /// they were taken.
@@ -155,9 +156,10 @@ impl fmt::Display for SnapshotMismatch {
 mod tests {
     use std::fs;
 
+    use splitbrain_core::base::Time;
+    use splitbrain_core::trace::{EventHeader, Observer as _, ScriptEvent};
+
     use super::*;
-    use crate::base::Time;
-    use crate::trace::{EventHeader, Observer as _, ScriptEvent};
 
     /// Returns two snapshots, taken on lines 7 and 8.
     fn snapshots(texts: [&str; 2]) -> TakenSnapshots {

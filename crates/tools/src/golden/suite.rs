@@ -10,8 +10,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Instant;
 
-use crate::base::{SystemError, Verdict};
-use crate::cluster::Interruption;
+use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_process::Removal;
+use splitbrain_sim::cluster::Interruption;
+
 use crate::console::KeptRecords;
 use crate::golden::case::Case;
 use crate::golden::case_runner::{CaseRunner, Progress};
@@ -101,7 +103,7 @@ pub fn test(suite: &Suite, interruption: &Interruption, reports: &mut Reporters)
     let temporary = temporary.map_err(SystemError::while_trying(|| {
         format!("create a directory for snapshots in {}", std::env::temp_dir().display())
     }))?;
-    let _removal = interruption.remove_at_exit(temporary.path(), suite.program.clone());
+    let _removal = Removal::at_exit(interruption, temporary.path(), suite.program.clone());
     let kept = KeptRecords::of_user()?;
     kept.iter().for_each(KeptRecords::make_room);
     let start = now();

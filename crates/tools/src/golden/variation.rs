@@ -6,7 +6,8 @@
 use std::collections::BTreeSet;
 use std::process::ExitStatus;
 
-use crate::base::SystemError;
+use splitbrain_core::base::SystemError;
+
 use crate::golden::case::Case;
 use crate::golden::case_runner::{read, text};
 use crate::golden::comparison::{compare, has_holes};

@@ -5,7 +5,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::base::limits;
+use splitbrain_core::base::limits;
 
 /// The interval at which the runner polls for an interruption, or for a lock.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);

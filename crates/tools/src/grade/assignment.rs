@@ -4,13 +4,14 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use splitbrain_core::base::{SystemError, parse_decimal};
+use splitbrain_script as script;
+use splitbrain_script::{DiagnosticReport, Source};
+use splitbrain_sim::experiment::{Script, Statement, TABLE, check, joined_servers, parse_checked};
 
-use crate::base::{SystemError, parse_decimal};
-use crate::experiment::{Script, Statement, TABLE, check, joined_servers, parse_checked};
 use crate::golden::{TRANSCRIPT, is_script};
 use crate::grade::marks::{Points, SubmissionMarks};
 use crate::grade::reports::submission_files;
-use crate::script::{self, DiagnosticReport, Source};
 
 /// The most points of one script.
 const MOST_POINTS: u64 = 10_000;

@@ -10,15 +10,15 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-
-use crate::base::{NodeName, SystemError};
-use crate::cluster::Confinement;
-use crate::container::{
+use splitbrain_container::{
     ExceededLimit, ResourceLimits, SANDBOX_COMMAND, Sandbox, SandboxFolders, SandboxReport, TURN_SECONDS, is_disk_full,
     limit_folder,
 };
+use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_process::Confinement;
+use splitbrain_protocols::node::DATA_FOLDER;
+
 use crate::grade::files::{FileList, give_to_program, make_folder_for_program};
-use crate::node::DATA_FOLDER;
 
 /// The path of the copy within a box. It is equal in all runs, because programs write it into their logs.
 const SUBMISSION: &str = "/submission";

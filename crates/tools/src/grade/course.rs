@@ -9,12 +9,13 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{OnceLock, mpsc};
 use std::{env, fs, thread};
 
+use splitbrain_container::{SYSTEM_FOLDERS, full_file_system, node_command};
+use splitbrain_core::base::{SystemError, shell_word};
+use splitbrain_process::Removal;
+use splitbrain_sim::cluster::Interruption;
 use tempfile::TempDir;
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::base::{SystemError, shell_word};
-use crate::cluster::Interruption;
-use crate::container::{SYSTEM_FOLDERS, full_file_system, node_command};
 use crate::golden::{ChildProcesses, end_in_words};
 use crate::grade::assignment::{GradeError, GradedScript, mistake};
 use crate::grade::boxes::BoxRules;
@@ -82,7 +83,7 @@ pub fn grade(
     let temporary = tempfile::tempdir().and_then(|folder| Ok((folder.path().canonicalize()?, folder)));
     let (temporary, _folder) =
         temporary.map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
-    let _removal = interruption.remove_at_exit(&temporary, "/proc/self/exe".into());
+    let _removal = Removal::at_exit(interruption, &temporary, "/proc/self/exe".into());
     let mut starter = JobStarter { rules: course.rules.clone(), temporary, processes: ChildProcesses::default() };
     let processes = starter.processes.clone();
     interruption.on_signal(move |_| processes.terminate());

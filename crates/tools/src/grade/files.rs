@@ -8,9 +8,8 @@ use std::os::unix::fs::{PermissionsExt as _, lchown, symlink};
 use std::path::{Path, PathBuf};
 
 use rustix::process::geteuid;
+use splitbrain_container::NOBODY;
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
-
-use crate::container::NOBODY;
 
 /// The most bytes of a submission, also after its build. Each node gets a copy, in memory.
 const MOST_BYTES: u64 = 512 << 20;

@@ -13,23 +13,26 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-
-use crate::base::traceback::exception_in_file;
-use crate::base::{NodeName, SystemError, Verdict, beginning};
-use crate::cluster::{Interruption, Orphans, Processes, TimeMode, fix_environment, keep_to_processor};
-use crate::container::{
-    ExceededLimit, ResourceLimits, Sandbox, SandboxReport, enter_own_mounts, follow_parent, full_file_system,
+use splitbrain_container::{
+    ExceededLimit, Orphans, ResourceLimits, Sandbox, SandboxReport, enter_own_mounts, follow_parent, full_file_system,
     is_refusal, node_command, refusal,
 };
-use crate::diagram::{Diagram, View, page, read_diagram, visible};
-use crate::experiment::{OnFinding, OutputForm, PlainOutput, RunOptions, ScriptOutcome, SnapshotOutput, run_script};
+use splitbrain_core::base::traceback::exception_in_file;
+use splitbrain_core::base::{NodeName, SystemError, Verdict, beginning};
+use splitbrain_core::trace::{Event, EventHeader, Memory, NodeEvent, Observer, Sink, TakenSnapshots, TraceLines};
+use splitbrain_diagram::{Diagram, View, page, read_diagram, visible};
+use splitbrain_process::listen_for_signals;
+use splitbrain_process::{Processes, TimeMode, fix_environment, keep_to_processor};
+use splitbrain_sim::experiment::{
+    OnFinding, OutputForm, PlainOutput, RunOptions, ScriptOutcome, SnapshotOutput, run_script,
+};
+
 use crate::golden::{end_in_words, first_difference_from};
 use crate::grade::assignment::{GradedScript, parse};
 use crate::grade::boxes::{BoxRules, Boxes, COPY, sandbox_command};
 use crate::grade::files::{FileList, ListError};
 use crate::grade::marks::{PAGE_FILE, RunGrade, RunResult, SCRIPT_FILE};
 use crate::grade::reason::reason;
-use crate::trace::{Event, EventHeader, Memory, NodeEvent, Observer, Sink, TakenSnapshots, TraceLines};
 
 /// The limits of a build. Compilers need more than servers.
 const BUILD_LIMITS: ResourceLimits = ResourceLimits {
@@ -239,7 +242,7 @@ impl<'j> GradedRun<'j> {
         scratch: &Path,
     ) -> Result<Option<Self>, SystemError> {
         let parsed = parse(&format!("{}.txt", script.name), &script.text).expect("the script was parsed before");
-        let (interruption, limits) = (Interruption::listen()?, boxes.rules.limits);
+        let (interruption, limits) = (listen_for_signals()?, boxes.rules.limits);
         let step_limit = Duration::from_secs(STEP_FACTOR * limits.processor_seconds);
         let nodes = Processes::on_this_processor(
             "/proc/self/exe".into(),

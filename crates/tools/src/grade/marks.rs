@@ -7,8 +7,7 @@ use std::fmt;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-
-use crate::base::{NodeName, decimal};
+use splitbrain_core::base::{NodeName, decimal};
 
 /// The names of the script and of the page in the evidence of a run that has failed.
 pub(super) const SCRIPT_FILE: &str = "script.txt";

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::NodeName;
-use crate::base::traceback::exception_in;
-use crate::diagram::{Diagram, DrawnMessage, DrawnOperation, Fate, NO_ANSWER, TimePoint, TimedOutcome};
-use crate::experiment::ScriptOutcome;
-use crate::trace::StopReason;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::base::traceback::exception_in;
+use splitbrain_core::trace::StopReason;
+use splitbrain_diagram::{Diagram, DrawnMessage, DrawnOperation, Fate, NO_ANSWER, TimePoint, TimedOutcome};
+use splitbrain_sim::experiment::ScriptOutcome;
 
 /// What the operating system says about a failed start, each with what the student has to do. Archives from Windows
 /// cause both.

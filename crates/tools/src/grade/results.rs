@@ -7,8 +7,9 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::base::SystemError;
-use crate::base::whole_file::write_whole;
+use splitbrain_core::base::SystemError;
+use splitbrain_host::whole_file::write_whole;
+
 use crate::grade::assignment::{GradeError, mistake};
 use crate::grade::job::EVIDENCE;
 use crate::grade::marks::{RunGrade, RunResult};
@@ -86,7 +87,8 @@ impl ResultFolder {
         let folder = self.path.join(run);
         for file in fs::read_dir(&folder).into_iter().flatten().flatten() {
             let name = file.file_name().display().to_string();
-            let is_log = name.strip_suffix(".log").is_some_and(|node| node.parse::<crate::base::NodeName>().is_ok());
+            let is_log =
+                name.strip_suffix(".log").is_some_and(|node| node.parse::<splitbrain_core::base::NodeName>().is_ok());
             if is_log || EVIDENCE.contains(&&*name) {
                 let _ = fs::remove_file(file.path());
             }

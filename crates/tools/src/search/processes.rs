@@ -1,12 +1,16 @@
 //! Executes schedules and scripts with servers as processes.
 
-use crate::base::{Span, SystemError};
-use crate::cluster::{InMemory, Interruption, Processes};
-use crate::experiment::OnFinding;
-use crate::explore::plan::SchedulePlan;
-use crate::explore::program::{ProgramSchedule, replay_prefix};
-use crate::explore::run::{Flaw, KIND_NODE_FAULT, KIND_PANIC, RunConfig, ScheduleOutcome, ServersUnderTest};
-use crate::trace::TraceHash;
+use std::cell::RefCell;
+
+use splitbrain_core::base::{Span, SystemError};
+use splitbrain_core::trace::TraceHash;
+use splitbrain_explore::{
+    FailingSchedule, Flaw, KIND_NODE_FAULT, KIND_PANIC, ProgramSchedule, RunConfig, ScheduleOutcome, SchedulePlan,
+    ServersUnderTest, replay_prefix,
+};
+use splitbrain_process::Processes;
+use splitbrain_sim::cluster::{InMemory, Interruption};
+use splitbrain_sim::experiment::OnFinding;
 
 /// Returns whether a script has the same events and the same end with servers as processes as it has in memory.
 #[must_use]
@@ -54,6 +58,23 @@ impl ProgramRunner {
         let run =
             |run: RunConfig<'_>| ScheduleOutcome { flaw: run.run_script(text, Vec::new()).flaw, ..Default::default() };
         self.confirm_on_new_processes(&run).flaw
+    }
+
+    /// Shrinks a failing schedule, and calls `on_attempt` before each run. Returns `None` if it does not fail again.
+    pub fn shrink(
+        &mut self,
+        found: &FailingSchedule,
+        schedule: &ProgramSchedule,
+        on_attempt: &dyn Fn(),
+    ) -> Option<FailingSchedule> {
+        let runner = RefCell::new(self);
+        found.shortened_for_program(schedule, &|script, tail| {
+            on_attempt();
+            match tail {
+                Some(tail) => runner.borrow_mut().run_prefix(script, tail),
+                None => runner.borrow_mut().run(script),
+            }
+        })
     }
 
     /// Executes a script up to the first answer that is impossible, and at most until `tail` after its last line.

@@ -8,16 +8,13 @@ use std::fmt::Display;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
+use splitbrain_core::base::Shard;
+use splitbrain_core::wire::Digest;
+use splitbrain_explore::{
+    Coverage, FailingSchedule, FailureCount, Flaw, NOTHING_JUDGED, SeedRange, Tally, script_of_seed,
+};
+use splitbrain_protocols::PROTOCOLS;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
-
-use crate::base::Shard;
-use crate::explore::coverage::Coverage;
-use crate::explore::repeat::FailureCount;
-use crate::explore::run::{Flaw, script_of_seed};
-use crate::explore::search::{FailingSchedule, SeedRange};
-use crate::explore::tally::{NOTHING_JUDGED, Tally};
-use crate::protocol::PROTOCOLS;
-use crate::wire::Digest;
 
 /// The version of the format.
 const REPORT_VERSION: u64 = 1;
@@ -360,9 +357,9 @@ fn has_gaps(counts: &[u64]) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use splitbrain_explore::{ScheduleOutcome, Search, search};
+
     use super::*;
-    use crate::explore::run::ScheduleOutcome;
-    use crate::explore::search::{Search, search};
 
     /// Returns the report of a search in which the seeds `failing` fail, and whose time is over after `ends_after`
     /// schedules.

@@ -5,19 +5,19 @@ use std::rc::Rc;
 
 use hdrhistogram::Histogram;
 use serde::Serialize;
+use splitbrain_core::base::{Draw, NodeName, Span, Time};
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::wire::{Completion, ErrorCode};
+use splitbrain_diagram::{TimedOutcome, Timeline};
+use splitbrain_realtime::bounds;
+use splitbrain_realtime::client::{ClientHandle, ServerNotice, ServerWatcher, run_watched};
+use splitbrain_realtime::engine::FatalError;
+use splitbrain_realtime::options::{NodeOptions, RemarkPrinter};
+use splitbrain_realtime::system::{self, RealClock, Signals};
 use tokio::sync::Barrier;
 use tokio::task::spawn_local;
 
-use crate::base::{Draw, NodeName, Span, Time};
-use crate::by_hand::load_timeline::LoadTimeline;
-use crate::diagram::{TimedOutcome, Timeline};
-use crate::realtime::bounds;
-use crate::realtime::client::{ClientHandle, ServerNotice, ServerWatcher, run_watched};
-use crate::realtime::engine::FatalError;
-use crate::realtime::options::{NodeOptions, RemarkPrinter};
-use crate::realtime::system::{self, RealClock, Signals};
-use crate::store::{Operation, Value};
-use crate::wire::{Completion, ErrorCode};
+use crate::standalone::load_timeline::LoadTimeline;
 
 /// The number of keys that each client uses.
 const KEYS: u64 = 16;

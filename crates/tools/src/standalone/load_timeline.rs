@@ -4,9 +4,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{NodeName, Span, Time};
-use crate::diagram::{TimedOutcome, Timeline};
-use crate::realtime::client::ServerNotice;
+use splitbrain_core::base::{NodeName, Span, Time};
+use splitbrain_diagram::{TimedOutcome, Timeline};
+use splitbrain_realtime::client::ServerNotice;
 
 /// The timeline of a load in progress. All that happens before the first operation has the time 0.
 #[derive(Clone, Default)]

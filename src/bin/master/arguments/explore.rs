@@ -5,12 +5,12 @@ use std::path::PathBuf;
 
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand, ValueEnum};
-use splitbrain::base::{Shard, limits, whole_number};
-use splitbrain::cluster::TimeMode;
-use splitbrain::explore::SeedRange;
-use splitbrain::explore::planted::{BUGS, PlantedBug};
-use splitbrain::gateway::GATEWAYS;
-use splitbrain::protocol::Protocol;
+use splitbrain_core::base::{Shard, limits, whole_number};
+use splitbrain_core::gateway::GATEWAYS;
+use splitbrain_explore::SeedRange;
+use splitbrain_explore::planted::{BUGS, PlantedBug};
+use splitbrain_process::TimeMode;
+use splitbrain_protocols::Protocol;
 
 use crate::arguments::shared::{ReportFormat, first_and_last, time_modes, workloads};
 
@@ -92,7 +92,7 @@ pub struct ExploreArguments {
     /// Search exhaustively instead of at random: test every sequence of client operations and faults that fits within
     /// BOUNDS. An example of BOUNDS is `servers=3,operations=2,faults=2` (see docs/scopes.md).
     #[arg(long, value_name = "BOUNDS", num_args = 0..=1, default_missing_value = "servers=3,operations=2,faults=2", conflicts_with_all = ["seeds", "shard", "run", "script", "guided", "findings", "faults", "servers", "workload", "gateway"])]
-    pub scope: Option<splitbrain::explore::Scope>,
+    pub scope: Option<splitbrain_explore::Scope>,
     /// Directory in which to save the scripts that reproduce the failures.
     #[arg(long, value_name = "DIR", default_value = FOUND)]
     pub out: PathBuf,

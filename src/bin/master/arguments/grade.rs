@@ -4,7 +4,7 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
-use splitbrain::base::whole_number;
+use splitbrain_core::base::whole_number;
 
 use crate::arguments::shared::first_and_last;
 

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand, ValueEnum};
-use splitbrain::base::{decimal, limits, parse_decimal, whole_number};
-use splitbrain::cluster::TimeMode;
-use splitbrain::workload::{ConsistencyModel, Topology};
+use splitbrain_checker::workload::{ConsistencyModel, Topology};
+use splitbrain_core::base::{decimal, limits, parse_decimal, whole_number};
+use splitbrain_process::TimeMode;
 
 use crate::arguments::run::{RunArguments, ShownPackets};
 use crate::arguments::shared::{WallLimits, possible_model, time_modes, workloads};

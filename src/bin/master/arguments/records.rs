@@ -4,11 +4,11 @@ use std::path::PathBuf;
 
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use clap::{Args, ValueEnum};
-use splitbrain::base::{NodeName, Span, limits, whole_number};
-use splitbrain::checker::{Guarantee, ModelName};
-use splitbrain::explore::planted::BUGS;
-use splitbrain::protocol::Protocol;
-use splitbrain::workload::{ConsistencyModel, MODELS};
+use splitbrain_checker::consistency::{Guarantee, ModelName};
+use splitbrain_checker::workload::{ConsistencyModel, MODELS};
+use splitbrain_core::base::{NodeName, Span, limits, whole_number};
+use splitbrain_explore::planted::BUGS;
+use splitbrain_protocols::Protocol;
 
 use crate::arguments::shared::{ReportFormat, WallLimits, possible_model};
 

@@ -4,11 +4,11 @@ use std::path::PathBuf;
 
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use splitbrain::base::{limits, whole_number};
-use splitbrain::cluster::TimeMode;
-use splitbrain::protocol::Protocol;
-use splitbrain::script::Notation;
-use splitbrain::wire::control::Revision;
+use splitbrain_core::base::{limits, whole_number};
+use splitbrain_core::wire::control::Revision;
+use splitbrain_process::TimeMode;
+use splitbrain_protocols::Protocol;
+use splitbrain_script::Notation;
 
 use crate::arguments::shared::{WallLimits, time_modes};
 

@@ -2,9 +2,10 @@
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
-use splitbrain::base::{SystemError, limits, whole_number};
-use splitbrain::cluster::{Interruption, TimeMode, WallLimit};
-use splitbrain::workload::{ConsistencyModel, WORKLOADS};
+use splitbrain_checker::workload::{ConsistencyModel, WORKLOADS};
+use splitbrain_core::base::{SystemError, limits, whole_number};
+use splitbrain_process::{TimeMode, WallLimit};
+use splitbrain_sim::cluster::Interruption;
 
 /// Whom a report is for: people, or programs.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]

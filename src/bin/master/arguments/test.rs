@@ -5,9 +5,9 @@ use std::path::PathBuf;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ColorChoice, ValueEnum};
-use splitbrain::base::{Shard, whole_number};
-use splitbrain::golden::{GoldenKind, SCRIPTS, SNAPSHOTS};
-use splitbrain::protocol::Protocol;
+use splitbrain_core::base::{Shard, whole_number};
+use splitbrain_protocols::Protocol;
+use splitbrain_tools::golden::{GoldenKind, SCRIPTS, SNAPSHOTS};
 
 use crate::arguments::shared::WallLimits;
 

@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::checker::key::Candidate;
-use crate::checker::model::Effect;
-use crate::checker::word::TextHash;
+use crate::consistency::key::Candidate;
+use crate::consistency::model::Effect;
+use crate::consistency::word::TextHash;
 
 /// Operations whose ends are known, in the order of their invocations: a list that is linked in both directions.
 pub(super) struct OpenList {

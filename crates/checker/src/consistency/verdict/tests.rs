@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use splitbrain_core::base::{Dice, Draw};
+
 use super::*;
-use crate::base::{Dice, Draw};
-use crate::checker::model::{Effect, ModelState};
-use crate::checker::search::search;
+use crate::consistency::model::{Effect, ModelState};
+use crate::consistency::search::search;
 use crate::history::SavedHistory;
 
 fn judged(text: &str) -> HistoryVerdict {
@@ -442,7 +443,7 @@ fn registers_whose_writes_differ_are_judged_as_by_trial() {
 fn texts_and_sets_that_show_their_order_are_judged_as_by_trial() {
     let mut dice = Dice::new(Draw::of(5).named("ordered"));
     for model in [ModelName::Text, ModelName::Set] {
-        let (mut held, count) = (0, 10_000 / crate::series::one_of(10) as u32);
+        let (mut held, count) = (0, 10_000 / test_series::one_of(10) as u32);
         for _ in 0..count {
             let mut changes: Vec<_> = ["a", "ba", "c", "dd"].map(str::to_owned).to_vec();
             (1..changes.len()).for_each(|index| changes.swap(index, dice.index(index + 1)));

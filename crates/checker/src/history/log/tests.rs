@@ -1,11 +1,12 @@
 //! Tests what a history records of calls, for each way in which they can end.
 
+use splitbrain_core::base::Time;
+use splitbrain_core::store::Value;
+use splitbrain_core::trace::Memory;
+use splitbrain_core::wire::{ErrorBody, Stamp};
+
 use super::*;
-use crate::base::Time;
 use crate::history::read_history;
-use crate::store::Value;
-use crate::trace::Memory;
-use crate::wire::{ErrorBody, Stamp};
 
 const CLIENT: NodeName = NodeName::client(7);
 const OTHER: NodeName = NodeName::client(8);
@@ -88,7 +89,7 @@ fn end(operation: &Operation, completion: &Completion, requests: Requests) -> (S
 #[test]
 fn whole_lines_of_every_operation() {
     let mut bench = Bench::new();
-    let stamp = Some(Stamp { clock: 1, server: SERVER, incarnation: crate::base::Incarnation(0) });
+    let stamp = Some(Stamp { clock: 1, server: SERVER, incarnation: splitbrain_core::base::Incarnation(0) });
     bench.invoke(CLIENT, &put());
     bench.complete(CLIENT, &Completion::Ok(InvokeOk { in_reply_to: 1, value: None, stamp }), asked(1));
     bench.invoke(OTHER, &get());
@@ -161,7 +162,10 @@ fn after_an_info_the_client_goes_on_as_another_process() {
 fn a_cas_that_found_another_value_had_no_effect_however_often_a_server_of_ours_was_asked() {
     let ended = |(program, code)| {
         let mut bench = Bench::new();
-        bench.observe(&Event::Node(SERVER, NodeEvent::Started { incarnation: crate::base::Incarnation(0), program }));
+        bench.observe(&Event::Node(
+            SERVER,
+            NodeEvent::Started { incarnation: splitbrain_core::base::Incarnation(0), program },
+        ));
         bench.invoke(CLIENT, &cas());
         bench.complete(CLIENT, &error(code), asked(2));
         serde_json::from_str::<serde_json::Value>(bench.lines().last().unwrap()).unwrap()["type"].clone()
@@ -194,7 +198,10 @@ fn what_is_under_way_at_a_stop_has_its_end_once() {
     bench.invoke(OTHER, &put());
     bench.invoke(CLIENT, &get());
     bench.observe(&Event::End { counts: Default::default() });
-    bench.observe(&Event::Stopped { text: "a node failed at the end", reason: crate::trace::StopReason::Limit });
+    bench.observe(&Event::Stopped {
+        text: "a node failed at the end",
+        reason: splitbrain_core::trace::StopReason::Limit,
+    });
     let ends = [
         r#"{"index":2,"event":3,"time":30000,"process":1,"client":"c7","type":"info","f":"get","key":"a","value":null,"error":{"text":"the run stopped"}}"#,
         r#"{"index":3,"event":3,"time":30000,"process":0,"client":"c8","type":"info","f":"put","key":"a","value":"1","error":{"text":"the run stopped"}}"#,

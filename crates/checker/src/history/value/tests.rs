@@ -1,7 +1,8 @@
 //! Compares values in all their spellings.
 
+use splitbrain_core::base::{Dice, Draw};
+
 use super::*;
-use crate::base::{Dice, Draw};
 
 /// Each row has the spellings of one value, and no two rows are equal.
 const VALUES: &[&[&str]] = &[

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
+use splitbrain_core::trace::Problem;
 
 use crate::history::{Call, CallOutcome, Moment};
-use crate::trace::Problem;
 use crate::workload::Term;
 use crate::workload::isolation::{Dependencies, IsolationLevel, Relation};
 use crate::workload::transactions::Values;

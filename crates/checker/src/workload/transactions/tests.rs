@@ -1,9 +1,10 @@
 //! Tests of the verdicts on transactions.
 
+use splitbrain_core::base::{NodeName, Time};
+use splitbrain_core::wire::ErrorCode;
+
 use super::*;
-use crate::base::{NodeName, Time};
 use crate::history::{CallOutcome, Moment};
-use crate::wire::ErrorCode;
 use crate::workload::Topology;
 
 /// Returns a transaction that a client asked for, with the positions of its begin and its end in the history.

@@ -2,17 +2,17 @@
 //! all orders.
 
 use serde_json::{Value as Json, json};
+use splitbrain_core::base::{Dice, Draw};
+use splitbrain_core::wire::ErrorCode;
 
-use crate::base::{Dice, Draw};
 use crate::history::{Call, CallOutcome};
-use crate::wire::ErrorCode;
 use crate::workload::transactions::Values;
 use crate::workload::transactions::tests::{call, report_on};
 use crate::workload::{ConsistencyModel, IsolationLevel};
 
 /// Returns how many histories are tried for each isolation level and each type of values.
 fn count() -> u32 {
-    10_000 / crate::series::one_of(50) as u32
+    10_000 / test_series::one_of(50) as u32
 }
 
 const KEYS: usize = 2;

@@ -34,7 +34,6 @@ use crate::base::limits;
 
 /// A literal, as a tree.
 #[derive(Clone, Debug, PartialEq)]
-#[doc(hidden)]
 pub enum Literal {
     /// `None`
     None,

@@ -1,10 +1,11 @@
 //! Tests of a session by itself: which server it asks, when, and how an operation ends.
 
+use splitbrain_core::base::Incarnation;
+use splitbrain_core::machine::{Output, Payload};
+use splitbrain_core::wire::control::{ProtocolOptions, Timeouts};
+use splitbrain_core::wire::request::{CompareAndSet, CompareAndSetOk, Read, ReadOk, Write, WriteOk};
+
 use super::*;
-use crate::base::Incarnation;
-use crate::machine::{Output, Payload};
-use crate::wire::control::{ProtocolOptions, Timeouts};
-use crate::wire::request::{CompareAndSet, CompareAndSetOk, Read, ReadOk, Write, WriteOk};
 
 const A: NodeName = NodeName::server(1);
 const B: NodeName = NodeName::server(2);
@@ -445,8 +446,11 @@ fn a_compare_and_set_is_asked_and_answered() {
 #[test]
 fn what_is_not_for_a_client_is_a_violation() {
     let mut session = Bench::with(&[A]).session;
-    let stabilize =
-        Control::Stabilize(crate::wire::control::StabilizeRound { round: 1, parent: None, children: Vec::new() });
+    let stabilize = Control::Stabilize(splitbrain_core::wire::control::StabilizeRound {
+        round: 1,
+        parent: None,
+        children: Vec::new(),
+    });
     for input in [
         Input::Request { from: A, request: &read(1, "a", None) },
         Input::Timer { id: "other" },

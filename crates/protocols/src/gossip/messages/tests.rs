@@ -1,8 +1,9 @@
 //! Tests both encodings of gossip messages: a snapshot pins their JSON, and invalid bytes are refused.
 
+use splitbrain_core::base::{Incarnation, NodeName};
+
 use super::*;
-use crate::base::{Incarnation, NodeName};
-use crate::protocol::messages::forms::{assert_both_forms, assert_taken_or_refused, garbage};
+use crate::messages::forms::{assert_both_forms, assert_taken_or_refused, garbage};
 
 fn entry(key: Value, value: Value) -> GossipWrite {
     let stamp = Stamp { clock: 7, server: NodeName::server(1), incarnation: Incarnation(2) };

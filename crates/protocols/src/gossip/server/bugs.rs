@@ -2,12 +2,13 @@
 
 use std::rc::Rc;
 
-use crate::base::{Incarnation, Time};
-use crate::machine::{Input, Machine as _, Outputs, Violation};
-use crate::protocol::ServerBug;
-use crate::protocol::gossip::messages::{GossipMessage, GossipWrite, StorePiece};
-use crate::protocol::gossip::replica::Replica;
-use crate::protocol::gossip::server::GossipServer;
+use splitbrain_core::base::{Incarnation, Time};
+use splitbrain_core::machine::{Input, Machine as _, Outputs, Violation};
+
+use crate::ServerBug;
+use crate::gossip::messages::{GossipMessage, GossipWrite, StorePiece};
+use crate::gossip::replica::Replica;
+use crate::gossip::server::GossipServer;
 
 /// A bug of a gossip server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

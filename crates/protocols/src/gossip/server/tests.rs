@@ -4,15 +4,15 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 
 use proptest::prelude::*;
+use splitbrain_core::base::{Span, limits};
+use splitbrain_core::ledger::chain::verify;
+use splitbrain_core::machine::Output;
+use splitbrain_core::store::Value;
+use splitbrain_core::wire::Digest;
+use splitbrain_core::wire::control::{Part, ProtocolOptions, StabilizeRound, Timeouts};
 
 use super::*;
-use crate::base::{Span, limits};
-use crate::ledger::chain::verify;
-use crate::machine::Output;
-use crate::protocol::gossip::messages::StabilizePhase;
-use crate::store::Value;
-use crate::wire::Digest;
-use crate::wire::control::{Part, ProtocolOptions, StabilizeRound, Timeouts};
+use crate::gossip::messages::StabilizePhase;
 
 const A: NodeName = NodeName::server(1);
 const B: NodeName = NodeName::server(2);
@@ -171,7 +171,7 @@ fn to_peers(sent: &[Sent]) -> Vec<(NodeName, GossipMessage)> {
         payload.encode(&mut json);
         assert!(json.len() < limits::LINE_BYTES);
         let json = String::from_utf8(json).unwrap();
-        <GossipMessage as crate::machine::Message>::decode(payload.kind(), &json).unwrap().unwrap()
+        <GossipMessage as splitbrain_core::machine::Message>::decode(payload.kind(), &json).unwrap().unwrap()
     };
     sent.iter()
         .filter(|(_, payload)| matches!(payload, Payload::Peer(_)))
@@ -537,7 +537,7 @@ proptest! {
                 Event::Arrive { .. } => {}
             }
         }
-        let draw = |index: usize| crate::base::Draw::of(order).numbered(index as u64).below(u64::MAX);
+        let draw = |index: usize| splitbrain_core::base::Draw::of(order).numbered(index as u64).below(u64::MAX);
         let mut rest: Vec<_> = sent.iter().enumerate().collect();
         rest.sort_by_key(|(index, _)| draw(*index));
         for (_, (from, to, message)) in rest {

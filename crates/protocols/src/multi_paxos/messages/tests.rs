@@ -1,11 +1,12 @@
 //! Tests both encodings of Multi-Paxos messages: a snapshot pins their JSON, and invalid bytes are refused.
 
+use splitbrain_core::base::{Incarnation, NodeName};
+use splitbrain_core::ledger::{Chain, RequestId};
+use splitbrain_core::store::{Operation, Value};
+
 use super::*;
-use crate::base::{Incarnation, NodeName};
-use crate::ledger::{Chain, RequestId};
-use crate::protocol::messages::forms::{assert_both_forms, assert_taken_or_refused, garbage};
-use crate::protocol::replicated::ReadAttempt;
-use crate::store::{Operation, Value};
+use crate::messages::forms::{assert_both_forms, assert_taken_or_refused, garbage};
+use crate::replicated::messages::ReadAttempt;
 
 const BALLOT: Ballot = Ballot { number: 3, server: NodeName::server(1) };
 const REQUEST: RequestId = RequestId { client: NodeName::client(5), session: u64::MAX, sequence: 3 };
@@ -84,8 +85,8 @@ proptest::proptest! {
 /// A server that adopted a greater ballot could not raise its own above it.
 #[test]
 fn a_ballot_behind_which_there_is_none_makes_its_message_none() {
-    use crate::base::limits;
-    use crate::machine::Message as _;
+    use splitbrain_core::base::limits;
+    use splitbrain_core::machine::Message as _;
     for (number, is_one) in [(limits::GREATEST_TERM, true), (limits::GREATEST_TERM + 1, false), (u64::MAX, false)] {
         let prepare = PaxosMessage::Prepare(Prepare { ballot: Ballot { number, ..BALLOT } });
         let mut bytes = Vec::new();

@@ -2,19 +2,18 @@
 
 use std::rc::Rc;
 
-use crate::base::{Incarnation, NodeName, Time};
-use crate::ledger::{Block, Nonce, RequestId};
-use crate::machine::{Input, Machine as _, Outputs, Violation};
-use crate::protocol::ServerBug;
-use crate::protocol::multi_paxos::ballot::Ballot;
-use crate::protocol::multi_paxos::election::Election;
-use crate::protocol::multi_paxos::messages::{
-    Accept, AcceptedExtent, Blocks, Decide, PaxosMessage, PaxosPull, Promise,
-};
-use crate::protocol::multi_paxos::role::PaxosRole;
-use crate::protocol::multi_paxos::server::PaxosServer;
-use crate::protocol::replicated::{OperationResult, Place, respond};
-use crate::store::Operation;
+use splitbrain_core::base::{Incarnation, NodeName, Time};
+use splitbrain_core::ledger::{Block, Nonce, RequestId};
+use splitbrain_core::machine::{Input, Machine as _, Outputs, Violation};
+use splitbrain_core::store::Operation;
+
+use crate::ServerBug;
+use crate::multi_paxos::ballot::Ballot;
+use crate::multi_paxos::election::Election;
+use crate::multi_paxos::messages::{Accept, AcceptedExtent, Blocks, Decide, PaxosMessage, PaxosPull, Promise};
+use crate::multi_paxos::role::PaxosRole;
+use crate::multi_paxos::server::PaxosServer;
+use crate::replicated::{OperationResult, Place, respond};
 
 /// A bug of a Multi-Paxos server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

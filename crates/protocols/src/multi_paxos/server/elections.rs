@@ -3,20 +3,21 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use crate::base::NodeName;
-use crate::ledger::Block;
-use crate::machine::{Outputs, Violation};
-use crate::protocol::multi_paxos::ballot::Ballot;
-use crate::protocol::multi_paxos::election::{Candidate, ElectionResult};
-use crate::protocol::multi_paxos::leader::PaxosLeader;
-use crate::protocol::multi_paxos::messages::{
+use splitbrain_core::base::NodeName;
+use splitbrain_core::ledger::Block;
+use splitbrain_core::machine::{Outputs, Violation};
+use splitbrain_core::wire::control::Revision;
+
+use crate::multi_paxos::ballot::Ballot;
+use crate::multi_paxos::election::{Candidate, ElectionResult};
+use crate::multi_paxos::leader::PaxosLeader;
+use crate::multi_paxos::messages::{
     AcceptedExtent, Blocks, PaxosHeartbeat, PaxosHeartbeatOk, PaxosMessage, PaxosPull, Prepare, Promise,
 };
-use crate::protocol::multi_paxos::record::PaxosRecord;
-use crate::protocol::multi_paxos::role::{Adoption, PaxosRole, Preparation};
-use crate::protocol::multi_paxos::server::{PaxosServer, ROUND};
-use crate::protocol::replicated::{ReplicatedRecord as _, split_at_height};
-use crate::wire::control::Revision;
+use crate::multi_paxos::record::PaxosRecord;
+use crate::multi_paxos::role::{Adoption, PaxosRole, Preparation};
+use crate::multi_paxos::server::{PaxosServer, ROUND};
+use crate::replicated::{ReplicatedRecord as _, split_at_height};
 
 /// In a larger cluster, servers that hear their leader send heartbeats only to the leader, because their number would
 /// otherwise grow with the square of the cluster. When the leader is lost they ask all servers, one round later than in
@@ -338,6 +339,6 @@ impl PaxosServer {
 }
 
 /// Returns the violation for blocks that are not a chain. No correct server sends such blocks.
-pub(super) fn invalid_blocks(from: NodeName, error: &crate::ledger::ChainError) -> Violation {
+pub(super) fn invalid_blocks(from: NodeName, error: &splitbrain_core::ledger::ChainError) -> Violation {
     Violation(format!("the blocks from {from} do not form a valid chain: {error}"))
 }

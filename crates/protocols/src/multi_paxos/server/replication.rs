@@ -3,13 +3,14 @@
 use std::cmp::Reverse;
 use std::rc::Rc;
 
-use crate::base::NodeName;
-use crate::machine::{Outputs, Violation};
-use crate::protocol::multi_paxos::acceptor::AcceptResult;
-use crate::protocol::multi_paxos::messages::{Accept, Accepted, Blocks, Decide, PaxosMessage, PaxosPull};
-use crate::protocol::multi_paxos::role::PaxosRole;
-use crate::protocol::multi_paxos::server::PaxosServer;
-use crate::protocol::multi_paxos::server::elections::invalid_blocks;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::machine::{Outputs, Violation};
+
+use crate::multi_paxos::acceptor::AcceptResult;
+use crate::multi_paxos::messages::{Accept, Accepted, Blocks, Decide, PaxosMessage, PaxosPull};
+use crate::multi_paxos::role::PaxosRole;
+use crate::multi_paxos::server::PaxosServer;
+use crate::multi_paxos::server::elections::invalid_blocks;
 
 impl PaxosServer {
     pub(super) fn handle_accept(

@@ -5,16 +5,17 @@
 
 use std::rc::Rc;
 
-use crate::base::NodeName;
-use crate::ledger::Block;
-use crate::protocol::invariants::{
+use splitbrain_core::base::NodeName;
+use splitbrain_core::ledger::Block;
+
+use crate::invariants::{
     Checker, Invariant, InvariantViolation, LogEntry, MessageClaim, ObservedRole, ProtocolTypes, ProtocolUnderTest,
     ServerState, ServerStep, check,
 };
-use crate::protocol::multi_paxos::messages::PaxosMessage;
-use crate::protocol::multi_paxos::role::PaxosRole;
-use crate::protocol::multi_paxos::server::PaxosBug;
-use crate::protocol::multi_paxos::{Ballot, PaxosServer};
+use crate::multi_paxos::messages::PaxosMessage;
+use crate::multi_paxos::role::PaxosRole;
+use crate::multi_paxos::server::PaxosBug;
+use crate::multi_paxos::{Ballot, PaxosServer};
 
 /// Multi-Paxos, as the invariant checker sees it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

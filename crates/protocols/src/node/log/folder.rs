@@ -5,8 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use nix::fcntl::{Flock, FlockArg};
-
-use crate::base::SystemError;
+use splitbrain_core::base::SystemError;
 
 /// A data folder. The lock on it is released when this is dropped.
 #[derive(Debug)]

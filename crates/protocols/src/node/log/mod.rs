@@ -18,13 +18,11 @@ pub use folder::{FolderError, LockedFolder, sync_folder};
 pub use medium::{LogFile, Medium, MemoryFolder, MemoryMedium, Preamble};
 pub use synced::SyncedLogFile;
 
-use std::fmt;
-use std::io;
+use std::{fmt, io};
 
 use serde::{Deserialize, Serialize};
-
-use crate::base::NodeName;
-use crate::wire::disk::{DiskOutput, DiskSpace, FileName};
+use splitbrain_core::base::NodeName;
+use splitbrain_core::wire::disk::{DiskOutput, DiskSpace, FileName};
 
 /// The version of the log's format. Logs of other versions are refused.
 const FORMAT: u32 = 1;

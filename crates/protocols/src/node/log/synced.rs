@@ -207,10 +207,11 @@ fn preamble_bytes(preamble: Preamble) -> [u8; USED_BYTES] {
 
 #[cfg(test)]
 mod tests {
+    use splitbrain_core::base::NodeName;
+    use splitbrain_core::wire::disk::DiskSpace;
+
     use super::*;
-    use crate::base::NodeName;
     use crate::node::log::{Log, LogError, LogOwner, OpenMode, OpenedLog, frame};
-    use crate::wire::disk::DiskSpace;
 
     fn open(folder: &Path) -> SyncedLogFile {
         SyncedLogFile::open(Rc::new(LockedFolder::open(folder).unwrap()), "log").unwrap()

@@ -5,15 +5,16 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use splitbrain_core::base::{Incarnation, Span, Time};
+use splitbrain_core::machine::{AnyInput, Payload};
+use splitbrain_core::wire::control::{Init, Inspect, LOCKSTEP, Part, ProtocolOptions, Timeouts};
+use splitbrain_core::wire::request::{Request, Write};
+
 use super::*;
-use crate::base::{Incarnation, Span, Time};
-use crate::machine::{AnyInput, Payload};
+use crate::PROTOCOLS;
 use crate::node::program;
 use crate::node::shell::{Shell, ShellError, Storage};
 use crate::node::step::NodeOutput;
-use crate::protocol::PROTOCOLS;
-use crate::wire::control::{Init, Inspect, LOCKSTEP, Part, ProtocolOptions, Timeouts};
-use crate::wire::request::{Request, Write};
 
 const SERVER: NodeName = NodeName::server(1);
 const CLIENT: NodeName = NodeName::client(9);

@@ -1,11 +1,12 @@
 //! Tests both encodings of Raft messages: a snapshot pins their JSON, and invalid bytes are refused.
 
+use splitbrain_core::base::{Incarnation, NodeName};
+use splitbrain_core::ledger::{Chain, RequestId};
+use splitbrain_core::store::Operation;
+
 use super::*;
-use crate::base::{Incarnation, NodeName};
-use crate::ledger::{Chain, RequestId};
-use crate::protocol::messages::forms::{assert_both_forms, assert_taken_or_refused, garbage};
-use crate::protocol::replicated::ReadAttempt;
-use crate::store::Operation;
+use crate::messages::forms::{assert_both_forms, assert_taken_or_refused, garbage};
+use crate::replicated::messages::ReadAttempt;
 
 const REQUEST: RequestId = RequestId { client: NodeName::client(5), session: u64::MAX, sequence: 3 };
 const ATTEMPT: ReadAttempt = ReadAttempt { incarnation: Incarnation(1), number: 4 };
@@ -76,8 +77,8 @@ proptest::proptest! {
 /// A server that adopted a greater term could not enter the next one.
 #[test]
 fn a_term_behind_which_there_is_none_makes_its_message_none() {
-    use crate::base::limits;
-    use crate::machine::Message as _;
+    use splitbrain_core::base::limits;
+    use splitbrain_core::machine::Message as _;
     for (term, is_one) in [(limits::GREATEST_TERM, true), (limits::GREATEST_TERM + 1, false), (u64::MAX, false)] {
         let vote = RaftMessage::Vote(Vote { term, last: LAST, is_transfer: true });
         let mut bytes = Vec::new();

@@ -2,19 +2,20 @@
 
 use std::rc::Rc;
 
-use crate::base::{Incarnation, NodeName, Time};
-use crate::ledger::{Block, Nonce};
-use crate::machine::{Input, Machine as _, Outputs, Violation};
-use crate::protocol::ServerBug;
-use crate::protocol::raft::messages::{
+use splitbrain_core::base::{Incarnation, NodeName, Time};
+use splitbrain_core::ledger::{Block, Nonce};
+use splitbrain_core::machine::{Input, Machine as _, Outputs, Violation};
+use splitbrain_core::store::Operation;
+
+use crate::ServerBug;
+use crate::raft::messages::{
     Append, AppendOk, AppendRefused, LogPosition, PreVote, RaftEntry, RaftHeartbeat, RaftHeartbeatOk, RaftMessage,
     Vote, VoteOk,
 };
-use crate::protocol::raft::record::RaftRecord;
-use crate::protocol::raft::role::RaftRole;
-use crate::protocol::raft::server::{HEARTBEAT, RaftServer};
-use crate::protocol::replicated::{OperationResult, Progress, ReplicatedRecord as _, respond};
-use crate::store::Operation;
+use crate::raft::record::RaftRecord;
+use crate::raft::role::RaftRole;
+use crate::raft::server::{HEARTBEAT, RaftServer};
+use crate::replicated::{OperationResult, Progress, ReplicatedRecord as _, respond};
 
 /// A bug of a Raft server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

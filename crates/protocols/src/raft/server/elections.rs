@@ -6,15 +6,16 @@
 
 use std::collections::BTreeSet;
 
-use crate::base::{NodeName, Span, Time};
-use crate::machine::Outputs;
-use crate::protocol::raft::leader::HEARTBEATS_IN_A_TIMEOUT;
-use crate::protocol::raft::messages::{PreVote, PreVoteOk, RaftMessage, RaftPull, TimeoutNow, Transfer, Vote, VoteOk};
-use crate::protocol::raft::record::RaftRecord;
-use crate::protocol::raft::role::RaftRole;
-use crate::protocol::raft::server::{ELECTION, HEARTBEAT, RaftServer, is_within};
-use crate::protocol::replicated::ReplicatedRecord as _;
-use crate::wire::control::{PreVoteMode, Revision};
+use splitbrain_core::base::{NodeName, Span, Time};
+use splitbrain_core::machine::Outputs;
+use splitbrain_core::wire::control::{PreVoteMode, Revision};
+
+use crate::raft::leader::HEARTBEATS_IN_A_TIMEOUT;
+use crate::raft::messages::{PreVote, PreVoteOk, RaftMessage, RaftPull, TimeoutNow, Transfer, Vote, VoteOk};
+use crate::raft::record::RaftRecord;
+use crate::raft::role::RaftRole;
+use crate::raft::server::{ELECTION, HEARTBEAT, RaftServer, is_within};
+use crate::replicated::ReplicatedRecord as _;
 
 /// How many times as long as usual an election timeout may become while votes are slow. After a pause they are very
 /// slow once, and the cluster must not stay without a leader for long.

@@ -4,14 +4,15 @@
 
 use std::rc::Rc;
 
-use crate::base::{NodeName, Span, Time};
-use crate::machine::{Outputs, Violation};
-use crate::protocol::raft::messages::{
+use splitbrain_core::base::{NodeName, Span, Time};
+use splitbrain_core::machine::{Outputs, Violation};
+
+use crate::raft::messages::{
     Append, AppendOk, AppendRefused, Commit, Entries, LogPosition, RaftEntry, RaftHeartbeat, RaftHeartbeatOk,
     RaftMessage, RaftPull,
 };
-use crate::protocol::raft::role::RaftRole;
-use crate::protocol::raft::server::{RaftServer, is_within};
+use crate::raft::role::RaftRole;
+use crate::raft::server::{RaftServer, is_within};
 
 impl RaftServer {
     pub(super) fn handle_append(

@@ -6,16 +6,17 @@
 
 use std::rc::Rc;
 
-use crate::base::NodeName;
-use crate::ledger::Block;
-use crate::protocol::invariants::{
+use splitbrain_core::base::NodeName;
+use splitbrain_core::ledger::Block;
+
+use crate::invariants::{
     Checker, Invariant, InvariantViolation, LogEntry, MessageClaim, ObservedRole, ProtocolTypes, ProtocolUnderTest,
     ServerState, ServerStep, check, server_name,
 };
-use crate::protocol::raft::RaftServer;
-use crate::protocol::raft::messages::{AppendOk, Entries, LogPosition, RaftEntry, RaftMessage};
-use crate::protocol::raft::role::RaftRole;
-use crate::protocol::raft::server::RaftBug;
+use crate::raft::RaftServer;
+use crate::raft::messages::{AppendOk, Entries, LogPosition, RaftEntry, RaftMessage};
+use crate::raft::role::RaftRole;
+use crate::raft::server::RaftBug;
 
 /// Raft, as the invariant checker sees it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -1,10 +1,10 @@
 //! Converts the keys and values of a step, which may be any string.
 
-use crate::script::command::CommandInfo;
-use crate::script::parameter::Syntax;
-use crate::script::quoting::is_word;
-use crate::script::yaml::document::{Content, Node, Text};
-use crate::script::yaml::steps::StepWriter;
+use crate::command::CommandInfo;
+use crate::parameter::Syntax;
+use crate::quoting::is_word;
+use crate::yaml::document::{Content, Node, Text};
+use crate::yaml::steps::StepWriter;
 
 impl<A> StepWriter<'_, A> {
     /// Appends a key or value.

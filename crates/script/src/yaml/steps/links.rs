@@ -3,13 +3,13 @@
 //! `from` and `to` select one direction, as an arrow does, and an absent one stands for all nodes. `between` selects
 //! both directions. A connection has no direction, so that there `from` and `to` are only its ends.
 
-use crate::script::command::CommandInfo;
-use crate::script::excerpt::in_backquotes;
-use crate::script::parameter::Syntax;
-use crate::script::reference::ARROW;
-use crate::script::usage::key_in_yaml;
-use crate::script::yaml::document::{Content, Entry};
-use crate::script::yaml::steps::StepWriter;
+use crate::command::CommandInfo;
+use crate::excerpt::in_backquotes;
+use crate::parameter::Syntax;
+use crate::reference::ARROW;
+use crate::usage::key_in_yaml;
+use crate::yaml::document::{Content, Entry};
+use crate::yaml::steps::StepWriter;
 
 const FROM: &str = "from";
 const TO: &str = "to";

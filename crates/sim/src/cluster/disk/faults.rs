@@ -1,11 +1,12 @@
 //! The active faults of a disk.
 
-use crate::base::{Span, SystemError};
+use splitbrain_core::base::{Span, SystemError};
+use splitbrain_core::fault::{DiskFault, TrackedFault, UnusedFault};
+use splitbrain_core::wire::disk::{DiskSpace, FileName};
+use splitbrain_core::wording::{DiskExitCause, NoEffect};
+
 use crate::cluster::disk::NodeDisk;
 use crate::cluster::disk::length::FileLength;
-use crate::fault::{DiskFault, TrackedFault, UnusedFault};
-use crate::wire::disk::{DiskSpace, FileName};
-use crate::wording::{DiskExitCause, NoEffect};
 
 /// The active faults of a disk.
 #[derive(Debug, Default)]

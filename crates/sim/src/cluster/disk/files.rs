@@ -6,9 +6,8 @@ use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use nix::fcntl::OFlag;
-
-use crate::base::SystemError;
-use crate::node::log::MemoryFolder;
+use splitbrain_core::base::SystemError;
+use splitbrain_protocols::node::log::MemoryFolder;
 
 /// The bit of a byte that `flip` inverts.
 const FLIPPED_BIT: u8 = 1;

@@ -20,15 +20,16 @@ pub use slow::DelayedEffect;
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{Hash as _, Hasher};
 
-use crate::base::{SystemError, Time};
+use splitbrain_core::base::{SystemError, Time};
+use splitbrain_core::fault::UnusedFault;
+use splitbrain_core::trace::{Death, FileLoss};
+use splitbrain_core::wire::disk::{DiskOutput, FileName};
+use splitbrain_core::wording::{NoEffect, UnreportedWrite};
+use splitbrain_protocols::node::NodeOutput;
+use splitbrain_protocols::node::log::MemoryFolder;
+
 use crate::cluster::disk::faults::DiskFaults;
 use crate::cluster::disk::length::FileLength;
-use crate::fault::UnusedFault;
-use crate::node::NodeOutput;
-use crate::node::log::MemoryFolder;
-use crate::trace::{Death, FileLoss};
-use crate::wire::disk::{DiskOutput, FileName};
-use crate::wording::{NoEffect, UnreportedWrite};
 
 /// The disk of a node, with its faults.
 #[derive(Debug)]

@@ -1,9 +1,10 @@
 //! Slow disks: syncs take time, one after the other, and messages that follow a sync wait for it.
 
-use crate::base::{NodeName, Time};
+use splitbrain_core::base::{NodeName, Time};
+use splitbrain_core::wire::disk::{DiskOutput, FileName};
+use splitbrain_protocols::node::NodeOutput;
+
 use crate::cluster::disk::{DiskError, NodeDisk};
-use crate::node::NodeOutput;
-use crate::wire::disk::{DiskOutput, FileName};
 
 /// An effect that waits for a slow disk.
 #[derive(Clone, Debug)]

@@ -1,13 +1,14 @@
 //! Tests what survives which death under which fault, when outputs happen on a slow disk, and which faults had no
 //! effect.
 
+use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::fault::DiskFault;
+use splitbrain_core::machine::Payload;
+use splitbrain_core::wire::disk::DiskSpace;
+use splitbrain_protocols::node::NodeOutput;
+use splitbrain_protocols::node::log::MemoryFolder;
+
 use super::*;
-use crate::base::{NodeName, Span};
-use crate::fault::DiskFault;
-use crate::machine::Payload;
-use crate::node::NodeOutput;
-use crate::node::log::MemoryFolder;
-use crate::wire::disk::DiskSpace;
 
 const LINE: usize = 7;
 

@@ -48,12 +48,12 @@ impl Cancellation {
     }
 
     /// Returns whether Ctrl-C would cancel a command now.
-    pub(super) fn is_allowed(&self) -> bool {
+    pub fn is_allowed(&self) -> bool {
         self.0.load(Ordering::Acquire) == ALLOWED
     }
 
     /// Cancels the command, unless it has ended meanwhile.
-    pub(super) fn request(&self) {
+    pub fn request(&self) {
         let _ = self.0.compare_exchange(ALLOWED, REQUESTED, Ordering::AcqRel, Ordering::Acquire);
     }
 }

@@ -1,16 +1,17 @@
 //! Ends a run early: after SIGINT, SIGTERM or SIGHUP, and at the limit of its wall time.
 //!
-//! A thread waits for the signal (`signals.rs`), and then ends every node. The main thread may be blocked on a node at that time. It
+//! A thread waits for the signal (in splitbrain-process), and then ends every node. The main thread may be blocked on a node at that time. It
 //! reads the end of that node's pipe, finds that the run is interrupted, and ends the run as usual.
 //!
 //! At the prompt SIGINT may end a single command instead: see [`Cancellation`].
 
-#[cfg(feature = "programs")]
-mod signals;
-
+use std::collections::BTreeMap;
 use std::fmt;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+
+use nix::unistd::Pid;
 
 use crate::cluster::hosts::cancellation::Cancellation;
 use crate::cluster::hosts::waits::{OngoingWait, Waits};
@@ -25,11 +26,18 @@ pub struct Interruption {
     limit: Arc<AtomicU64>,
     /// The limit of wall time that the run has reached, in seconds, or 0.
     reached_limit: Arc<AtomicU64>,
-    #[cfg(feature = "programs")]
-    leftovers: Arc<signals::Leftovers>,
+    leftovers: Arc<Mutex<Leftovers>>,
     cancellation: Cancellation,
     waits: Waits,
     listener: Arc<OnceLock<SignalListener>>,
+}
+
+/// What must not stay when the master exits.
+#[derive(Debug, Default)]
+struct Leftovers {
+    /// The processes of nodes, each with the function that kills it.
+    nodes: BTreeMap<Pid, fn(Pid)>,
+    temporary_directory: Option<PathBuf>,
 }
 
 /// What a signal ends.
@@ -59,7 +67,8 @@ impl Interruption {
         }
     }
 
-    fn tell_listener(&self, effect: SignalEffect) {
+    /// Calls the listener, if there is one.
+    pub fn tell_listener(&self, effect: SignalEffect) {
         if let Some(SignalListener(listener)) = self.listener.get() {
             listener(effect);
         }
@@ -103,13 +112,72 @@ impl Interruption {
     }
 
     /// Notes that a run with a limit of so many seconds begins. An earlier run may have reached its own.
-    pub(super) fn note_limit(&self, seconds: u64) {
+    pub fn note_limit(&self, seconds: u64) {
         self.limit.store(seconds, Ordering::Release);
         self.reached_limit.store(0, Ordering::Release);
     }
 
     /// Notes that the run has reached its limit of so many seconds, so that it ends at its next step.
-    pub(super) fn note_reached_limit(&self, seconds: u64) {
+    pub fn note_reached_limit(&self, seconds: u64) {
         self.reached_limit.store(seconds, Ordering::Release);
+    }
+
+    /// Notes that a signal has interrupted the run. Returns whether an earlier one had.
+    pub fn note_signal(&self) -> bool {
+        self.happened.swap(true, Ordering::AcqRel)
+    }
+
+    /// Adds the process of a node that has started, with the function that kills it.
+    pub fn add(&self, process: Pid, kill: fn(Pid)) {
+        self.leftovers().nodes.insert(process, kill);
+        // If the signal came between the start of the node and the line above, `end_all` has missed the node.
+        if self.early_end().is_some() {
+            kill(process);
+        }
+    }
+
+    /// Removes the process of a node that has exited.
+    pub fn remove(&self, process: Pid) {
+        self.leftovers().nodes.remove(&process);
+    }
+
+    /// Kills every node.
+    pub fn end_all(&self) {
+        for (process, kill) in &self.leftovers().nodes {
+            kill(*process);
+        }
+    }
+
+    /// Notes the directory that [`remove_temporary`](Self::remove_temporary) removes.
+    pub fn note_temporary(&self, directory: PathBuf) {
+        self.leftovers().temporary_directory = Some(directory);
+    }
+
+    /// Removes the temporary directory of the run, because the master is about to exit without unwinding.
+    pub fn remove_temporary(&self) {
+        let directory = self.leftovers().temporary_directory.take();
+        // An error is ignored: the main thread may be removing the directory at the same time.
+        let _ = directory.map(std::fs::remove_dir_all);
+    }
+
+    fn leftovers(&self) -> MutexGuard<'_, Leftovers> {
+        self.leftovers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// This is what happens at the second signal.
+    #[test]
+    fn the_temporary_directory_goes_with_the_run() {
+        let directory = tempfile::tempdir().unwrap().keep();
+        std::fs::write(directory.join("file"), "").unwrap();
+        let interruption = Interruption::default();
+        interruption.note_temporary(directory.clone());
+        interruption.remove_temporary();
+        assert!(!directory.exists());
+        interruption.remove_temporary();
     }
 }

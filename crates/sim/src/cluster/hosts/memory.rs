@@ -4,16 +4,17 @@
 
 use std::any::Any;
 
-use crate::base::{NodeName, SystemError};
+use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_core::machine::Program;
+use splitbrain_core::wire::control::{Inspect, InspectOk};
+use splitbrain_core::wire::disk::FileName;
+use splitbrain_core::wire::envelope::{MASTER, StepHeader};
+use splitbrain_protocols::node::log::MemoryFolder;
+use splitbrain_protocols::node::{self, DEFAULT_CLUSTER, StepInput, StepOutput, SteppedNode, Storage};
+
 use crate::cluster::disk::NodeFiles;
 use crate::cluster::hosts::{Host, LineCapture, NetworkedProgram, NodeStart, ServerProgram, Spawner};
 use crate::cluster::protocol_error::{ProtocolError, Quoted};
-use crate::machine::Program;
-use crate::node::log::MemoryFolder;
-use crate::node::{self, DEFAULT_CLUSTER, StepInput, StepOutput, SteppedNode, Storage};
-use crate::wire::control::{Inspect, InspectOk};
-use crate::wire::disk::FileName;
-use crate::wire::envelope::{MASTER, StepHeader};
 
 /// Starts nodes in the master's memory.
 #[derive(Clone, Copy, Debug, Default)]

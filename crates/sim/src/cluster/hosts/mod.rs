@@ -1,120 +1,48 @@
-//! Hosts: nodes as the cluster sees them, as processes or in the master's memory.
+//! Hosts: nodes as the cluster sees them.
 //!
-//! A [`Spawner`] starts a node and returns its [`Host`]. There are four:
+//! A [`Spawner`] starts a node and returns its [`Host`]. `memory.rs` keeps a built-in node in the master's memory. The
+//! hosts of processes are in splitbrain-process. `networked` has what the cluster knows of a program with a network.
 //!
-//! | host | node |
-//! |---|---|
-//! | `memory.rs` | one of splitbrain's own, in the master's memory |
-//! | `process_host.rs` | a process that works in steps of virtual time |
-//! | `wall_clock_host.rs` | a program for Maelstrom that runs by the wall clock |
-//! | `networked` | a program with a network of its own, which runs by the wall clock as well |
-//! | `networked/stepped.rs` | the same in virtual time, where a supervisor can run |
-//!
-//! - `process.rs` is the spawner of processes. `launcher.rs` starts one as a child of the master; `starting.rs` decides
-//!   how a program of the user's runs, and `timekeeping.rs` remembers it. `shims.rs` brings programs into virtual time.
-//!   `hash_seed.rs` draws the seed of Python's `hash()`.
-//! - `pipes.rs` exchanges lines with a process, and `node_line.rs` parses them. The master trusts no line of a node.
-//! - `idle.rs` keeps processes for the next run. `processors.rs` chooses the processors on which they work.
-//! - `watchdog.rs` ends a step that takes too long, `wall_limit.rs` a run that does, and `interruption` one that
-//!   gets a signal. `cancellation.rs` ends one command of the prompt, and `waits.rs` tells the user what takes long.
-//!   `activity.rs` finds out whether a silent program computes, and `listener.rs` whether it listens on a socket.
-//!   `stalled.rs` finds out whether it can continue without input.
-//!   `removal.rs` removes the temporary folder even if the master is killed. `moved_files.rs` saves files that a node
-//!   has moved into its temporary directories.
+//! `interruption.rs` stops a run early, `cancellation.rs` stops one command of the prompt, and `waits.rs` tells the user
+//! what takes long.
 //!
 //! Deliberately missing: the event queue and the links between nodes. A host knows no other node.
 
-#[cfg(feature = "programs")]
-mod activity;
 mod cancellation;
-#[cfg(feature = "programs")]
-mod hash_seed;
-#[cfg(feature = "programs")]
-mod idle;
 mod interruption;
-#[cfg(feature = "programs")]
-mod launcher;
-#[cfg(feature = "programs")]
-mod listener;
 mod memory;
-#[cfg(feature = "programs")]
-mod moved_files;
 mod networked;
-#[cfg(feature = "programs")]
-mod node_line;
-#[cfg(feature = "programs")]
-mod node_process;
-#[cfg(feature = "programs")]
-mod pipes;
 mod placeholders;
-#[cfg(feature = "programs")]
-mod process;
-#[cfg(feature = "programs")]
-mod process_host;
-#[cfg(feature = "programs")]
-mod processors;
-#[cfg(feature = "programs")]
-mod removal;
-#[cfg(feature = "programs")]
-mod shims;
-#[cfg(feature = "programs")]
-mod stalled;
-#[cfg(feature = "programs")]
-mod starting;
-#[cfg(feature = "programs")]
-mod timekeeping;
 mod waits;
 mod wall_clock;
-#[cfg(feature = "programs")]
-mod wall_clock_host;
-#[cfg(feature = "programs")]
-mod wall_limit;
-#[cfg(feature = "programs")]
-mod watchdog;
 
 pub use cancellation::Cancellation;
 pub use interruption::{Interruption, SignalEffect};
-#[cfg(feature = "programs")]
-pub use launcher::{Confinement, fix_environment};
 pub use memory::InMemory;
 #[cfg(test)]
 pub use memory::MemoryHost;
-#[cfg(feature = "programs")]
-pub use moved_files::SAVED_FILES;
 pub use networked::{
-    CommandResult, ErrorStream, NetworkDevice, NetworkedProgram, NodeCommand, ProgramEnd, ReadinessProbe,
-    ReadinessSigns, SteppedNetwork,
+    CommandResult, ErrorStream, NetworkDevice, NetworkedProgram, NodeCommand, Ports, ProgramEnd, ReadinessProbe,
+    ReadinessSigns, SteppedNetwork, how_it_died,
 };
-#[cfg(feature = "programs")]
-pub use pipes::last_lines;
-#[cfg(feature = "programs")]
-pub use process::Processes;
-#[cfg(feature = "programs")]
-pub use processors::keep_to_processor;
-#[cfg(feature = "programs")]
-pub use removal::Removal;
-#[cfg(feature = "programs")]
-pub use timekeeping::TimeMode;
+pub use placeholders::{fill_in, fill_in_with_network};
 pub use waits::{OngoingWait, Waits};
 pub use wall_clock::WallClock;
-#[cfg(feature = "programs")]
-pub use wall_limit::WallLimit;
 
 use std::any::Any;
 use std::path::Path;
 
 use nix::poll::PollFd;
+use splitbrain_core::base::{Incarnation, NodeKind, NodeName, SystemError, Time};
+use splitbrain_core::gateway::Access;
+use splitbrain_core::trace::NodeProgram;
+use splitbrain_core::wire::control::{Inspect, InspectOk};
+use splitbrain_core::wire::envelope::StepHeader;
+use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput, refusal_of_message};
+use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 
-use crate::base::{Incarnation, NodeKind, NodeName, SystemError, Time};
 use crate::cluster::disk::NodeFiles;
-use crate::cluster::hosts::placeholders::fill_in;
 use crate::cluster::protocol_error::{ProtocolError, Transport};
-use crate::gateway::Access;
-use crate::node::{NodeOutput, StepInput, StepOutput, refusal_of_message};
-use crate::protocol::{Consistency, PROTOCOLS, Protocol};
-use crate::trace::NodeProgram;
-use crate::wire::control::{Inspect, InspectOk};
-use crate::wire::envelope::StepHeader;
 
 /// A node from its start to its end. `kill`, `close` and `wait` do nothing by default, because a node in memory ends
 /// when it is dropped.
@@ -149,7 +77,7 @@ pub trait Host {
         Ok(None)
     }
 
-    /// Returns the machine of a server in memory: see [`AnyMachine::as_any`](crate::machine::AnyMachine::as_any).
+    /// Returns the machine of a server in memory: see [`AnyMachine::as_any`](splitbrain_core::machine::AnyMachine::as_any).
     fn machine(&self) -> Option<&dyn Any> {
         None
     }
@@ -280,7 +208,7 @@ pub trait WallClockProgram: Host {
 
     /// Polls a program that has not answered `init` for a listening socket, every [`LISTENER_POLL`].
     ///
-    /// [`LISTENER_POLL`]: crate::base::limits::LISTENER_POLL
+    /// [`LISTENER_POLL`]: splitbrain_core::base::limits::LISTENER_POLL
     ///
     /// # Errors
     /// The program listens instead of reading `init`.
@@ -291,7 +219,7 @@ pub trait WallClockProgram: Host {
     /// Waits at the end of a run until the program has shown that it could start, at most until [`START_GRACE`] after its
     /// start. Returns whether it has. The output that shows it is no part of the run.
     ///
-    /// [`START_GRACE`]: crate::base::limits::START_GRACE
+    /// [`START_GRACE`]: splitbrain_core::base::limits::START_GRACE
     ///
     /// # Errors
     /// The program broke the protocol, or died.
@@ -349,7 +277,7 @@ impl ServerProgram {
     }
 
     /// Returns the name of a protocol whose client sessions suit these servers, if they agree by consensus.
-    pub(super) fn protocol_of_clients(&self) -> Option<&'static str> {
+    pub fn protocol_of_clients(&self) -> Option<&'static str> {
         match self {
             _ if self.consistency() == Consistency::Eventual => None,
             Self::Protocol(protocol) => Some(protocol.name),

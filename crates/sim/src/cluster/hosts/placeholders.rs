@@ -5,8 +5,8 @@
 
 use std::path::Path;
 
-use crate::base::NodeName;
-use crate::container::address_of;
+use splitbrain_core::addresses::address_of;
+use splitbrain_core::base::NodeName;
 
 /// Replaces `{id}` by the number of a server, and `{name}` by its name. `{{id}}` becomes the text `{id}`.
 #[must_use]
@@ -16,7 +16,7 @@ pub fn fill_in(word: &str, server: NodeName) -> String {
 
 /// Does the same as [`fill_in`] for a server with a network of its own. It also replaces `{address}` by the server's
 /// address, `{data}` by its folder, and `{servers:PATTERN}` by a list of all servers.
-pub(super) fn fill_in_with_network(word: &str, server: NodeName, servers: &[NodeName], data: &Path) -> String {
+pub fn fill_in_with_network(word: &str, server: NodeName, servers: &[NodeName], data: &Path) -> String {
     let word = fill_in_servers(&fill_in(word, server), servers);
     fill_in_places(&word, &[("{address}", address_of(server).to_string()), ("{data}", data.display().to_string())])
 }

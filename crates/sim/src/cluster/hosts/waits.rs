@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::thread::sleep;
 use std::time::Duration;
 
-use crate::base::SystemError;
+use splitbrain_core::base::SystemError;
 
 /// How long the first wait lasts before it is told.
 const FIRST_NOTICE_DELAY: Duration = Duration::from_secs(3);
@@ -64,7 +64,7 @@ impl Waits {
     }
 
     /// Tells a wait whose time the caller measures, if it has lasted long enough. Returns whether it was told.
-    pub(super) fn tell_if_long(&self, waited: Duration, awaited: impl FnOnce() -> String) -> bool {
+    pub fn tell_if_long(&self, waited: Duration, awaited: impl FnOnce() -> String) -> bool {
         let notices = self.notices().filter(|notices| waited >= notices.notice_delay);
         notices.map(|mut notices| notices.tell(&awaited())).is_some()
     }

@@ -4,8 +4,7 @@ use std::time::{Duration, Instant};
 
 use nix::poll::{PollFd, ppoll};
 use nix::sys::time::TimeSpec;
-
-use crate::base::{Span, Time};
+use splitbrain_core::base::{Span, Time};
 
 /// The longest wait. After it the master checks whether the run was interrupted.
 const LONGEST_WAIT: Duration = Duration::from_millis(100);

@@ -11,13 +11,14 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::NodeName;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::machine::AnyInput;
+use splitbrain_core::wire::envelope::StepHeader;
+use splitbrain_protocols::node::StepInput;
+
 use crate::cluster::queue::{DeferredControl, EventKey, QueuedEvent};
 use crate::cluster::simulation::node::SimulatedNode;
 use crate::cluster::simulation::state::SimulatedCluster;
-use crate::machine::AnyInput;
-use crate::node::StepInput;
-use crate::wire::envelope::StepHeader;
 
 /// The most events that are examined in virtual time. It is small, because they are examined again at each event.
 const LOOK_AHEAD: usize = 32;

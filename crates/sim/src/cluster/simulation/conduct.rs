@@ -11,11 +11,11 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
+use splitbrain_core::base::traceback::exception_in_file;
+use splitbrain_core::base::{NodeKind, NodeName, Span, Time};
+use splitbrain_core::machine::Payload;
 
-use crate::base::traceback::exception_in_file;
-use crate::base::{NodeKind, NodeName, Span, Time};
 use crate::cluster::protocol_error::Quoted;
-use crate::machine::Payload;
 
 /// The most types of messages that are remembered for one sender.
 const MOST_TYPES: usize = 64;

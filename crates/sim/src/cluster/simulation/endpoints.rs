@@ -7,14 +7,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value as Json;
+use splitbrain_checker::workload::Service;
+use splitbrain_core::base::{NodeKind, NodeName};
+use splitbrain_core::machine::Payload;
+use splitbrain_core::trace::{Event, MessageEnd, MessageName, WorkloadTag};
 
-use crate::base::{NodeKind, NodeName};
 use crate::cluster::protocol_error::{LineProblem, Quoted};
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::state::SimulatedCluster;
-use crate::machine::Payload;
-use crate::trace::{Event, MessageEnd, MessageName, WorkloadTag};
-use crate::workload::Service;
 
 /// The state of the nodes that the master is itself.
 #[derive(Default)]

@@ -1,13 +1,14 @@
 //! Reads the state of a node by asking it. Questions are no events, and change nothing in the node.
 
-use crate::base::{NodeName, limits};
+use splitbrain_core::base::{NodeName, limits};
+use splitbrain_core::ledger::{BlockRecord, EntryRecord, RequestRecord};
+use splitbrain_core::store::Value;
+use splitbrain_core::wire::control::{Inspect, InspectOk, Part, PartSummary};
+
 use crate::cluster::hosts::{Host, ServerProgram};
 use crate::cluster::protocol_error::ProtocolError;
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::state::SimulatedCluster;
-use crate::ledger::{BlockRecord, EntryRecord, RequestRecord};
-use crate::store::Value;
-use crate::wire::control::{Inspect, InspectOk, Part, PartSummary};
 
 impl SimulatedCluster {
     /// Returns all keys of a server with their values, in the server's order, or `None` if the server does not show

@@ -6,10 +6,11 @@
 //!
 //! The leader is measured when time advances, because a state that begins and ends at one instant has no duration.
 
-use crate::base::NodeName;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::trace::{Leader, Measure};
+use splitbrain_core::wire::ServerRole;
+
 use crate::cluster::simulation::state::SimulatedCluster;
-use crate::trace::{Leader, Measure};
-use crate::wire::ServerRole;
 
 impl SimulatedCluster {
     /// Measures the leader, if it has changed since the last measurement.

@@ -1,8 +1,16 @@
 //! Starts nodes, and ends them: by a command, by a fault, or at the end of the run.
 
 use serde_json::json;
+use splitbrain_core::base::{Incarnation, NodeName, SystemError, Time};
+use splitbrain_core::fault::{CrashPoint, DiskFault, UnusedFault};
+use splitbrain_core::machine::{AnyInput, Payload};
+use splitbrain_core::trace::{Death, Event, Measure, NodeEvent};
+use splitbrain_core::wire::control::{Init, LOCKSTEP, ProtocolOptions, Timeouts};
+use splitbrain_core::wording::NoEffect;
+use splitbrain_protocols::Consistency;
+use splitbrain_protocols::node::StepInput;
+use splitbrain_protocols::replicated::ReportedStatus;
 
-use crate::base::{Incarnation, NodeName, SystemError, Time};
 use crate::cluster::crash::PendingCrash;
 use crate::cluster::disk::{DiskAfterCrash, DiskError, NodeDisk, NodeState};
 use crate::cluster::hosts::{
@@ -14,14 +22,6 @@ use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::node::{DiskExit, NodeExit, SimulatedNode, unused_pause};
 use crate::cluster::simulation::state::SimulatedCluster;
 use crate::cluster::simulation::wall_clock_run::WallClockRun;
-use crate::fault::{CrashPoint, DiskFault, UnusedFault};
-use crate::machine::{AnyInput, Payload};
-use crate::node::StepInput;
-use crate::protocol::Consistency;
-use crate::protocol::replicated::ReportedStatus;
-use crate::trace::{Death, Event, Measure, NodeEvent};
-use crate::wire::control::{Init, LOCKSTEP, ProtocolOptions, Timeouts};
-use crate::wording::NoEffect;
 
 /// What `init` tells a node about its cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]

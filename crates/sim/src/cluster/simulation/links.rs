@@ -4,13 +4,14 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::NodeName;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::fault::{CutLayer, FaultRule, FilterAction, LinkFault, MessageFilter};
+use splitbrain_core::trace::{Event, LossReason, Measure, MessageEvent};
+
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::held::HeldMessage;
 use crate::cluster::simulation::state::SimulatedCluster;
-use crate::fault::{CutLayer, FaultRule, FilterAction, LinkFault, MessageFilter};
 use crate::network::{FaultId, HoldBypass, LinkCut, LinkEnds, Partition, SendKind, both_ways};
-use crate::trace::{Event, LossReason, Measure, MessageEvent};
 
 /// Cuts and partitions.
 impl SimulatedCluster {

@@ -1,6 +1,7 @@
 //! Finds servers that listen on a socket instead of answering `init`.
 
-use crate::base::NodeName;
+use splitbrain_core::base::NodeName;
+
 use crate::cluster::hosts::{HostedProcess, ServerProgram};
 use crate::cluster::protocol_error::{ProtocolError, Transport};
 use crate::cluster::run_error::RunError;

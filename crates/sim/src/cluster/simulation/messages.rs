@@ -9,17 +9,18 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{Incarnation, NodeKind, NodeName, Time};
-use crate::cluster::queue::MessageDue;
-use crate::cluster::run_error::RunError;
-use crate::cluster::simulation::state::SimulatedCluster;
-use crate::machine::{AnyInput, Payload};
-use crate::network::{Arrival, ArrivalResult, HoldBypass, LinkEnds, SendKind, SendResult, SentMessage, Transit};
-use crate::node::StepInput;
-use crate::trace::{
+use splitbrain_core::base::{Incarnation, NodeKind, NodeName, Time};
+use splitbrain_core::machine::{AnyInput, Payload};
+use splitbrain_core::trace::{
     Event, LossReason, Measure, MessageCounts, MessageEnd, MessageEvent, MessageName, ip_packet, is_heartbeat,
     is_packet,
 };
+use splitbrain_protocols::node::StepInput;
+
+use crate::cluster::queue::MessageDue;
+use crate::cluster::run_error::RunError;
+use crate::cluster::simulation::state::SimulatedCluster;
+use crate::network::{Arrival, ArrivalResult, HoldBypass, LinkEnds, SendKind, SendResult, SentMessage, Transit};
 
 /// The number of messages in flight from which on [`SimulatedCluster::flood`] reports them.
 const FLOOD: u64 = 10_000;

@@ -3,19 +3,20 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use crate::base::{Incarnation, NodeName, Time};
+use splitbrain_core::base::{Incarnation, NodeName, Time};
+use splitbrain_core::fault::{TrackedFault, UnusedFault};
+use splitbrain_core::trace::Death;
+use splitbrain_core::wire::disk::DiskSpace;
+use splitbrain_core::wire::{Digest, StateChange};
+use splitbrain_core::wording::{CommandFailure, NoEffect, UnreportedWrite};
+use splitbrain_protocols::node::NodeOutput;
+use splitbrain_protocols::replicated::ReportedStatus;
+
 use crate::cluster::clock::NodeClock;
 use crate::cluster::crash::PendingCrash;
 use crate::cluster::disk::{FaultSource, NodeDisk};
 use crate::cluster::hosts::{Host, NetworkDevice, ReadinessProbe, ServerProgram, WallClockProgram};
 use crate::cluster::queue::EventKey;
-use crate::fault::{TrackedFault, UnusedFault};
-use crate::node::NodeOutput;
-use crate::protocol::replicated::ReportedStatus;
-use crate::trace::Death;
-use crate::wire::disk::DiskSpace;
-use crate::wire::{Digest, StateChange};
-use crate::wording::{CommandFailure, NoEffect, UnreportedWrite};
 
 /// A node that was started at least once. Its clock, disk and pending crash stay when it dies.
 pub(super) struct SimulatedNode {

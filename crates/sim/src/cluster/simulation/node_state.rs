@@ -3,7 +3,8 @@
 use std::any::Any;
 use std::hash::{Hash, Hasher};
 
-use crate::base::{NodeName, Span};
+use splitbrain_core::base::{NodeName, Span};
+
 use crate::cluster::simulation::state::SimulatedCluster;
 
 impl SimulatedCluster {

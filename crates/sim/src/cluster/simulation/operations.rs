@@ -3,15 +3,16 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use crate::base::{NodeName, Span, Time, limits};
+use splitbrain_core::base::{NodeName, Span, Time, limits};
+use splitbrain_core::store::Operation;
+use splitbrain_core::trace::{Event, OperationEvent, Requests};
+use splitbrain_core::wire::control::{Control, Invoke};
+use splitbrain_core::wire::{Completion, ErrorCode, Request};
+
 use crate::cluster::protocol_error::ProtocolError;
 use crate::cluster::queue::DeferredControl;
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::state::SimulatedCluster;
-use crate::store::Operation;
-use crate::trace::{Event, OperationEvent, Requests};
-use crate::wire::control::{Control, Invoke};
-use crate::wire::{Completion, ErrorCode, Request};
 
 /// How late a client may report a result by the wall clock. It shares the machine with other nodes and other programs.
 const LATENESS_BY_WALL_CLOCK: Span = Span::milliseconds(30_000);

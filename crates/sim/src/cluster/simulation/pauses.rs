@@ -6,16 +6,17 @@
 //! Deliberately missing: a pause of the node's earlier outputs. Messages that it has sent still arrive, and its slow
 //! disk continues to work.
 
-use crate::base::{NodeName, limits};
+use splitbrain_core::base::{NodeName, limits};
+use splitbrain_core::fault::{TrackedFault, UnusedFault};
+use splitbrain_core::trace::{Event, NodeEvent};
+use splitbrain_core::wire::disk::{DISK, DiskSpace};
+use splitbrain_core::wire::envelope::{CLOCK, MASTER};
+
 use crate::cluster::hosts::HostedProcess;
 use crate::cluster::queue::{DeferredControl, QueuedEvent};
 use crate::cluster::run_error::{LimitReached, RunError};
 use crate::cluster::simulation::node::unused_pause;
 use crate::cluster::simulation::state::SimulatedCluster;
-use crate::fault::{TrackedFault, UnusedFault};
-use crate::trace::{Event, NodeEvent};
-use crate::wire::disk::{DISK, DiskSpace};
-use crate::wire::envelope::{CLOCK, MASTER};
 
 impl SimulatedCluster {
     /// Returns whether this node is paused. Dead nodes are not.

@@ -3,15 +3,15 @@
 
 use nix::sys::signal::Signal;
 use serde_json::json;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::trace::{Death, Event, NodeEvent};
+use splitbrain_core::wording::CommandFailure;
+use splitbrain_protocols::replicated::ReportedStatus;
 
-use crate::base::NodeName;
 use crate::cluster::hosts::{ProgramEnd, ReadinessSigns};
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::node::{NodeExit, SimulatedNode};
 use crate::cluster::simulation::state::SimulatedCluster;
-use crate::protocol::replicated::ReportedStatus;
-use crate::trace::{Death, Event, NodeEvent};
-use crate::wording::CommandFailure;
 
 impl SimulatedCluster {
     /// Returns whether a node is alive, and its program has not ended.

@@ -1,16 +1,17 @@
 //! Finds what a server would still know after a loss of power. A copy of the server starts from the synced part of its
 //! files, and the server itself is not touched.
 
-use crate::base::{NodeName, Time};
+use splitbrain_core::base::{NodeName, Time};
+use splitbrain_core::ledger::EntryRecord;
+use splitbrain_core::wire::control::{Init, Part};
+use splitbrain_core::wire::disk::DiskSpace;
+use splitbrain_core::wire::envelope::StepHeader;
+use splitbrain_protocols::node::{StepInput, StepOutput};
+
 use crate::cluster::hosts::{InMemory, LineCapture, NodeStart, ServerProgram, Spawner as _};
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::lifecycle::StartConfig;
 use crate::cluster::simulation::state::SimulatedCluster;
-use crate::ledger::EntryRecord;
-use crate::node::{StepInput, StepOutput};
-use crate::wire::control::{Init, Part};
-use crate::wire::disk::DiskSpace;
-use crate::wire::envelope::StepHeader;
 
 /// The durable part of a server's log.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,7 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::{Incarnation, NodeMap, NodeName, Span, SystemError, Time};
+use splitbrain_core::base::{Incarnation, NodeMap, NodeName, Span, SystemError, Time};
+use splitbrain_core::trace::{Connections, Event, Leader, MessageCounts, Observer, Trace};
+use splitbrain_core::wire::control::Revision;
+use splitbrain_core::wire::{Digest, ServerRole};
+use splitbrain_protocols::node::StepOutput;
+use splitbrain_protocols::replicated::ReportedStatus;
+
 use crate::cluster::disk::NodeDisk;
 use crate::cluster::hosts::{Host, Interruption, Spawner};
 use crate::cluster::protocol_error::{NodeFailure, ProtocolError};
@@ -16,11 +22,6 @@ use crate::cluster::simulation::operations::Operations;
 use crate::cluster::simulation::wall_clock_run::WallClockRun;
 use crate::cluster::simulation::watches::Watches;
 use crate::network::Switch;
-use crate::node::StepOutput;
-use crate::protocol::replicated::ReportedStatus;
-use crate::trace::{Connections, Event, Leader, MessageCounts, Observer, Trace};
-use crate::wire::control::Revision;
-use crate::wire::{Digest, ServerRole};
 
 /// How late events may be by the wall clock, so that operations that begin one after the other reach their clients
 /// together.

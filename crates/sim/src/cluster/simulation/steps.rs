@@ -5,20 +5,21 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{Incarnation, NodeName, Time, limits};
+use splitbrain_core::base::{Incarnation, NodeName, Time, limits};
+use splitbrain_core::machine::AnyInput;
+use splitbrain_core::trace::{Death, Event, NodeEvent, ServerActivity, ServerMachine, StepForm, StepMessages};
+use splitbrain_core::wire::StateChange;
+use splitbrain_core::wire::control::Control;
+use splitbrain_core::wire::disk::DiskOutput;
+use splitbrain_core::wire::envelope::StepHeader;
+use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
+
 use crate::cluster::disk::{DelayedEffect, DiskError, NodeState};
 use crate::cluster::hosts::take_step;
 use crate::cluster::protocol_error::{LineProblem, ProtocolError, Quoted};
 use crate::cluster::queue::{DeferredControl, EventKey, QueuedEvent};
 use crate::cluster::run_error::{LimitReached, RunError};
 use crate::cluster::simulation::state::SimulatedCluster;
-use crate::machine::AnyInput;
-use crate::node::{NodeOutput, StepInput, StepOutput};
-use crate::trace::{Death, Event, NodeEvent, ServerActivity, ServerMachine, StepForm, StepMessages};
-use crate::wire::StateChange;
-use crate::wire::control::Control;
-use crate::wire::disk::DiskOutput;
-use crate::wire::envelope::StepHeader;
 
 /// Events, and the passing of time.
 impl SimulatedCluster {

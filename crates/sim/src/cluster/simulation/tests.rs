@@ -3,20 +3,18 @@
 
 use std::convert::Infallible;
 
-use crate::base::{NodeName, Span, SystemError, Time, Verdict};
+use splitbrain_core::base::{NodeName, Span, SystemError, Time, Verdict};
+use splitbrain_core::machine::{Input, Machine, Outputs, Program, Violation};
+use splitbrain_core::store::Operation;
+use splitbrain_core::trace::{Death, Memory, Trace, TraceLines};
+use splitbrain_core::wire::StateChange;
+use splitbrain_core::wire::control::{Control, Inspect, InspectOk, ProtocolOptions, Timeouts};
+use splitbrain_protocols::PROTOCOLS;
+use splitbrain_protocols::node::log::MemoryFolder;
+
 use crate::cluster::disk::NodeFiles;
-use crate::cluster::hosts::Host;
-use crate::cluster::hosts::Interruption;
-use crate::cluster::hosts::MemoryHost;
-use crate::cluster::hosts::{NodeStart, ServerProgram, Spawner};
+use crate::cluster::hosts::{Host, Interruption, MemoryHost, NodeStart, ServerProgram, Spawner};
 use crate::cluster::simulation::{ClusterSettings, SimulatedCluster, StartConfig};
-use crate::machine::{Input, Machine, Outputs, Program, Violation};
-use crate::node::log::MemoryFolder;
-use crate::protocol::PROTOCOLS;
-use crate::store::Operation;
-use crate::trace::{Death, Memory, Trace, TraceLines};
-use crate::wire::StateChange;
-use crate::wire::control::{Control, Inspect, InspectOk, ProtocolOptions, Timeouts};
 
 /// A machine that accepts every input, sends no messages, and sets two timers when it starts.
 struct Silent;

@@ -8,14 +8,15 @@
 
 use std::borrow::Cow;
 
-use crate::base::{NodeName, Span};
+use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::fault::{ClockFault, UnusedFault};
+use splitbrain_core::machine::AnyInput;
+use splitbrain_core::trace::{Event, NodeEvent};
+use splitbrain_protocols::node::StepInput;
+
 use crate::cluster::queue::TimerDue;
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::state::SimulatedCluster;
-use crate::fault::{ClockFault, UnusedFault};
-use crate::machine::AnyInput;
-use crate::node::StepInput;
-use crate::trace::{Event, NodeEvent};
 
 impl SimulatedCluster {
     /// Changes a node's clock. `line` is the line of the script. Returns warnings about earlier faults of the clock

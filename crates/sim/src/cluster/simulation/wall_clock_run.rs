@@ -4,7 +4,8 @@
 
 use std::collections::VecDeque;
 
-use crate::base::{NodeMap, NodeName, Span, Time};
+use splitbrain_core::base::{NodeMap, NodeName, Span, Time};
+
 use crate::cluster::hosts::{ProgramOutput, WallClock};
 use crate::cluster::protocol_error::ProtocolError;
 use crate::cluster::simulation::node::SimulatedNode;

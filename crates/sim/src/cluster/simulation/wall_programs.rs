@@ -1,14 +1,15 @@
 //! The events of a run that goes by the wall clock: the outputs of programs, between the events of the queue.
 
-use crate::base::Time;
+use splitbrain_core::base::Time;
+use splitbrain_core::machine::{Packet, Payload};
+use splitbrain_core::trace::{MessageEnd, MessageName};
+use splitbrain_protocols::node::NodeOutput;
+
 use crate::cluster::hosts::ProgramOutput;
 use crate::cluster::protocol_error::Quoted;
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::state::SimulatedCluster;
-use crate::machine::{Packet, Payload};
 use crate::network::LinkEnds;
-use crate::node::NodeOutput;
-use crate::trace::{MessageEnd, MessageName};
 
 impl SimulatedCluster {
     /// Waits for an output of a program that runs by the wall clock, and carries it out. Meanwhile it probes whether

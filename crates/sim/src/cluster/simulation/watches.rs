@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::NodeName;
-use crate::fault::{AwaitedMessage, packet_protocol};
+use splitbrain_core::base::NodeName;
+use splitbrain_core::fault::{AwaitedMessage, packet_protocol};
 
 /// The id of a watch. Later watches have greater ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

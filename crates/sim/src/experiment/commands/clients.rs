@@ -1,12 +1,13 @@
 //! Commands of clients: `joinClient` and `leave`.
 
-use crate::base::{NodeKind, NodeName};
+use splitbrain_core::base::{NodeKind, NodeName};
+use splitbrain_core::wording::RunWarning;
+use splitbrain_protocols::Consistency;
+use splitbrain_script::{Client, CommandInfo, ConsoleForm, ConsoleShape, NewClient, Server, arguments};
+
 use crate::cluster::RunError;
 use crate::experiment::command::{Command, ConsoleRequest, Statement};
 use crate::experiment::state::{Experiment, Settings};
-use crate::protocol::Consistency;
-use crate::script::{Client, CommandInfo, ConsoleForm, ConsoleShape, NewClient, Server, arguments};
-use crate::wording::RunWarning;
 
 arguments! {
     /// `joinClient CLIENT SERVER`

@@ -1,38 +1,50 @@
 //! `cluster`: starts a whole cluster at once.
 
-use crate::base::NodeName;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::wire::control::{PreVoteMode, ProtocolOptions, ReadMode};
+use splitbrain_protocols::Protocol;
+use splitbrain_script::{
+    Choice, Choices, CommandInfo, Duration, List, NewClients, NewNodes, NewServers, Phase, Seed, arguments,
+};
+
 use crate::cluster::RunError;
 use crate::experiment::beginnings::await_beginnings;
 use crate::experiment::command::{Command, Statement};
+use crate::experiment::commands::settings::ProtocolChoice;
 use crate::experiment::state::{Experiment, Settings};
-use crate::protocol::Protocol;
-use crate::script::{
-    Choice, Choices, CommandInfo, Duration, List, NewClients, NewNodes, NewServers, Phase, Seed, arguments,
-};
-use crate::wire::control::{PreVoteMode, ProtocolOptions, ReadMode};
 
 arguments! {
     /// `cluster servers=N [clients=M] [protocol=NAME,...] [seed=NUMBER] [reads=READS] [prevote=PREVOTE] [within TIME]`
     pub struct Cluster {
         servers: NewServers => key_and_name("servers", "N"),
         clients: Option<NewClients> => key_and_name("clients", "M"),
-        protocols: Option<List<&'static Protocol, ','>> => key_and_name("protocol", "NAME"),
+        protocols: Option<List<ProtocolChoice, ','>> => key_and_name("protocol", "NAME"),
         seed: Option<Seed> => key_and_name("seed", "NUMBER"),
-        reads: Option<ReadMode> => key_and_name("reads", "READS"),
-        prevote: Option<PreVoteMode> => key_and_name("prevote", "PREVOTE"),
+        reads: Option<ReadModeChoice> => key_and_name("reads", "READS"),
+        prevote: Option<PreVoteModeChoice> => key_and_name("prevote", "PREVOTE"),
         time: Option<Duration> => behind("within"),
     }
 }
 
-impl Choices for ReadMode {
-    fn choices() -> Vec<Choice<Self>> {
-        vec![Choice::word("chain", Self::Chain), Choice::word("index", Self::Index)]
+/// The words for a [`ReadMode`].
+pub struct ReadModeChoice;
+
+impl Choices for ReadModeChoice {
+    type Chosen = ReadMode;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
+        vec![Choice::word("chain", ReadMode::Chain), Choice::word("index", ReadMode::Index)]
     }
 }
 
-impl Choices for PreVoteMode {
-    fn choices() -> Vec<Choice<Self>> {
-        vec![Choice::word("on", Self::On), Choice::word("off", Self::Off)]
+/// The words for a [`PreVoteMode`].
+pub struct PreVoteModeChoice;
+
+impl Choices for PreVoteModeChoice {
+    type Chosen = PreVoteMode;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
+        vec![Choice::word("on", PreVoteMode::On), Choice::word("off", PreVoteMode::Off)]
     }
 }
 

@@ -1,5 +1,12 @@
 //! Commands for concurrency: `async`, `await`, `par`, `end` and `when`.
 
+use splitbrain_core::fault::AwaitedMessage;
+use splitbrain_core::store::Operation;
+use splitbrain_core::trace::ScriptEvent;
+use splitbrain_core::wire::Completion;
+use splitbrain_core::wording::RunWarning;
+use splitbrain_script::{BegunOperation, CommandInfo, Nested, NewOperation, Phase, WhenCondition, arguments};
+
 use crate::cluster::RunError;
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::commands::operations::{
@@ -8,12 +15,6 @@ use crate::experiment::commands::operations::{
 use crate::experiment::commands::programs::{await_end, report_commands, report_failure};
 use crate::experiment::execution::{execute, run_triggered_commands, settle};
 use crate::experiment::state::{BufferedOutput, Experiment, NamedOperation, StartedCommands};
-use crate::fault::AwaitedMessage;
-use crate::script::{BegunOperation, CommandInfo, Nested, NewOperation, Phase, WhenCondition, arguments};
-use crate::store::Operation;
-use crate::trace::ScriptEvent;
-use crate::wire::Completion;
-use crate::wording::RunWarning;
 
 arguments! {
     /// `async NAME = COMMAND`

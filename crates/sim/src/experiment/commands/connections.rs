@@ -1,13 +1,14 @@
 //! `breakConnection` and `createConnection`: unlike `cut` and `mend`, they tell clients which servers are left.
 
-use crate::base::NodeName;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::wording::RunWarning;
+use splitbrain_protocols::Consistency;
+use splitbrain_script::{CommandInfo, ConnectionEnd, arguments};
+
 use crate::cluster::RunError;
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::state::Experiment;
 use crate::network::both_ways;
-use crate::protocol::Consistency;
-use crate::script::{CommandInfo, ConnectionEnd, arguments};
-use crate::wording::RunWarning;
 
 arguments! {
     /// `breakConnection A B`

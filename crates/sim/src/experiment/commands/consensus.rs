@@ -1,17 +1,18 @@
 //! Commands for protocols with consensus: `nominate`, `printLeader`, `printRole`, `printLog` and `printQueue`.
 
-use crate::base::NodeKind;
+use splitbrain_core::base::NodeKind;
+use splitbrain_core::wire::control::Control;
+use splitbrain_core::wire::{ServerRole, printed};
+use splitbrain_core::wording::RunWarning;
+use splitbrain_protocols::replicated::ReportedStatus;
+use splitbrain_script::{CommandInfo, ConsoleForm, ConsoleShape, Servers, arguments};
+
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::{Command, ConsoleRequest, ShownState, Statement};
 use crate::experiment::commands::servers::inspect_or_refuse;
 use crate::experiment::printing::print_each;
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::Experiment;
-use crate::protocol::replicated::ReportedStatus;
-use crate::script::{CommandInfo, ConsoleForm, ConsoleShape, Servers, arguments};
-use crate::wire::control::Control;
-use crate::wire::{ServerRole, printed};
-use crate::wording::RunWarning;
 
 arguments! {
     /// `nominate SERVERS`

@@ -1,14 +1,15 @@
 //! `delay` and `rate`: how long messages take, and how much a link carries.
 
-use crate::base::Span;
+use splitbrain_core::base::Span;
+use splitbrain_core::fault::{Delay, DeliveryOrder, Distribution, FaultRule, LinkFault, MessageFilter};
+use splitbrain_core::wording::UnchangedLink;
+use splitbrain_script::{Choice, Choices, CommandInfo, Duration, LinkSelector, MessageSelector, Rate, arguments};
+
 use crate::cluster::RunError;
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::commands::links::change_links;
 use crate::experiment::commands::messages::set_fault;
 use crate::experiment::state::{Experiment, Settings};
-use crate::fault::{Delay, DeliveryOrder, Distribution, FaultRule, LinkFault, MessageFilter};
-use crate::script::{Choice, Choices, CommandInfo, Duration, LinkSelector, MessageSelector, Rate, arguments};
-use crate::wording::UnchangedLink;
 
 arguments! {
     /// `delay [next [N]] [TYPE] A [->] B DELAY [jitter JITTER [dist DISTRIBUTION] [order ORDER]]`
@@ -16,24 +17,34 @@ arguments! {
         messages: MessageSelector,
         delay: Duration,
         jitter: Option<Duration> => behind("jitter"),
-        distribution: Option<Distribution> => behind_with("dist", "jitter"),
-        order: Option<DeliveryOrder> => behind_with("order", "jitter"),
+        distribution: Option<DistributionChoice> => behind_with("dist", "jitter"),
+        order: Option<DeliveryOrderChoice> => behind_with("order", "jitter"),
     }
 }
 
-impl Choices for Distribution {
-    fn choices() -> Vec<Choice<Self>> {
+/// The words for a [`Distribution`].
+pub struct DistributionChoice;
+
+impl Choices for DistributionChoice {
+    type Chosen = Distribution;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
         vec![
-            Choice::word("uniform", Self::Uniform),
-            Choice::word("normal", Self::Normal),
-            Choice::word("exponential", Self::Exponential),
+            Choice::word("uniform", Distribution::Uniform),
+            Choice::word("normal", Distribution::Normal),
+            Choice::word("exponential", Distribution::Exponential),
         ]
     }
 }
 
-impl Choices for DeliveryOrder {
-    fn choices() -> Vec<Choice<Self>> {
-        vec![Choice::word("sent", Self::AsSent), Choice::word("any", Self::ByDelay)]
+/// The words for a [`DeliveryOrder`].
+pub struct DeliveryOrderChoice;
+
+impl Choices for DeliveryOrderChoice {
+    type Chosen = DeliveryOrder;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
+        vec![Choice::word("sent", DeliveryOrder::AsSent), Choice::word("any", DeliveryOrder::ByDelay)]
     }
 }
 

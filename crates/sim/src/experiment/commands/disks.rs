@@ -1,28 +1,34 @@
 //! `disk`: gives a server's disk a fault, or lifts its faults.
 
+use splitbrain_core::fault::DiskFault;
+use splitbrain_core::wording::{CommandFailure, RunWarning};
+use splitbrain_script::{Choice, Choices, CommandInfo, Duration, Number, Servers, arguments};
+
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::{Experiment, Settings};
-use crate::fault::DiskFault;
-use crate::script::{Choice, Choices, CommandInfo, Duration, Number, Servers, arguments};
-use crate::wording::{CommandFailure, RunWarning};
 
 arguments! {
     /// `disk SERVERS FAULT`
-    pub struct Disk { servers: Servers, fault: DiskFault }
+    pub struct Disk { servers: Servers, fault: DiskFaultChoice }
 }
 
-impl Choices for DiskFault {
-    fn choices() -> Vec<Choice<Self>> {
+/// The words for a [`DiskFault`].
+pub struct DiskFaultChoice;
+
+impl Choices for DiskFaultChoice {
+    type Chosen = DiskFault;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
         vec![
-            Choice::word("lie", Self::Lie),
-            Choice::word("torn", Self::Torn),
-            Choice::with::<Number>("flip", "OFFSET", |offset| Self::Flip { offset }),
-            Choice::word("full", Self::Full),
-            Choice::with::<Duration>("slow", "TIME", |by| Self::Slow { by }),
-            Choice::word("wipe", Self::Wipe),
-            Choice::word("heal", Self::Heal),
+            Choice::word("lie", DiskFault::Lie),
+            Choice::word("torn", DiskFault::Torn),
+            Choice::with::<Number>("flip", "OFFSET", |offset| DiskFault::Flip { offset }),
+            Choice::word("full", DiskFault::Full),
+            Choice::with::<Duration>("slow", "TIME", |by| DiskFault::Slow { by }),
+            Choice::word("wipe", DiskFault::Wipe),
+            Choice::word("heal", DiskFault::Heal),
         ]
     }
 }

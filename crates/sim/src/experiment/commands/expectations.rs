@@ -3,7 +3,16 @@
 //! A claim is checked only when all events of an instant have run, so that the next command finds the same state. With
 //! `within`, time passes until the claim holds. Without it, time passes only until a `get` is answered.
 
-use crate::base::{NodeName, Span, Time, limits};
+use splitbrain_core::base::{NodeName, Span, Time, limits};
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::trace::{Exhibit, Problem};
+use splitbrain_core::wire::{Completion, ErrorCode};
+use splitbrain_core::wording::CommandFailure;
+use splitbrain_script::{
+    Claim, ClaimSense, CommandInfo, Diagnostic, Duration, Expectation, Nested, Phase, SourceSpan, Text, WantedOutput,
+    arguments,
+};
+
 use crate::cluster::{ErrorStream, RunError, SimulatedCluster};
 use crate::experiment::claims::{CheckResult, check_claim, claim_holds, visible_state};
 use crate::experiment::command::{Command, Statement};
@@ -14,14 +23,6 @@ use crate::experiment::inspection::{first_lines, quoted};
 use crate::experiment::placeholders::misspelt;
 use crate::experiment::roles::{resolve_roles, resolve_targets};
 use crate::experiment::state::{CommandEnd, CommandOrder, EndedCommand, ExpectedFailure, Experiment};
-use crate::script::{
-    Claim, ClaimSense, CommandInfo, Diagnostic, Duration, Expectation, Nested, Phase, SourceSpan, Text, WantedOutput,
-    arguments,
-};
-use crate::store::{Operation, Value};
-use crate::trace::{Exhibit, Problem};
-use crate::wire::{Completion, ErrorCode};
-use crate::wording::CommandFailure;
 
 arguments! {
     /// `expect [not] THAT [within TIME] ["MESSAGE"]`

@@ -3,16 +3,17 @@
 
 use std::collections::BTreeSet;
 
-use crate::base::{NodeKind, NodeName};
+use splitbrain_core::base::{NodeKind, NodeName};
+use splitbrain_core::wire::printed::{self, CutDirection};
+use splitbrain_core::wording::{RunWarning, UnchangedLink};
+use splitbrain_script::{CommandInfo, ConsoleForm, ConsoleShape, LinkSelector, Nodes, Server, ServerList, arguments};
+
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::{Command, ConsoleRequest, ShownState, Statement};
 use crate::experiment::printing::print_each;
 use crate::experiment::roles::{resolve_roles, resolve_targets};
 use crate::experiment::state::Experiment;
 use crate::network::{LinkEnds, both_ways, have_link};
-use crate::script::{CommandInfo, ConsoleForm, ConsoleShape, LinkSelector, Nodes, Server, ServerList, arguments};
-use crate::wire::printed::{self, CutDirection};
-use crate::wording::{RunWarning, UnchangedLink};
 
 /// Changes each direction of the `links` that a command names. `change` returns how many directions it has changed. If
 /// it has changed none, warns that the links were already in the state `unchanged`, or that there are none.

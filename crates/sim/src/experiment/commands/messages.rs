@@ -1,12 +1,13 @@
 //! Faults for messages on links: `drop`, `hold`, `release`, `deliver`, `loss`, `duplicate` and `reorder`.
 
+use splitbrain_core::fault::{Chance, FaultRule, FilterAction, LinkFault, MessageFilter};
+use splitbrain_core::wording::UnchangedLink;
+use splitbrain_script::{AllMessages, CommandInfo, Duration, MessageSelector, Percent, arguments};
+
 use crate::cluster::RunError;
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::commands::links::change_links;
 use crate::experiment::state::Experiment;
-use crate::fault::{Chance, FaultRule, FilterAction, LinkFault, MessageFilter};
-use crate::script::{AllMessages, CommandInfo, Duration, MessageSelector, Percent, arguments};
-use crate::wording::UnchangedLink;
 
 /// Sets a fault for the messages that a command names, or lifts it. Warns if their links were already in the state
 /// `unchanged`.

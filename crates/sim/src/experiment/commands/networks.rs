@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{Span, limits};
+use splitbrain_core::base::{Span, limits};
+use splitbrain_core::fault::{
+    Chance, CutLayer, Delay, DeliveryOrder, Distribution, FaultRule, FilterAction, LinkFault, MessageFilter,
+};
+use splitbrain_script::{Choice, Choices, CommandInfo, Percent, Rate, arguments};
+
 use crate::cluster::{LinkState, RunError};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::state::Experiment;
-use crate::fault::{
-    Chance, CutLayer, Delay, DeliveryOrder, Distribution, FaultRule, FilterAction, LinkFault, MessageFilter,
-};
-use crate::script::{Choice, Choices, CommandInfo, Percent, Rate, arguments};
 
 arguments! {
     /// `heal`
@@ -49,6 +50,8 @@ pub enum NetworkAction {
 }
 
 impl Choices for NetworkAction {
+    type Chosen = Self;
+
     fn choices() -> Vec<Choice<Self>> {
         vec![Choice::word("reset", Self::Reset)]
     }

@@ -1,16 +1,17 @@
 //! Operations of clients, from the command to the answer: `put`, `get` and `cas`.
 
-use crate::base::{NodeKind, NodeName, Time, limits};
+use splitbrain_core::base::{NodeKind, NodeName, Time, limits};
+use splitbrain_core::store::Operation;
+use splitbrain_core::wire::control::InvokeOk;
+use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode, printed};
+use splitbrain_core::wording::RunWarning;
+use splitbrain_script::{Client, CommandInfo, ConsoleForm, ConsoleShape, Datum, Phase, arguments};
+
 use crate::cluster::RunError;
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::execution::{advance, collect_answers, with_nodes_ahead};
 use crate::experiment::inspection::quoted;
 use crate::experiment::state::{Experiment, OperationCommand, OperationTicket};
-use crate::script::{Client, CommandInfo, ConsoleForm, ConsoleShape, Datum, Phase, arguments};
-use crate::store::Operation;
-use crate::wire::control::InvokeOk;
-use crate::wire::{Completion, ErrorBody, ErrorCode, printed};
-use crate::wording::RunWarning;
 
 arguments! {
     /// `put CLIENT KEY VALUE`

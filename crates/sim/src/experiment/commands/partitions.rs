@@ -1,13 +1,14 @@
 //! `partition`: divides nodes into groups that cannot reach each other.
 
-use crate::base::{Draw, NodeName};
+use splitbrain_core::base::{Draw, NodeName};
+use splitbrain_core::wording::RunWarning;
+use splitbrain_script::{Choice, Choices, CommandInfo, Grouping, Groups, Target, arguments};
+
 use crate::cluster::RunError;
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::roles::resolve_roles;
 use crate::experiment::state::Experiment;
 use crate::network::Partition;
-use crate::script::{Choice, Choices, CommandInfo, Grouping, Groups, Target, arguments};
-use crate::wording::RunWarning;
 
 arguments! {
     /// `partition NODES | NODES ...`, or `halves`, `one`, `bridge`, `majorities-ring`
@@ -19,6 +20,8 @@ arguments! {
 pub struct PartitionShape(fn(&[NodeName], Draw) -> Partition);
 
 impl Choices for PartitionShape {
+    type Chosen = Self;
+
     fn choices() -> Vec<Choice<Self>> {
         vec![
             Choice::word("halves", Self(|servers, _| Partition::halves(servers))),

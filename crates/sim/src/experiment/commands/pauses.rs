@@ -1,11 +1,12 @@
 //! `pause` and `resume`: a paused server is alive, and takes no steps.
 
+use splitbrain_core::wording::RunWarning;
+use splitbrain_script::{CommandInfo, Servers, arguments};
+
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::Experiment;
-use crate::script::{CommandInfo, Servers, arguments};
-use crate::wording::RunWarning;
 
 arguments! {
     /// `pause SERVERS`

@@ -1,7 +1,13 @@
 //! `exec`, `log` and `role`: run commands at nodes with a network of their own, show the output of programs, and find
 //! the leader.
 
-use crate::base::{NodeName, Span, limits};
+use splitbrain_core::base::{NodeName, Span, limits};
+use splitbrain_core::wire::ServerRole;
+use splitbrain_core::wording::{CommandFailure, RunWarning};
+use splitbrain_script::{
+    CommandInfo, CommandLine, Diagnostic, Duration, Nodes, Phase, Role, SourceSpan, Target, arguments,
+};
+
 use crate::cluster::{ErrorStream, RunError, SimulatedCluster};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::execution::advance;
@@ -9,11 +15,6 @@ use crate::experiment::inspection::quoted;
 use crate::experiment::placeholders::misspelt;
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::{CommandEnd, CommandOrder, CommandTicket, EndedCommand, Experiment, StartedCommands};
-use crate::script::{
-    CommandInfo, CommandLine, Diagnostic, Duration, Nodes, Phase, Role, SourceSpan, Target, arguments,
-};
-use crate::wire::ServerRole;
-use crate::wording::{CommandFailure, RunWarning};
 
 arguments! {
     /// `exec NODES "COMMAND" [within TIME]`

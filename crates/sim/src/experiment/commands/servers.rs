@@ -1,6 +1,16 @@
 //! Commands that start, kill and restart servers, and print their state.
 
-use crate::base::{NodeKind, NodeName};
+use splitbrain_core::base::{NodeKind, NodeName};
+use splitbrain_core::fault::{AwaitedMessage, CrashPoint};
+use splitbrain_core::trace::Death;
+use splitbrain_core::wire::control::{Control, Part};
+use splitbrain_core::wire::printed;
+use splitbrain_core::wording::{CommandFailure, RunWarning};
+use splitbrain_script::{
+    Choice, Choices, CommandInfo, ConsoleForm, ConsoleShape, Duration, NewServer, OutputSide, Outputs, SendingPoint,
+    Servers, Target, arguments,
+};
+
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::beginnings::await_signs;
 use crate::experiment::command::{Command, ConsoleRequest, ShownState, Statement};
@@ -10,15 +20,6 @@ use crate::experiment::inspection::{Inspected, inspect};
 use crate::experiment::printing::print_each;
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::{Experiment, Settings};
-use crate::fault::{AwaitedMessage, CrashPoint};
-use crate::script::{
-    Choice, Choices, CommandInfo, ConsoleForm, ConsoleShape, Duration, NewServer, OutputSide, Outputs, SendingPoint,
-    Servers, Target, arguments,
-};
-use crate::trace::Death;
-use crate::wire::control::{Control, Part};
-use crate::wire::printed;
-use crate::wording::{CommandFailure, RunWarning};
 
 arguments! {
     /// `joinServer ID [within TIME]`
@@ -154,6 +155,8 @@ pub enum CrashOrder {
 }
 
 impl Choices for CrashOrder {
+    type Chosen = Self;
+
     fn choices() -> Vec<Choice<Self>> {
         let at_message = |SendingPoint { message, side }| {
             Self::At(CrashPoint::AtMessage {

@@ -1,10 +1,11 @@
 //! `services`: restricts which built-in services the servers may use.
 
-use crate::base::NodeName;
+use splitbrain_core::base::NodeName;
+use splitbrain_script::{Choice, Choices, CommandInfo, Diagnostic, List, SourceSpan, arguments};
+
 use crate::cluster::RunError;
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::state::Experiment;
-use crate::script::{Choice, Choices, CommandInfo, Diagnostic, List, SourceSpan, arguments};
 
 arguments! {
     /// `services NAME...`
@@ -20,6 +21,8 @@ pub enum AllowedService {
 }
 
 impl Choices for AllowedService {
+    type Chosen = Self;
+
     fn choices() -> Vec<Choice<Self>> {
         let services = NodeName::services().filter_map(|name| Some(Choice::word(name.service()?, Self::One(name))));
         services.chain([Choice::word("all", Self::All), Choice::word("none", Self::None)]).collect()

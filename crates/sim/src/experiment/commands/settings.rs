@@ -1,24 +1,30 @@
 //! Commands for a whole run: `protocol`, `seed`, `run` and `exit`.
 
-use crate::base::{NodeName, OutsideService};
-use crate::cluster::{NetworkedProgram, ReadinessSigns, RunError, ServerProgram};
-use crate::experiment::command::{Command, Statement};
-use crate::experiment::placeholders::misspelt;
-use crate::experiment::state::Experiment;
-use crate::gateway::{Access, ClientCommands, GATEWAYS, Gateway};
-use crate::protocol::{Consistency, PROTOCOLS, Protocol};
-use crate::script::{
+use splitbrain_core::base::{NodeName, OutsideService};
+use splitbrain_core::gateway::{Access, ClientCommands, GATEWAYS, Gateway};
+use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
+use splitbrain_script::{
     Choice, Choices, CommandInfo, CommandLine, Diagnostic, List, OutsideServices, Phase, Port, Seed, SourceSpan, Text,
     Variables, arguments,
 };
 
+use crate::cluster::{NetworkedProgram, ReadinessSigns, RunError, ServerProgram};
+use crate::experiment::command::{Command, Statement};
+use crate::experiment::placeholders::misspelt;
+use crate::experiment::state::Experiment;
+
 arguments! {
     /// `protocol NAME...`
-    pub struct ChooseProtocols { name: List<&'static Protocol, ' '> }
+    pub struct ChooseProtocols { name: List<ProtocolChoice, ' '> }
 }
 
-impl Choices for &'static Protocol {
-    fn choices() -> Vec<Choice<Self>> {
+/// The words for a [`Protocol`].
+pub struct ProtocolChoice;
+
+impl Choices for ProtocolChoice {
+    type Chosen = &'static Protocol;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
         PROTOCOLS.iter().map(|protocol| Choice::word(protocol.name, protocol)).collect()
     }
 }
@@ -80,7 +86,7 @@ arguments! {
     /// [names="NAME..."] [gateway=GATEWAY] [read="COMMAND"] [write="COMMAND"]`
     pub struct RunProgram {
         command: CommandLine,
-        agreement: Option<Consistency> => behind("agreement"),
+        agreement: Option<ConsistencyChoice> => behind("agreement"),
         network: Option<ProgramNetwork> => key_and_name("network", "NETWORK"),
         port: Option<Port> => key_and_name("port", "PORT"),
         ready: Option<Text> => key_and_name("ready", "TEXT"),
@@ -88,7 +94,7 @@ arguments! {
         environment: Option<Variables> => key_and_name("env", "NAME=VALUE"),
         outside: Option<OutsideServices> => key_and_name("outside", "[NAME=]HOST:PORT"),
         names: Option<Text> => key_and_name("names", "NAME..."),
-        gateway: Option<&'static Gateway> => key_and_name("gateway", "GATEWAY"),
+        gateway: Option<GatewayChoice> => key_and_name("gateway", "GATEWAY"),
         read: Option<CommandLine> => key_and_name("read", "COMMAND"),
         write: Option<CommandLine> => key_and_name("write", "COMMAND"),
     }
@@ -104,20 +110,32 @@ pub enum ProgramNetwork {
 }
 
 impl Choices for ProgramNetwork {
+    type Chosen = Self;
+
     fn choices() -> Vec<Choice<Self>> {
         vec![Choice::word("ip", Self::Ip), Choice::word("dual", Self::Dual)]
     }
 }
 
-impl Choices for &'static Gateway {
-    fn choices() -> Vec<Choice<Self>> {
+/// The words for a [`Gateway`].
+pub struct GatewayChoice;
+
+impl Choices for GatewayChoice {
+    type Chosen = &'static Gateway;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
         GATEWAYS.iter().map(|gateway| Choice::word(gateway.name, gateway)).collect()
     }
 }
 
-impl Choices for Consistency {
-    fn choices() -> Vec<Choice<Self>> {
-        vec![Choice::word("eventual", Self::Eventual), Choice::word("consensus", Self::Consensus)]
+/// The words for a [`Consistency`].
+pub struct ConsistencyChoice;
+
+impl Choices for ConsistencyChoice {
+    type Chosen = Consistency;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
+        vec![Choice::word("eventual", Consistency::Eventual), Choice::word("consensus", Consistency::Consensus)]
     }
 }
 

@@ -17,7 +17,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::{NodeName, counted};
+use splitbrain_core::base::{NodeName, counted};
+use splitbrain_core::ledger::BlockRecord;
+use splitbrain_core::wire::printed;
+use splitbrain_core::wording::{CommandFailure, RunWarning};
+use splitbrain_script::{Choice, Choices, CommandInfo, NewSnapshot, Servers, arguments};
+
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::inspection::{
@@ -25,10 +30,6 @@ use crate::experiment::inspection::{
 };
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::{CommandOutput, Experiment};
-use crate::ledger::BlockRecord;
-use crate::script::{Choice, Choices, CommandInfo, NewSnapshot, Servers, arguments};
-use crate::wire::printed;
-use crate::wording::{CommandFailure, RunWarning};
 
 arguments! {
     /// `snapshot NAME [of=SERVERS] [parts=PARTS]`
@@ -40,6 +41,8 @@ arguments! {
 }
 
 impl Choices for SnapshotPart {
+    type Chosen = Self;
+
     fn choices() -> Vec<Choice<Self>> {
         Self::EVERY.map(|part| Choice::word(part.word(), part)).into()
     }
@@ -211,8 +214,9 @@ impl SnapshotText {
 
 #[cfg(test)]
 mod tests {
+    use splitbrain_core::store::Value;
+
     use super::*;
-    use crate::store::Value;
 
     const fn s(number: u32) -> NodeName {
         NodeName::server(number)

@@ -9,16 +9,17 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use crate::base::{NodeName, Span, Time, limits};
+use splitbrain_core::base::{NodeName, Span, Time, limits};
+use splitbrain_core::wire::ServerRole;
+use splitbrain_core::wire::control::{Control, StabilizeRound};
+use splitbrain_core::wording::{CommandFailure, Disagreement};
+use splitbrain_protocols::Consistency;
+use splitbrain_script::{CommandInfo, Phase, arguments};
+
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::execution::{advance, run_triggered_commands, settle, wait};
 use crate::experiment::state::Experiment;
-use crate::protocol::Consistency;
-use crate::script::{CommandInfo, Phase, arguments};
-use crate::wire::ServerRole;
-use crate::wire::control::{Control, StabilizeRound};
-use crate::wording::{CommandFailure, Disagreement};
 
 arguments! {
     /// `stabilize`

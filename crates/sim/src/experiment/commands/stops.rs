@@ -1,15 +1,15 @@
 //! `stop`: asks the programs of servers to end, on machines that live on.
 
 use nix::sys::signal::Signal;
+use splitbrain_core::base::{NodeName, Span, Time, limits};
+use splitbrain_core::wording::{CommandFailure, RunWarning};
+use splitbrain_script::{Choice, Choices, CommandInfo, Duration, Phase, Servers, arguments};
 
-use crate::base::{NodeName, Span, Time, limits};
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::execution::{advance, handle_node_exits};
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::Experiment;
-use crate::script::{Choice, Choices, CommandInfo, Duration, Phase, Servers, arguments};
-use crate::wording::{CommandFailure, RunWarning};
 
 arguments! {
     /// `stop SERVERS [within TIME] [signal=SIGNAL]`
@@ -25,6 +25,8 @@ arguments! {
 pub struct EndingSignal(Signal);
 
 impl Choices for EndingSignal {
+    type Chosen = Self;
+
     fn choices() -> Vec<Choice<Self>> {
         let signals =
             [("TERM", Signal::SIGTERM), ("INT", Signal::SIGINT), ("QUIT", Signal::SIGQUIT), ("KILL", Signal::SIGKILL)];

@@ -3,13 +3,14 @@
 use std::rc::Rc;
 use std::sync::LazyLock;
 
+use splitbrain_script::{Arguments, CommandInfo, Entry, Table, Topic};
+
 use super::{
     clients, clusters, concurrency, connections, consensus, delays, disks, expectations, links, messages, networks,
     operations, partitions, pauses, programs, servers, services, settings, snapshots, stabilization, stops, time,
     verification, workloads,
 };
 use crate::experiment::command::Command;
-use crate::script::{Arguments, CommandInfo, Entry, Table, Topic};
 
 /// All commands, in the order of the reference.
 pub static TABLE: LazyLock<Table<Rc<dyn Command>>> = LazyLock::new(|| {
@@ -95,9 +96,10 @@ fn entry<C: Command + Arguments>(topic: Topic) -> Entry<Rc<dyn Command>> {
 mod tests {
     use std::collections::BTreeSet;
 
+    use splitbrain_core::base::NodeKind;
+    use splitbrain_script::{LineParser, Phase};
+
     use super::*;
-    use crate::base::NodeKind;
-    use crate::script::{LineParser, Phase};
 
     /// The parser finds commands by name, and arguments by keyword or key, so these must be unique.
     #[test]

@@ -1,24 +1,30 @@
 //! `wait`, which lets virtual time pass, and `clock`, which changes the clock of a node.
 
+use splitbrain_core::fault::ClockFault;
+use splitbrain_core::wording::RunWarning;
+use splitbrain_script::{Choice, Choices, CommandInfo, Duration, Factor, Jump, Nodes, Phase, arguments};
+
 use crate::cluster::RunError;
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::execution::wait;
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::Experiment;
-use crate::fault::ClockFault;
-use crate::script::{Choice, Choices, CommandInfo, Duration, Factor, Jump, Nodes, Phase, arguments};
-use crate::wording::RunWarning;
 
 arguments! {
     /// `clock NODES CHANGE`
-    pub struct SetClock { nodes: Nodes, change: ClockFault }
+    pub struct SetClock { nodes: Nodes, change: ClockFaultChoice }
 }
 
-impl Choices for ClockFault {
-    fn choices() -> Vec<Choice<Self>> {
+/// The words for a [`ClockFault`].
+pub struct ClockFaultChoice;
+
+impl Choices for ClockFaultChoice {
+    type Chosen = ClockFault;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
         vec![
-            Choice::with::<Factor>("rate", "FACTOR", |rate| Self::Rate { rate }),
-            Choice::with::<Jump>("jump", "OFFSET", |offset| Self::Jump { offset }),
+            Choice::with::<Factor>("rate", "FACTOR", |rate| ClockFault::Rate { rate }),
+            Choice::with::<Jump>("jump", "OFFSET", |offset| ClockFault::Jump { offset }),
         ]
     }
 }

@@ -9,15 +9,16 @@ mod durability;
 mod events;
 mod recovery;
 
-use crate::base::{Verdict, counted};
-use crate::checker::{Guarantee, verdict_word};
+use splitbrain_checker::consistency::{Guarantee, verdict_word};
+use splitbrain_core::base::{Verdict, counted};
+use splitbrain_core::trace::{FailureKind, Problem};
+use splitbrain_core::wording::RunWarning;
+use splitbrain_protocols::Consistency;
+use splitbrain_script::{Choice, Choices, CommandInfo, Phase, arguments};
+
 use crate::cluster::{RunError, ServerProgram};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::state::{Evidence, Experiment, FailureReport, Settings};
-use crate::protocol::Consistency;
-use crate::script::{Choice, Choices, CommandInfo, Phase, arguments};
-use crate::trace::{FailureKind, Problem};
-use crate::wording::RunWarning;
 
 pub use recovery::has_late_messages;
 
@@ -178,6 +179,8 @@ pub enum WantedChecks {
 }
 
 impl Choices for WantedChecks {
+    type Chosen = Self;
+
     fn choices() -> Vec<Choice<Self>> {
         let all = Choice::word(ALL, Self::All);
         CHECKS.iter().map(|check| Choice::word(check.name, Self::One(check))).chain([all]).collect()

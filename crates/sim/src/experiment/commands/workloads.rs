@@ -1,23 +1,23 @@
 //! `workload` with `require`, and `call`: requests of clients that the master itself runs.
 
 use serde_json::Value as Json;
+use splitbrain_checker::history::{Call, CallOutcome, Moment};
+use splitbrain_checker::workload::{
+    ConsistencyModel, FIGURES, Figure, NO_ACKNOWLEDGED_WRITE, Topology, WORKLOADS, Workload, WorkloadKind,
+    WorkloadOptions, WriteEvidence, common_figures, number_above, what_never_succeeded, workload_of_request,
+};
+use splitbrain_core::base::{NodeName, Span, Time, Verdict, counted, limits};
+use splitbrain_core::fault::{FaultRule, FilterAction, LinkFault};
+use splitbrain_core::trace::{FailureKind, Problem, WorkloadTag};
+use splitbrain_core::wording::{CommandFailure, RunWarning};
+use splitbrain_script::{Choice, Choices, CommandInfo, Count, Decimal, Duration, Object, Phase, Server, arguments};
 
-use crate::base::{NodeName, Span, Time, Verdict, counted, limits};
 use crate::cluster::{RunError, ServerProgram, SimulatedCluster};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::commands::verification::has_late_messages;
 use crate::experiment::execution::{advance, wait};
 use crate::experiment::state::{
     Evidence, Experiment, FailureReport, FinishedWorkload, Pace, Settings, WorkloadClient, WorkloadRun,
-};
-use crate::fault::{FaultRule, FilterAction, LinkFault};
-use crate::history::{Call, CallOutcome, Moment};
-use crate::script::{Choice, Choices, CommandInfo, Count, Decimal, Duration, Object, Phase, Server, arguments};
-use crate::trace::{FailureKind, Problem, WorkloadTag};
-use crate::wording::{CommandFailure, RunWarning};
-use crate::workload::{
-    ConsistencyModel, FIGURES, Figure, NO_ACKNOWLEDGED_WRITE, Topology, WORKLOADS, Workload, WorkloadKind,
-    WorkloadOptions, WriteEvidence, common_figures, number_above, what_never_succeeded, workload_of_request,
 };
 
 /// The duration of a workload, unless the script sets another.
@@ -32,33 +32,48 @@ const MORE_REQUESTS: &str = "increase `rate` or `time`";
 arguments! {
     /// `workload NAME [rate=RATE] [time=TIME] [clients=CLIENTS] …`
     pub struct BeginWorkload {
-        name: &'static WorkloadKind,
+        name: WorkloadKindChoice,
         rate: Option<Decimal> => key_and_name("rate", "RATE"),
         time: Option<Duration> => key_and_name("time", "TIME"),
         clients: Option<Count> => key_and_name("clients", "CLIENTS"),
-        topology: Option<Topology> => key_and_name("topology", "TOPOLOGY"),
-        model: Option<ConsistencyModel> => key_and_name("model", "MODEL"),
+        topology: Option<TopologyChoice> => key_and_name("topology", "TOPOLOGY"),
+        model: Option<ConsistencyModelChoice> => key_and_name("model", "MODEL"),
         keys: Option<Count> => key_and_name("keys", "KEYS"),
         length: Option<Count> => key_and_name("length", "LENGTH"),
         writes: Option<Count> => key_and_name("writes", "WRITES"),
     }
 }
 
-impl Choices for &'static WorkloadKind {
-    fn choices() -> Vec<Choice<Self>> {
+/// The words for a [`WorkloadKind`].
+pub struct WorkloadKindChoice;
+
+impl Choices for WorkloadKindChoice {
+    type Chosen = &'static WorkloadKind;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
         WORKLOADS.iter().map(|kind| Choice::word(kind.name, kind)).collect()
     }
 }
 
-impl Choices for Topology {
-    fn choices() -> Vec<Choice<Self>> {
-        Self::ALL.iter().map(|(name, topology)| Choice::word(name, *topology)).collect()
+/// The words for a [`Topology`].
+pub struct TopologyChoice;
+
+impl Choices for TopologyChoice {
+    type Chosen = Topology;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
+        Topology::ALL.iter().map(|(name, topology)| Choice::word(name, *topology)).collect()
     }
 }
 
-impl Choices for ConsistencyModel {
-    fn choices() -> Vec<Choice<Self>> {
-        Self::ALL.into_iter().map(|model| Choice::word(model.name, model)).collect()
+/// The words for a [`ConsistencyModel`].
+pub struct ConsistencyModelChoice;
+
+impl Choices for ConsistencyModelChoice {
+    type Chosen = ConsistencyModel;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
+        ConsistencyModel::ALL.into_iter().map(|model| Choice::word(model.name, model)).collect()
     }
 }
 
@@ -473,6 +488,8 @@ arguments! {
 pub struct FigureName(&'static str);
 
 impl Choices for FigureName {
+    type Chosen = Self;
+
     fn choices() -> Vec<Choice<Self>> {
         FIGURES.iter().map(|(name, _)| Choice::word(name, Self(name))).collect()
     }
@@ -483,6 +500,8 @@ impl Choices for FigureName {
 pub struct FigureComparison(fn(&Figure, &Figure) -> bool);
 
 impl Choices for FigureComparison {
+    type Chosen = Self;
+
     fn choices() -> Vec<Choice<Self>> {
         vec![
             Choice::word("<", Self(Figure::lt)),

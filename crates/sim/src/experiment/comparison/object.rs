@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
+use splitbrain_core::base::Span;
+use splitbrain_core::trace::{Latencies, Traffic};
 
-use crate::base::Span;
 use crate::experiment::comparison::ProtocolResult;
-use crate::trace::{Latencies, Traffic};
 
 /// The version of the format. It grows when a field is removed or changes its meaning, not when one is added.
 const VERSION: u32 = 1;

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::NodeName;
-use crate::protocol::Consistency;
+use splitbrain_core::base::NodeName;
+use splitbrain_protocols::Consistency;
 
 /// The servers of clients. Under gossip a client may use exactly the servers that it is joined to. Under consensus it
 /// is joined to one, which it asks first, and may use every member to which its connection is not broken.

@@ -7,11 +7,12 @@ use std::cell::{Ref, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use crate::base::{NodeName, SystemError, Time, counted};
+use splitbrain_checker::history::{Call, CallLog, History, Request, on_keys};
+use splitbrain_core::base::{NodeName, SystemError, Time, counted};
+use splitbrain_core::trace::{Event, EventHeader, Measure, MessageEvent, NodeEvent, Observer, Problem, is_heartbeat};
+use splitbrain_core::wire::ServerRole;
+
 use crate::cluster::SimulatedCluster;
-use crate::history::{Call, CallLog, History, Request, on_keys};
-use crate::trace::{Event, EventHeader, Measure, MessageEvent, NodeEvent, Observer, Problem, is_heartbeat};
-use crate::wire::ServerRole;
 
 /// The evidence of a run. Clones share it.
 #[derive(Clone)]

@@ -5,9 +5,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::base::NodeName;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::trace::Sink;
+
 use crate::cluster::{RunError, SimulatedCluster};
-use crate::trace::Sink;
 
 /// The most different exceptions that are told in a run.
 const MOST_EXCEPTIONS: usize = 3;

@@ -4,9 +4,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{Incarnation, NodeName, Span, Time};
+use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
+use splitbrain_core::trace::{Event, NodeEvent};
+
 use crate::cluster::{ErrorStream, NodeCommand, RunError, SimulatedCluster};
-use crate::trace::{Event, NodeEvent};
 
 /// Identifies a command that was started at a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -4,11 +4,12 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use crate::base::{NodeName, Span};
+use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::store::{Operation, WrittenValues};
+use splitbrain_core::wire::Completion;
+
 use crate::cluster::{OperationId, RunError, SimulatedCluster};
 use crate::experiment::state::StartedCommands;
-use crate::store::{Operation, WrittenValues};
-use crate::wire::Completion;
 
 /// An operation of a client, with the command that asked for it.
 #[derive(Clone, Debug)]

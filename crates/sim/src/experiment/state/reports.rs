@@ -7,18 +7,18 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use splitbrain_core::base::{NodeName, Verdict, limits};
+use splitbrain_core::fault::UnusedFault;
+use splitbrain_core::ledger::BlockRecord;
+use splitbrain_core::ledger::chain::verify;
+use splitbrain_core::trace::{FailureKind, Problem, ScriptEvent};
+use splitbrain_core::wire::{Completion, printed};
+use splitbrain_core::wording::{CommandFailure, RunWarning, identifier_of};
+use splitbrain_script::Phase;
 
-use crate::base::{NodeName, Verdict, limits};
 use crate::cluster::RunError;
 use crate::experiment::state::{Experiment, OperationCommand, OperationTicket, StartedCommands, UnansweredOperations};
-use crate::fault::UnusedFault;
-use crate::ledger::BlockRecord;
-use crate::ledger::chain::verify;
 use crate::network::FaultId;
-use crate::script::Phase;
-use crate::trace::{FailureKind, Problem, ScriptEvent};
-use crate::wire::{Completion, printed};
-use crate::wording::{CommandFailure, RunWarning, identifier_of};
 
 /// A command, by its line number and its text.
 pub type CommandName = (usize, String);

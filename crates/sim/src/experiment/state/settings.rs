@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::{NodeName, Span, limits};
+use splitbrain_core::base::{NodeName, Span, limits};
+use splitbrain_core::wire::control::ProtocolOptions;
+use splitbrain_protocols::{PROTOCOLS, Protocol};
+
 use crate::cluster::ServerProgram;
-use crate::protocol::{PROTOCOLS, Protocol};
-use crate::wire::control::ProtocolOptions;
 
 /// The seed if neither the command line nor the script chooses one.
 pub const DEFAULT_SEED: u64 = 1;

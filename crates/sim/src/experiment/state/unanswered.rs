@@ -4,8 +4,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-
-use crate::base::counted;
+use splitbrain_core::base::counted;
 
 /// Operations that were not answered in time, and that the script did not expect to fail.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,12 +8,12 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
+use splitbrain_checker::history::{Call, CallOutcome, Moment};
+use splitbrain_checker::workload::{Figure, Workload, WorkloadKind, outcome_of};
+use splitbrain_core::base::{Dice, Draw, NodeName, Span, Time};
+use splitbrain_core::trace::{Problem, WorkloadTag};
 
-use crate::base::{Dice, Draw, NodeName, Span, Time};
 use crate::cluster::{RunError, SimulatedCluster};
-use crate::history::{Call, CallOutcome, Moment};
-use crate::trace::{Problem, WorkloadTag};
-use crate::workload::{Figure, Workload, WorkloadKind, outcome_of};
 
 /// The most wrong answers of a workload that are reported. Further ones are only counted, because a faulty program
 /// repeats its mistake.

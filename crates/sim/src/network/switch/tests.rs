@@ -1,11 +1,12 @@
 //! Tests the effect of each fault on messages, and that no draw depends on another.
 
+use splitbrain_core::base::{Span, Time};
+use splitbrain_core::fault::{Chance, Delay, DeliveryOrder, Distribution};
+use splitbrain_core::machine::Payload;
+use splitbrain_core::trace::{LossReason, MessageEvent};
+
 use super::*;
-use crate::base::{Span, Time};
-use crate::fault::{Chance, Delay, DeliveryOrder, Distribution};
-use crate::machine::Payload;
 use crate::network::{Arrival, ArrivalResult, HoldBypass, SendKind, SendResult, SentMessage, Transit};
-use crate::trace::{LossReason, MessageEvent};
 
 const A: NodeName = NodeName::server(1);
 const B: NodeName = NodeName::server(2);

@@ -11,9 +11,8 @@ use std::path::Path;
 use std::rc::Rc;
 
 use memchr::memmem::Finder;
-
-use crate::base::{SystemError, counted};
-use crate::trace::Sink;
+use splitbrain_core::base::{SystemError, counted};
+use splitbrain_core::trace::Sink;
 
 /// The size of the buffer of each file, in bytes.
 const GATHERED_BYTES: usize = 64 * 1024;

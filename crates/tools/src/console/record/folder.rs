@@ -9,11 +9,11 @@ use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
+use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_process::SAVED_FILES;
 use tempfile::TempDir;
 
 use super::kept::BadLimit;
-use crate::base::{NodeName, SystemError};
-use crate::cluster::SAVED_FILES;
 
 /// The name of the script, as it was read or typed.
 pub(super) const SCRIPT: &str = "script.txt";

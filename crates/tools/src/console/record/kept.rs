@@ -13,9 +13,9 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, UTIME_NOW, statvfs, utimensat};
+use splitbrain_core::base::{SystemError, whole_number};
 
 use super::folder::{NODE_FOLDERS, NODE_LOG, node_folders};
-use crate::base::{SystemError, whole_number};
 
 /// The size of all records together, the greatest age of one, and the environment variables that change them.
 const KEPT_MEGABYTES: u64 = 500;

@@ -1,7 +1,8 @@
 //! Tests the comparison of golden files with holes.
 
+use splitbrain_core::base::limits::UNORDERED_PATTERNS;
+
 use super::*;
-use crate::base::limits::UNORDERED_PATTERNS;
 use crate::golden::header::WITH_HOLES;
 
 /// Returns the difference as it is shown, or an empty text if the run matches.

@@ -6,7 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use crate::base::limits::{UNORDERED_COMPARISONS, UNORDERED_LOOKS, UNORDERED_PATTERNS, UNORDERED_TRIES};
+use splitbrain_core::base::limits::{UNORDERED_COMPARISONS, UNORDERED_LOOKS, UNORDERED_PATTERNS, UNORDERED_TRIES};
+
 use crate::golden::holes::pattern::{Bindings, HoleFault, Pattern};
 use crate::golden::holes::template::{Template, TemplateLine, UnorderedBlock};
 

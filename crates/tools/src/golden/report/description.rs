@@ -5,8 +5,9 @@
 
 use std::path::PathBuf;
 
-use crate::base::limits::UNREFERENCED_SHOWN;
-use crate::base::{Shard, ShellCommand, Verdict, counted, shell_word};
+use splitbrain_core::base::limits::UNREFERENCED_SHOWN;
+use splitbrain_core::base::{Shard, ShellCommand, Verdict, counted, shell_word};
+
 use crate::golden::difference::{DiffSide, visible_text};
 use crate::golden::outcome::{CaseOutcome, Finding, UNANSWERED};
 use crate::golden::suite::{SuiteEnd, Summary};

@@ -10,9 +10,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::base::whole_file::{expect_writable, may_be_replaced, write_whole};
-use crate::base::{Shard, SystemError, Verdict, counted};
-use crate::diagram::{PAGE_MARK, document, escaped};
+use splitbrain_core::base::{Shard, SystemError, Verdict, counted};
+use splitbrain_diagram::{PAGE_MARK, document, escaped};
+use splitbrain_host::whole_file::{expect_writable, may_be_replaced, write_whole};
+
 use crate::golden::case::Case;
 use crate::golden::cause::cause;
 use crate::golden::difference::{DiffSide, visible};

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 
 use anstyle::{AnsiColor, Style};
+use splitbrain_core::base::SystemError;
+use splitbrain_core::trace::Sink;
 use textwrap::core::display_width;
 use textwrap::{Options, WordSplitter};
 
-use crate::base::SystemError;
 use crate::golden::case::Case;
 use crate::golden::difference::DiffSide;
 use crate::golden::header::GoldenKind;
@@ -18,7 +19,6 @@ use crate::golden::report::description::{
 };
 use crate::golden::suite::Summary;
 use crate::golden::wall_time::in_seconds;
-use crate::trace::Sink;
 
 /// The width of the status column.
 const STATUS_WIDTH: usize = 9;

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use serde::Serialize;
+use splitbrain_core::base::SystemError;
+use splitbrain_core::trace::Sink;
 
-use crate::base::SystemError;
 use crate::golden::outcome::{CaseOutcome, Finding, FindingKind};
 use crate::golden::report::Reporter;
 use crate::golden::suite::{SuiteEnd, Summary};
-use crate::trace::Sink;
 
 /// The report for programs.
 pub struct JsonReporter {

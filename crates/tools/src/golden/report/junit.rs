@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
+use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_host::whole_file::{expect_writable, make_folder_of, may_be_replaced, write_whole};
 
-use crate::base::whole_file::{expect_writable, make_folder_of, may_be_replaced, write_whole};
-use crate::base::{SystemError, Verdict};
 use crate::golden::case::Case;
 use crate::golden::cause::cause;
 use crate::golden::outcome::{CaseOutcome, Finding};

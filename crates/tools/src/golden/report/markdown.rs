@@ -7,8 +7,9 @@ use std::fs::File;
 use std::io::Write as _;
 use std::path::PathBuf;
 
-use crate::base::whole_file::open_to_append;
-use crate::base::{Shard, SystemError, counted};
+use splitbrain_core::base::{Shard, SystemError, counted};
+use splitbrain_host::whole_file::open_to_append;
+
 use crate::golden::cause::cause;
 use crate::golden::difference::{escaped, visible};
 use crate::golden::outcome::CaseOutcome;

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use splitbrain_core::base::SystemError;
 
-use crate::base::SystemError;
 use crate::golden::case::Case;
 use crate::golden::outcome::CaseOutcome;
 use crate::golden::suite::Summary;

@@ -6,14 +6,15 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use crate::base::{SystemError, counted};
+use splitbrain_core::base::{SystemError, counted};
+use splitbrain_core::trace::Sink;
+
 use crate::golden::case::Case;
 use crate::golden::cause::explanation;
 use crate::golden::outcome::CaseOutcome;
 use crate::golden::report::Reporter;
 use crate::golden::report::description::commands;
 use crate::golden::suite::Summary;
-use crate::trace::Sink;
 
 /// The longest message, in UTF-16 units. GitHub omits the rest of a longer one.
 const MESSAGE_LENGTH: usize = 4096;

@@ -2,7 +2,8 @@
 //!
 //! No cell has a line break, and none begins like a formula. `grades.json` has the names and reasons unchanged.
 
-use crate::diagram::visible;
+use splitbrain_diagram::visible;
+
 use crate::grade::marks::{Gradebook, Points, SubmissionMarks};
 use crate::grade::reports::words::{columns, remarks};
 

@@ -4,8 +4,9 @@
 
 use std::path::Path;
 
-use crate::base::counted;
-use crate::diagram::{document, escaped};
+use splitbrain_core::base::counted;
+use splitbrain_diagram::{document, escaped};
+
 use crate::grade::marks::{Gradebook, PAGE_FILE, Points, ScriptMarks, SubmissionMarks};
 use crate::grade::reports::words::{
     FailedRuns, NO_GRADE, REPORT, columns, failed_runs, has_passed, service_note, sign, total,

@@ -9,9 +9,9 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 use serde_json::{Number, Value, json};
+use splitbrain_core::base::{NodeName, beginning, parse_decimal};
+use splitbrain_diagram::visible;
 
-use crate::base::{NodeName, beginning, parse_decimal};
-use crate::diagram::visible;
 use crate::grade::marks::{Gradebook, Points, RunGrade, ScriptMarks, SubmissionMarks};
 use crate::grade::reports::words::{
     NO_GRADE, NO_GRADE_ADVICE, failed_runs, first_reason, has_passed, seeds_passed, service_note, total,

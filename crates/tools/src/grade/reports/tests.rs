@@ -5,9 +5,9 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 
 use serde_json::{Value, json};
+use splitbrain_core::base::is_printable;
 
 use super::*;
-use crate::base::is_printable;
 use crate::grade::marks::{Points, RunGrade, ScriptMarks};
 
 const HOSTILE: &str = "=1+1,\"<img src=x>\"\r\n::error::\u{1b}[2J\u{202e}##[notice];@a";

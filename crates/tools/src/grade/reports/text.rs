@@ -4,10 +4,10 @@
 
 use std::path::Path;
 
+use splitbrain_core::base::ShellCommand;
+use splitbrain_diagram::visible;
 use textwrap::core::display_width;
 
-use crate::base::ShellCommand;
-use crate::diagram::visible;
 use crate::grade::marks::{RunGrade, SCRIPT_FILE, ScriptMarks, SubmissionMarks};
 use crate::grade::reports::words::{
     NO_GRADE, NO_GRADE_ADVICE, failed_runs, remarks, seeds_passed, service_note, sign, total,

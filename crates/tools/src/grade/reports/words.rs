@@ -4,7 +4,8 @@
 
 use std::path::Path;
 
-use crate::base::counted;
+use splitbrain_core::base::counted;
+
 use crate::grade::marks::{Gradebook, RunGrade, ScriptMarks, SubmissionMarks};
 
 /// The name of the report in the folder of a submission.

@@ -4,12 +4,11 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
 use clap::Args;
-
-use crate::base::identity::parse_number;
-use crate::base::{NodeKind, NodeName, Span, limits, whole_number};
-use crate::protocol::Protocol;
-use crate::realtime::cluster::{AddressError, ClusterAddresses};
-use crate::realtime::options::{NodeOptions, ShownMessages};
+use splitbrain_core::base::identity::parse_number;
+use splitbrain_core::base::{NodeKind, NodeName, Span, limits, whole_number};
+use splitbrain_protocols::Protocol;
+use splitbrain_realtime::cluster::{AddressError, ClusterAddresses};
+use splitbrain_realtime::options::{NodeOptions, ShownMessages};
 
 /// The protocol of servers if the command line names none.
 const PROTOCOL: &str = "multi-paxos";

@@ -8,16 +8,16 @@ use std::sync::mpsc::{self as blocking, RecvTimeoutError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use splitbrain_core::base::{NodeName, SystemError, Verdict};
+use splitbrain_core::store::{Operation, WrittenValues};
+use splitbrain_core::wire::{Completion, printed};
+use splitbrain_realtime::bounds;
+use splitbrain_realtime::client::{self, ClientCommand, ClientExit, ClientHandle};
+use splitbrain_realtime::engine::FatalError;
+use splitbrain_realtime::options::NodeOptions;
 use tokio::sync::oneshot;
 
-use crate::base::{NodeName, SystemError, Verdict};
-use crate::by_hand::console::{Console, ConsoleCommand, ConsoleInput, ConsoleNode, PastLines, Printer};
-use crate::realtime::bounds;
-use crate::realtime::client::{self, ClientCommand, ClientExit, ClientHandle};
-use crate::realtime::engine::FatalError;
-use crate::realtime::options::NodeOptions;
-use crate::store::{Operation, WrittenValues};
-use crate::wire::{Completion, printed};
+use crate::standalone::console::{Console, ConsoleCommand, ConsoleInput, ConsoleNode, PastLines, Printer};
 
 /// Runs a client with its console. It ends when the user leaves, or when the input has ended and all operations are
 /// answered.

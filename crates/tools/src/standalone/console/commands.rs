@@ -6,15 +6,16 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use crate::base::input_text::typed;
-use crate::base::{NodeKind, NodeName};
-use crate::console::{Typing, complete_with, help_topic};
-use crate::experiment::{Command, ConsoleRequest, ShownState, Statement, TABLE, in_columns};
-use crate::script::{
+use splitbrain_core::base::input_text::typed;
+use splitbrain_core::base::{NodeKind, NodeName};
+use splitbrain_core::store::Operation;
+use splitbrain_script::{
     CommandInfo, ConsoleForm, ConsoleParser, Diagnostic, DiagnosticReport, LinkSelector, LinkWays, Target, UsedKeys,
     nearest,
 };
-use crate::store::Operation;
+use splitbrain_sim::experiment::{Command, ConsoleRequest, ShownState, Statement, TABLE, in_columns};
+
+use crate::console::{Typing, complete_with, help_topic};
 
 /// The command that prints help.
 const HELP: &str = "help";

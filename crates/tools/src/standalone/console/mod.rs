@@ -26,11 +26,12 @@ use std::io::{self, IsTerminal as _};
 use std::ops::ControlFlow;
 use std::process::ExitCode;
 
-use crate::base::{SystemError, Verdict};
+use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_host::signals;
+use splitbrain_realtime::engine::FatalError;
+use splitbrain_realtime::options::NodeOptions;
+
 use crate::console::colour::standard_error;
-use crate::node::signals;
-use crate::realtime::engine::FatalError;
-use crate::realtime::options::NodeOptions;
 
 /// A server or client, as its console sees it.
 trait ConsoleNode: Send + 'static {

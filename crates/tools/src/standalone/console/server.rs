@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 
 use nix::sys::signal::{Signal, raise};
+use splitbrain_core::base::{NodeName, SystemError, Verdict};
+use splitbrain_core::wire::control::{InspectOk, Part};
+use splitbrain_core::wire::printed::{self, CutDirection};
+use splitbrain_realtime::engine::FatalError;
+use splitbrain_realtime::options::NodeOptions;
+use splitbrain_realtime::server::{self, RunningServer, ServerHandle, ServerOptions};
+use splitbrain_sim::experiment::ShownState;
 
-use crate::base::{NodeName, SystemError, Verdict};
-use crate::by_hand::console::{Console, ConsoleCommand, ConsoleInput, ConsoleNode, PastLines, Printer};
-use crate::experiment::ShownState;
-use crate::realtime::engine::FatalError;
-use crate::realtime::options::NodeOptions;
-use crate::realtime::server::{self, RunningServer, ServerHandle, ServerOptions};
-use crate::wire::control::{InspectOk, Part};
-use crate::wire::printed::{self, CutDirection};
+use crate::standalone::console::{Console, ConsoleCommand, ConsoleInput, ConsoleNode, PastLines, Printer};
 
 /// Runs a server with its console until it is told to leave.
 ///

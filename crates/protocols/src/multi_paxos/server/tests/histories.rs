@@ -1,12 +1,13 @@
 //! Bad histories for invariants that no planted bug violates, because a server's own checks would stop it first.
 
-use crate::base::NodeName;
-use crate::ledger::{Chain, RequestId};
-use crate::protocol::invariants::{Checker, Invariant, ObservedRole, ServerState, assert_violated, server_name};
-use crate::protocol::multi_paxos::Ballot;
-use crate::protocol::multi_paxos::server::under_test::{MultiPaxos, PaxosPromises};
-use crate::store::Operation;
-use crate::wire::control::ReadMode;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::ledger::{Chain, RequestId};
+use splitbrain_core::store::Operation;
+use splitbrain_core::wire::control::ReadMode;
+
+use crate::invariants::{Checker, Invariant, ObservedRole, ServerState, assert_violated, server_name};
+use crate::multi_paxos::Ballot;
+use crate::multi_paxos::server::under_test::{MultiPaxos, PaxosPromises};
 
 const SERVERS: usize = 3;
 

@@ -2,15 +2,15 @@
 
 mod histories;
 
-use crate::base::{Incarnation, NodeName, Span, Time};
-use crate::ledger::Proof;
-use crate::machine::{Input, Machine as _, Output, Outputs, Setup};
-use crate::protocol::multi_paxos::messages::{Accepted, AcceptedExtent, PaxosMessage, Promise};
-use crate::protocol::multi_paxos::server::PaxosServer;
+use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
+use splitbrain_core::ledger::Proof;
+use splitbrain_core::machine::{Input, Machine as _, Output, Outputs, Setup};
+use splitbrain_core::wire::Request;
+use splitbrain_core::wire::control::{Control, ProtocolOptions, Timeouts};
+use splitbrain_core::wire::request::Write;
 
-use crate::wire::Request;
-use crate::wire::control::{Control, ProtocolOptions, Timeouts};
-use crate::wire::request::Write;
+use crate::multi_paxos::messages::{Accepted, AcceptedExtent, PaxosMessage, Promise};
+use crate::multi_paxos::server::PaxosServer;
 
 /// Starts one of three servers with these records.
 fn server(records: &[Vec<u8>]) -> PaxosServer {

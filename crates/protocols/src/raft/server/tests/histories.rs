@@ -2,13 +2,14 @@
 
 use std::rc::Rc;
 
-use crate::base::NodeName;
-use crate::ledger::{Chain, RequestId};
-use crate::protocol::invariants::{Checker, Invariant, ObservedRole, ServerState, assert_violated};
-use crate::protocol::raft::messages::RaftEntry;
-use crate::protocol::raft::server::under_test::{Raft, RaftPromises};
-use crate::store::Operation;
-use crate::wire::control::ReadMode;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::ledger::{Chain, RequestId};
+use splitbrain_core::store::Operation;
+use splitbrain_core::wire::control::ReadMode;
+
+use crate::invariants::{Checker, Invariant, ObservedRole, ServerState, assert_violated};
+use crate::raft::messages::RaftEntry;
+use crate::raft::server::under_test::{Raft, RaftPromises};
 
 const SERVERS: usize = 3;
 

@@ -5,19 +5,20 @@ mod histories;
 
 use std::rc::Rc;
 
-use crate::base::{Incarnation, NodeName, Span, Time, limits};
-use crate::ledger::{Block, Chain, Proof, RequestId};
-use crate::machine::{Input, Machine, Output, Outputs, Payload, Setup};
-use crate::protocol::raft::messages::{
+use splitbrain_core::base::{Incarnation, NodeName, Span, Time, limits};
+use splitbrain_core::ledger::{Block, Chain, Proof, RequestId};
+use splitbrain_core::machine::{Input, Machine, Output, Outputs, Payload, Setup};
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::wire::Request;
+use splitbrain_core::wire::control::{Control, ProtocolOptions, Timeouts};
+use splitbrain_core::wire::request::Write;
+
+use crate::raft::messages::{
     Append, AppendOk, AppendRefused, LogPosition, RaftEntry, RaftHeartbeat, RaftMessage, Vote, VoteOk,
 };
-use crate::protocol::raft::record::RaftRecord;
-use crate::protocol::raft::server::{ELECTION, RaftServer};
-use crate::protocol::replicated::ReplicatedRecord as _;
-use crate::store::{Operation, Value};
-use crate::wire::Request;
-use crate::wire::control::{Control, ProtocolOptions, Timeouts};
-use crate::wire::request::Write;
+use crate::raft::record::RaftRecord;
+use crate::raft::server::{ELECTION, RaftServer};
+use crate::replicated::ReplicatedRecord as _;
 
 const OWN: NodeName = NodeName::server(1);
 const SECOND: NodeName = NodeName::server(2);

@@ -8,9 +8,8 @@ use std::process::Child;
 use nix::sys::signal::{Signal, killpg};
 use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
-
-use crate::base::SystemError;
-use crate::container::{LateOutput, read_part};
+use splitbrain_core::base::SystemError;
+use splitbrain_core::late_output::{LateOutput, read_part};
 
 /// A command that runs in the namespaces of a node. Dropping this ends the command with everything that it has started.
 pub struct NodeCommand(Running);
@@ -49,34 +48,11 @@ pub enum ErrorStream {
 const OUTPUT_BYTES: u64 = 1 << 20;
 
 impl NodeCommand {
-    /// Starts a command. `executable` is the program `master`, and `first` the first process in the namespaces of the
-    /// node.
-    #[cfg(feature = "programs")]
-    pub(super) fn start(
-        executable: &PathBuf,
-        first: i32,
-        words: &[String],
-        errors: ErrorStream,
-    ) -> Result<Self, SystemError> {
-        use std::os::unix::process::CommandExt as _;
-        use std::process::Stdio;
-
-        use crate::container::node_command;
-
-        let attempt = || format!("run `{}`", words.join(" "));
-        let start = || {
-            let mut files = vec![tempfile::tempfile()?];
-            if errors == ErrorStream::Apart {
-                files.push(tempfile::tempfile()?);
-            }
-            let errors = files.last().expect("it has one").try_clone()?;
-            let mut command = node_command(executable, std::process::id());
-            command.arg("within").arg("--first").arg(first.to_string()).arg("--folder").arg(std::env::current_dir()?);
-            command.arg("--").args(words).process_group(0).stdin(Stdio::null());
-            let child = command.stdout(files[0].try_clone()?).stderr(errors).spawn()?;
-            io::Result::Ok(Self(Running::Process { child, files }))
-        };
-        start().map_err(SystemError::while_trying(attempt))
+    /// Returns a command that runs as a child of the master. `files` has its standard output, and its standard error if
+    /// that is separate.
+    #[must_use]
+    pub fn of_child(child: Child, files: Vec<File>) -> Self {
+        Self(Running::Process { child, files })
     }
 
     /// Returns a command that the supervisor of a node runs under this number. `folder` is that for the results.

@@ -1,52 +1,25 @@
-//! A program that talks TCP or UDP. In virtual time its supervisor sends packets as messages (`stepped.rs`). By the wall clock
-//! it has a network device, whose packets the master reads and writes.
+//! What the cluster knows of a program that uses TCP or UDP. Its hosts are in splitbrain-process.
 //!
-//! The program does not know the node protocol. By the wall clock `container/namespaces.rs` starts it.
-//!
-//! - `addresses.rs` writes the file with the names and addresses of all nodes.
-//! - `device.rs` gets the network device of a node from the node's guard, and `device_host.rs` is its host.
-//! - `readiness.rs` finds out when a program is ready for the script to go on.
-//! - `command.rs` runs commands in the network of a node.
-//! - `program_end.rs` says how a program has ended.
-//! - `stepped.rs` is the host of such a program in virtual time.
+//! - `readiness.rs` finds out when the program is ready for the script to continue.
+//! - `command.rs` has the commands that a script runs in the network of a node.
+//! - `program_end.rs` says how the program has exited.
 
-#[cfg(feature = "programs")]
-mod addresses;
 mod command;
-#[cfg(feature = "programs")]
-mod device;
-#[cfg(feature = "programs")]
-mod device_host;
 mod program_end;
 mod readiness;
-#[cfg(feature = "programs")]
-mod stepped;
 
-#[cfg(feature = "programs")]
-pub use addresses::HostsFile;
 pub use command::{CommandResult, ErrorStream, NodeCommand};
-#[cfg(feature = "programs")]
-pub use device::StartedNode;
-#[cfg(feature = "programs")]
-pub use device_host::NetworkedHost;
-pub use program_end::ProgramEnd;
-#[cfg(feature = "programs")]
-pub use program_end::how_it_died;
-#[cfg(feature = "programs")]
-pub use readiness::Ports;
-pub use readiness::{ReadinessProbe, ReadinessSigns};
-#[cfg(feature = "programs")]
-pub use stepped::SteppedHost;
+pub use program_end::{ProgramEnd, how_it_died};
+pub use readiness::{Ports, ReadinessProbe, ReadinessSigns};
 
 use std::path::Path;
 
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
-
-use crate::base::{OutsideService, SystemError};
-use crate::container::LateOutput;
-use crate::gateway::Access;
-use crate::machine::Packet;
+use splitbrain_core::base::{OutsideService, SystemError};
+use splitbrain_core::gateway::Access;
+use splitbrain_core::late_output::LateOutput;
+use splitbrain_core::machine::Packet;
 
 /// A program with a network of its own, as a script describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -17,7 +17,7 @@ pub struct ProgramEnd {
 impl ProgramEnd {
     /// Reads what the supervisor or the first process of a node has written: a status as `wait` returns it, and perhaps
     /// whether the end was asked for.
-    pub(super) fn read(text: &str) -> Option<Self> {
+    pub fn read(text: &str) -> Option<Self> {
         let mut words = text.split_whitespace();
         let status = ExitStatus::from_raw(words.next()?.parse().ok()?);
         Some(Self { how: how_it_died(status), is_expected: words.next() == Some("true") })

@@ -7,8 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use memchr::memmem;
-
-use crate::container::is_relay;
+use splitbrain_core::addresses::is_relay;
 
 /// The signs of a program that is ready. A program without signs is ready when it runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -68,7 +67,8 @@ pub struct ReadinessProbe {
 }
 
 impl ReadinessProbe {
-    pub(in crate::cluster::hosts) fn new(awaited: ReadinessSigns, ports: Ports, log: &Path, log_start: u64) -> Self {
+    /// Starts looking for the signs, in the log from byte `log_start` on.
+    pub fn new(awaited: ReadinessSigns, ports: Ports, log: &Path, log_start: u64) -> Self {
         let opened = awaited.text.as_ref().and_then(|_| File::open(log).ok());
         let log = opened.and_then(|mut log| log.seek(SeekFrom::Start(log_start)).ok().map(|_| log));
         Self { awaited, ports, addresses: Vec::new(), log_start, log, read: Vec::new() }

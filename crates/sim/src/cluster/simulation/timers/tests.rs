@@ -1,13 +1,14 @@
 //! Tests the effect of a changed clock on timers that are set, and on operations in progress. No script can cause most
 //! of these cases, because each command begins after the one before has ended.
 
+use splitbrain_core::base::Time;
+use splitbrain_core::store::Operation;
+use splitbrain_core::trace::{Death, Memory, Trace};
+use splitbrain_core::wire::control::Control;
+
 use super::*;
-use crate::base::Time;
 use crate::cluster::simulation::OperationId;
 use crate::cluster::simulation::tests::{cluster_of_silent_nodes, start, started_server, steps_and_waits};
-use crate::store::Operation;
-use crate::trace::{Death, Memory, Trace};
-use crate::wire::control::Control;
 
 fn fault(text: &str) -> ClockFault {
     match text.split_once(' ').expect("two words") {

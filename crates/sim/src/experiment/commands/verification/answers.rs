@@ -1,11 +1,14 @@
 //! Checks whether the answers that clients got are possible.
 
-use crate::base::Verdict;
-use crate::checker::{Budget, Guarantee, HistoryVerdict, Question, SHOW_ANY_SCRIPT, WHY_LABEL, judge, judge_sessions};
+use splitbrain_checker::consistency::{
+    Budget, Guarantee, HistoryVerdict, Question, SHOW_ANY_SCRIPT, WHY_LABEL, judge, judge_sessions,
+};
+use splitbrain_checker::history::Call;
+use splitbrain_core::base::Verdict;
+
 use crate::cluster::RunError;
 use crate::experiment::commands::verification::RunVerdict;
 use crate::experiment::state::{Evidence, Experiment};
-use crate::history::Call;
 
 /// Judges whether the answers of clients satisfy `guarantee`.
 pub(super) fn judge_history(experiment: &mut Experiment, evidence: &Evidence, guarantee: Guarantee) -> RunVerdict {

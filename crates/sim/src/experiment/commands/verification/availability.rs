@@ -5,16 +5,17 @@
 
 use std::collections::BTreeSet;
 
-use crate::base::{NodeKind, NodeName, Time, counted};
+use splitbrain_core::base::{NodeKind, NodeName, Time, counted};
+use splitbrain_core::fault::LinkFault;
+use splitbrain_core::trace::FailureKind;
+use splitbrain_protocols::Consistency;
+
 use crate::cluster::RunError;
 use crate::experiment::commands::verification::RunVerdict;
 use crate::experiment::commands::verification::recovery::{ask_clients, has_late_messages, limit_of_elections};
 use crate::experiment::inspection::names;
 use crate::experiment::state::{Evidence, Experiment};
-use crate::fault::LinkFault;
 use crate::network::{LinkEnds, both_ways};
-use crate::protocol::Consistency;
-use crate::trace::FailureKind;
 
 /// The most servers among which the search for a majority is complete. Among more servers it takes a shortcut, and may
 /// miss one.

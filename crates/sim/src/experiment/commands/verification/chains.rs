@@ -1,14 +1,15 @@
 //! Checks the blockchains of servers: whether their blocks are linked and mined correctly, and under consensus whether
 //! they are equal.
 
-use crate::base::{NodeName, counted};
+use splitbrain_core::base::{NodeName, counted};
+use splitbrain_core::ledger::BlockRecord;
+use splitbrain_core::ledger::chain::verify;
+use splitbrain_protocols::Consistency;
+
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::commands::verification::RunVerdict;
 use crate::experiment::inspection::{Inspected, inspect_all};
 use crate::experiment::state::{Evidence, Experiment};
-use crate::ledger::BlockRecord;
-use crate::ledger::chain::verify;
-use crate::protocol::Consistency;
 
 pub(super) fn judge_chains(experiment: &mut Experiment, _evidence: &Evidence) -> Result<RunVerdict, RunError> {
     let servers = experiment.servers();

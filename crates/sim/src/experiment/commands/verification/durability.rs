@@ -2,14 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::{NodeName, Time, counted};
+use splitbrain_checker::history::Call;
+use splitbrain_core::base::{NodeName, Time, counted};
+use splitbrain_core::ledger::EntryRecord;
+use splitbrain_core::trace::{FailureKind, Problem};
+
 use crate::cluster::{DurableLog, RunError, ServerProgram};
 use crate::experiment::commands::verification::RunVerdict;
 use crate::experiment::inspection::{names, quoted};
 use crate::experiment::state::{Evidence, Experiment};
-use crate::history::Call;
-use crate::ledger::EntryRecord;
-use crate::trace::{FailureKind, Problem};
 
 /// A write as clients and logs name it: its client, and the canonical text of the operation.
 type WriteName = (NodeName, String);

@@ -1,10 +1,11 @@
 //! Checks of the events of a run: who led, and what happened to each message.
 
-use crate::base::counted;
+use splitbrain_core::base::counted;
+use splitbrain_protocols::multi_paxos;
+
 use crate::cluster::{RunError, ServerProgram};
 use crate::experiment::commands::verification::RunVerdict;
 use crate::experiment::state::{Evidence, Experiment};
-use crate::protocol::multi_paxos;
 
 /// Returns whether a term can have at most one leader. This does not hold for Multi-Paxos: its ballots consist of a
 /// number and a server, so two servers may lead under the same number.

@@ -3,7 +3,14 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{NodeKind, NodeName, Span, Time, counted, limits};
+use splitbrain_checker::history::{Call, CallOutcome, Moment};
+use splitbrain_core::base::{NodeKind, NodeName, Span, Time, counted, limits};
+use splitbrain_core::fault::DiskFault;
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::trace::{FailureKind, Problem};
+use splitbrain_core::wire::{Completion, ErrorCode, Stamp};
+use splitbrain_protocols::Consistency;
+
 use crate::cluster::{RunError, ServerProgram, SimulatedCluster};
 use crate::experiment::commands::operations::{await_answer_until, submit, value_in_words};
 use crate::experiment::commands::stabilization::{
@@ -13,12 +20,6 @@ use crate::experiment::commands::verification::RunVerdict;
 use crate::experiment::execution::{restore_connections, settle};
 use crate::experiment::inspection::{Inspected, inspect, quoted};
 use crate::experiment::state::{Evidence, Experiment};
-use crate::fault::DiskFault;
-use crate::history::{Call, CallOutcome, Moment};
-use crate::protocol::Consistency;
-use crate::store::{Operation, Value};
-use crate::trace::{FailureKind, Problem};
-use crate::wire::{Completion, ErrorCode, Stamp};
 
 /// The name of the check that servers come to hold the same.
 pub(super) const CONVERGED: &str = "converged";

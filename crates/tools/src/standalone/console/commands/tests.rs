@@ -1,8 +1,9 @@
 //! Tests all spellings of the courses at both consoles, and the errors for other lines.
 
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_sim::experiment::ShownState;
+
 use super::*;
-use crate::experiment::ShownState;
-use crate::store::{Operation, Value};
 
 const S: fn(u32) -> NodeName = NodeName::server;
 

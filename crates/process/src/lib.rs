@@ -1,0 +1,56 @@
+//! Runs the nodes of a simulated cluster as child processes of `master`. It leaves out the event queue and the links,
+//! which are in splitbrain-sim, and what happens inside a node's process, which is in splitbrain-container and
+//! splitbrain-supervisor.
+//!
+//! [`Processes`] (`process.rs`) is the [`Spawner`](splitbrain_sim::cluster::Spawner). It returns one of four hosts:
+//!
+//! | host | node |
+//! |---|---|
+//! | `process_host.rs` | a process that works in steps of virtual time |
+//! | `wall_clock_host.rs` | a Maelstrom program in real time |
+//! | `networked/stepped.rs` | a program with its own network, in virtual time |
+//! | `networked/device_host.rs` | a program with its own network, in real time |
+//!
+//! - `launcher.rs` starts a process. `starting.rs` decides how a user program runs, and `timekeeping.rs` remembers the
+//!   decision. `shims.rs` brings Python and Node.js into virtual time without ptrace. `hash_seed.rs` seeds Python's
+//!   `hash()`.
+//! - `pipes.rs` exchanges lines with a process, and `node_line.rs` parses them. The master trusts no line of a node.
+//! - `idle.rs` keeps processes for the next run, and `processors.rs` chooses their CPUs.
+//! - `watchdog.rs` stops a step that takes too long, `wall_limit.rs` a run that does, and `signals.rs` a run that gets a
+//!   signal. To explain a silent program, `activity.rs` finds out whether it computes, `listener.rs` whether it listens
+//!   on a socket, and `stalled.rs` whether it can continue without input.
+//! - `removal.rs` removes the temporary directory even if the master is killed. `moved_files.rs` saves files that a node
+//!   has moved into its temporary directories.
+
+mod activity;
+mod hash_seed;
+mod idle;
+mod launcher;
+mod listener;
+mod moved_files;
+mod networked;
+mod node_line;
+mod node_process;
+mod pipes;
+mod process;
+mod process_host;
+mod processors;
+mod removal;
+mod shims;
+mod signals;
+mod stalled;
+mod starting;
+mod timekeeping;
+mod wall_clock_host;
+mod wall_limit;
+mod watchdog;
+
+pub use launcher::{Confinement, fix_environment};
+pub use moved_files::SAVED_FILES;
+pub use pipes::last_lines;
+pub use process::Processes;
+pub use processors::keep_to_processor;
+pub use removal::Removal;
+pub use signals::listen_for_signals;
+pub use timekeeping::TimeMode;
+pub use wall_limit::WallLimit;
