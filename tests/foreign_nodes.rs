@@ -349,7 +349,8 @@ fn a_server_that_ends_without_a_word_because_of_its_disk_is_told_so() {
 fn a_file_that_is_shorter_than_it_was_said_to_be_is_found_when_its_server_dies() {
     let write = r#"printf abc >log; disk append log '"length":4'; answer"#;
     let server = run_line(&["sh", "tests/nodes/files.sh", write]);
-    let sentence = "s0 has files that do not match what it reported: it reported 4 bytes for `log`, but the file has 3";
+    let sentence = "s0 misreported its file writes: the node told the simulated disk that the file `log` has 4 bytes, \
+                    but it has 3";
     run(&format!("{server}joinServer 0\njoinClient 1 0\nput 1 a 1\nkill 0\n")).assert(3, sentence);
 }
 
@@ -370,7 +371,8 @@ fn what_is_no_file_is_none_of_a_servers_files() {
         let write = format!("append log a; rm log; {place}; answer");
         let server = run_line(&["sh", "tests/nodes/files.sh", &write]);
         let sentence =
-            "s0 has files that do not match what it reported: it reported 1 bytes for `log`, but the file has 0";
+            "s0 misreported its file writes: the node told the simulated disk that the file `log` has 1 bytes, but \
+             it has 0";
         run(&format!("{server}{put}disk 0 flip 0\nkill 0\n")).assert(3, sentence);
     }
 }
@@ -701,31 +703,31 @@ fn what_breaks_the_protocol_is_refused_with_the_line() {
     let done = line("clock", r#"{"type":"done","step":1}"#);
     let (first, later, after) = (vec![], vec![init_ok.as_str()], vec![init_ok.as_str(), done.as_str()]);
     let cases = [
-        (&first, "hello".to_owned(), "a line that is not a valid node protocol message"),
+        (&first, "hello".to_owned(), "sent an invalid message: "),
         (&first, r#"["s0","master",{"type":"init_ok","in_reply_to":1}]"#.to_owned(), "JSON object"),
         (&later, line("s0", r#"["write"]"#), "JSON object"),
-        (&later, line("s0", r#"{"kind":"write"}"#), "missing field `type`"),
+        (&later, line("s0", r#"{"kind":"write"}"#), "the field `type` is missing"),
         (&first, done.clone(), "before `init_ok`"),
         (&first, line("master", r#"{"type":"init_ok","in_reply_to":7,"lockstep":1}"#), "responded to `msg_id` 7,"),
         (&later, later[0].to_owned(), "only once"),
-        (&later, line("clock", r#"{"type":"done","step":2}"#), "for step 2, but the current step is 1"),
-        (&later, line("clock", r#"{"type":"alarm"}"#), "unknown type `alarm` for `clock`"),
-        (&later, line("clock", r#"{"type":"set_timer","id":"a","after":0.5}"#), "invalid type"),
-        (&later, line("master", r#"{"type":"answer"}"#), "unexpected type `answer` for `master`"),
+        (&later, line("clock", r#"{"type":"done","step":2}"#), "to 2, but the input that it was handling has `step` 1"),
+        (&later, line("clock", r#"{"type":"alarm"}"#), "or `done`, not `alarm`"),
+        (&later, line("clock", r#"{"type":"set_timer","id":"a","after":0.5}"#), "in `body.after`, found"),
+        (&later, line("master", r#"{"type":"answer"}"#), "or `error`, not `answer`"),
         (&later, line("s9", r#"{"type":"x"}"#), "expected a node that has joined"),
         (&later, line("nobody", r#"{"type":"x"}"#), "expected a node that has joined"),
         (&later, line("s0", r#"{"type":"x"}"#).replacen("s0", "s1", 1), "with `src` set to `s1`"),
         (&later, line("master", r#"{"type":"invoke_ok","in_reply_to":5}"#), "responded to `msg_id` 5,"),
         (&after, line("s0", r#"{"type":"late"}"#), "after `done`"),
-        (&later, line("disk", r#"{"type":"write","file":"log"}"#), "unknown type `write` for `disk`"),
+        (&later, line("disk", r#"{"type":"write","file":"log"}"#), "or `truncate`, not `write`"),
         (&later, line("disk", r#"{"type":"sync","file":"../log"}"#), "is not a valid file name"),
-        (&later, line("disk", r#"{"type":"append","file":"log","length":0}"#), "an append must make `log` longer"),
-        (&later, line("disk", r#"{"type":"sync","file":"log"}"#), "no earlier `append` created that file"),
-        (&later, line("disk", r#"{"type":"rename","file":"log","to":"old"}"#), "no earlier `append` created that file"),
+        (&later, line("disk", r#"{"type":"append","file":"log","length":0}"#), "must make the file `log` longer"),
+        (&later, line("disk", r#"{"type":"sync","file":"log"}"#), "was never created by an `append`"),
+        (&later, line("disk", r#"{"type":"rename","file":"log","to":"old"}"#), "was never created by an `append`"),
         (
             &later,
             line("disk", r#"{"type":"truncate","file":"log","length":0}"#),
-            "no earlier `append` created that file",
+            "was never created by an `append`",
         ),
         (&later, line("s0", r#"{"type":"x"}"#).replacen(r#""body""#, r#""early":1,"body""#, 1), "expected a boolean"),
     ];
@@ -759,14 +761,14 @@ fn how_a_node_fails_is_said() {
         ("exec >&-; exec sleep 600", "s0 closed its standard output but did not exit"),
         (". tests/nodes/node.sh; read -r line; accept; yes \"$(say s0 '{\"type\":\"x\"}')\"", "more than 100000 lines"),
         ("echo last words >&2; exit 1", "the last lines of its log:\n  | last words\n"),
-        (leave.as_str(), "with status 0 at the end of its input, but died: exit status 4"),
+        (leave.as_str(), "when its standard input was closed: exit status 4 (expected exit status 0)"),
     ];
     for (line, sentence) in cases {
         let script = run_line(&["sh", "-c", line]) + "joinServer 0\n";
         run(&script).assert(3, sentence);
     }
     let silent = run_line(&["sleep", "600"]) + "joinServer 0\n";
-    let given = "s0 did not finish its step within 1 s (--step-limit)\n  input: {\"src\":\"master\"";
+    let given = "s0 did not finish handling an input within 1 s (--step-limit)\n  input: {\"src\":\"master\"";
     run_with(&["--step-limit", "1"], &silent).assert(3, given);
     let half = run_line(&["sh", "-c", "read -r line; printf '{}'; read -r line"]) + "joinServer 0\n";
     let half = run_with(&["--step-limit", "1"], &half);
@@ -779,14 +781,14 @@ fn how_a_node_fails_is_said() {
 fn a_node_that_falls_silent_is_found_after_another_has_ended_because_of_its_disk() {
     let silent = run_line(&["sleep", "600"]);
     let script = format!("joinServer 0\njoinClient 1 0\ndisk 0 full\nput 1 a 1\n{silent}joinServer 2\n");
-    run_with(&["--step-limit", "1"], &script).assert(3, "s2 did not finish its step within 1 s");
+    run_with(&["--step-limit", "1"], &script).assert(3, "s2 did not finish handling an input within 1 s");
 }
 
 #[test]
 fn an_answer_to_inspect_without_the_part_that_was_asked_for_is_no_empty_store() {
     let script = format!("{TWO_SERVERS}printStore 0\n");
     run(&edited(r#"s/"store":\(.*"more"\)/"stock":\1/"#, &script)).assert(3, "without the requested field `store`");
-    run(&edited(r#"s/"store":.*"more":false/"store":[],"more":true/"#, &script)).assert(3, "never finished");
+    run(&edited(r#"s/"store":.*"more":false/"store":[],"more":true/"#, &script)).assert(3, "but with no entries");
 }
 
 /// The client is an included one, so the node that sent the line is to blame.
@@ -794,7 +796,7 @@ fn an_answer_to_inspect_without_the_part_that_was_asked_for_is_no_empty_store() 
 fn a_node_that_dies_of_a_line_is_reported_with_the_line() {
     let no_value = r#"s/\("type":"read_ok",.*"value":\)"1"/\1null/"#;
     let run = run(&edited(no_value, &format!("{TWO_SERVERS}get 2 a\n")));
-    run.assert(3, "s0 sent a message that c2 cannot accept: malformed `read_ok` message");
+    run.assert(3, "s0 sent a message that c2 cannot accept: in this `read_ok` message, ");
     assert!(run.err.contains(r#""type":"read_ok""#), "{run:?}");
 }
 
@@ -828,7 +830,7 @@ fn a_process_that_a_node_leaves_behind_does_not_hold_up_the_end_of_the_run() {
 #[ignore = "slow"]
 fn a_node_that_stays_at_the_end_of_its_input_is_ended() {
     let run = run(&(run_line(&["sh", "tests/nodes/stay.sh", SERVER]) + "joinServer 0\n"));
-    run.assert(3, "s0 did not exit within 5 s of the end of its input, and was terminated with SIGTERM");
+    run.assert(3, "s0 did not exit within 5 s after its standard input was closed, so it was terminated with SIGTERM");
 }
 
 /// The master keeps a store as a list of entries. A map would hide that a key occurs twice.

@@ -225,8 +225,8 @@ fn a_failed_assertion_leaves_a_page_and_names_it() {
     let scope = Scope { servers: 1, operations: 2, faults: 1 };
     for (page, verdict) in [
         (page_of_failure(|| loners().run(STALE_READ).assert_passed()), "✗ not linearizable"),
-        (page_of_failure(|| loners().assert_survives(1..=50)), "✗ read your writes"),
-        (page_of_failure(|| _ = loners().explore_scope(scope).assert_holds()), "✗ read your writes"),
+        (page_of_failure(|| loners().assert_survives(1..=50)), "✗ read-your-writes"),
+        (page_of_failure(|| _ = loners().explore_scope(scope).assert_holds()), "✗ read-your-writes"),
     ] {
         assert!(page.contains(verdict), "{}", page.split("</title>").next().unwrap());
     }

@@ -243,7 +243,7 @@ fn what_cannot_be_replayed_is_told() {
     assert!(error(old.replacen("\"format\":1", "\"format\":2", 1)).contains("has format version 2"));
     assert!(error(new.replacen("gossip", "rumour", 1)).starts_with("line 2: unknown protocol `rumour`"));
     for text in [new, old] {
-        assert!(error(with_line(&text, 3, "hello")).starts_with("line 3: expected value"));
+        assert!(error(with_line(&text, 3, "hello")).starts_with("line 3: invalid JSON at column 1: expected value"));
         assert_eq!(error(with_line(&text, 2, "")), "line 3: the node was never started");
         assert!(SavedTrace::new(text.as_bytes()).is_err(), "a recording is taken for a run");
     }

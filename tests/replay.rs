@@ -207,7 +207,7 @@ fn a_node_that_hides_an_input_is_named_with_the_event() {
     assert_eq!(output.status.code(), Some(1), "{err}");
     assert!(err.contains("s0 diverged at event ") && err.contains(": same input, different output; "), "{err}");
     assert!(err.contains("\n  input:    {\"src\":\"master\",\"dest\":\"s0\""), "{err}");
-    assert!(err.contains("\n  recorded: ") && err.contains("\n  now:      "), "{err}");
+    assert!(err.contains("\n  recorded: ") && err.contains("\n  replayed: "), "{err}");
 }
 
 #[test]

@@ -166,7 +166,7 @@ fn what_nobody_answers_is_told_before_it_becomes_a_golden() {
 fn a_run_that_hangs_ends_at_its_limit() {
     let folder = Folder::with(&[("hangs.txt", "run \"sleep 100\"\njoinServer 0\n"), ("ok.txt", SMALL)]);
     for (option, status, words) in [
-        ("--step-limit", "node fault", "s0 did not finish its step within 1 s (--step-limit)"),
+        ("--step-limit", "node fault", "s0 did not finish handling an input within 1 s (--step-limit)"),
         (
             "--wall-limit",
             "undecided",

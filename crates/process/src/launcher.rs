@@ -314,7 +314,7 @@ fn warn_of_common_folders(reason: &str) {
     static SAID: Once = Once::new();
     SAID.call_once(|| {
         eprintln!(
-            "warning: all nodes share `/tmp`, `/run`, `/dev/shm` and System V memory with this machine: {reason}"
+            "warning: {reason}, so all nodes share `/tmp`, `/run`, `/dev/shm` and System V memory with this machine"
         );
     });
 }

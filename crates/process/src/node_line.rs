@@ -48,25 +48,15 @@ pub(super) fn malformed(line: &[u8], reason: impl Into<String>) -> ProtocolError
     LineProblem::Malformed(reason.into()).of(Quoted::new(line))
 }
 
-/// Says what is wrong with JSON in the words of JSON, where serde uses those of Rust. The number of the line is left
-/// out, because there is only one.
+/// Says what is wrong with the JSON of a line, and in which column.
 fn reason_of(error: &serde_json::Error) -> String {
-    let reason = error.to_string().replace(" at line 1 column ", " at column ");
-    let reason = reason.replace("invalid type: map, ", "invalid type: object, ");
-    let Some((found, expected)) = reason.rsplit_once(", expected ") else { return reason };
-    let expected = expected.replace("a sequence", "an array").replace("a map", "an object");
-    let expected = expected
-        .replace(
-            "u64",
-            "a non-negative integer below \
-        2^64",
-        )
-        .replace(
-            "u32",
-            "a non-negative integer below \
-        2^32",
-        );
-    format!("{}, expected {expected}", found.replace("invalid type: sequence", "invalid type: array"))
+    let reason = LineProblem::in_json_terms(&error.to_string());
+    match (error.is_data(), error.line()) {
+        (true, 1) => format!("at column {}, {reason}", error.column()),
+        (true, _) => reason,
+        (false, 1) => format!("invalid JSON at column {}: {reason}", error.column()),
+        (false, _) => format!("invalid JSON: {reason}"),
+    }
 }
 
 /// Returns whether JSON begins like an object. serde would also accept an array with the values of the fields.
@@ -89,20 +79,30 @@ fn parse_envelope<'a>(name: Option<&str>, line: &'a [u8]) -> Result<(LineFromNod
     if !is_object(up.body.get().as_bytes()) {
         return Err(malformed(line, "the body is not a JSON object"));
     }
-    let kind = kind_of(up.body.get()).map_err(|error| malformed(line, reason_in_body(&error)))?;
+    let kind = kind_of(up.body.get()).map_err(|error| malformed(line, reason_in_body(up.body.get(), &error)))?;
     if name.is_some_and(|name| up.src != name) {
         return Err(LineProblem::ForgedSource(up.src.into_owned()).of(Quoted::new(line)));
     }
     Ok((up, kind))
 }
 
-/// Says what is wrong with a body. The columns in the reason count from the beginning of the body.
-fn reason_in_body(error: &serde_json::Error) -> String {
-    format!("in the body, {}", reason_of(error))
+/// Says what is wrong with a body, and in which field if the position of the error is in the value of one.
+fn reason_in_body(body: &str, error: &serde_json::Error) -> String {
+    let reason = LineProblem::in_json_terms(&error.to_string());
+    let fields: std::collections::BTreeMap<String, &serde_json::value::RawValue> =
+        serde_json::from_str(body).unwrap_or_default();
+    let field = fields.iter().find(|(_, value)| {
+        let start = value.get().as_ptr().addr() - body.as_ptr().addr();
+        (start..=start + value.get().len()).contains(&error.column())
+    });
+    match field {
+        Some((name, _)) => format!("in `body.{}`, {reason}", name.escape_debug()),
+        None => format!("in the body, {reason}"),
+    }
 }
 
 fn parse_body<'a, B: Deserialize<'a>>(body: &'a str) -> Result<B, String> {
-    serde_json::from_str(body).map_err(|error| reason_in_body(&error))
+    serde_json::from_str(body).map_err(|error| reason_in_body(body, &error))
 }
 
 /// Parses a line that the node `name` puts out in a step.
@@ -162,7 +162,7 @@ fn parse_body_for(destination: &str, early: bool, kind: &str, body: &str) -> Res
 
 fn parse_for_clock(kind: &str, body: &str) -> Result<NodeLine, String> {
     match kind {
-        "done" => Done::decode(body).map(NodeLine::Done).map_err(|error| reason_in_body(&error)),
+        "done" => Done::decode(body).map(NodeLine::Done).map_err(|error| reason_in_body(body, &error)),
         "shim" => Ok(NodeLine::Shim),
         "give_up" => parse_body(body).map(NodeLine::GiveUp),
         "escape" => Ok(NodeLine::Escape),
@@ -171,15 +171,17 @@ fn parse_for_clock(kind: &str, body: &str) -> Result<NodeLine, String> {
         }),
         "cancel_timer" => parse_body(body)
             .map(|CancelTimer { id }| NodeLine::Effect(NodeOutput::CancelTimer { id: Cow::Owned(id.into_owned()) })),
-        _ => Err(format!("unknown type `{kind}` for `clock`; expected set_timer, cancel_timer or done")),
+        _ => Err(format!("a message to `clock` must have type `set_timer`, `cancel_timer` or `done`, not `{kind}`")),
     }
 }
 
 fn parse_for_disk(kind: &str, body: &str) -> Result<NodeLine, String> {
     match DiskOutput::decode(kind, body) {
         Some(Ok(output)) => Ok(NodeLine::Effect(NodeOutput::Disk(output))),
-        Some(Err(error)) => Err(reason_in_body(&error)),
-        None => Err(format!("unknown type `{kind}` for `disk`; expected append, sync, rename or truncate")),
+        Some(Err(error)) => Err(reason_in_body(body, &error)),
+        None => {
+            Err(format!("a message to `disk` must have type `append`, `sync`, `rename` or `truncate`, not `{kind}`"))
+        }
     }
 }
 
@@ -189,7 +191,7 @@ fn parse_for_master(kind: &str, body: &str) -> Result<NodeLine, String> {
         "init_ok" => parse_body(body).map(NodeLine::InitOk),
         "invoke_ok" => parse_body::<InvokeOk>(body).map(|ok| completed(Completion::Ok(ok))),
         "error" => parse_body::<ErrorBody>(body).map(|error| completed(Completion::Error(error))),
-        _ => Err(format!("unexpected type `{kind}` for `master`; expected init_ok, invoke_ok or error")),
+        _ => Err(format!("a message to `master` must have type `init_ok`, `invoke_ok` or `error`, not `{kind}`")),
     }
 }
 
@@ -211,7 +213,10 @@ pub(super) fn parse_inspection(
             let error: ErrorBody = parse_body(body).map_err(|reason| malformed(line, reason))?;
             (error.in_reply_to, None)
         }
-        _ => return Err(malformed(line, "the response to `inspect` must be inspect_ok or error")),
+        _ => {
+            let reason = "the response to an `inspect` request must go to `master`, with type `inspect_ok` or `error`";
+            return Err(malformed(line, reason));
+        }
     };
     if in_reply_to != question.msg_id {
         return Err(LineProblem::UnexpectedAnswer(in_reply_to).of(Quoted::new(line)));

@@ -445,7 +445,8 @@ impl Processes {
             if let Some(folder) = program.folder.as_ref().map(fill_in) {
                 // The folder of a confined program is none of this machine.
                 if self.confinement.is_none() {
-                    fs::read_dir(&folder).map_err(SystemError::while_trying(|| format!("start {name} in {folder}")))?;
+                    let attempt = || format!("open `{folder}`, the working directory of {name}");
+                    fs::read_dir(&folder).map_err(SystemError::while_trying(attempt))?;
                 }
                 place.extend(["--folder".to_owned(), folder]);
             }
@@ -523,7 +524,8 @@ impl Processes {
         let folder = program.folder.as_ref().filter(|_| name.is_server());
         let folder = folder.map(|folder| Spawner::fill_in(self, folder, name));
         if let Some(folder) = &folder {
-            fs::read_dir(folder).map_err(SystemError::while_trying(|| format!("start {name} in {folder}")))?;
+            let attempt = || format!("open `{folder}`, the working directory of {name}");
+            fs::read_dir(folder).map_err(SystemError::while_trying(attempt))?;
             command.current_dir(folder);
         }
         for folder in self.shared_folders(folder.as_deref()) {

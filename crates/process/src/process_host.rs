@@ -199,8 +199,9 @@ impl ProcessHost {
                     return Err(malformed(line, "`init_ok` must be sent only once, in response to `init`"));
                 }
             }
-            if output.effects.len() >= limits::OUTPUTS_IN_A_STEP || output.lines.len() >= limits::BYTES_IN_A_STEP {
-                return Err(ProtocolError::TooMuchOutput { line: Quoted::new(line) });
+            let is_in_lines = output.effects.len() >= limits::OUTPUTS_IN_A_STEP;
+            if is_in_lines || output.lines.len() >= limits::BYTES_IN_A_STEP {
+                return Err(ProtocolError::TooMuchOutput { line: Quoted::new(line), is_in_lines });
             }
         }
     }

@@ -73,7 +73,7 @@ pub(super) fn futex(supervisor: &mut Supervisor, id: i32, registers: &Registers)
             supervisor.hand_over(id, address, &futex, 0);
             Answer(0)
         }
-        _ => GiveUp("a condition with priority inheritance"),
+        _ => GiveUp("a condition variable with priority inheritance"),
     }
 }
 

@@ -163,7 +163,8 @@ impl Supervisor {
                 None
             }
             Decision::GiveUp(what) => {
-                self.end = Some(End::GaveUp(format!("virtual time does not know {what}; use --time wall")));
+                let reason = format!("the program uses {what}, which virtual time does not support; use --time wall");
+                self.end = Some(End::GaveUp(reason));
                 None
             }
         })

@@ -230,7 +230,7 @@ pub(super) fn timerfd_settime(supervisor: &mut Supervisor, id: i32, call: &Regis
     let [file, flags, new, old, ..] = call.arguments();
     let Some(number) = event_file(id, file) else { return Answer(-i64::from(libc::EINVAL)) };
     let Some(copy) = supervisor.process_of(id).copy_of(file) else {
-        return GiveUp("timerfd where the kernel refuses pidfd_getfd");
+        return GiveUp("timerfd on a host that denies the pidfd_getfd syscall");
     };
     let mut copy = File::from(copy);
     let clock = supervisor.timer_file_clocks.get(&number).copied();

@@ -114,6 +114,11 @@ impl CheckedOperation {
         self.command.as_ref().map_or_else(line, |command| command.ended.to_string())
     }
 
+    /// Returns the unit that follows [`Self::begun_text`] and [`Self::ended_text`]. The number of a line has none.
+    pub fn unit(&self) -> &'static str {
+        if self.command.is_some() { " s" } else { "" }
+    }
+
     /// Describes who did what, with the result. `is_known` tells whether the operation certainly took effect.
     pub fn in_words(&self, is_known: bool) -> String {
         match &self.command {
@@ -177,9 +182,12 @@ fn action_of_message(call: &Call, model: ModelName) -> Result<Option<HistoryActi
             let known =
                 ["read", "write", "cas", "get", "put", "append", "add", "acquire", "release", "txn", "broadcast"]
                     .map(|name| format!("`:{name}`"));
+            if known.contains(&format!("`:{kind}`")) {
+                let operation = format!("`:{kind} {}`", as_edn(&body["value"]));
+                return Err(format!("cannot check {operation}: it is not a valid operation on a single key"));
+            }
             let count = counted(known.len() as u64, "operation");
-            let value = as_edn(&body["value"]);
-            return Err(format!("unknown operation `:{kind} {value}`; expected one of {count}: {}", known.join(", ")));
+            return Err(format!("unknown operation `:{kind}`; expected one of {count}: {}", known.join(", ")));
         }
     };
     Ok(Some(action).filter(|_| !is_refused))

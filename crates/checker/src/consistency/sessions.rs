@@ -115,10 +115,10 @@ fn flaw_of_value(calls: &[Call], index: usize) -> Option<Option<Problem>> {
 fn explain(call: &Call, known: &Call) -> Problem {
     let [is_read, was_read] = [call, known].map(|call| call.written().is_none());
     let guarantee = match (is_read, was_read) {
-        (true, false) => "read your writes",
-        (true, true) => "monotonic reads",
-        (false, false) => "monotonic writes",
-        (false, true) => "writes follow reads",
+        (true, false) => "read-your-writes",
+        (true, true) => "monotonic-reads",
+        (false, false) => "monotonic-writes",
+        (false, true) => "writes-follow-reads",
     };
     let answered = |call: &Call| {
         let answer = match call.operation() {
@@ -130,9 +130,10 @@ fn explain(call: &Call, known: &Call) -> Problem {
         let server = call.server.map(|server| format!(" (from {server})")).unwrap_or_default();
         format!("{}: {answer}{server}", call.command())
     };
-    let line = |call: &Call| format!("\n  {}  {}", call.ended.expect("the call succeeded").at, answered(call));
+    let line = |call: &Call| format!("\n  at {} s  {}", call.ended.expect("the call succeeded").at, answered(call));
     let what = if is_read { "a read returned a value older than" } else { "a write was ordered before" };
-    let text = format!("{guarantee}: {what} one that the client had read or written{}{}", line(known), line(call));
+    let lines = line(known) + &line(call);
+    let text = format!("{guarantee} violation: {what} one that the client had already read or written{lines}");
     let (earlier, later) = (answered(known), answered(call));
     let kind = if is_read {
         FailureKind::StaleRead { earlier, later }
@@ -207,11 +208,11 @@ mod tests {
         let good = history(&[("get", "null", 0), ("put", "1", 1), ("get", "1", 1), ("get", "2", 4), ("put", "3", 5)]);
         assert_eq!(judge_sessions(&good).text, "4 answers of 1 client");
         for (guarantee, operations) in [
-            ("read your writes", [("put", "1", 3), ("get", "0", 2)]),
-            ("read your writes", [("put", "1", 3), ("get", "null", 0)]),
-            ("monotonic reads", [("get", "1", 3), ("get", "0", 2)]),
-            ("monotonic writes", [("put", "1", 3), ("put", "2", 3)]),
-            ("writes follow reads", [("get", "1", 3), ("put", "2", 2)]),
+            ("read-your-writes", [("put", "1", 3), ("get", "0", 2)]),
+            ("read-your-writes", [("put", "1", 3), ("get", "null", 0)]),
+            ("monotonic-reads", [("get", "1", 3), ("get", "0", 2)]),
+            ("monotonic-writes", [("put", "1", 3), ("put", "2", 3)]),
+            ("writes-follow-reads", [("get", "1", 3), ("put", "2", 2)]),
         ] {
             let said = judge_sessions(&history(&operations));
             assert_eq!(said.verdict, Verdict::Failed);

@@ -185,8 +185,8 @@ fn judge_keys(
                 let text = format!(
                     "{name} is not linearizable: no order of operations explains all results up to {}{}; the search \
                      for the first invalid result ran out of time or memory",
-                    if operations[place].command.is_some() { "" } else { "line " },
-                    operations[place].ended_text()
+                    if operations[place].command.is_some() { "time " } else { "line " },
+                    operations[place].ended_text() + operations[place].unit()
                 );
                 evidence.violated.push(text.into());
             }
@@ -209,7 +209,7 @@ fn judge_whole(operations: &[CheckedOperation], model: ModelName, budget: &Budge
             for place in part.iter().take(SHOWN) {
                 let operation = operations[*place];
                 let words = shortly(operation, operation.ended.is_some());
-                text.push_str(&format!("\n  {}  {words}", operation.begun_text()));
+                text.push_str(&format!("\n  {}{}  {words}", operation.begun_text(), operation.unit()));
             }
             if part.len() > SHOWN {
                 text.push_str(&format!("\n  and {} more", part.len() - SHOWN));

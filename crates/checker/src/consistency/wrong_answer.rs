@@ -53,8 +53,8 @@ impl<'h> WrongAnswer<'h> {
     /// Describes the answer, with the operations before it, and what a read could have found instead.
     pub fn explain(&self, name: &str, shown_by: Option<&ShellCommand>, budget: &Budget<'_>) -> Problem {
         let (broken, end, before) = (self.broken(), self.end(), self.before());
-        let place = if broken.command.is_some() { "at" } else { "on line" };
-        let at = broken.ended_text();
+        let place = if broken.command.is_some() { "at time" } else { "on line" };
+        let at = broken.ended_text() + broken.unit();
         let mut text = format!("{name} is not linearizable: no order of operations explains the result {place} {at}");
         // Shows the last operations, and the one in question even if it began long before them.
         let last = before.len().saturating_sub(SHOWN);
@@ -65,9 +65,9 @@ impl<'h> WrongAnswer<'h> {
         }
         for operation in shown {
             let ended = operation.ended.filter(|ended| *ended <= end);
-            let until = ended.map_or_else(|| "?".to_owned(), |_| operation.ended_text());
+            let until = ended.map_or_else(|| "?".to_owned(), |_| operation.ended_text() + operation.unit());
             let mark = if ended == Some(end) { '>' } else { ' ' };
-            let (begun, words) = (operation.begun_text(), shortly(operation, ended.is_some()));
+            let (begun, words) = (operation.begun_text() + operation.unit(), shortly(operation, ended.is_some()));
             text.push_str(&format!("\n{mark} {begun} to {until}  {words}"));
         }
         if self.model == ModelName::Set {

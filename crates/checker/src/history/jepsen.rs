@@ -146,8 +146,13 @@ impl<'t> Events<'t> {
         }
         let (first, first_has_key) = *self.first_invocation.get_or_insert((line, has_key));
         if has_key != first_has_key {
-            let text =
-                || format!("`:key` is missing here or on line {first}; assuming the two events use different keys");
+            let (with, without) = if has_key { (line, first) } else { (first, line) };
+            let text = || {
+                format!(
+                    "the event on line {with} has a `:key`, but the event on line {without} does not; assuming that \
+                     they use different keys"
+                )
+            };
             self.pairing.warnings.add(HistoryDoubt::Keys, line, text);
         }
         if has_key || !event.has_pair() {
@@ -160,8 +165,8 @@ impl<'t> Events<'t> {
         }
         let Some((keyed, plain)) = self.first_keyed_read.zip(self.first_plain) else { return Ok(()) };
         let reason = format!(
-            "the read on line {keyed} has a `[key nil]` value, but the value on line {plain} is not `[key value]`; \
-             use `[key value]` pairs in all operations or in none"
+            "line {keyed} has a `[key value]` pair as its `:value`, but line {plain} does not; use such pairs in all \
+             operations or in none"
         );
         Err(HistoryError::Line { line, reason })
     }
@@ -177,14 +182,14 @@ impl<'t> Events<'t> {
             |event: &&JepsenEvent<'_>| event.is_read() || ["cas", "acquire", "release"].contains(&event.function);
         if let Some(first) = invocations().find(suggests_key) {
             if !invocations().any(JepsenEvent::shows_key) {
-                let text = "treating two-element values as `[key value]` pairs; if they are plain values, give \
-                            each read invocation the value `nil`";
+                let text = "assuming that a `:value` such as `[1 2]` means key 1 and value 2; if the whole vector is \
+                            the value, invoke reads with `:value nil`";
                 self.pairing.warnings.add(HistoryDoubt::Keys, first.order.line, || text.to_owned());
             }
             self.waiting.iter_mut().for_each(JepsenEvent::split_pair);
         } else if let (Some((line, true)), Some(_)) = (self.writes, self.first_plain) {
-            let text = "treating two-element values as plain values; if they are `[key value]` pairs, give each \
-                        read invocation the value `[key nil]`";
+            let text = "assuming that a `:value` such as `[1 2]` is a single value; if it means key 1 and value 2, \
+                        invoke reads with `:value [key nil]`";
             self.pairing.warnings.add(HistoryDoubt::Keys, line, || text.to_owned());
         }
         self.flush()?;

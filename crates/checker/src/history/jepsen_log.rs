@@ -112,7 +112,7 @@ pub(super) fn fields(event: &str) -> Result<Vec<(Edn<'_>, Edn<'_>)>, EdnError<'_
     let surplus = reader.rest.split('\t').next().unwrap_or_default();
     let is_split = column.starts_with('\t') && !surplus.trim().is_empty() || surplus.starts_with([',', ']', ')', '}']);
     if is_split && ["invoke", "ok"].contains(&phase) {
-        return Err(EdnError::new(surplus, format!("expected one value, but {} follows it", quoted(surplus.trim()))));
+        return Err(EdnError::new(surplus, format!("unexpected {} after the value", quoted(surplus.trim()))));
     }
     let values = [Edn::Token(process), Edn::Keyword(phase), function, value.unwrap_or(Edn::Nil), Edn::Text(column)];
     Ok(["process", "type", "f", "value", "error"].map(Edn::Keyword).into_iter().zip(values).collect())

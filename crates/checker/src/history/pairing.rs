@@ -102,7 +102,8 @@ impl Pairing {
         match order.index.zip(last.index) {
             Some((0, 1..)) if self.open.is_empty() || is_earlier => return Err(HistoryError::second_run(order.line)),
             Some((index, before)) if index <= before => self.warnings.add(HistoryDoubt::Index, order.line, || {
-                format!("index {index} follows index {before} on line {}; {by_lines}", last.line)
+                let line = last.line;
+                format!("`index` is {index}, but the previous event (line {line}) has `index` {before}; {by_lines}")
             }),
             Some(_) | None => {}
         }

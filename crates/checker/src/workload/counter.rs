@@ -76,7 +76,7 @@ impl Workload for Counter {
         if kind_of_body(request) != "read" {
             return Ok(());
         }
-        expect_field(answer, "value", |value| value.as_i64().is_some(), "a whole number")
+        expect_field(answer, "value", |value| value.as_i64().is_some(), "an integer")
     }
 
     fn note_others(&mut self, others: &[Call]) {

@@ -132,15 +132,17 @@ impl Workload for Logs {
 
     fn check_answer(&self, request: &Json, answer: &Json) -> Result<(), String> {
         match request["type"].as_str() {
-            Some("send") => expect_field(answer, "offset", Json::is_u64, "a whole number"),
+            Some("send") => expect_field(answer, "offset", Json::is_u64, "a non-negative integer"),
             Some("poll") => {
                 let is_message = |pair: &Json| pair.as_array().is_some_and(|pair| pair.len() == 2 && pair[0].is_u64());
                 // Go writes an empty list as null, and Maelstrom takes it.
                 let is_log = |log: &Json| log.is_null() || log.as_array().is_some_and(|log| log.iter().all(is_message));
                 let holds = |logs: &Json| logs.as_object().is_some_and(|logs| logs.values().all(is_log));
-                expect_field(answer, "msgs", holds, "lists of [offset, message] by key")
+                expect_field(answer, "msgs", holds, "an object that maps keys to lists of [offset, message] pairs")
             }
-            Some("list_committed_offsets") => expect_field(answer, "offsets", Json::is_object, "offsets by key"),
+            Some("list_committed_offsets") => {
+                expect_field(answer, "offsets", Json::is_object, "an object that maps keys to offsets")
+            }
             _ => Ok(()),
         }
     }

@@ -246,23 +246,23 @@ pub fn outcome_of(workload: &dyn Workload, request: &Json, answer: Option<Json>)
 fn check_validity(workload: &dyn Workload, request: &Json, answer: &Json) -> Result<(), String> {
     if answer["type"] == "error" {
         let code = error_code(answer);
-        return code.map(drop).ok_or_else(|| format!("an error has a `code`, which is a whole number: {answer}"));
+        return code.map(drop).ok_or_else(|| format!("an error must have an integer `code`, but got {answer}"));
     }
     check_form(workload, request, answer)?;
-    workload.check_answer(request, answer).map_err(|reason| format!("{reason}: {answer}"))
+    workload.check_answer(request, answer).map_err(|reason| format!("{reason}; the response was {answer}"))
 }
 
 /// Checks that an answer has the type that belongs to its request, and no unknown field, which Maelstrom would refuse.
 fn check_form(workload: &dyn Workload, request: &Json, answer: &Json) -> Result<(), String> {
     let kind = kind_of_body(request);
     if kind_of_body(answer).strip_suffix("_ok") != Some(kind) {
-        return Err(format!("expected a body of the type `{kind}_ok`, and not {answer}"));
+        return Err(format!("expected a response of type `{kind}_ok`, but got {answer}"));
     }
     let known = ["type", "msg_id", "in_reply_to"];
     let fields = answer.as_object().into_iter().flat_map(|fields| fields.keys());
     let allowed = workload.answer_fields(request);
     match fields.map(String::as_str).find(|name| !known.contains(name) && !allowed.contains(name)) {
-        Some(other) => Err(format!("it has `{other}`, which Maelstrom refuses: {answer}")),
+        Some(other) => Err(format!("Maelstrom does not allow the field `{other}`; the response was {answer}")),
         None => Ok(()),
     }
 }
@@ -380,9 +380,9 @@ impl WriteEvidence {
 /// Checks that an answer has a field, and that its value `holds`. An error describes the right value as `what`.
 fn expect_field(answer: &Json, field: &str, holds: impl Fn(&Json) -> bool, what: &str) -> Result<(), String> {
     match answer.get(field) {
-        None => Err(format!("it lacks `{field}`")),
+        None => Err(format!("the field `{field}` is missing")),
         Some(value) if holds(value) => Ok(()),
-        Some(value) => Err(format!("its `{field}` is {value}, and should be {what}")),
+        Some(value) => Err(format!("the field `{field}` must be {what}, but is {value}")),
     }
 }
 

@@ -115,7 +115,7 @@ const SHOWN: usize = 8;
 /// Describes the operation whose answer nothing explains, with the last operations that began before it.
 fn explain(key: u64, operations: &[&Call], broken: &Call) -> String {
     let line = |call: &Call| {
-        let until = call.decided().map_or_else(|| "?".to_owned(), |ended| ended.at.to_string());
+        let until = call.decided().map_or_else(|| "?".to_owned(), |ended| format!("{} s", ended.at));
         let request = call.body();
         let asked = match call.kind() {
             "read" => "read".to_owned(),
@@ -128,7 +128,7 @@ fn explain(key: u64, operations: &[&Call], broken: &Call) -> String {
             (CallOutcome::Refused(code), _) => format!("error {} ({})", code.0, code.name()),
             (CallOutcome::Unknown, _) => "unknown".to_owned(),
         };
-        format!("\n  {} to {until}  {} at {}: {asked}: {answer}", call.begun.at, call.client, call.asked())
+        format!("\n  {} s to {until}  {} at {}: {asked}: {answer}", call.begun.at, call.client, call.asked())
     };
     // A refusal that says nothing about the key explains nothing.
     let tells = |call: &Call| match call.outcome {

@@ -152,7 +152,7 @@ impl Workload for Transactions {
         let is_whole = |done: &Json| {
             done.as_array().is_some_and(|done| done.len() == asked.len() && asked.iter().zip(done).all(is_answer))
         };
-        expect_field(answer, "txn", is_whole, "the steps of the transaction with what they read")
+        expect_field(answer, "txn", is_whole, "the request's operations, with the values read filled in")
     }
 
     fn changes_nothing(&self, _request: &Json) -> bool {

@@ -95,7 +95,7 @@ pub enum TraceError {
     #[error("not a splitbrain trace of version {TRACE_VERSION}: the first line is not a valid header")]
     Header,
     /// A line is not an event.
-    #[error("line {line} is not a valid event: {reason}")]
+    #[error("line {line} is not a valid event: {}", without_line(reason))]
     Line {
         /// The number of the line, from 1.
         line: usize,
@@ -126,6 +126,17 @@ pub enum TraceError {
         /// The reason.
         why: String,
     },
+}
+
+/// Says what is wrong with the JSON of a line, without the parser's own count of lines.
+fn without_line(error: &serde_json::Error) -> String {
+    let text = error.to_string();
+    let reason = text.strip_suffix(&format!(" at line {} column {}", error.line(), error.column())).unwrap_or(&text);
+    match (error.is_data(), error.line()) {
+        (true, _) => reason.to_owned(),
+        (false, 1) => format!("invalid JSON at column {}: {reason}", error.column()),
+        (false, _) => format!("invalid JSON: {reason}"),
+    }
 }
 
 /// A saved trace, read line by line.
@@ -297,7 +308,7 @@ impl<R: BufRead> SavedTrace<R> {
     #[must_use]
     pub fn error(&self, reason: serde_json::Error) -> TraceError {
         match self.recorded {
-            Some(_) => TraceError::Recording { line: self.line, why: reason.to_string() },
+            Some(_) => TraceError::Recording { line: self.line, why: without_line(&reason) },
             None => TraceError::Line { line: self.line, reason },
         }
     }

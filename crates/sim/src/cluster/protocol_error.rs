@@ -25,6 +25,32 @@ fn what_it_said(last: Option<&Quoted>, activity: Activity) -> String {
     }
 }
 
+/// Says why the answers of a node to `inspect` have no end.
+fn why_endless(part: Part, is_empty: bool) -> String {
+    if is_empty {
+        format!("sent an `inspect_ok` with `more` set to true, but with no entries in `{part}`")
+    } else {
+        format!("sent more than {} entries of its {part} in response to `inspect`", limits::INSPECTED_ENTRIES)
+    }
+}
+
+/// Returns the limit on the output of a step, in lines or in bytes.
+fn output_limit(is_in_lines: bool) -> String {
+    if is_in_lines {
+        format!("{} lines", limits::OUTPUTS_IN_A_STEP)
+    } else {
+        format!("{} bytes", limits::BYTES_IN_A_STEP)
+    }
+}
+
+/// Rewords the reason for which a client refused a message. Recordings store the original, which therefore stays.
+fn why_refused(reason: &str) -> String {
+    match reason.strip_prefix("malformed ").and_then(|rest| rest.split_once(" message: ")) {
+        Some((kind, error)) => format!("in this {kind} message, {}", LineProblem::in_json_terms(error)),
+        None => reason.to_owned(),
+    }
+}
+
 /// What a node does while it does not answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Activity {
@@ -84,34 +110,33 @@ pub enum ProtocolError {
         part: Part,
     },
     /// The node's answers to `inspect` never reach the end of its state.
-    #[error(
-        "never finished sending its {part}: an `inspect_ok` said that more entries follow, but either that response \
-         was empty or the total exceeded {} entries",
-        limits::INSPECTED_ENTRIES
-    )]
+    #[error("{}", why_endless(*.part, *.is_empty))]
     EndlessState {
         /// The part of the state that has no end.
         part: Part,
+        /// Whether an answer announced more entries and had none. Otherwise there were too many.
+        is_empty: bool,
     },
     /// After its death, the files of the node were not as it had reported.
-    #[error("has files that do not match what it reported: {reason}")]
+    #[error("misreported its file writes: {reason}")]
     MissingFile {
         /// What is missing.
         reason: String,
     },
     /// The node exceeded the limit on the output of a step.
     #[error(
-        "wrote more than {} lines or {} bytes without ending its step with `done`\n  last line: {line}",
-        limits::OUTPUTS_IN_A_STEP,
-        limits::BYTES_IN_A_STEP
+        "wrote more than {} in response to a single input, without sending `done`\n  last line: {line}",
+        output_limit(*.is_in_lines)
     )]
     TooMuchOutput {
         /// The last line that was read.
         line: Quoted,
+        /// Whether it exceeded the limit on lines, and not that on bytes.
+        is_in_lines: bool,
     },
     /// The node did not end a step with `done` in time.
     #[error(
-        "did not finish its step within {seconds} s (--step-limit)\n  input: {line}\n  {}",
+        "did not finish handling an input within {seconds} s (--step-limit)\n  input: {line}\n  {}",
         what_it_said(last.as_ref(), *activity)
     )]
     StepTimeout {
@@ -179,7 +204,7 @@ pub enum ProtocolError {
         line: Quoted,
     },
     /// The node sent another node a message that made it exit.
-    #[error("sent a message that {by} cannot accept: {reason}\n  line: {line}")]
+    #[error("sent a message that {by} cannot accept: {}\n  line: {line}", why_refused(reason))]
     Refused {
         /// The node that received the message.
         by: NodeName,
@@ -189,14 +214,14 @@ pub enum ProtocolError {
         line: Quoted,
     },
     /// The node was asked to exit, and exited with an error.
-    #[error("should have exited with status 0 at the end of its input, but died: {how}")]
+    #[error("did not shut down cleanly when its standard input was closed: {how} (expected exit status 0)")]
     DiedAtTheEnd {
         /// The signal or exit status.
         how: String,
     },
     /// The node did not exit at the end of the run, and was ended by a signal.
     #[error(
-        "did not exit within {} s of the end of its input, and was terminated with {signal}",
+        "did not exit within {} s after its standard input was closed, so it was terminated with {signal}",
         limits::LEAVE_WALL_SECONDS
     )]
     DidNotLeave {
@@ -209,7 +234,7 @@ pub enum ProtocolError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LineProblem {
     /// The line is no message, for this reason.
-    #[error("sent a line that is not a valid node protocol message: {0}")]
+    #[error("sent an invalid message: {0}")]
     Malformed(String),
     /// The message is for a node that does not exist.
     #[error(
@@ -224,7 +249,7 @@ pub enum LineProblem {
     #[error("wrote an incomplete line (no trailing newline), and then {0}")]
     Incomplete(Box<ProtocolError>),
     /// The message has another node as its source.
-    #[error("sent a message with `src` set to `{0}`; a lockstep node must use its own id")]
+    #[error("sent a message with `src` set to `{0}`; `src` must be the sender's own id")]
     ForgedSource(String),
     /// The message of a program for Maelstrom has another node as its source, and is not passed on for that node.
     #[error("sent a message with `src` set to `{0}`; `src` must be its own `node_id`, and `dest` the recipient")]
@@ -239,10 +264,10 @@ pub enum LineProblem {
     #[error("did not accept `\"lockstep\":1` in its `init_ok`; virtual time requires lockstep")]
     NoLockstep,
     /// The line comes after `done`, and belongs to no step.
-    #[error("sent output after `done`, before it received its next input line")]
+    #[error("sent more output after `done`, which must be the last line of its response to an input")]
     AfterDone,
     /// The line is the `done` of another step.
-    #[error("sent `done` for step {found}, but the current step is {expected}")]
+    #[error("sent `done` with `step` set to {found}, but the input that it was handling has `step` {expected}")]
     WrongStep {
         /// The number of the step that the node was given.
         expected: u64,
@@ -253,7 +278,7 @@ pub enum LineProblem {
     #[error("responded to `msg_id` {0}, but no request from `master` with that id is awaiting a response")]
     UnexpectedAnswer(u64),
     /// The node's report about its files cannot be true.
-    #[error("sent an invalid report about its files: {0}")]
+    #[error("sent an invalid message to `disk`: {0}")]
     FalseFileReport(String),
     /// The line is too long.
     #[error("sent a line longer than {} bytes", limits::LINE_BYTES)]
@@ -265,6 +290,30 @@ impl LineProblem {
     #[must_use]
     pub fn of(self, line: Quoted) -> ProtocolError {
         ProtocolError::Line { problem: self, line }
+    }
+
+    /// Rewords the text of an error of serde in the terms of JSON, where serde uses those of Rust. The position is left
+    /// out.
+    pub(super) fn in_json_terms(error: &str) -> String {
+        let reason = error.rsplit_once(" at line ").map_or(error, |(reason, _)| reason);
+        if let Some(field) = reason.strip_prefix("missing field ") {
+            return format!("the field {field} is missing");
+        }
+        let mismatch = reason.strip_prefix("invalid type: ").or_else(|| reason.strip_prefix("invalid value: "));
+        let Some((found, expected)) = mismatch.and_then(|rest| rest.rsplit_once(", expected ")) else {
+            return reason.replace("`` is not", "the empty string is not");
+        };
+        let found = match found {
+            "map" => "an object",
+            "sequence" => "an array",
+            other => other,
+        };
+        let expected = expected
+            .replace("a sequence", "an array")
+            .replace("a map", "an object")
+            .replace("u64", "a non-negative integer below 2^64")
+            .replace("u32", "a non-negative integer below 2^32");
+        format!("found {found}, but expected {expected}")
     }
 }
 

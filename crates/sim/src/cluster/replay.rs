@@ -89,12 +89,15 @@ pub enum ReplayStop {
         reason: String,
     },
     /// A node ran a program with a network of its own, of which the record does not say how it was started.
-    #[error("{0} ran a TCP or UDP program, so the recorded run can be shown (`master show`) but not replayed")]
+    #[error(
+        "cannot replay this run: replay does not support TCP or UDP programs, and {0} ran one; use `master show` to \
+         view the run"
+    )]
     Networked(NodeName),
     /// A program ran in real time, where its output also depends on the clock of the host.
     #[error(
-        "{node} ran in real time, so its output depends on timing that was not recorded; it can be shown (`master \
-         show`) but not replayed{}",
+        "cannot replay this run: {node} ran in real time, so its output depends on timing that was not recorded; use \
+         `master show` to view the run{}",
         others_in_words(*.other_steps)
     )]
     RealTime {
@@ -118,7 +121,10 @@ pub enum ReplayStop {
     #[error("{0}")]
     Difference(Box<ReplayDifference>),
     /// The machine of a recording put out something else than was recorded.
-    #[error("line {line}: the output differs from the recording\n  recorded: {recorded}\n  now:      {now}")]
+    #[error(
+        "line {line}: the node's output in the replay differs from its recorded output\n  recorded: {recorded}\n  \
+         replayed: {now}"
+    )]
     RecordingDifference {
         /// The number of the line, from 1.
         line: usize,
@@ -145,7 +151,7 @@ fn others_in_words(steps: u64) -> String {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{node} diverged at event {event}: same input, different output; it depends on something that was not recorded (a \
-     clock, a random number, a file or hash table order)\n  input:    {line}\n  recorded: {then}\n  now:      {now}"
+     clock, a random number, a file or hash table order)\n  input:    {line}\n  recorded: {then}\n  replayed: {now}"
 )]
 pub struct ReplayDifference {
     /// The node.

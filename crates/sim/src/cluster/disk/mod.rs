@@ -128,8 +128,8 @@ impl NodeDisk {
                 let before = state.length();
                 if *length <= before {
                     return Err(DiskError::FalseReport(format!(
-                        "an append must make `{file}` longer, but `length` is {length} and the file already had \
-                         {before} bytes; set `length` to the size of the whole file after the append"
+                        "`append` must make the file `{file}` longer, but `length` is {length} and the file already \
+                         has {before} bytes; set `length` to the size of the whole file after the append"
                     )));
                 }
                 state.append_up_to(*length);
@@ -150,7 +150,7 @@ impl NodeDisk {
             DiskOutput::Truncate { file, length } => {
                 let before = self.file(file)?.length();
                 if *length > before {
-                    let text = format!("it truncated `{file}` to {length} bytes, but the file had {before}");
+                    let text = format!("cannot truncate the file `{file}` to {length} bytes: it has only {before}");
                     return Err(DiskError::FalseReport(text));
                 }
                 self.lengths.entry(file.clone()).or_default().truncate(*length);
@@ -173,11 +173,8 @@ impl NodeDisk {
     }
 
     fn file(&self, file: &FileName) -> Result<&FileLength, DiskError> {
-        self.lengths.get(file).ok_or_else(|| {
-            DiskError::FalseReport(format!(
-                "the report refers to the file `{file}`, but no earlier `append` created that file"
-            ))
-        })
+        let unknown = || DiskError::FalseReport(format!("the file `{file}` was never created by an `append` message"));
+        self.lengths.get(file).ok_or_else(unknown)
     }
 
     /// Records the end of a sync. From now on a loss of power leaves the first `length` bytes of the file, unless the
@@ -278,7 +275,9 @@ impl NodeDisk {
         let reported = self.file(file)?.length();
         let found = self.files.length(file.as_str())?.unwrap_or(0);
         if found < reported {
-            let text = format!("it reported {reported} bytes for `{file}`, but the file has {found}");
+            let text = format!(
+                "the node told the simulated disk that the file `{file}` has {reported} bytes, but it has {found}"
+            );
             return Err(DiskError::FalseReport(text));
         }
         Ok(())

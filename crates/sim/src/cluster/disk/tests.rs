@@ -290,21 +290,21 @@ fn what_a_node_cannot_have_done_is_refused() {
         DiskOutput::Rename { file: file(), to: name("other") },
         DiskOutput::Truncate { file: file(), length: 0 },
     ] {
-        let expected = "the report refers to the file `log`, but no earlier `append` created that file";
+        let expected = "the file `log` was never created by an `append` message";
         assert_eq!(bench.claim(&output), expected);
     }
     bench.append("log", 5);
     let grown = |length| DiskOutput::Append { file: file(), length };
     let text = |length| {
         format!(
-            "an append must make `log` longer, but `length` is {length} and the file already had 5 bytes; set \
+            "`append` must make the file `log` longer, but `length` is {length} and the file already has 5 bytes; set \
              `length` to the size of the whole file after the append"
         )
     };
     assert_eq!(bench.claim(&grown(5)), text(5));
     assert_eq!(bench.claim(&grown(4)), text(4));
     let cut = DiskOutput::Truncate { file: file(), length: 6 };
-    assert_eq!(bench.claim(&cut), "it truncated `log` to 6 bytes, but the file had 5");
+    assert_eq!(bench.claim(&cut), "cannot truncate the file `log` to 6 bytes: it has only 5");
     assert_eq!(bench.left_by(Death::Killed), (log(5), no_losses()), "nothing came of what was refused");
 }
 
@@ -314,7 +314,8 @@ fn a_file_that_is_shorter_than_its_node_said_is_found_at_its_death_and_when_it_i
         let mut bench = Bench::new();
         bench.write("log", written);
         bench.disk.apply(&DiskOutput::Append { file: name("log"), length: 5 }).unwrap();
-        let expected = format!("it reported 5 bytes for `log`, but the file has {written}");
+        let expected =
+            format!("the node told the simulated disk that the file `log` has 5 bytes, but it has {written}");
         assert_eq!(bench.claim(&DiskOutput::Rename { file: name("log"), to: name("other") }), expected);
         for death in [Death::Killed, Death::Crashed] {
             assert_eq!(bench.disk.survive(death).unwrap_err().to_string(), expected, "{death:?}");

@@ -116,7 +116,7 @@ impl SimulatedCluster {
         let text = self.record_outside(message, payload, MessageEnd::Arrival, None)?;
         // The body was checked to be JSON, but it may have a number or a text that cannot be represented here.
         let body: Json = serde_json::from_slice(&text).map_err(|error| {
-            let reason = format!("cannot parse the body: {error}");
+            let reason = format!("cannot parse the body: {}", LineProblem::in_json_terms(&error.to_string()));
             self.node_failure(from, LineProblem::Malformed(reason).of(Quoted::new(&text)))
         })?;
         if let Some(inbox) = self.endpoints.inboxes.get_mut(&to) {

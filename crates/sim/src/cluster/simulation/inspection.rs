@@ -93,7 +93,7 @@ impl SimulatedCluster {
             let shows_nothing = more && piece.is_empty();
             all.extend(piece);
             if shows_nothing || all.len() > limits::INSPECTED_ENTRIES {
-                return Err(ProtocolError::EndlessState { part });
+                return Err(ProtocolError::EndlessState { part, is_empty: shows_nothing });
             }
             if !more {
                 return Ok(Some(all));
