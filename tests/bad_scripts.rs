@@ -637,7 +637,7 @@ fn more_mistakes_than_are_shown() {
 fn a_script_that_is_a_directory() {
     insta::assert_snapshot!(refused_use(&["."], ""));
     for words in [&["show", "scripts"][..], &["fmt", "scripts"], &["explore", "--script", "scripts"]] {
-        assert!(refused_use(words, "").contains("scripts is a directory, not a script"), "{words:?}");
+        assert!(refused_use(words, "").contains("scripts` is a directory, not a script"), "{words:?}");
     }
 }
 

@@ -54,6 +54,35 @@ fn a_stale_read_at_the_same_instant_is_found() {
 }
 
 #[test]
+fn a_violation_of_a_workload_is_printed_once() {
+    let workload = r#","workload":{"run":1,"name":"lin-kv","model":"strict-serializable","is_last":false}"#;
+    let line = |index: u32, kind: &str, f: &str, value: &str| {
+        let workload = if kind == "invoke" { workload } else { "" };
+        format!(
+            "{{\"index\":{index},\"event\":{index},\"time\":{index}000,\"process\":0,\"client\":\"c1\",\
+             \"type\":\"{kind}\",\"f\":\"{f}\",\"value\":{value},\"server\":\"n0\"{workload}}}\n"
+        )
+    };
+    let history = [
+        "{\"format\":\"splitbrain history\",\"version\":1}\n".to_owned(),
+        line(1, "invoke", "write", r#"{"key":0,"value":1}"#),
+        line(2, "ok", "write", "{}"),
+        line(3, "invoke", "read", r#"{"key":0}"#),
+        line(4, "ok", "read", r#"{"value":2}"#),
+    ];
+    let said = said(&history.concat(), &[]);
+    assert!(said.starts_with("exit code: 1\n") && said.matches("history: violated: ").count() == 1, "{said}");
+}
+
+/// A check starts no node, so the help does not offer `--step-limit`. Existing command lines still work.
+#[test]
+fn the_step_limit_is_accepted_but_not_offered() {
+    let help = said("", &["--help"]);
+    assert!(help.contains("--wall-limit") && !help.contains("--step-limit"), "{help}");
+    assert_eq!(said("", &["--step-limit", "3"]), said("", &[]));
+}
+
+#[test]
 fn an_order_that_explains_all_answers() {
     let log = "INFO  jepsen.util - 0\t:invoke\t:write\t1\nINFO  jepsen.util - 1\t:invoke\t:read\tnil\n\
                INFO  jepsen.util - 1\t:ok\t:read\tnil\nINFO  jepsen.util - 2\t:invoke\t:cas\t[1 2]\n\

@@ -65,7 +65,8 @@ fn a_run_that_does_not_pass_writes_nothing() {
     let failing = "cluster servers=3 protocol=multi-paxos\nkill s1,s2\nstabilize\nsnapshot a\n";
     let output = run(&folder, failing, &["--snapshots", "golden", "--update"]);
     assert_eq!(output.status.code(), Some(1), "{}", golden(&output));
-    assert!(golden(&output).contains("accepted: nothing, because the run did not pass"), "{}", golden(&output));
+    let refusal = "accepted: no golden files were written, because the run did not pass";
+    assert!(golden(&output).contains(refusal), "{}", golden(&output));
     assert!(!folder.path().join("golden").exists());
 }
 

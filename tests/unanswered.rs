@@ -75,7 +75,7 @@ fn it_is_said_before_anything_is_accepted() {
         golden(&output.end())
     };
     let said = accept(&["--strict"]);
-    assert!(said.contains("\naccepted: nothing, because the run did not pass\n"), "{said}");
+    assert!(said.contains("\naccepted: no golden files were written, because the run did not pass\n"), "{said}");
     let said = accept(&[]);
     let place = |text: &str| said.find(text).unwrap_or_else(|| panic!("no `{text}` in {said}"));
     assert!(place("\nunanswered: 1 operation, ") < place("\naccepted: golden/end.txt"), "{said}");

@@ -210,7 +210,8 @@ fn a_script_that_judges_nothing_is_told_what_cannot_be() {
     let said = |options: &[&str]| golden(&Run::start(options, script.as_str()).end());
     insta::assert_snapshot!(said(&[]));
     let strict = said(&["--strict"]);
-    assert!(strict.starts_with("exit code: 1\n") && strict.contains("\nfailed: sessions: violated: "), "{strict}");
+    let failure = "\nfailed: the `sessions` check found a violation (";
+    assert!(strict.starts_with("exit code: 1\n") && strict.contains(failure), "{strict}");
 }
 
 /// Faults that the script leaves active must not count as faults of the servers.

@@ -140,7 +140,7 @@ fn a_page_that_has_no_place_is_refused_before_the_load() {
     for (file, reason) in [
         (notes.clone(), "is not a splitbrain report"),
         (cluster.path(""), "found a directory"),
-        (cluster.path("missing/load.html"), "missing does not exist"),
+        (cluster.path("missing/load.html"), "missing` does not exist"),
     ] {
         let output = bench(&cluster, &["--html", file.to_str().unwrap()]);
         assert_eq!(output.status.code(), Some(2), "{output:?}");

@@ -100,7 +100,7 @@ fn the_folder_and_the_port_of_another_server_are_refused() {
         fs::rename(cluster.data(1), cluster.data(2)).unwrap();
         let (code, remarks) = start(&mut cluster.server_command(&["2"]));
         assert_eq!(code, Some(4), "{remarks}");
-        assert!(remarks.contains("this file belongs to server 1 of the cluster \"lab\""), "{remarks}");
+        assert!(remarks.contains("this data directory belongs to server 1, but you started server 2"), "{remarks}");
         let (code, remarks) = start(&mut cluster.server_command(&["7"]));
         assert_eq!(code, Some(2), "{remarks}");
         assert!(remarks.contains("server 7 is not in the cluster, which has servers 1, 2, 3"), "{remarks}");

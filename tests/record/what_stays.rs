@@ -94,7 +94,8 @@ fn the_line_that_repeats_a_run_does() {
     let place = Place::new();
     let output = place.master(&["-v", "--out", "my out"], SCRIPT);
     let err = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!(err, "repeat: master --transcript --out 'my out' --force < SCRIPT (the script was read from a pipe)\n");
+    let input = "< SCRIPT (to rerun, first save the piped script as the file SCRIPT)";
+    assert_eq!(err, format!("repeat: master --transcript --out 'my out' --force {input}\n"));
     let record = Record::read(&place.path("my out"));
     assert_eq!(place.master(&["-v", "--out", "my out", "--force"], SCRIPT).stderr, output.stderr);
     assert_eq!(Record::read(&place.path("my out")), record);
@@ -130,7 +131,7 @@ fn force_replaces_nothing_in_a_folder_without_a_record() {
         place.write(name, "mine");
         let folder = &name[..1];
         let said = refused(&place, 2, &["--out", folder, "--force"]);
-        assert!(said.contains("is not part of a record, so --force will not replace it"), "{said}");
+        assert!(said.contains("was not saved by an earlier run, so --force will not replace it"), "{said}");
     }
     // In a record, too, a link is the user's.
     place.record("e", &[], SCRIPT, 0);

@@ -23,13 +23,13 @@ enum Change {
 const SAME: &str = "--port {port} --protocol {protocol}";
 
 const CHANGES: &[(&str, Change)] = &[
-    ("`ID`", Change::Refused("2 {same} --data data/server-1", "file belongs to server 1 of")),
+    ("`ID`", Change::Refused("2 {same} --data data/server-1", "belongs to server 1, but")),
     ("no `ID`", Change::Refused("--protocol {protocol} --data data/server-1", "belongs to a standalone server")),
     ("`--servers`", Change::Refused("1 {same} --servers 2", "but the options name servers 1, 2.")),
-    ("`--protocol`", Change::Refused("1 --port {port} --protocol gossip", "which runs gossip. Nothing was changed")),
+    ("`--protocol`", Change::Refused("1 --port {port} --protocol gossip", "running gossip. Nothing was changed")),
     ("`server` lines: ids", Change::Refused("1 --cluster ids.txt --protocol {protocol}", "name servers 1, 2, 4.")),
     ("`cluster` line", Change::Refused("1 --cluster name.txt --protocol {protocol}", "of the cluster \"other\"")),
-    ("`--data`: of another server", Change::Refused("1 {same} --data data/server-2", "file belongs to server 2 of")),
+    ("`--data`: of another server", Change::Refused("1 {same} --data data/server-2", "belongs to server 2, but")),
     ("`--port`", Change::Safe("{id} --port {other} --protocol {protocol}", "--port {other} --protocol {protocol}")),
     ("`--cluster`", Change::Safe("{id} --cluster same.txt --protocol {protocol}", SAME)),
     (

@@ -62,7 +62,7 @@ impl ClusterAddresses {
         let address = |number: u32| {
             let port = u16::try_from(u32::from(base) + number).map_err(|_| {
                 AddressError(format!(
-                    "server {number} would listen on port {}, but the highest port is 65535",
+                    "--port is too high: server {number} would need port {} ({base} + {number}); the maximum is 65535",
                     u32::from(base) + number
                 ))
             })?;
@@ -316,7 +316,7 @@ mod tests {
             assert!(error.starts_with(expected), "{error}");
         }
         let error = ClusterAddresses::on_this_machine(3, 65_533).unwrap_err().to_string();
-        assert_eq!(error, "server 3 would listen on port 65536, but the highest port is 65535");
+        assert_eq!(error, "--port is too high: server 3 would need port 65536 (65533 + 3); the maximum is 65535");
         assert!(ClusterAddresses::on_this_machine(0, 8000).is_err());
     }
 }

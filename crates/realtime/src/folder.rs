@@ -58,8 +58,8 @@ pub enum ServerFolderError {
     System(#[from] SystemError),
     /// `founding.json` cannot be parsed, or has another format.
     #[error(
-        "{place}: invalid bootstrap record: {why}. Nothing was changed; restore the file from a backup, or use an \
-         empty data directory"
+        "cannot parse `{place}`, the file that identifies this server: {why}. Nothing was changed; restore the file \
+         from a backup, or use an empty data directory"
     )]
     Unreadable {
         /// The file.
@@ -69,8 +69,8 @@ pub enum ServerFolderError {
     },
     /// The folder belongs to another server.
     #[error(
-        "{place}: this file belongs to {found}, but this is {expected}. Nothing was changed; start the server with \
-         {remedy}, or use another directory (--data)"
+        "{place}: this data directory belongs to {found}, but you started {expected}. Nothing was changed; start the \
+         server with {remedy}, or use another directory (--data)"
     )]
     Foreign {
         /// The file that names the owner.
@@ -131,9 +131,10 @@ impl FoundingFile {
             let why = format!("found format version {}, expected {FORMAT}", found.format);
             return Err(ServerFolderError::Unreadable { place, why });
         }
-        if found.owner() != self.owner() {
+        let (owner, expected) = (found.owner_compared_with(self), self.owner_compared_with(&found));
+        if owner != expected {
             let remedy = found.arguments_missing_in(self);
-            return Err(ServerFolderError::Foreign { place, found: found.owner(), expected: self.owner(), remedy });
+            return Err(ServerFolderError::Foreign { place, found: owner, expected, remedy });
         }
         Ok(found)
     }
@@ -148,8 +149,11 @@ impl FoundingFile {
         arguments.into_iter().flatten().collect::<Vec<_>>().join(" and ")
     }
 
-    fn owner(&self) -> String {
-        format!("{} of the cluster {:?}, which runs {}", self.node.in_words(), self.cluster, self.protocol)
+    /// Describes this file's owner. The cluster and the protocol are named only if they differ from those of `other`.
+    fn owner_compared_with(&self, other: &Self) -> String {
+        let cluster = (self.cluster != other.cluster).then(|| format!(" of the cluster {:?}", self.cluster));
+        let protocol = (self.protocol != other.protocol).then(|| format!(" running {}", self.protocol));
+        format!("{}{}{}", self.node.in_words(), cluster.unwrap_or_default(), protocol.unwrap_or_default())
     }
 }
 
@@ -415,15 +419,15 @@ mod tests {
         drop(ServerFolder::open(folder.path(), &options(1, "raft"), Quorum::All).unwrap());
         let refused = |options| ServerFolder::open(folder.path(), &options, Quorum::All).err().unwrap().to_string();
         let text = refused(options(2, "raft"));
-        let expected = "this file belongs to server 1 of the cluster \"main\", which runs raft, but this is server 2";
+        let expected = "this data directory belongs to server 1, but you started server 2.";
         assert!(text.contains(expected), "{text}");
         assert!(
             refused(options(1, "gossip"))
-                .contains("which runs gossip. Nothing was changed; start the server with --protocol raft, or")
+                .contains("running gossip. Nothing was changed; start the server with --protocol raft, or")
         );
         assert!(refused(options(2, "gossip")).contains("with the id 1 and --protocol raft, or"));
         fs::write(folder.path().join(NAME), "{").unwrap();
-        assert!(refused(options(1, "raft")).contains("invalid bootstrap record"));
+        assert!(refused(options(1, "raft")).contains("the file that identifies this server"));
         fs::remove_file(folder.path().join(NAME)).unwrap();
         fs::write(folder.path().join("log"), "x").unwrap();
         assert!(refused(options(1, "raft")).contains("is missing, but the directory contains a log"));

@@ -42,7 +42,7 @@ pub struct BenchArguments {
     /// Size of each value, in bytes
     #[arg(long, value_name = "B", default_value_t = 64, allow_negative_numbers = true, value_parser = whole_number::<u64>(0..=VALUE_BYTES))]
     value_size: u64,
-    /// Percentage of operations that are gets; the rest are puts
+    /// Percentage of operations that are reads (`get`); the rest are writes (`put`)
     #[arg(long, value_name = "P", default_value_t = 0, allow_negative_numbers = true, value_parser = whole_number::<u32>(0..=100))]
     reads: u32,
     /// Output format

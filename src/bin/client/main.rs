@@ -20,9 +20,9 @@ use splitbrain_tools::standalone::console::{self, ClusterArguments, DebugArgumen
 
 /// Run a client of a replicated key-value store, with an interactive console.
 ///
-/// You can start the servers before or after the client. Keys and values are plain words or Python literals: `put color
-/// blue`, `put 'alice' {'phone': '111'}`. Type `help` at the client's interactive prompt to list the available
-/// commands. See docs/by-hand.md for a tutorial.
+/// You can start the client before or after the servers. In a command such as `put KEY VALUE`, each argument is a plain
+/// word (`blue`) or a Python literal (`{'phone': '111'}`). Type `help` at the client's interactive prompt to list the
+/// available commands. See docs/by-hand.md for a tutorial.
 ///
 /// If the ID argument is omitted, the client opens no interactive prompt. Instead, the client exchanges JSON messages
 /// with `master` (the test runner) on standard input and output (see docs/node-protocol.md).
@@ -80,6 +80,10 @@ fn refuse_arguments(error: &clap::Error) -> ! {
                 "unexpected argument `{typed}`; type commands at the client console, or pipe them in: \
                  echo \"{typed} ...\" | client 1"
             );
+            Arguments::command().error(ErrorKind::ArgumentConflict, text).exit()
+        }
+        (ErrorKind::ArgumentConflict, Some(ContextValue::String(_))) => {
+            let text = "the subcommand `bench` must be the first argument, as in `client bench --clients 64`";
             Arguments::command().error(ErrorKind::ArgumentConflict, text).exit()
         }
         _ => exit_with(error),

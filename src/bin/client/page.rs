@@ -69,7 +69,7 @@ fn table(figures: &LoadFigures) -> String {
 pub fn destination(file: PathBuf) -> io::Result<PathBuf> {
     let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty());
     if let Some(folder) = folder.filter(|folder| !folder.is_dir()) {
-        return Err(io::Error::other(format!("directory {} does not exist", folder.display())));
+        return Err(io::Error::other(format!("directory `{}` does not exist", folder.display())));
     }
     if file.is_dir() {
         return Err(io::Error::other("expected a file, found a directory"));

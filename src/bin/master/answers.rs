@@ -23,7 +23,8 @@ pub fn broken_promise(history: &str, promise: Consistency) -> Option<String> {
         Consistency::Eventual => ("sessions", judge_sessions(&calls)),
         Consistency::Consensus => ("linearizable", judge_own_keys(&calls)),
     };
-    (judged.verdict == Verdict::Failed).then(|| format!("{name}: violated: {}", judged.text))
+    let (summary, evidence) = judged.text.split_at(judged.text.find('\n').unwrap_or(judged.text.len()));
+    (judged.verdict == Verdict::Failed).then(|| format!("the `{name}` check found a violation ({summary}){evidence}"))
 }
 
 /// Judges only keys whose values were all written in this run. A server of the user's may have values from before.

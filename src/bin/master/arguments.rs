@@ -56,13 +56,14 @@ pub struct MasterArguments {
 pub enum MasterCommand {
     /// Run a script (the default subcommand).
     Run(RunArguments),
-    /// Format a script, or convert it between the line format and YAML.
+    /// Format a script, or convert it between plain text (one command per line) and YAML.
     Fmt(FormatArguments),
-    /// Run scripts and compare their output with golden files (the saved expected output), or update those files.
+    /// Run scripts and compare their output with the expected output saved in golden files. With --accept, update the
+    /// golden files.
     Test(TestArguments),
     /// Grade student submissions by running test scripts against each submission in a sandbox.
     Grade(GradeArguments),
-    /// Run one script once per protocol, and compare the metrics of the runs.
+    /// Run a script with each of several replication protocols (such as Raft), and compare the performance of the runs.
     Compare(CompareArguments),
     /// Replay a recorded run and check that each node produces the same output as in the original run.
     Replay(ReplayArguments),
@@ -83,7 +84,7 @@ pub enum MasterCommand {
     Help {
         /// Help topic: `commands`, `yaml` or a subcommand.
         topic: Option<String>,
-        /// Name of the script command to explain, when TOPIC is `commands`. Some command names consist of two words.
+        /// Script command to explain when TOPIC is `commands`, as in `master help commands crash`.
         name: Vec<String>,
     },
     /// Print a shell completion script.

@@ -102,6 +102,8 @@ fn judge_for_parent(arguments: &CheckArguments) -> Result<Verdict, Failure> {
 struct HistoryParts {
     workloads: Vec<SavedWorkload>,
     calls: Vec<Call>,
+    /// Whether all of `calls` are requests of the only workload.
+    is_one_workload: bool,
     is_own: bool,
     warnings: Vec<String>,
 }
@@ -168,7 +170,9 @@ impl<'a> CheckOptions<'a> {
             Some(_) => Vec::new(),
             None => workloads_of(&mut history, self.workload).map_err(|error| error.to_string())?,
         };
-        Ok(HistoryParts { workloads, calls: own_calls.unwrap_or(history.calls), is_own: history.is_own, warnings })
+        let is_one_workload = workloads.len() == 1 && history.calls.iter().all(|call| call.on_key().is_none());
+        let calls = own_calls.unwrap_or(history.calls);
+        Ok(HistoryParts { workloads, calls, is_one_workload, is_own: history.is_own, warnings })
     }
 
     /// Judges the requests of workloads, and the single operations of other clients.
@@ -205,6 +209,10 @@ impl<'a> CheckOptions<'a> {
                 return Err("--consistency: this model applies to transactions, but the history has none".to_owned());
             }
         };
+        // The same requests would only show the same violation again.
+        if history.is_one_workload && parts.iter().any(|part| part.verdict == Verdict::Failed) {
+            return Ok(parts);
+        }
         let folder = path.parent().filter(|folder| history.is_own && folder.join(TRACE).is_file());
         let shown_by = folder.map(|folder| ShellCommand::new("master show").path(folder));
         let Self { model, initial, with_order, .. } = *self;

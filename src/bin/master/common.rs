@@ -125,7 +125,7 @@ fn missing(name: &str) -> Failure {
     let command = MasterArguments::command();
     let meant = nearest(name, command.get_subcommands().filter(|one| !one.is_hide_set()).map(clap::Command::get_name));
     let meant = meant.map_or_else(String::new, |meant| format!("; did you mean `master {meant}`?"));
-    Failure::Mistake(format!("error: script {name} does not exist{meant}"))
+    Failure::Mistake(format!("error: script `{name}` does not exist{meant}"))
 }
 
 /// Returns the mistake that a folder was named in place of a script, with the subcommand that takes this folder.
@@ -134,7 +134,7 @@ fn folder(path: &Path) -> Failure {
         true => format!("it is a recorded run; view it with `{}`", ShellCommand::new("master show").path(path)),
         false => format!("name a script in it, or run all its scripts with `{}`", test_command(path)),
     };
-    Failure::Mistake(format!("error: {} is a directory, not a script; {advice}", path.display()))
+    Failure::Mistake(format!("error: `{}` is a directory, not a script; {advice}", path.display()))
 }
 
 /// Returns the command that runs all scripts in a directory. `master test` takes paths only below its scripts directory.

@@ -22,7 +22,7 @@ use crate::repeat::repeat_under_line;
 pub fn compare(arguments: &CompareArguments) -> Result<Verdict, Failure> {
     let names = &arguments.protocols;
     if let Some((_, twice)) = names.iter().enumerate().find(|(index, name)| names[..*index].contains(name)) {
-        let text = format!("error: --protocols names {twice} twice; name each protocol once");
+        let text = format!("error: `{twice}` appears twice in --protocols; list each protocol once");
         return Err(Failure::Mistake(text));
     }
     let (source, _) = read_source(arguments.script.as_deref(), None, Extent::UpToExit)?;

@@ -102,7 +102,7 @@ pub fn check_out(folder: &Path) -> Result<(), Failure> {
     if folder.is_dir() || !folder.exists() {
         return Ok(());
     }
-    let text = format!("error: --out {} is a file; expected a directory for the failing scripts", folder.display());
+    let text = format!("error: `{}` is a file, but --out needs a directory for the failing scripts", folder.display());
     Err(Failure::Mistake(text))
 }
 

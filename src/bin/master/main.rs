@@ -114,13 +114,25 @@ fn explain(failure: SystemError) -> Verdict {
 
 /// Prints what is wrong with the command line, and exits.
 fn refuse_arguments(error: &clap::Error) -> ! {
-    let Some(advice) = advice_on_script(error) else { exit_with(error) };
+    let Some(advice) = advice_on_script(error).or_else(|| advice_on_bug(error)) else { exit_with(error) };
     tell(format_args!("error: {advice}"));
     std::process::exit(i32::from(Verdict::Mistake.exit_code()))
 }
 
+/// Explains an unknown name after `--plant`. Clap would list all names, which are too many to read.
+fn advice_on_bug(error: &clap::Error) -> Option<String> {
+    let text = |kind| match error.get(kind) {
+        Some(ContextValue::String(text)) if !text.is_empty() => Some(text.as_str()),
+        _ => None,
+    };
+    let (option, name) = (text(ContextKind::InvalidArg)?, text(ContextKind::InvalidValue)?);
+    let near = text(ContextKind::SuggestedValue).map_or_else(String::new, |near| format!("did you mean `{near}`? "));
+    let list = "`master explore --plant` without a name lists the deliberate bugs";
+    option.starts_with("--plant").then(|| format!("unknown bug name `{name}` for --plant; {near}{list}"))
+}
+
 /// Explains a script that clap takes for an unknown subcommand: the second one of `master *.txt`, or that of
-/// `master explore SCRIPT`.
+/// `master explore SCRIPT`. Also explains a subcommand that follows a script.
 fn advice_on_script(error: &clap::Error) -> Option<String> {
     const SCRIPT: &str = "[SCRIPT]";
     let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else { return None };
@@ -128,7 +140,7 @@ fn advice_on_script(error: &clap::Error) -> Option<String> {
         let path = Path::new(word);
         return (path.extension().is_some() || path.is_file()).then(|| {
             format!(
-                "pass the script to explore with --script: `{}`",
+                "unexpected argument `{word}`; a script must be given with --script: `{}`",
                 ShellCommand::new("master explore").option("--script", path)
             )
         });
@@ -139,7 +151,10 @@ fn advice_on_script(error: &clap::Error) -> Option<String> {
         _ => false,
     };
     let is_subcommand = MasterArguments::command().get_subcommands().any(|known| known.get_name() == word);
-    (error.kind() == ErrorKind::ArgumentConflict && follows_script && !is_subcommand).then(|| {
+    (error.kind() == ErrorKind::ArgumentConflict && follows_script).then(|| {
+        if is_subcommand {
+            return format!("the subcommand `{word}` must be the first argument, as in `master {word} ...`");
+        }
         format!("unexpected second script `{word}`; run one script at a time, or a whole directory with `master test`")
     })
 }
@@ -272,7 +287,7 @@ fn create_capture(path: &Path) -> Result<Sink, Failure> {
     if !(may_be_replaced(path, WRITTEN_BY) && may_be_replaced(path, "\n\r\r\n")) {
         let path = path.display();
         return Err(Failure::Mistake(format!(
-            "error: {path} exists and is not a capture written by --pcap; choose another name"
+            "error: `{path}` exists and is not a capture written by --pcap; choose another name"
         )));
     }
     Ok(create(path)?)

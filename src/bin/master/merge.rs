@@ -21,7 +21,8 @@ pub fn merge_results(arguments: &MergeArguments) -> Result<Verdict, Failure> {
     check_out(&arguments.out)?;
     let folder = &arguments.results;
     let files = read_results(folder)?;
-    let mistake = |error| Failure::Mistake(format!("error: {}: {error}", folder.display()));
+    let name = folder.display();
+    let mistake = |error| Failure::Mistake(format!("error: cannot merge the results in `{name}`: {error}"));
     let mut report = merge(&files).map_err(mistake)?;
     for found in report.found.iter_mut().chain(&mut report.found_later) {
         let name = found.saved.as_ref().and_then(|path| path.file_name().map(PathBuf::from));
@@ -48,7 +49,7 @@ fn results_of(name: &str, text: &str) -> Vec<(String, String)> {
 fn read_results(folder: &Path) -> Result<Vec<(String, String)>, Failure> {
     if !folder.is_dir() {
         let text = format!(
-            "error: {} is not a directory; expected the directory that contains the results of all shards",
+            "error: `{}` is not a directory; expected the directory that contains the results of all shards",
             folder.display()
         );
         return Err(Failure::Mistake(text));

@@ -99,7 +99,7 @@ fn with_script(command: ShellCommand, limits: &WallLimits, script: Option<&Path>
     let command = match (script.filter(|path| *path != Path::new("-")), script_behind_standard_input()) {
         (Some(path), _) => command.script(path),
         (None, Some(path)) => command.input(path),
-        (None, None) => command.literal("< SCRIPT (the script was read from a pipe)"),
+        (None, None) => command.literal("< SCRIPT (to rerun, first save the piped script as the file SCRIPT)"),
     };
     command.to_string()
 }

@@ -45,9 +45,9 @@ impl FinishedRun<'_> {
         let is_collected =
             self.arguments.outcome.is_some() && matches!(self.verdict, Verdict::Failed | Verdict::Undecided);
         if self.verdict != Verdict::Passed && !is_collected {
-            tell("accepted: nothing, because the run did not pass");
+            tell("accepted: no golden files were written, because the run did not pass");
         } else if self.snapshots.in_order().is_empty() {
-            tell("accepted: nothing, because the run took no snapshot");
+            tell("accepted: no golden files were written, because the run took no snapshot");
         } else {
             for path in golden::accept_snapshots(self.snapshots, directory)? {
                 tell(format_args!("accepted: {}", path.display()));
@@ -65,11 +65,8 @@ impl FinishedRun<'_> {
         let has_passed = verdict == Verdict::Passed;
         let (skipped, foreign) =
             if has_passed { self.unused_files(self.snapshots, directory)? } else { Default::default() };
-        failures.extend(
-            skipped
-                .iter()
-                .map(|path| format!("{name}: {path} was not compared: the run never executed its `snapshot` command")),
-        );
+        let reason = "the `snapshot` command that names it never ran";
+        failures.extend(skipped.iter().map(|path| format!("{name}: golden file `{path}` was not compared: {reason}")));
         let differs = if has_passed { !failures.is_empty() } else { mismatches.iter().any(|one| one.differs()) };
         if let Some(notice) = self.match_earlier_revision(directory, differs)? {
             tell(format_args!("notice: {name}: {notice}"));
@@ -84,10 +81,11 @@ impl FinishedRun<'_> {
         }
         // Several scripts may share a directory, so this is no failure.
         if let Some((first, others)) = foreign.split_first() {
-            let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
-            tell(format_args!(
-                "warning: {name}: golden files without a matching `snapshot` command were not compared: {first}{more}"
-            ));
+            let (files, them) = match others.len() {
+                0 => (format!("golden file `{first}` was"), "it"),
+                more => (format!("{} golden files, including `{first}`, were", more + 1), "them"),
+            };
+            tell(format_args!("warning: {name}: {files} not compared, because no `snapshot` command names {them}"));
         }
         failures.iter().for_each(|failure| tell(format_args!("failed: {failure}")));
         Ok(if failures.is_empty() { verdict } else { verdict.max(Verdict::Failed) })

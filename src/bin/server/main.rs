@@ -34,24 +34,23 @@ struct Arguments {
     id: Option<u32>,
     #[command(flatten)]
     cluster: ClusterArguments,
-    /// Address to listen on, if it differs from the address that other nodes connect to. For example, `0.0.0.0` listens
-    /// on all interfaces, and `0.0.0.0:9001` also changes the port
+    /// Address to listen on, as HOST or HOST:PORT, such as `0.0.0.0` for all interfaces [default: the address and port
+    /// that other nodes connect to]
     #[arg(long, value_name = "ADDRESS", requires = "id")]
     listen: Option<String>,
-    /// Data directory [default: data/server-ID]. If the ID argument is omitted, the default is `$SPLITBRAIN_DATA`
-    /// instead. If that variable is also unset, the server has no data directory
+    /// Data directory [default: data/server-ID; for a server that `master` starts without an ID, `$SPLITBRAIN_DATA` if
+    /// it is set]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// How the leader serves a `get` request. With `chain`, the leader commits the request to the replicated log, like
-    /// a write. With `index`, the leader reads its local store after a majority has confirmed that it is still the
-    /// leader
+    /// How the leader serves a `get` request. `chain` commits the request to the replicated log (the blockchain), like
+    /// a write. `index` uses ReadIndex: the leader reads its local store after a majority has confirmed its leadership
     #[arg(long, value_name = "WAY", value_parser = ReadMode::names(), default_value = "chain")]
     reads: String,
-    /// Raft pre-vote: a server checks that it could win an election before it increments its term
-    #[arg(long, value_name = "ON", value_parser = PreVoteMode::names(), default_value = "on")]
+    /// Whether a Raft server checks that it could win an election before it increments its term (pre-vote)
+    #[arg(long, value_name = "ON|OFF", value_parser = PreVoteMode::names(), default_value = "on")]
     prevote: String,
-    /// Bootstrap a new cluster as soon as a majority of the servers is up, instead of waiting for all of them. Servers
-    /// that are not up at that time can join later only as learners (replicas that never vote)
+    /// Found (bootstrap) a new cluster as soon as a majority of the servers is up, instead of waiting for all of them.
+    /// Servers that start later join permanently as non-voting replicas
     #[arg(long, requires = "id")]
     found: bool,
     #[command(flatten)]

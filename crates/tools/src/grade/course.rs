@@ -119,15 +119,17 @@ fn name_submissions(course: &Course) -> Result<Vec<Submission>, GradeError> {
             } else {
                 "each submission must be a directory"
             };
-            return mistake(format_args!("{} is not a directory; {hint}", given.display()));
+            return mistake(format_args!("`{}` is not a directory; {hint}", given.display()));
         };
         let name = given.file_name().or(folder.file_name()).unwrap_or_default().display().to_string();
-        if name.is_empty() || folder.to_str().is_none() || !names.insert(name.clone()) {
-            return mistake(format_args!(
-                "{}: a submission is named after its directory, but `{name}` cannot be used: the name must be unique, \
-                 non-empty and valid UTF-8; rename the directory",
-                given.display()
-            ));
+        let path = given.display();
+        if name.is_empty() || folder.to_str().is_none() {
+            return mistake(format_args!("the submission directory `{path}` must have a name and a valid UTF-8 path"));
+        }
+        if !names.insert(name.clone()) {
+            let is_reserved = name == SAVED || reports.iter().any(|(report, _)| *report == name);
+            let other = if is_reserved { "a file of the results" } else { "another submission" };
+            return mistake(format_args!("{other} is already named `{name}`; rename the directory `{path}`"));
         }
         let folder = only_folder_in(&folder).filter(|inner| !is_named_by(course, inner)).unwrap_or(folder);
         Ok(Submission { name, folder, hash: OnceLock::new(), built: OnceLock::new() })
@@ -387,15 +389,40 @@ const WITHOUT_BOXES: &str = "The sandbox needs user, mount, pid and network name
 /// Explains that no box has a program.
 fn missing_program(program: &str) -> String {
     let folders = env::var_os("PATH").map(|path| env::split_paths(&path).collect::<Vec<_>>()).unwrap_or_default();
-    match folders.iter().map(|folder| folder.join(program)).find_map(|file| file.canonicalize().ok()) {
-        Some(file) => {
-            let folder = shell_word(file.ancestors().nth(2).unwrap_or(&file));
-            let system = SYSTEM_FOLDERS.join(", ");
+    let mut candidates = folders.iter().map(|folder| folder.join(program));
+    match candidates.find_map(|found| found.canonicalize().ok().map(|file| (found, file))) {
+        Some((found, file)) => {
+            let (system, options) = (SYSTEM_FOLDERS.join(", "), share_options(&found, &file));
             format!(
-                "`{program}` is at {}, but the sandbox contains only {system}; add its directory with --share {folder}",
-                file.display()
+                "`{program}` is at {}, but the sandbox contains only {system}; add its directory with {options}",
+                found.display()
             )
         }
         None => format!("`{program}` is not installed; if it is a file in the submission, write ./{program}"),
+    }
+}
+
+/// Returns the options that put a program into the sandbox. `found` is its path on PATH, which may be a link to `file`.
+fn share_options(found: &Path, file: &Path) -> String {
+    let is_outside = |folder: &&Path| !SYSTEM_FOLDERS.iter().any(|system| folder.starts_with(system));
+    let installation = file.ancestors().nth(2).or(Some(file)).filter(is_outside);
+    let links = found.parent().filter(is_outside);
+    let links = links.filter(|links| installation.is_none_or(|installation| !links.starts_with(installation)));
+    let folders = links.into_iter().chain(installation);
+    let options: Vec<_> = folders.map(|folder| format!("--share {}", shell_word(folder))).collect();
+    if options.is_empty() { "--share".to_owned() } else { options.join(" ") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_directory_of_links_is_shared_too() {
+        let options = |found: &str, file: &str| share_options(Path::new(found), Path::new(file));
+        assert_eq!(options("/opt/go/bin/go", "/opt/go/bin/go"), "--share /opt/go");
+        assert_eq!(options("/usr/bin/go", "/opt/go/bin/go"), "--share /opt/go");
+        assert_eq!(options("/opt/links/go", "/usr/bin/go"), "--share /opt/links");
+        assert_eq!(options("/opt/links/go", "/opt/go/bin/go"), "--share /opt/links --share /opt/go");
     }
 }

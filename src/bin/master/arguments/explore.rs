@@ -39,15 +39,15 @@ Exit codes:
 pub struct ExploreArguments {
     #[command(subcommand)]
     pub command: Option<ExploreCommand>,
-    /// Built-in protocol to test [default: raft, unless --run is given].
+    /// Built-in protocol to test. To test your own server instead, use --run [default: raft].
     #[arg(long, value_parser = Protocol::names())]
     pub protocol: Option<String>,
     /// Command that starts one server of your own system. For each fault schedule (a generated sequence of faults), the
     /// search starts a cluster of these servers and runs a client workload against the cluster.
     #[arg(long, value_name = "COMMAND", conflicts_with_all = ["protocol", "plant"])]
     pub run: Option<String>,
-    /// Adapter that translates the workload's requests into the client protocol of your server. Use this option if the
-    /// server given with --run accepts its clients over TCP.
+    /// Client protocol that the --run server speaks over TCP. The workload's requests are translated into this
+    /// protocol.
     #[arg(long, value_name = "NAME", requires = "run", conflicts_with_all = ["protocol", "plant"], value_parser = PossibleValuesParser::new(GATEWAYS.iter().map(|gateway| gateway.name)))]
     pub gateway: Option<String>,
     /// Your own test script, which starts the servers and checks their behaviour. The search inserts faults after the
@@ -89,8 +89,9 @@ pub struct ExploreArguments {
     /// Has no effect.
     #[arg(long, hide = true)]
     pub guided: bool,
-    /// Search exhaustively instead of at random: test every sequence of client operations and faults that fits within
-    /// BOUNDS. An example of BOUNDS is `servers=3,operations=2,faults=2` (see docs/scopes.md).
+    /// Test every sequence of client operations and faults up to a given size, instead of random sequences. BOUNDS sets
+    /// the number of servers and the maximum numbers of operations and faults (see docs/scopes.md) [default:
+    /// servers=3,operations=2,faults=2].
     #[arg(long, value_name = "BOUNDS", num_args = 0..=1, default_missing_value = "servers=3,operations=2,faults=2", conflicts_with_all = ["seeds", "shard", "run", "script", "guided", "findings", "faults", "servers", "workload", "gateway"])]
     pub scope: Option<splitbrain_explore::Scope>,
     /// Directory in which to save the scripts that reproduce the failures.

@@ -30,19 +30,18 @@ pub struct GradeArguments {
     /// of date. A result is out of date if the submission, the script, a golden file or a resource limit has changed.
     #[arg(long)]
     pub resume: bool,
-    /// Run each script once with every seed in this inclusive range. Each of these runs is worth an equal share of the
-    /// script's points.
-    #[arg(long, value_name = "FIRST..LAST", default_value = "1", value_parser = first_and_last)]
+    /// Run each script once per seed in this inclusive range, and divide the script's points equally among those runs
+    /// [default: seed 1 only].
+    #[arg(long, value_name = "FIRST..LAST", default_value = "1", hide_default_value = true, value_parser = first_and_last)]
     pub seeds: (u64, u64),
-    /// Command line that starts a submission's server. It replaces the command line that the test scripts specify with
-    /// `run`.
+    /// Command that starts a submission's server. Overrides the server command on the `run` line of each test script.
     #[arg(long, value_name = "COMMAND")]
     pub program: Option<String>,
     /// Shell command that builds a submission. The command runs in the sandbox, before the submission is tested.
     #[arg(long, value_name = "COMMAND")]
     pub build: Option<String>,
-    /// Directory of golden files (the saved expected output of the scripts). A script does not need to have golden
-    /// files.
+    /// Directory of golden files (the saved expected output of the scripts). A script that has no golden file is graded
+    /// only by its own checks, such as `expect` commands.
     #[arg(long, value_name = "DIR")]
     pub snapshots: Option<PathBuf>,
     /// Extra directory that sandboxed programs may read, such as a compiler installation. This option can be repeated.

@@ -13,8 +13,8 @@ use crate::arguments::shared::{WallLimits, possible_model, time_modes, workloads
 
 #[derive(Subcommand)]
 pub enum MaelstromCommand {
-    /// Run a workload against a program. The output shows the run's metrics, a script that reproduces the run, and
-    /// whether the run passed.
+    /// Run a workload against a program. Print the run's metrics, a splitbrain script that reproduces the run, and the
+    /// verdict.
     Test(MaelstromArguments),
 }
 
@@ -43,7 +43,7 @@ pub struct MaelstromArguments {
     /// File with one node name per line.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["node_count", "nodes", "node"])]
     pub nodes_file: Option<PathBuf>,
-    /// How long clients send requests, in seconds.
+    /// How long the clients send requests, in seconds on the nodes' clock (see --time).
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = whole_number::<u64>(1..=100_000))]
     pub time_limit: u64,
     /// Approximate number of requests per second.
@@ -55,10 +55,10 @@ pub struct MaelstromArguments {
     /// Comma-separated faults to inject: partition, kill, pause.
     #[arg(long, value_name = "FAULTS", value_delimiter = ',', value_parser = nemesis_fault)]
     pub nemesis: Vec<NemesisFault>,
-    /// Average time between the start and the end of a fault, in seconds.
+    /// Average time, in seconds, from starting a fault to healing it, and from healing it to starting the next fault.
     #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = milliseconds)]
     pub nemesis_interval: u64,
-    /// Average latency of messages between nodes, in milliseconds. A value of 0 is treated as 1 ms.
+    /// Average latency of messages between nodes, in milliseconds. 0 selects the minimum latency, which is 1 ms.
     #[arg(long, value_name = "MILLISECONDS", default_value_t = 0, value_parser = whole_number::<u64>(0..=1_000_000))]
     pub latency: u64,
     /// Distribution of message latencies.
@@ -82,8 +82,8 @@ pub struct MaelstromArguments {
     /// Fraction of requests that must succeed: a number from 0 to 1, or `total` to require that all requests succeed.
     #[arg(long, value_name = "PART", value_parser = availability)]
     pub availability: Option<String>,
-    /// Clock that the nodes use: `virtual` is simulated time, and `wall` is real time. `auto` chooses virtual time if
-    /// the program supports it, and real time otherwise.
+    /// Clock that the nodes use: `virtual` (simulated time) or `wall` (real time). `auto` uses virtual time if `master`
+    /// can control the clock of every node, and real time otherwise (see docs/virtual-time.md).
     #[arg(long, value_name = "HOW", default_value = "auto", value_parser = time_modes())]
     pub time: TimeMode,
     /// Print each node's standard error after the run.
@@ -98,18 +98,17 @@ pub struct MaelstromArguments {
     /// Random seed.
     #[arg(long, default_value_t = 1, value_parser = whole_number::<u64>(0..=limits::GREATEST_SEED))]
     pub seed: u64,
-    /// Number of times to run the test, each time with the next seed. Testing stops after the first run that does not
-    /// pass.
+    /// Number of times to run the test. The random seed (see --seed) increases by 1 with each run. Testing stops after
+    /// the first run that does not pass.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = whole_number::<u64>(1..=1_000_000))]
     pub test_count: u64,
-    /// Print the transcript of the run: every script command with its time, result and effects.
+    /// Print each action of the test, such as starting nodes or injecting a fault, with its time, result and effects.
     #[arg(long, short = 'v')]
     pub transcript: bool,
     /// Save a record of the run (output, trace, history, logs) in this directory, which must be new or empty.
     #[arg(long, value_name = "DIR", conflicts_with = "test_count")]
     pub out: Option<PathBuf>,
-    /// If the --out directory already contains the record of a run, replace that record. Other files in the directory
-    /// are kept.
+    /// Overwrite the files that an earlier run saved in the --out directory. Other files in the directory are kept.
     #[arg(long, requires = "out")]
     pub force: bool,
     #[command(flatten)]

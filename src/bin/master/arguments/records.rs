@@ -23,9 +23,9 @@ pub struct CompareArguments {
     /// Script to run once per protocol. The script's own output is not shown. If SCRIPT is omitted or `-`, the script
     /// is read from standard input.
     pub script: Option<PathBuf>,
-    /// Comma-separated protocols to compare. Without this option, a script that lists two or more protocols is run with
-    /// those protocols. A script written for only Raft or only Multi-Paxos is run with both Raft and Multi-Paxos. Any
-    /// other script is run with every protocol.
+    /// Comma-separated protocols to compare. The default depends on the protocols that the script names. If it names
+    /// two or more, those are compared. If it names only raft or only multi-paxos, raft is compared with multi-paxos.
+    /// Otherwise, all protocols are compared.
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = Protocol::names())]
     pub protocols: Vec<String>,
     /// Random seed; overrides the seed in the script.
@@ -44,16 +44,14 @@ pub struct CompareArguments {
 
 #[derive(Args)]
 #[command(after_help = "Exit codes:
-  0    every node produced the same output as in the original run
-  1    a node produced different output than in the recorded run
-  2    replay is impossible for one of these reasons: the file is not a trace,
-       node inputs are missing from the trace, a node's program fails to start,
-       the program uses sockets, or the original run used real time
-  3    a server or client that was recorded with --record produced different
-       output during the replay, or panicked
-  4    the file cannot be read
-  5    undecided: the trace ends before the run did, or the file contains no
-       node inputs to replay
+  0    every node produced the recorded output
+  1    a node's output differed from a run saved by `master`
+  2    RECORD cannot be replayed: it is invalid, the run used sockets or real
+       time, or a node failed to start
+  3    a node's output differed from a recording made with `server --record` or
+       `client --record`, or that node panicked
+  4    RECORD cannot be read
+  5    undecided: RECORD is truncated or contains nothing to replay
   130  interrupted
 
 See docs/record.md for details.")]
@@ -109,15 +107,16 @@ pub struct ShowArguments {
     /// Show only the events that could have influenced the response to this client operation.
     #[arg(long, value_name = "OPERATION", conflicts_with_all = ["around", "node", "message_type"])]
     pub why: Option<String>,
-    /// Random seed; overrides the seed in the script. To compare two runs, give two values separated by a comma.
+    /// Random seed; overrides the seed in the script. Give two seeds, such as `1,2`, to run the script once with each
+    /// and compare the two runs.
     #[arg(long, value_name = "SEED", value_delimiter = ',', value_parser = whole_number::<u64>(0..=limits::GREATEST_SEED))]
     pub seed: Vec<u64>,
-    /// Protocol that the servers run; overrides the protocol in the script. To compare two runs, give two values
-    /// separated by a comma.
+    /// Protocol that the servers run; overrides the protocol in the script. Give two protocols, such as `raft,gossip`,
+    /// to run the script once with each and compare the two runs.
     #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = Protocol::names())]
     pub protocol: Vec<String>,
-    /// Run the script with this deliberate bug enabled in the built-in servers. `master explore --plant` lists the
-    /// bugs.
+    /// Enable the deliberate bug NAME in the built-in servers. To list the bugs, run `master explore --plant` without a
+    /// name.
     #[arg(long, value_name = "NAME", conflicts_with = "protocol", hide_possible_values = true, value_parser = PossibleValuesParser::new(BUGS.iter().map(|bug| bug.name)))]
     pub plant: Option<String>,
     /// Title to show instead of the path (used by `master test`).
@@ -140,20 +139,24 @@ pub struct ShowArguments {
 Examples:
   master check DIR                            check a run saved with --out
   master check jepsen.log history.edn         check histories from other tools")]
+// A check starts no node, so `--step-limit` has no effect. It stays accepted for existing command lines.
+#[command(mut_arg("step", |option| option.hide(true)))]
+#[command(mut_arg("run", |option| option.help("Stop checking a history after this many seconds of real time")))]
 pub struct CheckArguments {
     /// Directories of recorded runs, or history files. A history file can be the history.jsonl of a recorded run, an
     /// EDN history from Jepsen or Maelstrom, or a Jepsen log.
     #[arg(required = true, value_name = "FILE|DIR")]
     pub histories: Vec<PathBuf>,
-    /// Data model to check the history against. Give either the data type that all keys have (such as `register`), or
-    /// the workload that produced the history (such as `broadcast`) [default: inferred from the operations].
+    /// How to interpret the operations in the history: as operations on a data type (such as `register`), or as
+    /// requests of a Maelstrom workload (such as `broadcast`) [default: inferred from the operations].
     #[arg(long, value_name = "NAME", value_parser = history_models())]
     pub model: Option<String>,
     /// Initial value of every key, in the same syntax as the values in the history file [default: keys start with no
     /// value].
     #[arg(long, value_name = "VALUE")]
     pub initial: Option<String>,
-    /// Consistency model to check [default: the strictest model that applies to the history].
+    /// Consistency model to check [default: `linearizable` for single-key operations; for transactions, the model that
+    /// the recorded run used, or else `strict-serializable`].
     #[arg(long, value_name = "NAME", value_parser = promises())]
     pub consistency: Option<String>,
     /// Print a sequential order of the operations that is consistent with all their responses, if such an order exists.
@@ -176,8 +179,8 @@ pub struct CheckArguments {
 pub struct HistoryArguments {
     /// Directory of a recorded run (see `master --out`), or a history.jsonl file.
     pub record: PathBuf,
-    /// Checker that will read the output. `knossos` exports the operations on one key as the history of a register.
-    /// `elle` exports the operations on all keys, and writes each operation as one transaction.
+    /// Checker to export the history for. With `knossos`, one key (see --key) is exported as a register history. With
+    /// `elle`, all keys are exported, with one transaction per operation.
     #[arg(long = "for", value_enum, value_name = "CHECKER", default_value_t = HistoryChecker::Knossos)]
     pub checker: HistoryChecker,
     /// Export only the operations on this key.

@@ -34,41 +34,39 @@ pub struct RunArguments {
     /// output.
     #[arg(long)]
     pub in_process: bool,
-    /// Clock that the nodes use: `virtual` is simulated time, and `wall` is real time. `auto` chooses virtual time if
-    /// every node's program supports it, and real time otherwise.
+    /// Clock that the nodes use: `virtual` (simulated time) or `wall` (real time). `auto` uses virtual time if `master`
+    /// can control the clock of every node, and real time otherwise (see docs/virtual-time.md).
     #[arg(long, value_name = "HOW", default_value = "auto", value_parser = time_modes(), conflicts_with = "in_process")]
     pub time: TimeMode,
     /// Save a record of the run (output, trace, history, logs) in this directory, which must be new or empty.
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
-    /// If the --out directory already contains the record of a run, replace that record. Other files in the directory
-    /// are kept.
+    /// Overwrite the files that an earlier run saved in the --out directory. Other files in the directory are kept.
     #[arg(long, requires = "out")]
     pub force: bool,
-    /// Format of the input script. Without this option, the script is read as YAML if its file name ends in .yaml, .yml
-    /// or .json. The script is also read as YAML if its first non-comment line starts with a YAML key, a YAML list
-    /// item, `{`, `---` or `%YAML`.
+    /// Format of the script: `lines` (one command per line) or `yaml` [default: `yaml` if the file name ends in .yaml,
+    /// .yml or .json, or if the content starts like YAML; otherwise `lines`].
     #[arg(long, value_parser = notations())]
     pub format: Option<Notation>,
     /// Stop the script at its first failure, such as a failed `expect` command.
     #[arg(long)]
     pub fail_fast: bool,
-    /// Exit with code 1 if a response to a client violates the consistency model. Exit with code 5 if a client
-    /// operation gets no response. A missing response is allowed if the script declares it as expected, with a `!`
-    /// marker or an `expect` command.
+    /// Enable two extra checks. Exit with code 1 if a client gets a response that the servers' consistency guarantee
+    /// forbids. Exit with code 5 if a client operation gets no response, unless the script expects that (as in `! put
+    /// c1 x 1`, where `!` means "must fail").
     #[arg(long)]
     pub strict: bool,
-    /// Directory of golden files (the saved expected output). The output of each `snapshot NAME` command in the script
-    /// is compared with DIR/NAME.txt instead of being printed.
+    /// Directory of golden files (the saved expected output). The script command `snapshot NAME` normally prints the
+    /// state of the cluster. With this option, it compares that state with DIR/NAME.txt instead.
     #[arg(long, value_name = "DIR")]
     pub snapshots: Option<PathBuf>,
     /// Save the output of the script's `snapshot` commands as the new golden files (expected output) in the --snapshots
-    /// directory. The files are saved only if the run passes. This option is an error in CI (when CI=true is set).
+    /// directory, provided that the script's other checks pass. Not allowed if the environment variable CI is `true`.
     #[arg(long, requires = "snapshots", visible_aliases = ["bless", "update"])]
     pub accept: bool,
-    /// Fail whenever the output differs from a golden file. By default, a golden file from an earlier splitbrain
-    /// release can still pass: after a mismatch, the script is run again, and the built-in Raft or Multi-Paxos servers
-    /// emulate earlier releases. The script passes if the output of such a rerun matches.
+    /// Do not accept golden files that match only an earlier splitbrain release. By default, if the output differs from
+    /// a golden file, the script is rerun with the built-in Raft or Multi-Paxos servers behaving as in earlier
+    /// releases, and passes if a rerun matches.
     #[arg(long, requires = "snapshots")]
     pub no_earlier_rules: bool,
     /// Write the TCP and UDP packets that the nodes exchange to this pcap file, which Wireshark can open. An existing
@@ -120,9 +118,8 @@ pub struct FormatArguments {
     /// Output format [default: same as the input].
     #[arg(long, value_parser = notations())]
     pub to: Option<Notation>,
-    /// Format of the input script. Without this option, the script is read as YAML if its file name ends in .yaml, .yml
-    /// or .json. The script is also read as YAML if its first non-comment line starts with a YAML key, a YAML list
-    /// item, `{`, `---` or `%YAML`.
+    /// Format of the script: `lines` (one command per line) or `yaml` [default: `yaml` if the file name ends in .yaml,
+    /// .yml or .json, or if the content starts like YAML; otherwise `lines`].
     #[arg(long, value_parser = notations())]
     pub format: Option<Notation>,
 }

@@ -17,11 +17,16 @@ pub enum ReportFormat {
 pub(super) fn first_and_last(text: &str) -> Result<(u64, u64), String> {
     let (first, last) = text.split_once("..").unwrap_or((text, text));
     let number = |text: &str| text.parse::<u64>().ok().filter(|seed| *seed <= limits::GREATEST_SEED);
-    let seeds = number(first).zip(number(last)).filter(|(first, last)| first <= last);
-    seeds.ok_or_else(|| {
-        let greatest = limits::GREATEST_SEED;
-        format!("expected a range such as 1..1000 or a single seed such as 17; the maximum is {greatest}")
-    })
+    match number(first).zip(number(last)) {
+        Some((first, last)) if first > last => {
+            Err(format!("the first seed ({first}) must not be greater than the last seed ({last})"))
+        }
+        Some(seeds) => Ok(seeds),
+        None => {
+            let greatest = limits::GREATEST_SEED;
+            Err(format!("expected a range such as 1..1000 or a single seed such as 17; the largest seed is {greatest}"))
+        }
+    }
 }
 
 pub(super) fn workloads() -> PossibleValuesParser {
@@ -45,7 +50,7 @@ pub struct WallLimits {
         value_parser = whole_number::<u64>(1..=u64::MAX)
     )]
     pub step: u64,
-    /// Maximum real time, in seconds, that each run may take. A run that takes longer is stopped with exit code 5.
+    /// Stop a run with exit code 5 if it takes more than this many seconds of real time.
     #[arg(
         long = "wall-limit",
         value_name = "SECONDS",

@@ -20,15 +20,15 @@ use crate::arguments::shared::WallLimits;
 
 See docs/golden-tests.md for golden files and docs/ci.md for running in CI.")]
 pub struct TestArguments {
-    /// Scripts or directories of scripts to run [default: all scripts].
+    /// Scripts, or directories of scripts, to run [default: every script in the --scripts directory].
     pub paths: Vec<PathBuf>,
-    /// Save the output of each passing run as the script's new golden files (expected output). This option is an error
-    /// in CI (when CI=true is set).
+    /// Save each script's current output as its new golden files (expected output), provided that the script's other
+    /// checks pass. Not allowed if the environment variable CI is `true`.
     #[arg(long, visible_aliases = ["bless", "update"])]
     pub accept: bool,
-    /// What to store in new golden files. `transcript` stores every command with its result, and `printed` stores only
-    /// what the script prints. With `expectations`, no output is stored, so only the checks in the script (such as
-    /// `expect` commands) can fail the test. Existing golden files keep the kind that they were created with.
+    /// Kind of golden file to create: `transcript` (every command and its result), `printed` (only what the script
+    /// prints) or `expectations` (no output; only the script's own checks apply). Existing golden files keep their kind
+    /// [default: `transcript`, or `printed` for a script that uses `network=ip`].
     #[arg(long, value_name = "KIND", requires = "accept", value_parser = golden_kinds())]
     pub golden: Option<GoldenKind>,
     /// Number of scripts to run in parallel [default: number of CPUs].
@@ -37,19 +37,20 @@ pub struct TestArguments {
     /// Run only the scripts whose path contains TEXT. This option can be repeated.
     #[arg(long, value_name = "TEXT")]
     pub filter: Vec<String>,
-    /// Run only the test cases that use this protocol.
+    /// Run only the scripts that use this protocol. A script that lists several protocols runs with this one only.
     #[arg(long, value_parser = Protocol::names())]
     pub protocol: Option<String>,
     /// Run each script N times and require identical results.
     #[arg(long, value_name = "N", default_value = "1", allow_negative_numbers = true, value_parser = whole_number::<NonZeroU32>(1..=u32::MAX.into()))]
     pub repeat: NonZeroU32,
-    /// Fail a run in which a client operation gets no response. A missing response is allowed if the script declares it
-    /// as expected, with a `!` marker or an `expect` command.
+    /// Enable two extra checks. A script fails if a client gets a response that the servers' consistency guarantee
+    /// forbids. A script also does not pass if a client operation gets no response, unless the script expects that (as
+    /// in `! put c1 x 1`, where `!` means "must fail").
     #[arg(long)]
     pub strict: bool,
-    /// Fail whenever the output differs from a golden file. By default, a golden file from an earlier splitbrain
-    /// release can still pass: after a mismatch, the script is run again, and the built-in Raft or Multi-Paxos servers
-    /// emulate earlier releases. The script passes if the output of such a rerun matches.
+    /// Do not accept golden files that match only an earlier splitbrain release. By default, if the output differs from
+    /// a golden file, the script is rerun with the built-in Raft or Multi-Paxos servers behaving as in earlier
+    /// releases, and passes if a rerun matches.
     #[arg(long)]
     pub no_earlier_rules: bool,
     /// Split the tests into N shards and run only shard number I, so that several machines can share the work.

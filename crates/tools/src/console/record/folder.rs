@@ -58,8 +58,8 @@ pub enum RecordDestination {
 pub enum RecordError {
     /// The folder that the user has named is not empty.
     #[error(
-        "--out {}: the directory is not empty (it contains `{entry}`); choose a new or empty directory, or use \
-         --force to replace an earlier record and keep other files",
+        "the --out directory `{}` is not empty (it contains `{entry}`); choose a new or empty directory, or use \
+         --force to overwrite the files of an earlier run",
         path.display()
     )]
     NotEmpty {
@@ -70,7 +70,7 @@ pub enum RecordError {
     },
     /// The path that the user has named is not a folder.
     #[error(
-        "--out {}: not a directory; choose an empty directory, or a new one (it is created along with its parents)",
+        "the --out path `{}` is not a directory; choose an empty directory, or one that does not exist yet",
         path.display()
     )]
     NotAFolder {
@@ -79,8 +79,8 @@ pub enum RecordError {
     },
     /// The folder contains files of the user with the names of those of a record.
     #[error(
-        "--out {}: `{entry}` is not part of a record, so --force will not replace it; choose another directory, or \
-         move the file",
+        "`{entry}` in the --out directory `{}` was not saved by an earlier run, so --force will not replace it; \
+         choose another directory, or move the file",
         path.display()
     )]
     NotARecord {
@@ -130,7 +130,7 @@ fn make_temporary() -> Result<TempDir, SystemError> {
 /// Creates a folder and its missing parents. The folder may exist already.
 pub(super) fn make(path: &Path) -> Result<(), SystemError> {
     fs::create_dir_all(path)
-        .map_err(SystemError::while_trying(|| format!("create the record directory {}", path.display())))
+        .map_err(SystemError::while_trying(|| format!("create the output directory `{}`", path.display())))
 }
 
 /// Creates the folder if it is absent, and fails if the path is something else.

@@ -13,7 +13,7 @@ use crate::grade::reports::words::{
 };
 
 const STYLE: &str = include_str!("index.css");
-const LEGEND: &str = "✓ all seeds passed · ✗ a seed failed · ? the grading machine failed. \
+const LEGEND: &str = "✓ all seeds passed · ✗ a seed failed · ? a system error prevented grading. \
                       Click a name to see the reasons, or ✗ to open the first failed run.";
 
 /// Returns `index.html`.

@@ -14,7 +14,7 @@ pub(super) const REPORT: &str = "report.txt";
 pub(super) const NO_GRADE: &str = "no grade";
 /// What a student is told if the machine has failed.
 pub(super) const NO_GRADE_ADVICE: &str =
-    "The grading machine failed; your program is not at fault. Ask for the submission to be graded again.";
+    "A system error prevented grading; your program is not at fault. Ask for the submission to be graded again.";
 
 /// Runs of one script that did not pass, with one reason and one folder of evidence.
 #[derive(PartialEq, Eq)]
@@ -92,7 +92,7 @@ fn missing_grade(script: &ScriptMarks) -> Option<String> {
 }
 
 fn machine_failure(reason: &str) -> String {
-    format!("the grading machine failed: {reason}")
+    format!("a system error prevented grading: {reason}")
 }
 
 /// Returns `7 of 8 points`, or `no grade`.

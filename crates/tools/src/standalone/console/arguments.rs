@@ -79,12 +79,12 @@ pub struct ClusterArguments {
     /// File that lists the servers and their addresses, one per line, such as `server 1 10.0.0.1:8001`
     #[arg(long, value_name = "FILE")]
     cluster: Option<PathBuf>,
-    /// Replication protocol, which must be the same on all nodes [default: multi-paxos]. If the ID argument is omitted,
-    /// the default is gossip instead
+    /// Replication protocol, which must be the same on all nodes [default: multi-paxos; gossip for a node that `master`
+    /// starts without an ID]
     #[arg(long, value_name = "NAME", value_parser = Protocol::names())]
     protocol: Option<String>,
-    /// Delay each outgoing message by this long, so that you can watch the messages one by one. Timeouts are lengthened
-    /// to allow for the delay
+    /// Delay each outgoing message by this duration, such as `500ms`, so that you can watch the messages one by one.
+    /// Timeouts are extended accordingly
     #[arg(long, value_name = "DELAY", default_value = "0s")]
     delay: Span,
 }

@@ -164,8 +164,8 @@ impl ConsoleReader {
         if links.ways == LinkWays::One {
             return Err(refuse(
                 statement,
-                "always affects both directions on a standalone server",
-                "remove the arrow; only scripts support one-way links",
+                "does not support one-way links at a console",
+                "remove the arrow to affect both directions; only scripts support one-way links",
             ));
         }
         if !statement.roles.is_empty() {
@@ -177,7 +177,7 @@ impl ConsoleReader {
         for (one, other) in links.directed(&servers, |_| Vec::new()) {
             if one != self.node && other != self.node {
                 let node = self.node;
-                let what = format!("can only change the links of {node}, not the link {one} {other}");
+                let what = format!("can only change the links of {node}, not the link between {one} and {other}");
                 let where_it_is = format!("type it at the console of {} or {}", one.in_words(), other.in_words());
                 return Err(refuse(statement, &what, &where_it_is));
             }
@@ -204,14 +204,15 @@ fn refuse_roles(statement: &Statement) -> Box<Diagnostic> {
     refuse(
         statement,
         "takes server ids at this console, not roles such as `leader`",
-        "a standalone node does not know the current role of every server; `printRole` shows a server's own role",
+        "a console does not know the roles of other servers; type `printRole` at a server's console to see its role",
     )
 }
 
 /// Returns a mistake for a command that this console has, but not with these arguments.
 fn refuse(statement: &Statement, what: &str, help: &str) -> Box<Diagnostic> {
     let message = format!("`{}` {what}", statement.typed_name);
-    Box::new(Diagnostic::new(message, statement.place).label("not supported at this console").help(help))
+    let label = "this command has invalid arguments";
+    Box::new(Diagnostic::new(message, statement.place).label(label).help(help))
 }
 
 /// Returns the help on `topic` for the consoles of this kind of node, without the last line break. Without a topic it
