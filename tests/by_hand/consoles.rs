@@ -75,8 +75,8 @@ fn a_mistake_at_a_console_is_explained_and_the_next_line_is_carried_out() {
     let mut client = cluster.client(1);
     for (line, sentence) in [
         ("gte 'a'", "unknown command `gte`"),
-        ("get [a]", "`a` is a name, not a literal"),
-        ("put 'a'", "`put` is missing VALUE"),
+        ("get [a]", "found the unquoted word `a`"),
+        ("put 'a'", "`put` is missing a value"),
         ("reconnect 7", "server 7 is not in the cluster"),
     ] {
         client.console.ask(line);

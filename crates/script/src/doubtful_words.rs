@@ -62,7 +62,8 @@ fn doubt(word: &str) -> Option<(Doubt, String)> {
     // Only evaluated for words with a warning, which are rare.
     let stored = || in_backquotes(word);
     if let Some((_, letter)) = first_disguised(word) {
-        return Some((Doubt::Disguised, format!("{} is stored with {} in it", stored(), name_of_disguised(letter))));
+        let text = format!("the key or value {} contains {}", stored(), name_of_disguised(letter));
+        return Some((Doubt::Disguised, text));
     }
     if let Some(last) = word.chars().next_back().filter(|last| word.len() > 1 && [';', ','].contains(last)) {
         return Some((
@@ -77,8 +78,8 @@ fn doubt(word: &str) -> Option<(Doubt, String)> {
     }
     let text = || {
         format!(
-            "{} is stored with its opening quote, because the argument has no closing quote. A space followed by `#` \
-             or `//` starts a comment even inside quotes; replace that space with `\\u0020`",
+            "{} has no closing quote, so the opening quote is stored too; if a `#` or `//` comment cut the string \
+             short, write the space before the comment as `\\u0020`",
             stored()
         )
     };

@@ -2,6 +2,9 @@
 //!
 //! Deliberately missing: the parsing of arguments, which is in `arguments`.
 
+/// The most choices that a usage line lists after a key. For more, it has the name of the parameter.
+const CHOICES_BEHIND_KEY: usize = 3;
+
 /// One parameter of a command.
 #[derive(Clone, Debug)]
 pub struct Parameter {
@@ -130,7 +133,7 @@ impl Parameter {
     pub(super) fn shown(&self) -> String {
         let name = self.in_capitals();
         match (self.place, self.syntax) {
-            (ArgumentPosition::Key(_), Syntax::Choice) => name,
+            (ArgumentPosition::Key(_), Syntax::Choice) if self.choices.len() > CHOICES_BEHIND_KEY => name,
             _ => (self.usage)(&name) + self.syntax.mark(),
         }
     }
@@ -147,15 +150,18 @@ impl Parameter {
     /// Returns the text for the parameter in usage lines: `[jitter JITTER]`.
     pub(super) fn in_usage(&self) -> String {
         let shown = self.before().concat() + &self.shown();
-        if self.is_optional { format!("[{shown}]") } else { shown }
+        // Brackets group alternatives as well as parentheses do.
+        if self.is_optional { format!("[{}]", shown.trim_matches(['(', ')'])) } else { shown }
     }
 
-    /// Returns the name of the parameter in a mistake about its absence. The choices are not repeated, since the usage
-    /// line below the mistake lists them.
+    /// Returns the name of the parameter in a mistake about its absence. Choices are listed without their arguments,
+    /// which the usage line below the mistake has.
     pub(super) fn called(&self) -> String {
         match (self.place, self.syntax) {
             (ArgumentPosition::Key(_), _) => self.before().concat() + &self.shown(),
-            (_, Syntax::Choice) => self.in_capitals(),
+            (_, Syntax::Choice) => {
+                self.choices.iter().filter_map(|choice| choice.split(' ').next()).collect::<Vec<_>>().join("|")
+            }
             _ => self.shown(),
         }
     }

@@ -483,7 +483,11 @@ impl<A> LineParser<A> {
                 Some((near, command)) => format!("did you mean `{near}`?\n{}", typed.line.hint(command, None)),
                 None => self.where_typed(typed),
             };
-            no_command(typed, help)
+            let mistake = no_command(typed, help);
+            match console::named(&self.table.console_names, name) {
+                Some(_) => mistake.label("not a script command"),
+                None => mistake,
+            }
         });
         self.diagnostics.add_made(made);
         if let Some(near) = near {
@@ -511,7 +515,8 @@ impl<A> LineParser<A> {
         match console::named(&self.table.console_names, name) {
             Some(known) => {
                 let example = console::example_of(known.form, name);
-                format!("this is a {} console command\nexample: {example}", known.form.of)
+                let of = known.form.of;
+                format!("`{name}` is a console command; start the line with a {of} name and `:`\nexample: {example}")
             }
             None if typed.line.is_at_prompt() => "`help` lists the commands".to_owned(),
             None => "`master help commands` lists the commands".to_owned(),

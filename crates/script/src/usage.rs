@@ -61,7 +61,9 @@ fn pair_in_usage(parameter: &Parameter) -> String {
     let shown = match parameter.syntax {
         Syntax::Command => "STEP".to_owned(),
         Syntax::Name => parameter.in_capitals(),
-        Syntax::Condition => "A sends TYPE to B|A dies".to_owned(),
+        Syntax::Condition => "(A sends TYPE to B | A dies)".to_owned(),
+        // In YAML, `[->]` would look like a list.
+        Syntax::Links | Syntax::Messages => parameter.shown().replace("A [->] B", "(A B | A -> B)"),
         _ => parameter.shown(),
     };
     let pair = format!("{}: {shown}", key_in_yaml(parameter));
@@ -79,6 +81,9 @@ fn example_in_yaml(command: &CommandInfo) -> String {
         ("", _) => name.to_owned(),
         (_, [first, ..]) if first.syntax == Syntax::Text && words.ends_with('"') => {
             format!("{name}: {}", flow_scalar(words.trim_matches('"')))
+        }
+        (_, [only]) if only.syntax == Syntax::Links => {
+            format!("{name}: {{{}: {}}}", key_in_yaml(only), flow_scalar(words))
         }
         (_, parameters) => match pairs_of_example(words, parameters) {
             Some(pairs) => format!("{name}: {{{}}}", pairs.join(", ")),

@@ -10,6 +10,9 @@ use crate::nearest::nearest_choice;
 use crate::parameter::Syntax;
 use crate::words::Word;
 
+/// The most choices that the first line of an error lists. More are listed in its help.
+const CHOICES_IN_MESSAGE: usize = 7;
+
 /// A kind of parameter whose values a script chooses by a word.
 pub trait Choices: 'static {
     /// The type of the values. It is `Self`, unless that type belongs to another crate.
@@ -59,19 +62,24 @@ impl<T: Choices> ParameterKind for T {
     const SYNTAX: Syntax = Syntax::Choice;
 
     fn usage(_name: &str) -> String {
-        <Self as ParameterKind>::choices().join("|")
+        let choices = <Self as ParameterKind>::choices();
+        // Choices of several words need parentheses to show where each begins and ends.
+        match choices.iter().any(|choice| choice.contains(' ')) {
+            true => format!("({})", choices.join(" | ")),
+            false => choices.join("|"),
+        }
     }
 
     fn choices() -> Vec<String> {
         <T as Choices>::choices().into_iter().map(|choice| choice.usage).collect()
     }
 
-    fn read<'r>(reader: &mut ArgumentReader<'r>, name: &str, word: &Word<'r>) -> ReadValue<T::Chosen> {
+    fn read<'r>(reader: &mut ArgumentReader<'r>, _name: &str, word: &Word<'r>) -> ReadValue<T::Chosen> {
         let choices = <T as Choices>::choices();
         match choices.iter().find(|choice| choice.word == word.text) {
             Some(choice) => (choice.read)(reader, word),
             None => {
-                reader.report_no_choice(name, &words_of(&choices), word);
+                reader.report_no_choice(&words_of(&choices), word);
                 // The words after an unknown choice may belong to it, except for those with keys of their own.
                 if reader.command.parameters.iter().all(|parameter| parameter.key().is_none()) {
                     reader.skip_rest();
@@ -94,13 +102,13 @@ impl<T: Choices, const SEPARATOR: char> ParameterKind for List<T, SEPARATOR> {
         if SEPARATOR == ' ' { format!("{name}...") } else { format!("{name}{SEPARATOR}...") }
     }
 
-    fn read<'r>(reader: &mut ArgumentReader<'r>, name: &str, word: &Word<'r>) -> ReadValue<Self::Value> {
+    fn read<'r>(reader: &mut ArgumentReader<'r>, _name: &str, word: &Word<'r>) -> ReadValue<Self::Value> {
         let words: Vec<_> = match SEPARATOR {
             ' ' => reader.take_rest(word),
             ',' => reader.comma_separated(word),
             _ => word.split(SEPARATOR).collect(),
         };
-        let (found, values): (Vec<_>, Vec<_>) = reader.known_choices::<T>(name, &words).into_iter().unzip();
+        let (found, values): (Vec<_>, Vec<_>) = reader.known_choices::<T>(&words).into_iter().unzip();
         Some((values, found.join(&SEPARATOR.to_string())))
     }
 }
@@ -109,9 +117,9 @@ impl<T: Choices, const SEPARATOR: char> ParameterKind for List<T, SEPARATOR> {
 impl<T: Choices<Chosen: Ord>> ParameterKind for BTreeSet<T> {
     type Value = BTreeSet<T::Chosen>;
 
-    fn read<'r>(reader: &mut ArgumentReader<'r>, name: &str, word: &Word<'r>) -> ReadValue<Self::Value> {
+    fn read<'r>(reader: &mut ArgumentReader<'r>, _name: &str, word: &Word<'r>) -> ReadValue<Self::Value> {
         let words = reader.comma_separated(word);
-        let found = reader.known_choices::<T>(name, &words);
+        let found = reader.known_choices::<T>(&words);
         // The canonical text has the words in the order of the choices, so that equal sets have equal texts.
         let in_order = words_of(&<T as Choices>::choices());
         let written = in_order.into_iter().filter(|choice| found.iter().any(|(word, _)| word == choice));
@@ -126,7 +134,7 @@ pub(super) fn words_of<T>(choices: &[Choice<T>]) -> Vec<&'static str> {
 
 impl<'r> ArgumentReader<'r> {
     /// Returns the valid ones of the words, each once, with their values. Reports all others.
-    fn known_choices<T: Choices>(&mut self, name: &str, words: &[Word<'r>]) -> Vec<(&'static str, T::Chosen)> {
+    fn known_choices<T: Choices>(&mut self, words: &[Word<'r>]) -> Vec<(&'static str, T::Chosen)> {
         let choices = T::choices();
         let mut found: Vec<(&'static str, T::Chosen)> = Vec::new();
         for word in words {
@@ -135,24 +143,23 @@ impl<'r> ArgumentReader<'r> {
                     self.refuse::<()>(word, "is listed twice", "repeated here");
                 }
                 Some(choice) => found.extend((choice.read)(self, word).map(|(value, _)| (choice.word, value))),
-                None => self.report_no_choice(name, &words_of(&choices), word),
+                None => self.report_no_choice(&words_of(&choices), word),
             }
         }
         found
     }
 
     /// Reports a word that is none of the choices.
-    pub(super) fn report_no_choice(&mut self, name: &str, choices: &[&'static str], word: &Word<'_>) {
+    pub(super) fn report_no_choice(&mut self, choices: &[&'static str], word: &Word<'_>) {
         self.report(word.range.clone(), |reader, place| {
             let meant = nearest_choice(word.text, choices.iter().copied());
-            let listed = match choices {
-                [only] => format!("the only valid {name} is `{only}`"),
-                _ => format!("{name} must be one of: {}", choices.join(", ")),
+            let invalid = format!("invalid argument {} for `{}`", in_backquotes(word.text), reader.typed);
+            let expected = format!("expected {}", super::reports::alternatives(choices.iter().copied()));
+            let mistake = match choices.len() <= CHOICES_IN_MESSAGE {
+                true => Diagnostic::new(format!("{invalid}; {expected}"), place),
+                false => Diagnostic::new(invalid, place).help(expected),
             };
-            let help = meant.map_or(listed.clone(), |near| format!("did you mean `{near}`? {listed}"));
-            Diagnostic::new(format!("`{}` does not accept {}", reader.typed, in_backquotes(word.text)), place)
-                .label("invalid value")
-                .help(help)
+            mistake.label("invalid value").did_you_mean(meant)
         });
     }
 }

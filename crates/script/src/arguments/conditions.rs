@@ -98,7 +98,7 @@ impl fmt::Display for OutputSide {
 }
 
 parameter_kinds! {
-    WhenCondition: WhenCondition, Condition, |_| "A sends TYPE to B|dies".to_owned() => |reader, _, word| {
+    WhenCondition: WhenCondition, Condition, |_| "A (sends TYPE to B | dies)".to_owned() => |reader, _, word| {
         reader.condition(word).map(with_text)
     };
     SendingPoint: SendingPoint, Phrase, |_| "sends TYPE to B [before|after]".to_owned() => |reader, _, word| {
@@ -109,7 +109,7 @@ parameter_kinds! {
 impl<'r> ArgumentReader<'r> {
     /// Parses an event, and the colon after it.
     fn condition(&mut self, word: &Word<'r>) -> Option<WhenCondition> {
-        let node = self.known_node("", None, word);
+        let node = self.known_node(None, word);
         // The colon may touch the word: `s1 dies:`.
         if self.peek().is_some_and(|word| word.text.split(':').next() == Some("dies")) {
             let dies = self.next_word()?;
@@ -155,7 +155,7 @@ impl<'r> ArgumentReader<'r> {
         }
         let to = match recipient.text {
             EVERYBODY => None,
-            _ => Some(self.known_node("", None, &recipient)?),
+            _ => Some(self.known_node(None, &recipient)?),
         };
         self.parsed.message_types.push(kind.text.to_owned());
         Some(MessagePattern { kind: kind.text.to_owned(), to })

@@ -175,7 +175,7 @@ impl fmt::Display for Claim {
 }
 
 parameter_kinds! {
-    Expectation: Expectation, Claim, |name| format!("[not] {name}") => |reader, _, word| {
+    Expectation: Expectation, Claim, |_| "[not] CONDITION".to_owned() => |reader, _, word| {
         reader.expectation(word).map(with_text)
     };
 }
@@ -201,7 +201,7 @@ impl<'r> ArgumentReader<'r> {
             "leader" => self.leader_claim(subject),
             "stores" => self.equal_servers(subject).map(Claim::StoresEqual),
             "chain" if self.peek().is_some_and(|word| word.text == "equal") => {
-                self.refuse(subject, "cannot be used with `equal`", "did you mean `chains`?")
+                self.refuse_as(subject, "expected `chains equal`, found `chain equal`", "did you mean `chains`?")
             }
             "chains" => self.equal_servers(subject).map(Claim::ChainsEqual),
             "chain" => self.prefix_claim(subject),
@@ -225,9 +225,9 @@ impl<'r> ArgumentReader<'r> {
 
     /// Parses `get C KEY == VALUE`.
     fn get_claim(&mut self, subject: &Word<'r>) -> Option<Claim> {
-        let client = self.word_behind(subject, "C KEY == VALUE")?;
+        let client = self.word_behind(subject, "CLIENT KEY == VALUE")?;
         // An unknown client is no reason to stop: the words after it are checked as well.
-        let reference = self.known_node("C", Some(NodeKind::Client), &client);
+        let reference = self.known_node(Some(NodeKind::Client), &client);
         let (key, key_text) = self.datum_behind(&client, "KEY == VALUE")?;
         let equals = self.equals_behind(&key, "VALUE")?;
         let (_, value) = self.datum_behind(&equals, "VALUE")?;
@@ -247,7 +247,7 @@ impl<'r> ArgumentReader<'r> {
     /// Parses `exec NODES "COMMAND" == TEXT`, or the same with `contains TEXT` or `matches REGEX`.
     fn exec_claim(&mut self, subject: &Word<'r>) -> Option<Claim> {
         let node = self.word_behind(subject, "NODES \"COMMAND\" == TEXT")?;
-        let nodes = self.listed_targets("NODES", None, &node);
+        let nodes = self.listed_targets(None, &node);
         let Some(command) = self.next(Syntax::Text) else {
             self.report_missing_after(&node, "\"COMMAND\"");
             return None;
@@ -255,8 +255,7 @@ impl<'r> ArgumentReader<'r> {
         let (words, text) = self.command_line("COMMAND", &command)?;
         let relation = self.word_behind(&command, "== TEXT")?;
         if !["==", "contains", "matches"].contains(&relation.text) {
-            let expected = "expected `== TEXT`, `contains TEXT` or `matches REGEX`";
-            return self.refuse(&relation, "is not valid here", expected);
+            return self.refuse_in_place_of("==`, `contains` or `matches", &relation);
         }
         let is_quoted = self.peek().is_some_and(|word| word.text.starts_with('"'));
         let Some(word) = self.next(if is_quoted { Syntax::Text } else { Syntax::Word }) else {
@@ -281,7 +280,7 @@ impl<'r> ArgumentReader<'r> {
     fn leader_claim(&mut self, subject: &Word<'r>) -> Option<Claim> {
         let is_counted = self.peek().is_some_and(|word| word.text.split("==").next() == Some("count"));
         if !is_counted {
-            let equals = self.equals_behind(subject, "S")?;
+            let equals = self.equals_behind(subject, "SERVER")?;
             return self.server_behind(&equals).map(|(server, _)| Claim::Leader(server));
         }
         let count = self.word_behind(subject, "count")?;
@@ -307,7 +306,7 @@ impl<'r> ArgumentReader<'r> {
             return Some(Vec::new());
         }
         let servers = self.next_word()?;
-        self.listed_targets("SERVERS", Some(NodeKind::Server), &servers)
+        self.listed_targets(Some(NodeKind::Server), &servers)
     }
 
     /// Parses `chain S prefix-of S`.
@@ -320,15 +319,15 @@ impl<'r> ArgumentReader<'r> {
         let (whole, word) = self.server_behind(&prefix)?;
         if of.name == whole.name {
             let expected = "a chain is always a prefix of itself; expected a different server";
-            return self.refuse(&word, "is on both sides of `prefix-of`", expected);
+            return self.refuse_as(&word, "`prefix-of` requires two different servers", expected);
         }
         Some(Claim::Prefix { of, whole })
     }
 
     /// Parses the server after the word `before`. Also returns its word.
     fn server_behind(&mut self, before: &Word<'_>) -> Option<(NodeReference, Word<'r>)> {
-        let word = self.word_behind(before, "S")?;
-        self.known_node("S", Some(NodeKind::Server), &word).map(|server| (server, word))
+        let word = self.word_behind(before, "SERVER")?;
+        self.known_node(Some(NodeKind::Server), &word).map(|server| (server, word))
     }
 
     /// Returns the word `==` after the word `before`. If `==` is a part of one of its neighbours, that is reported.

@@ -158,7 +158,8 @@ parameter_kinds! {
     AllMessages: MessageSelector, Messages, |_| "[TYPE] A [->] B".to_owned() => |reader, _, word| {
         if word.text == NEXT {
             let expected = "this command affects all matching messages; to release only some, use `deliver next`";
-            reader.refuse::<()>(word, "is not valid here", expected);
+            let what = format!("cannot be used with `{}`", reader.typed);
+            reader.refuse::<()>(word, &what, expected);
         }
         reader.messages(word).map(with_text)
     };
@@ -194,7 +195,7 @@ impl<S: Choices> ParameterKind for Groups<S> {
         if shapes.contains(&word.text) {
             return S::read(reader, name, word).map(|(shape, text)| (Grouping::Shape(shape), text));
         }
-        let groups = reader.groups(name, &shapes, word)?;
+        let groups = reader.groups(&shapes, word)?;
         let written: Vec<_> = groups.iter().map(|group| in_a_list(group, " ")).collect();
         Some((Grouping::Named(groups), written.join(" | ")))
     }
@@ -241,7 +242,7 @@ impl<'r> ArgumentReader<'r> {
         if word.text == EVERYBODY {
             return Some(LinkEnd::All);
         }
-        self.listed_targets("", None, word).map(LinkEnd::Nodes)
+        self.listed_targets(None, word).map(LinkEnd::Nodes)
     }
 
     /// Parses links, optionally with the number and the type of messages before them.
@@ -273,7 +274,7 @@ impl<'r> ArgumentReader<'r> {
 
     /// Parses groups of nodes separated by `|`. A single word that is no node is reported as an unknown one of the
     /// `shapes`.
-    fn groups(&mut self, name: &str, shapes: &[&'static str], first: &Word<'r>) -> Option<Vec<Vec<Target>>> {
+    fn groups(&mut self, shapes: &[&'static str], first: &Word<'r>) -> Option<Vec<Vec<Target>>> {
         let mut groups: Vec<Vec<Target>> = vec![Vec::new()];
         let mut is_whole = true;
         let words: Vec<_> = self.take_rest(first).iter().flat_map(split_at_bars).collect();
@@ -285,9 +286,9 @@ impl<'r> ArgumentReader<'r> {
                 && index + 1 == words.len()
                 && looks_like_a_name(next.text)
             {
-                self.report_no_choice(name, shapes, next);
+                self.report_no_choice(shapes, next);
                 return None;
-            } else if let Some(target) = self.target("", None, next) {
+            } else if let Some(target) = self.target(None, next) {
                 if groups.iter().flatten().any(|other| *other == target) {
                     self.refuse::<()>(next, "is named twice in the partition", "a node can be in only one group");
                     is_whole = false;
@@ -299,7 +300,7 @@ impl<'r> ArgumentReader<'r> {
         }
         if is_whole && groups.iter().any(Vec::is_empty) {
             let expected = "each group needs at least one node; separate groups with `|`";
-            return self.refuse(first, "starts a partition that has an empty group", expected);
+            return self.refuse_as(first, "the partition has an empty group", expected);
         }
         is_whole.then_some(groups)
     }

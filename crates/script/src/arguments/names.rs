@@ -29,6 +29,9 @@ impl ArgumentReader<'_> {
             && name.text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-');
         if !is_name {
             let expected = "expected a letter, then letters, digits, _ or -";
+            if name.text.is_empty() {
+                return self.refuse_as(&name, "the operation name is missing before `=`", expected);
+            }
             return self.refuse(&name, "is not a valid operation name", expected);
         }
         self.new_name(NameUse::Begins, &name, |mistake| mistake)
@@ -43,7 +46,7 @@ impl ArgumentReader<'_> {
                 Diagnostic::new(format!("operation {} was already awaited", in_backquotes(word.text)), place)
                     .label("repeated here")
                     .help("an operation has one response, so it can be awaited only once")
-                    .also(first, "first used here")
+                    .also(first, "first awaited here")
             });
         }
         self.parsed.new_names.others.push((NameUse::Awaits, word.text.to_owned()));
@@ -62,7 +65,7 @@ impl ArgumentReader<'_> {
             return self.refuse(word, "is too long for a snapshot name", most);
         }
         if word.text.eq_ignore_ascii_case(TRANSCRIPT) {
-            return self.refuse(word, "is a name reserved for the transcript of the run", "choose another name");
+            return self.refuse(word, "is reserved and cannot be used as a snapshot name", "choose another name");
         }
         self.new_name(NameUse::Snapshot, word, |mistake| {
             mistake.help("snapshot names become file names, so each must be unique, ignoring letter case")
@@ -83,7 +86,7 @@ impl ArgumentReader<'_> {
             self.report(name.range.clone(), |_, place| {
                 explain(Diagnostic::new(format!("two {things} are named {}", in_backquotes(name.text)), place))
                     .label("used again here")
-                    .also(first, "first used here")
+                    .also(first, "the name is first used here")
             });
         }
         self.parsed.new_names.others.push((way, key));

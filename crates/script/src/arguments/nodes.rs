@@ -39,26 +39,26 @@ parameter_kinds! {
     NewClients: u32, Word => |reader, _, word| reader.new_nodes(NodeKind::Client, 0..=limits::CLUSTER_CLIENTS, word);
 
     /// A server that joined on an earlier line.
-    Server: NodeName, Node => |reader, name, word| reader.known_node(name, Some(NodeKind::Server), word).map(one);
+    Server: NodeName, Node => |reader, _, word| reader.known_node(Some(NodeKind::Server), word).map(one);
     /// A client that joined on an earlier line.
-    Client: NodeName, Node => |reader, name, word| reader.known_node(name, Some(NodeKind::Client), word).map(one);
+    Client: NodeName, Node => |reader, _, word| reader.known_node(Some(NodeKind::Client), word).map(one);
     /// A server or client that joined on an earlier line.
-    Node: NodeName, Node => |reader, name, word| reader.known_node(name, None, word).map(one);
+    Node: NodeName, Node => |reader, _, word| reader.known_node(None, word).map(one);
     /// One end of a connection. The two ends of a command must be different nodes, and not both clients.
-    ConnectionEnd: NodeName, LinkEnd => |reader, name, word| reader.connection_end(name, word).map(one);
+    ConnectionEnd: NodeName, LinkEnd => |reader, _, word| reader.connection_end(word).map(one);
 
     /// Servers separated by commas, by name or by role.
-    Servers: Vec<Target>, Nodes => |reader, name, word| {
-        reader.listed_targets(name, Some(NodeKind::Server), word).map(|targets| several(targets, ","))
+    Servers: Vec<Target>, Nodes => |reader, _, word| {
+        reader.listed_targets(Some(NodeKind::Server), word).map(|targets| several(targets, ","))
     };
     /// Nodes separated by commas, by name or by role.
-    Nodes: Vec<Target>, Nodes => |reader, name, word| {
-        reader.listed_targets(name, None, word).map(|targets| several(targets, ","))
+    Nodes: Vec<Target>, Nodes => |reader, _, word| {
+        reader.listed_targets(None, word).map(|targets| several(targets, ","))
     };
     /// Servers separated by spaces or commas, up to the end of the line, by name or by role.
-    ServerList: Vec<Target>, Phrase, |name| format!("{name}...") => |reader, name, word| {
+    ServerList: Vec<Target>, Phrase, |name| format!("{name}...") => |reader, _, word| {
         let words = reader.take_rest(word);
-        reader.targets(&format!("{name}..."), Some(NodeKind::Server), words).map(|targets| several(targets, " "))
+        reader.targets(Some(NodeKind::Server), words).map(|targets| several(targets, " "))
     };
 }
 
@@ -109,7 +109,8 @@ impl<'r> ArgumentReader<'r> {
     fn new_nodes(&mut self, kind: NodeKind, bounds: RangeInclusive<u32>, word: &Word<'_>) -> ReadValue<u32> {
         let Some(number) = parse_number(word.text).filter(|number| bounds.contains(number)) else {
             let expected = format!("expected an integer from {} to {}", bounds.start(), bounds.end());
-            return self.refuse(word, &format!("is not a valid number of {kind}s"), expected);
+            let reason = if word.text.len() > 1 && word.text.starts_with('0') { ": it has a leading zero" } else { "" };
+            return self.refuse(word, &format!("is not a valid number of {kind}s{reason}"), expected);
         };
         let first = u32::from(kind != NodeKind::Node);
         self.parsed.new_names.numbers.insert(kind, first..first + number);
@@ -117,12 +118,7 @@ impl<'r> ArgumentReader<'r> {
     }
 
     /// Parses a node that joined on an earlier line, of the kind `wanted` or of any kind.
-    pub(super) fn known_node(
-        &mut self,
-        name: &str,
-        wanted: Option<NodeKind>,
-        word: &Word<'_>,
-    ) -> Option<NodeReference> {
+    pub(super) fn known_node(&mut self, wanted: Option<NodeKind>, word: &Word<'_>) -> Option<NodeReference> {
         let id = self.id(word)?;
         let Some(joined) = self.known.nodes.find(id, wanted).or_else(|| self.at_port(id)) else {
             self.report_unknown_id(id, wanted, word);
@@ -137,7 +133,7 @@ impl<'r> ArgumentReader<'r> {
             self.report_misnamed(typed, joined, word);
             return None;
         } else if let Some(kind) = misused {
-            self.report_misused(name, kind, joined, word);
+            self.report_misused(kind, joined, word);
             return None;
         }
         // A node that joined as both kinds may be used as either.
@@ -152,8 +148,8 @@ impl<'r> ArgumentReader<'r> {
     }
 
     /// Parses one end of a connection, and checks the second end against the first.
-    fn connection_end(&mut self, name: &str, word: &Word<'_>) -> Option<NodeReference> {
-        let node = self.known_node(name, None, word)?;
+    fn connection_end(&mut self, word: &Word<'_>) -> Option<NodeReference> {
+        let node = self.known_node(None, word)?;
         let end = (node.name, word.range.clone());
         if let Some(first) = self.first_end.replace(end.clone()) {
             self.check_ends(&first, &end);
@@ -162,46 +158,41 @@ impl<'r> ArgumentReader<'r> {
     }
 
     /// Parses the nodes or roles of the list with commas that begins with `first`.
-    pub(super) fn listed_targets(
-        &mut self,
-        name: &str,
-        wanted: Option<NodeKind>,
-        first: &Word<'r>,
-    ) -> Option<Vec<Target>> {
+    pub(super) fn listed_targets(&mut self, wanted: Option<NodeKind>, first: &Word<'r>) -> Option<Vec<Target>> {
         let words = self.comma_separated(first);
-        self.targets(name, wanted, words)
+        self.targets(wanted, words)
     }
 
     /// Parses nodes of the kind `wanted`, or of any kind, by name or by role.
     pub(super) fn targets(
         &mut self,
-        name: &str,
         wanted: Option<NodeKind>,
         words: impl IntoIterator<Item = Word<'r>>,
     ) -> Option<Vec<Target>> {
         // All words are parsed before the results are combined, so that each mistake is reported.
-        let read: Vec<_> = words.into_iter().map(|word| self.target(name, wanted, &word)).collect();
+        let read: Vec<_> = words.into_iter().map(|word| self.target(wanted, &word)).collect();
         read.into_iter().collect()
     }
 
     /// Parses a node of the kind `wanted`, or of any kind, or a role.
-    pub(super) fn target(&mut self, name: &str, wanted: Option<NodeKind>, word: &Word<'_>) -> Option<Target> {
+    pub(super) fn target(&mut self, wanted: Option<NodeKind>, word: &Word<'_>) -> Option<Target> {
         if let Some(role) = Role::of(word.text) {
             self.parsed.roles.push(role);
             return Some(Target::Role(role));
         }
         if !looks_like_a_name(word.text) {
-            return self.known_node(name, wanted, word).map(Target::Node);
+            return self.known_node(wanted, word).map(Target::Node);
         }
         // `server1` and `server 1` are common attempts to name `s1`.
         let next = self.peek().map_or("", |next| next.text);
         if let Some(node) = spelled_out(word.text).or_else(|| spelled_out(&format!("{}{next}", word.text))) {
             self.skip_rest();
-            return self.refuse(word, "is not a valid node name", format!("write {} as {node}", node.in_words()));
+            return self.refuse(word, "is not a node name such as s1", format!("write {} as {node}", node.in_words()));
         }
         self.report(word.range.clone(), |_, place| {
             let words = Role::EVERY.map(Role::word);
-            Diagnostic::new(format!("{} is not a node or a server role", in_backquotes(word.text)), place)
+            let found = in_backquotes(word.text);
+            Diagnostic::new(format!("expected a node such as `s1` or a role such as `leader`, found {found}"), place)
                 .label(format!("expected a node such as 1, s1 or c1, or one of {}", words.join(", ")))
                 .did_you_mean(nearest_choice(word.text, words))
         });
@@ -212,7 +203,7 @@ impl<'r> ArgumentReader<'r> {
     fn id(&mut self, word: &Word<'_>) -> Option<NodeId> {
         match NodeId::of(word.text) {
             Some(id) => Some(id),
-            None => self.refuse(word, "is not a valid node ID", what_an_id_is(word.text)),
+            None => self.refuse(word, "is not a node ID such as 1, s1 or c1", what_an_id_is(word.text)),
         }
     }
 }

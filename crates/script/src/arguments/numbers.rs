@@ -11,7 +11,11 @@ use crate::words::Word;
 
 parameter_kinds! {
     /// A length of time, such as `50ms`.
-    Duration: Span, Word => |reader, _, word| reader.scalar(word, word.text.parse::<Span>(), "is not a duration");
+    Duration: Span, Word => |reader, _, word| {
+        let has_no_unit = parse_decimal(word.text, DECIMAL_PLACES).is_some();
+        let what = if has_no_unit { "has no unit; expected a duration such as 50ms" } else { "is not a duration" };
+        reader.scalar(word, word.text.parse::<Span>(), what)
+    };
     /// A number with at most three decimal places, in thousandths.
     Decimal: u64, Word => |reader, _, word| {
         let expected = || "expected a number with at most three decimal places, such as 30 or 0.99";
@@ -32,25 +36,27 @@ parameter_kinds! {
     /// A port of TCP or UDP.
     Port: u16, Word => |reader, _, word| {
         let port = word.text.parse::<u16>().ok().filter(|port| *port > 0);
-        reader.scalar(word, port.ok_or("expected an integer from 1 to 65535"), "is not a port")
+        reader.scalar(word, port.ok_or("expected an integer from 1 to 65535"), "is not a port from 1 to 65535")
     };
     /// A number of lines that a server writes: `3 outputs`, `1 output`.
     Outputs: u64, Phrase, |name| format!("{name} {OUTPUTS}") => |reader, _, word| reader.outputs(word);
     /// The rate of a clock, such as `1.5`.
-    Factor: ClockRate, Word => |reader, _, word| reader.scalar(word, word.text.parse::<ClockRate>(), "is not a rate");
+    Factor: ClockRate, Word => |reader, _, word| {
+        reader.scalar(word, word.text.parse::<ClockRate>(), "is not a clock rate such as 0.5 or 2")
+    };
     /// A length of time with a sign, such as `+5s` or `-200ms`.
     Jump: Offset, Word => |reader, _, word| reader.jump(word);
     /// A percentage from `0%` to `100%`, with at most four decimal places, in millionths.
     Percent: u64, Word => |reader, _, word| match Percent::parse(word.text) {
         Some(millionths) => Some((millionths, Percent::text(millionths))),
-        None => reader.refuse(word, "is not a percentage", "expected 0% to 100%, such as 5% or 0.25%"),
+        None => reader.refuse(word, "is not a percentage such as 5%", "expected 0% to 100%, such as 5% or 0.25%"),
     };
     /// A rate in bits a second, such as `1mbit`, in the units of `tc`. `off` is 0, and stands for an unlimited rate.
     Rate: u64, Word => |reader, _, word| match Rate::parse(word.text) {
         Some(rate) => Some((rate, Rate::text(rate))),
         None => {
             let expected = "expected an integer with the unit bit, kbit, mbit or gbit (per second), such as 64kbit, or off";
-            reader.refuse(word, "is not a rate", expected)
+            reader.refuse(word, "is not a bit rate such as 64kbit", expected)
         }
     };
 }
@@ -100,7 +106,7 @@ impl ArgumentReader<'_> {
             Err(NotAnOffset::NoSign) if text.parse::<Span>().is_ok() => {
                 self.refuse(word, "needs a sign", format!("expected +{text} to go forward, or -{text} to go back"))
             }
-            offset => self.scalar(word, offset, "is not a valid clock offset"),
+            offset => self.scalar(word, offset, "is not a clock offset such as +5s or -200ms"),
         }
     }
 }

@@ -252,7 +252,7 @@ impl<'r> ArgumentReader<'r> {
         if is_no_argument {
             self.node = None;
             // The node must have joined, even if it is no argument.
-            self.known_node("", None, node);
+            self.known_node(None, node);
         }
     }
 
@@ -283,8 +283,8 @@ impl<'r> ArgumentReader<'r> {
             return;
         }
         let (at, name) = (self.behind_name + behind.len() - first.len(), node.called());
-        let place = self.line.place(at..at);
-        let mistake = Diagnostic::new(format!("`{}` is missing {name}", self.typed), place)
+        let (place, noun) = (self.line.place(at..at), super::reports::described(&name));
+        let mistake = Diagnostic::new(format!("`{}` is missing {noun}", self.typed), place)
             .label(format!("{name} expected before this"))
             .help(self.line.hint(self.command, None));
         self.diagnostics.replace_since(self.earlier, || mistake);

@@ -8,7 +8,7 @@ use std::ops::Range;
 use splitbrain_core::base::{NodeKind, NodeName};
 
 use crate::arguments::reader::{ArgumentReader, typed_parameters};
-use crate::arguments::texts::{LITERALS_HELP, correct_literal};
+use crate::arguments::texts::{LITERALS_HELP, correct_literal, explain_literal};
 use crate::diagnostic::Diagnostic;
 use crate::excerpt::in_backquotes;
 use crate::names::{JoinedNode, NodeId};
@@ -27,6 +27,52 @@ fn marked(shown: &str) -> String {
     if is_placeholder(shown) { shown.to_owned() } else { format!("`{shown}`") }
 }
 
+/// Describes a part of a usage line for a sentence: `a key` for `KEY`.
+pub(super) fn described(shown: &str) -> String {
+    let noun = match shown {
+        "A" | "NODE" | "NODES" => "a node",
+        "B" => "a second node",
+        "DEST" => "the server at the other end of the link",
+        "ID" => "a node ID",
+        "SERVER" | "SERVERS" => "a server",
+        "CLIENT" => "a client",
+        "KEY" => "a key",
+        "VALUE" => "a value",
+        "N" | "NUMBER" => "a number",
+        "N outputs" => "a count such as `3 outputs`",
+        "TIME" | "DELAY" | "JITTER" => "a duration",
+        "PERCENT" => "a percentage",
+        "FACTOR" => "a factor such as 1.5",
+        "OFFSET" => "an offset",
+        "NAME" => "a name",
+        "COMMAND" => "a command",
+        "TEXT" => "a string",
+        "\"COMMAND\"" => "a quoted command",
+        "\"TEXT\"" => "a quoted string",
+        "A [->] B" => "the two nodes of a link",
+        "[not] CONDITION" => "a condition",
+        _ if is_placeholder(shown) => return format!("the argument {shown}"),
+        _ if shown.contains('|') && !shown.contains([' ', '=']) => {
+            return format!("a keyword ({})", alternatives(shown.split('|')));
+        }
+        _ => return marked(shown),
+    };
+    noun.to_owned()
+}
+
+/// Joins the parts of an enumeration: `a, b and c`.
+fn enumerated(parts: &[String], conjunction: &str) -> String {
+    match parts {
+        [others @ .., last] if !others.is_empty() => format!("{} {conjunction} {last}", others.join(", ")),
+        _ => parts.concat(),
+    }
+}
+
+/// Lists words in backquotes, with `or` before the last.
+pub(super) fn alternatives<'w>(words: impl Iterator<Item = &'w str>) -> String {
+    enumerated(&words.map(|word| format!("`{word}`")).collect::<Vec<_>>(), "or")
+}
+
 impl ArgumentReader<'_> {
     /// Reports the mistake that `make` returns for these bytes of the line. The usage of the command is appended to its
     /// help.
@@ -34,7 +80,11 @@ impl ArgumentReader<'_> {
         // Mistakes that are not shown are only counted: computing a suggestion costs more than parsing the line.
         let made = self.diagnostics.keeps().then(|| {
             let made = make(self, self.line.place(range));
-            let hint = self.line.hint(self.command, self.console);
+            let mut hint = self.line.hint(self.command, self.console);
+            if self.console.is_some() && !self.line.is_by_hand() {
+                // A console may know the command by another name than scripts do.
+                hint = hint.replacen(self.command.name, self.typed, 1);
+            }
             let help = match &made.help {
                 Some(help) => format!("{}\n{hint}", help.trim_end_matches('\n')),
                 None => hint,
@@ -52,9 +102,15 @@ impl ArgumentReader<'_> {
         None
     }
 
+    /// Reports a word with a message that does not begin with it.
+    pub(super) fn refuse_as<T>(&mut self, word: &Word<'_>, message: &str, label: &str) -> Option<T> {
+        self.report(word.range.clone(), |_, place| Diagnostic::new(message, place).label(label));
+        None
+    }
+
     /// Reports a word at a place where only `wanted` is valid.
     pub(super) fn refuse_in_place_of<T>(&mut self, wanted: &str, word: &Word<'_>) -> Option<T> {
-        self.refuse(word, "is not valid here", format!("expected `{wanted}`"))
+        self.refuse_as(word, &format!("expected `{wanted}`, found {}", in_backquotes(word.text)), "not expected here")
     }
 
     /// Reports a word at a place where only `wanted` is valid, and skips all words after it.
@@ -81,7 +137,7 @@ impl ArgumentReader<'_> {
         let (kind, number) = (joined.name.kind, joined.name.number);
         self.report(word.range.clone(), |_, place| {
             Diagnostic::new(
-                format!("{} names a {typed}, but node {number} is a {kind}", in_backquotes(word.text)),
+                format!("there is no {typed} {}: ID {number} belongs to a {kind}", in_backquotes(word.text)),
                 place,
             )
             .label(format!("write this {kind} as {number} or {}{number}", kind.letter()))
@@ -89,13 +145,12 @@ impl ArgumentReader<'_> {
         });
     }
 
-    /// Reports that the parameter `name` needs a node of another kind than `joined`.
-    pub(super) fn report_misused(&mut self, name: &str, wanted: NodeKind, joined: &JoinedNode, word: &Word<'_>) {
+    /// Reports that a parameter needs a node of another kind than `joined`.
+    pub(super) fn report_misused(&mut self, wanted: NodeKind, joined: &JoinedNode, word: &Word<'_>) {
         self.report(word.range.clone(), |reader, place| {
             let nodes = &reader.known.nodes;
             let (is, node) = (joined.name.kind, nodes.text(joined.name));
-            let message =
-                format!("argument {name} of `{}` must be a {wanted}, but node {node} is a {is}", reader.typed);
+            let message = format!("`{}` expects a {wanted} here, but node {node} is a {is}", reader.typed);
             Diagnostic::new(message, place)
                 .label(format!("a {is}"))
                 .help(nodes.suggest(joined.name.number, Some(wanted)))
@@ -134,17 +189,18 @@ impl ArgumentReader<'_> {
     /// Reports the required ones of these parameters as missing.
     pub(super) fn report_missing(&mut self, left: impl IntoIterator<Item = &'static Parameter>) {
         let missing = left.into_iter().filter(|parameter| !parameter.is_optional);
-        let missing = missing.map(Parameter::called).collect::<Vec<_>>().join(" ");
+        let missing = missing.map(Parameter::called).collect::<Vec<_>>();
         if !missing.is_empty() {
-            let lead = if is_placeholder(&missing) { "" } else { "required arguments: " };
-            self.report_at_end(&missing, |reader| format!("`{}` is missing {lead}{}", reader.typed, marked(&missing)));
+            self.report_at_end(&missing.join(" "), |reader| {
+                let nouns: Vec<_> = missing.iter().map(String::as_str).map(described).collect();
+                format!("`{}` is missing {}", reader.typed, enumerated(&nouns, "and"))
+            });
         }
     }
 
     /// Reports that something is missing after the word `before`. `shown` is its text in usage lines.
     pub(super) fn report_missing_after(&mut self, before: &Word<'_>, shown: &str) {
-        let lead = if is_placeholder(shown) { "the argument " } else { "" };
-        self.report_at_end(shown, |_| format!("`{}` must be followed by {lead}{}", before.text, marked(shown)));
+        self.report_at_end(shown, |_| format!("expected {} after `{}`", described(shown), before.text));
     }
 
     /// Reports a keyword or key that is given a second time.
@@ -152,7 +208,7 @@ impl ArgumentReader<'_> {
         self.report(keyword.range.clone(), |reader, place| {
             Diagnostic::new(format!("`{}` is given twice", keyword.text), place)
                 .label("repeated here")
-                .also(reader.line.place(first), "first used here")
+                .also(reader.line.place(first), "first given here")
         });
     }
 
@@ -176,7 +232,7 @@ impl ArgumentReader<'_> {
     pub(super) fn report_nested_in_parentheses(&mut self) {
         let end = self.words.end;
         self.report(end..end, |reader, place| {
-            Diagnostic::new(format!("`{}` must be written without parentheses", reader.typed), place)
+            Diagnostic::new(format!("`{0}(...)` is not allowed; write `{0} ...` instead", reader.typed), place)
                 .label("only the nested command may use parentheses")
         });
     }
@@ -192,7 +248,7 @@ impl ArgumentReader<'_> {
                 let example = reader.command.parameters.iter().find_map(Parameter::key).unwrap_or_default();
                 format!("{} needs a parameter name before it, such as `{example}=`", in_backquotes(key))
             } else {
-                format!("`{}` has no parameter {}", reader.typed, in_backquotes(key))
+                format!("unknown parameter {} for `{}`", in_backquotes(key), reader.typed)
             };
             let left = || reader.not_given().filter(|left| left.key().is_some());
             let shown: Vec<_> = left().map(Parameter::called).collect();
@@ -231,7 +287,7 @@ impl ArgumentReader<'_> {
                 let label = if count == 1 { "1 extra argument".to_owned() } else { format!("{count} extra arguments") };
                 Diagnostic::new(format!("too many arguments for `{}`", reader.typed), place).label(label)
             } else {
-                let message = format!("{} is not a keyword of `{}`", in_backquotes(first.text), reader.typed);
+                let message = format!("unexpected argument {} for `{}`", in_backquotes(first.text), reader.typed);
                 // Only the key of a key with its value can be mistyped: `prot=80`.
                 let word = first.text.split_inclusive('=').next().unwrap_or_default();
                 Diagnostic::new(message, place)
@@ -249,9 +305,12 @@ impl ArgumentReader<'_> {
             if takes_several && reader.console.is_none() && NodeId::of(first.text).is_some() {
                 return mistake.more_help("separate several nodes with commas and no spaces: `s1,s2`");
             }
+            if keywords.is_empty() && reader.command.parameters.iter().any(|one| one.place == ArgumentPosition::AtEnd) {
+                return mistake.more_help("the quoted message must be the last argument");
+            }
             // A key or value in quotes with blanks in it probably caused the additional words.
             match reader.words.saw_ordinary_quote && reader.command.takes_datum() {
-                true => mistake.more_help("write a key or value that contains spaces as a JSON string: \"a b\""),
+                true => mistake.more_help("if a key or value has spaces, put all of it in one pair of double quotes"),
                 false => mistake,
             }
         });
@@ -268,7 +327,7 @@ impl ArgumentReader<'_> {
             }
             let mistake = mistake("arguments are separated by spaces, not by `_`", "remove this");
             if mark != ',' {
-                return mistake.help("to use this character in a string, quote the string");
+                return mistake.help(format!("if `{mark}` is part of a key or value, put that key or value in quotes"));
             }
             let (name, second) = reader.typed.split_once(' ').unwrap_or((reader.typed, ""));
             let parameters = typed_parameters(reader.command, reader.console).iter().map(Parameter::called);
@@ -287,10 +346,8 @@ impl ArgumentReader<'_> {
             WordError::SurplusAfterParenthesis => {
                 ("only a space and a comment may follow the closing parenthesis", "not expected here")
             }
-            WordError::MissingWord => {
-                ("an argument is missing between the parentheses", "expected an argument before this")
-            }
-            WordError::MissingComma => ("a comma is missing between the parentheses", "expected a comma before this"),
+            WordError::MissingWord => ("the argument list has an empty entry", "expected an argument before this"),
+            WordError::MissingComma => ("missing comma between two arguments", "expected a comma before this"),
             WordError::MissingQuote => ("the closing quote is missing", "the string starts here"),
             WordError::MissingBlank => ("a space must follow the closing quote", "add a space before this"),
             WordError::UnknownEscape => {
@@ -299,7 +356,7 @@ impl ArgumentReader<'_> {
             WordError::Mark(mark) => return self.report_mark(*mark, range),
             WordError::Literal(flaw) => {
                 return self.report(range, |_, place| {
-                    Diagnostic::new(flaw.to_string(), place).label(correct_literal(flaw)).help(LITERALS_HELP)
+                    Diagnostic::new(explain_literal(flaw), place).label(correct_literal(flaw)).help(LITERALS_HELP)
                 });
             }
         };

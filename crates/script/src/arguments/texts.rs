@@ -61,7 +61,7 @@ impl ArgumentReader<'_> {
         // Without quotes, the rest of the line was probably meant as the text.
         self.skip_rest();
         self.report(word.range.start..self.words.end, |reader, place| {
-            let message = format!("argument {} of `{}` must be in double quotes", in_quotes(name), reader.typed);
+            let message = format!("the {name} argument of `{}` must be in double quotes", reader.typed);
             Diagnostic::new(message, place).label("put this in quotes")
         });
         None
@@ -94,9 +94,9 @@ impl ArgumentReader<'_> {
     pub(super) fn command_line(&mut self, name: &str, word: &Word<'_>) -> ReadValue<Vec<String>> {
         let (text, _) = self.text(name, word)?;
         match shlex::split(&text) {
-            None => self.refuse(word, "is not a valid command line", "contains an unclosed quote"),
+            None => self.refuse(word, "contains an unclosed quote or escape", "cannot be split into words"),
             Some(words) if words.is_empty() => {
-                self.refuse(word, "does not name a program", "expected a program and its arguments")
+                self.refuse_as(word, "the quoted command is empty", "expected a program and its arguments")
             }
             Some(words) => Some((words, text)),
         }
@@ -105,13 +105,14 @@ impl ArgumentReader<'_> {
     fn outside_services(&mut self, name: &str, word: &Word<'_>) -> ReadValue<Vec<OutsideService>> {
         let (text, _) = self.text(name, word)?;
         match text.split_whitespace().map(str::parse).collect::<Result<Vec<_>, OutsideServiceError>>() {
-            Err(error) => self.refuse(word, "is not a valid list of services", error.to_string()),
+            Err(error) => self.refuse(word, "is not a valid [NAME=]HOST:PORT list", error.to_string()),
             Ok(services) => {
                 let place = |service: &OutsideService| format!("{}:{}", service.name, service.port);
                 let places: Vec<_> = services.iter().map(place).collect();
                 match places.iter().enumerate().find(|(index, place)| places[..*index].contains(place)) {
                     Some((_, twice)) => {
-                        self.refuse(word, "names a service twice", format!("nodes would see two services at {twice}"))
+                        let message = format!("`outside` defines the address `{twice}` twice");
+                        self.refuse_as(word, &message, "give each entry its own name or port")
                     }
                     None => Some((services, text)),
                 }
@@ -143,10 +144,20 @@ pub(super) const LITERALS_HELP: &str =
 /// Returns the literal to write in place of a name without quotes.
 fn in_place_of_name(name: &str) -> String {
     match name {
-        "true" | "TRUE" => "write True".to_owned(),
-        "false" | "FALSE" => "write False".to_owned(),
-        "null" | "none" | "nil" | "NULL" => "write None".to_owned(),
+        "true" | "TRUE" => "did you mean `True`?".to_owned(),
+        "false" | "FALSE" => "did you mean `False`?".to_owned(),
+        "null" | "none" | "nil" | "NULL" => "did you mean `None`?".to_owned(),
         _ => format!("write {} if you mean a string", Value::text(name).repr()),
+    }
+}
+
+/// Returns the message about an invalid literal, for a person who typed it.
+pub(super) fn explain_literal(flaw: &LiteralError) -> String {
+    match flaw {
+        LiteralError::BareName(name) => format!("expected a Python literal, found the unquoted word `{name}`"),
+        LiteralError::UnexpectedCharacter(found) => format!("expected a value, found `{found}`"),
+        LiteralError::Unhashable => "a list, set or dict cannot be a dict key or a set member".to_owned(),
+        _ => flaw.to_string(),
     }
 }
 

@@ -223,7 +223,7 @@ impl<A> LineParser<A> {
             return match command.parameters.first().is_some_and(|first| first.syntax.may_be_one_node()) {
                 true => mistake
                     .label("this is a script command")
-                    .help(format!("pass the node as an argument: `{name} {}`\n{hint}", node.text)),
+                    .help(format!("remove `{}:`; `{name}` takes its node as an argument\n{hint}", node.text)),
                 false => mistake.label("remove this").help(hint),
             };
         }
@@ -248,7 +248,10 @@ impl<A> LineParser<A> {
                 true => format!("omit the node name: {}", in_backquotes(rest)),
                 false => format!("enter commands for {other} in its own console"),
             };
-            let message = format!("{} is a node name, but this console only controls {node}", in_backquotes(name));
+            let message = match other.to_string() == node {
+                true => format!("the node prefix {} is not allowed in a console", in_backquotes(name)),
+                false => format!("cannot send a command to {other} from the console of {node}"),
+            };
             (message, "expected a command", help)
         } else if let Some(other) = self.named_elsewhere(name, kind) {
             let message = format!("`{name}` is a {} console command, but this is the console of {node}", other.form.of);
@@ -256,7 +259,7 @@ impl<A> LineParser<A> {
             (
                 message,
                 "not known here",
-                format!("use the console of a {of}; to start one, run `{of} 1` in another terminal"),
+                format!("use the console of a {of}; to start one, run the shell command `{of} 1` in another terminal"),
             )
         } else if let Some(command) = self.table.find(name) {
             let help = if command.phase == Phase::End { "use `exit` to quit" } else { HELP_LISTS };
@@ -337,10 +340,10 @@ fn report_second_word(
         };
         // `print queue` may be meant as `printQueue`.
         let one_word = || nearest(&format!("{name}{}", word.text), names.iter().copied()).map(str::to_owned);
-        let meant = nearest(word.text, known.iter().copied()).map(|near| format!("{name} {near}")).or_else(one_word);
+        let meant = nearest(word.text, known.iter().copied()).map(str::to_owned).or_else(one_word);
         let meant = meant.map_or_else(String::new, |meant| format!("did you mean `{meant}`? "));
         Diagnostic::new(
-            format!("`{name}` has no subcommand {}", in_backquotes(word.text)),
+            format!("unknown subcommand {} for `{name}`", in_backquotes(word.text)),
             line.place(word.range.clone()),
         )
         .label("invalid value")

@@ -66,7 +66,7 @@ impl ScriptOrder {
                 Diagnostic::new(format!("`{name}` is set twice"), place)
                     .label("repeated here")
                     .help("a setting applies to the whole script, so set it only once")
-                    .also(*first, "first used here")
+                    .also(*first, "first set here")
                     .too_late_at(line)
             });
         }
@@ -87,7 +87,7 @@ impl ScriptOrder {
                 Diagnostic::new(format!("`{name}` appears more than once"), place)
                     .label("repeated here")
                     .help(format!("describe the cluster in one line; individual nodes can join later\n{}", hint()))
-                    .also(first, "first used here")
+                    .also(first, "the cluster is first defined here")
                     .too_late_at(line)
             });
         } else if let Some(joined) = first_node {
@@ -114,25 +114,24 @@ impl ScriptOrder {
     }
 
     /// Reports a command that is not allowed in a block, or only there.
-    fn check_block(&self, (command, line, place): PlacedCommand<'_>, diagnostics: &mut Diagnostics) {
+    fn check_block(&self, (command, _, place): PlacedCommand<'_>, diagnostics: &mut Diagnostics) {
         let name = command.name;
         match (self.block, command.phase) {
             (None, Phase::BlockEnd) => diagnostics.add(|| {
-                let hint = line.hint(command, None);
                 Diagnostic::new(format!("`{name}` has no matching `par`"), place)
                     .label("no block is open here")
-                    .help(format!("`par` opens a block of commands that start at the same time\n{hint}"))
+                    .help("remove this `end`, or open a block with `par` before it")
             }),
             (
                 Some((block, begin)),
                 Phase::Setting | Phase::ClusterSetup | Phase::TakesTime | Phase::Block | Phase::End,
             ) => {
                 diagnostics.add(|| {
-                    Diagnostic::new(format!("`{name}` is not allowed inside `{block}`"), place)
+                    Diagnostic::new(not_allowed_inside(name, block), place)
                         .label("cannot start in parallel with other commands")
                         .help(
-                            "the block can contain client operations, `exec` and commands that take no virtual time; \
-                            close the block with `end`",
+                            "a `par` block allows only client operations, `exec` and instantaneous commands such as \
+                            `cut`; run this command outside the block",
                         )
                         .also(begin, format!("`{block}` begins here"))
                 });
@@ -150,6 +149,16 @@ impl Diagnostic {
             true => self.label("too late in this run").help("to start over, quit with `exit` and run `master` again"),
             false => self,
         }
+    }
+}
+
+/// Returns the message that the command `inner` must not be in the command or block `outer`.
+fn not_allowed_inside(inner: &str, outer: &str) -> String {
+    match (inner, outer) {
+        ("!", "!") => "the prefix `!` (expect failure) cannot be repeated".to_owned(),
+        ("!", _) => format!("the prefix `!` (expect failure) is not allowed inside `{outer}`"),
+        (_, "!") => format!("the prefix `!` (expect failure) cannot be applied to `{inner}`"),
+        _ => format!("`{inner}` is not allowed inside `{outer}`"),
     }
 }
 
@@ -172,12 +181,12 @@ impl OuterCommand {
             let takes = match (kind, command.phase) {
                 (Nested::Instant, Phase::Operation) => {
                     format!(
-                        "only commands that take no virtual time; use `async NAME = {} ...` to start the operation \
-                         without waiting for its response",
+                        "an instantaneous command, such as `cut` or `kill`; use `async NAME = {} ...` to start the \
+                         operation without waiting for its response",
                         command.name
                     )
                 }
-                (Nested::Instant, _) => "only commands that take no virtual time".to_owned(),
+                (Nested::Instant, _) => "an instantaneous command, such as `cut` or `kill`".to_owned(),
                 (Nested::Fallible, _) => {
                     "a command that can fail: an operation, a fault or `stabilize`; to negate an assertion, use \
                         `expect not ...`"
@@ -185,9 +194,9 @@ impl OuterCommand {
                 }
                 (Nested::Operation, _) => "either `exec` or a client operation such as `put` or `get`".to_owned(),
             };
-            Diagnostic::new(format!("`{}` is not allowed inside `{name}`", command.name), place)
+            Diagnostic::new(not_allowed_inside(command.name, name), place)
                 .label("not allowed here")
-                .help(format!("`{name}` takes {takes}"))
+                .help(format!("`{name}` requires {takes}"))
         });
     }
 
@@ -202,7 +211,11 @@ impl OuterCommand {
         for (node, _) in new.joined.iter().filter(|(node, _)| !known.nodes.iter().any(|name| name == node.name)) {
             diagnostics.add(|| {
                 let kind = node.name.kind;
-                Diagnostic::new(format!("a command inside `{}` cannot add a new {kind}", self.name), place)
+                let nested = match self.name {
+                    "!" => "a command that is expected to fail (`!`)".to_owned(),
+                    name => format!("a command inside `{name}`"),
+                };
+                Diagnostic::new(format!("{nested} cannot add a new {kind}"), place)
                     .label(format!("node {node} has not joined before"))
                     .help(format!("the nested command might fail or never run, so add node {node} on an earlier line"))
             });

@@ -105,8 +105,8 @@ fn words_that_were_probably_meant_otherwise_are_stored_with_a_warning() {
     insta::assert_snapshot!(script.warnings.lines("a.txt").collect::<Vec<_>>().join("\n"), @r#"
     warning: a.txt:5: `1;` is stored with its trailing `;`; arguments are separated by spaces (and 1 more like it)
     warning: a.txt:6: `'b'` is stored with its quotes (and 1 more like it)
-    warning: a.txt:7: `c d` is stored with a no-break space (U+00A0) in it
-    warning: a.txt:10: `"issue` is stored with its opening quote, because the argument has no closing quote. A space followed by `#` or `//` starts a comment even inside quotes; replace that space with `\u0020`
+    warning: a.txt:7: the key or value `c d` contains a no-break space (U+00A0)
+    warning: a.txt:10: `"issue` has no closing quote, so the opening quote is stored too; if a `#` or `//` comment cut the string short, write the space before the comment as `\u0020`
     "#);
 }
 
@@ -118,7 +118,7 @@ fn characters_in_disguise_are_read_as_typed_or_named() {
     assert_eq!(line("async a\u{200b} = put 2 a 1\nawait a"), "async a = put 2 a 1\nawait a");
     assert!(line("put 9 a\u{a0}b 1").ends_with("\n1 error; nothing was started"), "the blank is none of them");
     insta::assert_snapshot!(reading(format!("{NODES}put\u{a0}2 a\nkillServer 7\n")), @r"
-    error: `put` is missing VALUE
+    error: `put` is missing a value
      --> a.txt:5:8
       |
     5 | put 2 a
@@ -226,7 +226,7 @@ fn a_mistake_on_a_line_that_is_not_kept_is_reported_without_it() {
     let mistakes = parser.parse_line(2, "put 0 a").unwrap_err();
     assert_eq!(mistakes.len(), 2);
     insta::assert_snapshot!(DiagnosticReport::gather(&source, mistakes[..1].to_vec()).reports(), @r#"
-    error: argument CLIENT of `put` must be a client, but node 0 is a server
+    error: `put` expects a client here, but node 0 is a server
      --> prompt:2:5
      = help: no client has joined before this line
              usage: put CLIENT KEY VALUE

@@ -5,7 +5,7 @@ use crate::tests::{NODES, reading};
 #[test]
 fn an_id_that_is_no_id() {
     insta::assert_snapshot!(reading("joinServer a\njoinServer 01\npause m1\njoinClient -1 s0x"), @r#"
-    error: `a` is not a valid node ID
+    error: `a` is not a node ID such as 1, s1 or c1
      --> a.txt:1:12
       |
     1 | joinServer a
@@ -14,7 +14,7 @@ fn an_id_that_is_no_id() {
       = help: usage: joinServer ID
               example: joinServer 0
 
-    error: `01` is not a valid node ID
+    error: `01` is not a node ID such as 1, s1 or c1
      --> a.txt:2:12
       |
     2 | joinServer 01
@@ -23,7 +23,7 @@ fn an_id_that_is_no_id() {
       = help: usage: joinServer ID
               example: joinServer 0
 
-    error: `m1` is not a valid node ID
+    error: `m1` is not a node ID such as 1, s1 or c1
      --> a.txt:3:7
       |
     3 | pause m1
@@ -32,7 +32,7 @@ fn an_id_that_is_no_id() {
       = help: usage: pause NODE
               example: pause 0
 
-    error: `-1` is not a valid node ID
+    error: `-1` is not a node ID such as 1, s1 or c1
      --> a.txt:4:12
       |
     4 | joinClient -1 s0x
@@ -41,7 +41,7 @@ fn an_id_that_is_no_id() {
       = help: usage: joinClient CLIENT SERVER
               example: joinClient 2 0
 
-    error: `s0x` is not a valid node ID
+    error: `s0x` is not a node ID such as 1, s1 or c1
      --> a.txt:4:15
       |
     4 | joinClient -1 s0x
@@ -125,7 +125,7 @@ fn an_id_that_joins_later() {
 #[test]
 fn a_node_of_the_wrong_kind() {
     insta::assert_snapshot!(reading(format!("{NODES}printStore 2\nput 1 a 1")), @r#"
-    error: argument ID of `printStore` must be a server, but node 2 is a client
+    error: `printStore` expects a server here, but node 2 is a client
      --> a.txt:5:12
       |
     5 | printStore 2
@@ -140,7 +140,7 @@ fn a_node_of_the_wrong_kind() {
     3 | joinClient 2 0
       | ^^^^^^^^^^
 
-    error: argument CLIENT of `put` must be a client, but node 1 is a server
+    error: `put` expects a client here, but node 1 is a server
      --> a.txt:6:5
       |
     6 | put 1 a 1
@@ -162,7 +162,7 @@ fn a_node_of_the_wrong_kind() {
 #[test]
 fn a_name_of_the_wrong_kind() {
     insta::assert_snapshot!(reading(format!("{NODES}killServer c1\njoinServer c7\nkillServer 7\nkillServer c7")), @r#"
-    error: `c1` names a client, but node 1 is a server
+    error: there is no client `c1`: ID 1 belongs to a server
      --> a.txt:5:12
       |
     5 | killServer c1

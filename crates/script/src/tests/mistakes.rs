@@ -50,7 +50,7 @@ fn an_unknown_command_that_is_near_none() {
 #[test]
 fn too_few_words() {
     insta::assert_snapshot!(reading(format!("{NODES}put 2 a  # no value\nstabilize\nget")), @r#"
-    error: `put` is missing VALUE
+    error: `put` is missing a value
      --> a.txt:5:8
       |
     5 | put 2 a  # no value
@@ -59,7 +59,7 @@ fn too_few_words() {
       = help: usage: put CLIENT KEY VALUE
               example: put 2 a 1
 
-    error: `get` is missing required arguments: `CLIENT KEY`
+    error: `get` is missing a client and a key
      --> a.txt:7:4
       |
     7 | get
@@ -106,7 +106,7 @@ fn a_value_in_quotes_with_a_blank() {
     5 | put 2 a "hello there" b
       |                ^^^^^^^^ 2 extra arguments
       |
-      = help: write a key or value that contains spaces as a JSON string: "a b"
+      = help: if a key or value has spaces, put all of it in one pair of double quotes
               usage: put CLIENT KEY VALUE
               example: put 2 a 1
 
@@ -117,7 +117,7 @@ fn a_value_in_quotes_with_a_blank() {
 #[test]
 fn a_bad_duration() {
     insta::assert_snapshot!(reading(format!("{NODES}delay 0 1 50\ndelay 0 1 0.5us\ndelay 0 1 1s jitter soon")), @r#"
-    error: `50` is not a duration
+    error: `50` has no unit; expected a duration such as 50ms
      --> a.txt:5:11
       |
     5 | delay 0 1 50
@@ -183,13 +183,13 @@ fn a_seed_that_is_too_great() {
 #[test]
 fn an_unknown_choice() {
     insta::assert_snapshot!(reading("protocol rft"), @r#"
-    error: `protocol` does not accept `rft`
+    error: invalid argument `rft` for `protocol`; expected `gossip`, `raft` or `multi_paxos`
      --> a.txt:1:10
       |
     1 | protocol rft
       |          ^^^ invalid value
       |
-      = help: did you mean `raft`? NAME must be one of: gossip, raft, multi_paxos
+      = help: did you mean `raft`?
               usage: protocol NAME...
               example: protocol raft
 
@@ -228,14 +228,13 @@ fn a_list_with_a_word_twice() {
 #[test]
 fn a_choice_that_is_near_none() {
     insta::assert_snapshot!(reading("protocol zab"), @r#"
-    error: `protocol` does not accept `zab`
+    error: invalid argument `zab` for `protocol`; expected `gossip`, `raft` or `multi_paxos`
      --> a.txt:1:10
       |
     1 | protocol zab
       |          ^^^ invalid value
       |
-      = help: NAME must be one of: gossip, raft, multi_paxos
-              usage: protocol NAME...
+      = help: usage: protocol NAME...
               example: protocol raft
 
     1 error; nothing was started
@@ -245,16 +244,16 @@ fn a_choice_that_is_near_none() {
 #[test]
 fn a_command_line_that_is_no_words() {
     insta::assert_snapshot!(reading("run \"sh -c 'exit\"\nrun \"# mine\""), @r##"
-    error: `"sh -c 'exit"` is not a valid command line
+    error: `"sh -c 'exit"` contains an unclosed quote or escape
      --> a.txt:1:5
       |
     1 | run "sh -c 'exit"
-      |     ^^^^^^^^^^^^^ contains an unclosed quote
+      |     ^^^^^^^^^^^^^ cannot be split into words
       |
       = help: usage: run "COMMAND"
               example: run "python3 server.py"
 
-    error: `"# mine"` does not name a program
+    error: the quoted command is empty
      --> a.txt:2:5
       |
     2 | run "# mine"
@@ -270,7 +269,7 @@ fn a_command_line_that_is_no_words() {
 #[test]
 fn a_text_without_quotes() {
     insta::assert_snapshot!(reading("run python3 server.py # mine"), @r#"
-    error: argument "COMMAND" of `run` must be in double quotes
+    error: the COMMAND argument of `run` must be in double quotes
      --> a.txt:1:5
       |
     1 | run python3 server.py # mine
@@ -334,7 +333,7 @@ fn a_text_with_something_after_its_quote() {
 #[test]
 fn an_unknown_keyword() {
     insta::assert_snapshot!(reading(format!("{NODES}delay 0 1 50ms jiter 10ms\ndelay 0 1 50ms 10ms")), @r#"
-    error: `jiter` is not a keyword of `delay`
+    error: unexpected argument `jiter` for `delay`
      --> a.txt:5:16
       |
     5 | delay 0 1 50ms jiter 10ms
@@ -344,7 +343,7 @@ fn an_unknown_keyword() {
               usage: delay A B DELAY [jitter JITTER] [note "TEXT"]
               example: delay 0 1 50ms jitter 10ms
 
-    error: `10ms` is not a keyword of `delay`
+    error: unexpected argument `10ms` for `delay`
      --> a.txt:6:16
       |
     6 | delay 0 1 50ms 10ms
@@ -368,7 +367,7 @@ fn a_keyword_twice() {
       |
       = help: usage: delay A B DELAY [jitter JITTER] [note "TEXT"]
               example: delay 0 1 50ms jitter 10ms
-    note: first used here
+    note: first given here
      --> a.txt:5:16
       |
     5 | delay 0 1 50ms jitter 10ms jitter 20ms
@@ -381,7 +380,7 @@ fn a_keyword_twice() {
 #[test]
 fn a_keyword_without_its_value() {
     insta::assert_snapshot!(reading(format!("{NODES}delay 0 1 50ms jitter\ndelay(0, 1, 50ms, note)")), @r#"
-    error: `jitter` must be followed by the argument JITTER
+    error: expected a duration after `jitter`
      --> a.txt:5:22
       |
     5 | delay 0 1 50ms jitter
@@ -390,7 +389,7 @@ fn a_keyword_without_its_value() {
       = help: usage: delay A B DELAY [jitter JITTER] [note "TEXT"]
               example: delay 0 1 50ms jitter 10ms
 
-    error: `note` must be followed by the argument "TEXT"
+    error: expected a quoted string after `note`
      --> a.txt:6:23
       |
     6 | delay(0, 1, 50ms, note)
@@ -498,7 +497,7 @@ fn something_after_the_parenthesis() {
 #[test]
 fn a_word_missing_between_parentheses() {
     insta::assert_snapshot!(reading(format!("{NODES}put(2, , 1)\nget(2, a,)\nget(,)")), @r#"
-    error: an argument is missing between the parentheses
+    error: the argument list has an empty entry
      --> a.txt:5:8
       |
     5 | put(2, , 1)
@@ -508,7 +507,7 @@ fn a_word_missing_between_parentheses() {
               usage: put CLIENT KEY VALUE
               example: put 2 a 1
 
-    error: an argument is missing between the parentheses
+    error: the argument list has an empty entry
      --> a.txt:6:10
       |
     6 | get(2, a,)
@@ -518,7 +517,7 @@ fn a_word_missing_between_parentheses() {
               usage: get CLIENT KEY
               example: get 2 a
 
-    error: an argument is missing between the parentheses
+    error: the argument list has an empty entry
      --> a.txt:7:5
       |
     7 | get(,)
@@ -535,7 +534,7 @@ fn a_word_missing_between_parentheses() {
 #[test]
 fn a_comma_missing_between_parentheses() {
     insta::assert_snapshot!(reading(format!("{NODES}put(2 a, 1)")), @r#"
-    error: a comma is missing between the parentheses
+    error: missing comma between two arguments
      --> a.txt:5:7
       |
     5 | put(2 a, 1)
@@ -567,7 +566,7 @@ fn an_end_with_words() {
 #[test]
 fn a_partition_in_two_words() {
     insta::assert_snapshot!(reading(format!("{NODES}partition majorities ring")), @r"
-    error: `majorities` is not a node or a server role
+    error: expected a node such as `s1` or a role such as `leader`, found `majorities`
      --> a.txt:5:11
       |
     5 | partition majorities ring
@@ -577,14 +576,13 @@ fn a_partition_in_two_words() {
               usage: partition NODE... | NODE... or halves or one
               example: partition 0 | 1
 
-    error: `partition` does not accept `ring`
+    error: invalid argument `ring` for `partition`; expected `halves` or `one`
      --> a.txt:5:22
       |
     5 | partition majorities ring
       |                      ^^^^ invalid value
       |
-      = help: GROUPS must be one of: halves, one
-              usage: partition NODE... | NODE... or halves or one
+      = help: usage: partition NODE... | NODE... or halves or one
               example: partition 0 | 1
 
     2 errors; nothing was started

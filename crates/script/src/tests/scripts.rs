@@ -23,7 +23,7 @@ fn a_script_without_commands_is_valid() {
 #[test]
 fn blanks_line_ends_and_comments_do_not_matter() {
     let text = "\u{feff}  joinServer\t0 \r\n\n# a comment\njoinClient 1   0//x is a value, no comment? no: s0";
-    assert!(reading(text).contains("`0//x` is not a valid node ID"));
+    assert!(reading(text).contains("`0//x` is not a node ID such as 1, s1 or c1"));
     let text = "\u{feff}  joinServer\t0 \r\n\n\t# a comment\njoinClient 1   0 //comment\nput 1 a#b http://c #d\nexit";
     assert_eq!(reading(text), "joinServer 0\njoinClient 1 0\nput 1 a#b http://c\nexit\n");
 }

@@ -138,8 +138,8 @@ impl<'t> Reader<'_, 't> {
         while let Some((event, span)) = self.next_event()? {
             if let Event::DocumentStart(..) = event {
                 if root.is_some() {
-                    let label = "a script must be a single YAML document; move this document to its own file";
-                    self.refuse(self.lines.place(&span), "a second YAML document begins here", label);
+                    let label = "a second document begins here; move it to its own file";
+                    self.refuse(self.lines.place(&span), "a script must be a single YAML document", label);
                     break;
                 }
                 root = self.node()?;
@@ -258,8 +258,11 @@ impl<'t> Reader<'_, 't> {
         self.diagnostics.add(|| {
             Diagnostic::new(format!("duplicate key {}", in_backquotes(&key.text)), place)
                 .label("repeated here")
-                .help("keys in a mapping must be unique; to run a command twice, write two list items")
-                .also(first, "first used here")
+                .help(match key.text.as_str() {
+                    "steps" | "network" => "merge the two lists into one",
+                    _ => "remove one of the two keys; to run a command twice, write two list items",
+                })
+                .also(first, "first defined here")
         });
         None
     }

@@ -63,7 +63,7 @@ impl<A> StepWriter<'_, A> {
         };
         for Entry { key, .. } in entries.iter().filter(|entry| !SECTIONS.contains(&entry.key.text.as_str())) {
             let Some(command) = self.table.find(&key.text) else {
-                self.refuse_key("a script", key, &SECTIONS, &help());
+                self.refuse_key("at the top level of the script", key, &SECTIONS, &help());
                 continue;
             };
             let what = format!("the command {} must be listed under `steps`", in_backquotes(&key.text));
@@ -185,7 +185,7 @@ impl<A> StepWriter<'_, A> {
             return;
         }
         if let Some(command) = found.filter(|command| matches!(command.phase, Phase::Block | Phase::BlockEnd)) {
-            let what = format!("a YAML script cannot mark a block of parallel steps with `- {}`", command.name);
+            let what = format!("`- {}` is not a valid step; list parallel steps under `- par:`", command.name);
             let help = format!("to start steps at the same time, list them under `par:`\nexample: - {PAR_EXAMPLE}");
             return self.refuse(name.place, what, "expected `par:` followed by a list of steps", help);
         }
@@ -257,7 +257,7 @@ impl<A> StepWriter<'_, A> {
         let label = match must_fail {
             _ if is_console => "this is a node name",
             Some(_) => "in YAML, use `fails` for a command that must fail",
-            None => "put a colon and a space between the command and its arguments",
+            None => "expected a colon and a space after the command name",
         };
         self.refuse(name.place, format!("{} is not the name of a command", in_backquotes(&name.text)), label, help);
         false
@@ -265,13 +265,13 @@ impl<A> StepWriter<'_, A> {
 
     /// Appends a line at a console: `at: {console: s1, line: printBlockchain}`.
     fn at_console(&mut self, name: &Text, value: Option<&Node>) {
-        const HELP: &str = "example: - at: {console: s1, line: printBlockchain}";
+        const HELP: &str = "write the step as in `- at: {console: s1, line: printBlockchain}`";
         let entries = match value.map(|node| &node.content) {
             Some(Content::Map { entries, .. }) => entries.as_slice(),
             _ => &[],
         };
         for Entry { key, .. } in entries.iter().filter(|entry| !AT_KEYS.contains(&entry.key.text.as_str())) {
-            self.refuse_key(&in_backquotes(AT), key, &AT_KEYS, HELP);
+            self.refuse_key(&format!("for `{AT}`"), key, &AT_KEYS, HELP);
         }
         let texts = AT_KEYS.map(|wanted| match entries.iter().find(|entry| entry.key.text == wanted) {
             Some(Entry { value: Node { content: Content::Text(text), .. }, .. }) => Some(text),
@@ -346,7 +346,7 @@ impl<A> StepWriter<'_, A> {
         }
         let known: Vec<_> = keys.iter().map(String::as_str).chain(link_keys.iter().copied()).collect();
         for Entry { key, .. } in entries.iter().filter(|entry| !known.contains(&entry.key.text.as_str())) {
-            self.refuse_key(&in_backquotes(command.name), key, &known, &self.hint(command));
+            self.refuse_key(&format!("for `{}`", command.name), key, &known, &self.hint(command));
             // The unknown key stays in the line, so that its parser assumes as many nodes as there may be.
             self.word(key);
         }
@@ -460,19 +460,22 @@ impl<A> StepWriter<'_, A> {
 
     /// Returns whether a text is one word. If not, that is reported.
     fn is_word(&mut self, Text { text, place }: &Text) -> bool {
-        let (what, label) = if text.is_empty() {
-            ("an empty string".to_owned(), "expected a value")
+        let (what, label, help) = if text.is_empty() {
+            ("this argument cannot be an empty string".to_owned(), "expected a value", "")
         } else if text.contains(char::is_control) {
-            (in_backquotes(&text.escape_debug().to_string()), "contains a tab, a newline or another control character")
+            let shown = in_backquotes(&text.escape_debug().to_string());
+            let label = "contains a tab, a newline or another control character";
+            (format!("the argument {shown} cannot contain control characters"), label, "")
         } else if text.contains(' ') {
-            (in_backquotes(text), "contains a space")
+            let help = "to give several values, write each as its own list item, as in [s1, s2]";
+            (format!("the argument {} must be a single word", in_backquotes(text)), "contains a space", help)
         } else if begins_comment(text) {
-            (in_backquotes(text), "this would start a comment in the line format")
+            let label = "this would start a comment in the line format";
+            (format!("the argument {} cannot start with `#` or `//`", in_backquotes(text)), label, "")
         } else {
             return true;
         };
-        let help = "only keys, values and message texts may be empty, contain spaces, or begin with `#` or `//`";
-        self.refuse(*place, format!("{what} is not a valid argument"), label, help);
+        self.refuse(*place, what, label, help);
         false
     }
 
@@ -515,12 +518,12 @@ impl<A> StepWriter<'_, A> {
 
     /// Reports that the value of `name` is absent or `null`.
     fn refuse_nothing(&mut self, name: &Text, value: &Node, command: Option<&CommandInfo>) {
+        if command.is_some_and(|command| command.parameters.is_empty()) {
+            let what = format!("unexpected colon after `{}`", name.text);
+            return self.refuse(name.place, what, "this command takes no arguments", format!("write `- {}`", name.text));
+        }
         let what = format!("missing value after `{}:`", name.text);
-        let help = match command {
-            Some(command) if command.parameters.is_empty() => format!("remove the colon: `- {}`", name.text),
-            Some(command) => self.hint(command),
-            None => String::new(),
-        };
+        let help = command.map_or_else(String::new, |command| self.hint(command));
         // An absent value has no text to mark, so the name is marked instead.
         match value.place.range().is_empty() {
             true => self.refuse(name.place, what, "expected a value after this", help),
@@ -528,13 +531,13 @@ impl<A> StepWriter<'_, A> {
         }
     }
 
-    /// Reports an unknown key of a mapping.
+    /// Reports an unknown key of a mapping. `of` says which mapping, with its preposition.
     fn refuse_key(&mut self, of: &str, key: &Text, known: &[&str], help: &str) {
         let near = nearest(&key.text, known.iter().copied());
         let near = near.map_or_else(String::new, |near| format!("did you mean `{near}`?\n"));
         let label =
             if known.is_empty() { "not expected here".to_owned() } else { format!("expected {}", known.join(" or ")) };
-        self.refuse(key.place, format!("{of} has no key {}", in_backquotes(&key.text)), &label, near + help);
+        self.refuse(key.place, format!("unknown key {} {of}", in_backquotes(&key.text)), &label, near + help);
     }
 
     /// Returns the usage of a command for the help of a mistake. It is empty if the mistake will only be counted.

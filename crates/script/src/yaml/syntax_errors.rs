@@ -68,7 +68,7 @@ fn in_words(kind: &ErrorKind) -> (String, &'static str, &'static str) {
         | Kind::ExpectedFlowMappingSeparator => (said("a comma or } is missing"), "expected here", ENDS),
         Kind::UnclosedFlowCollection { open } => (format!("`{open}` is not closed"), "opened here", LISTS),
         Kind::MismatchedFlowCollectionEnd { open, close } => {
-            (format!("`{open}` is closed by `{close}`"), "mismatched closing bracket", LISTS)
+            (format!("mismatched brackets: `{close}` cannot close `{open}`"), "wrong closing bracket", LISTS)
         }
         Kind::MisplacedFlowCollectionEnd => (said("unmatched closing bracket"), "remove this bracket", LISTS),
         Kind::UnclosedQuotedScalar => (said("a quote is not closed"), "the string starts here", QUOTED),
@@ -95,7 +95,7 @@ fn in_words(kind: &ErrorKind) -> (String, &'static str, &'static str) {
         | Kind::InvalidFlowScalarIndent
         | Kind::InvalidBlockScalarIndent
         | Kind::UnexpectedEndOfPlainScalar => {
-            (said("this line does not fit the structure of the preceding lines"), "unexpected indentation", MISPLACED)
+            (said("invalid YAML indentation or nesting"), "unexpected indentation", MISPLACED)
         }
         Kind::SimpleKeyExpected | Kind::InvalidSimpleKey => {
             (said("a `:` is missing"), "`key: value` is expected here", MAPPINGS)
@@ -105,7 +105,7 @@ fn in_words(kind: &ErrorKind) -> (String, &'static str, &'static str) {
         | Kind::MappingKeyNotAllowed
         | Kind::InvalidMappingValueWhitespace
         | Kind::FlowMappingValueAdjacentCollection => {
-            (said("unexpected `:`; a value cannot start here"), "quote a string that contains `: `", MAPPINGS)
+            (said("unexpected `:` in YAML"), "not allowed here", "if the `:` is part of a value, quote the whole value")
         }
         Kind::BlockEntryInFlowCollection
         | Kind::BlockSequenceEntryNotAllowed
