@@ -448,7 +448,7 @@ fn a_forged_chain_fails_the_run_and_names_the_block() {
 #[test]
 fn servers_that_report_no_digest_do_not_converge() {
     let run = run(&edited(r#"s/"digest":"[0-9a-f]*",\{0,1\}//"#, &format!("{TWO_SERVERS}printStore 1\n")));
-    run.assert(1, "stabilize did not converge within 5s: s0, s1 without a digest");
+    run.assert(1, "`stabilize` did not converge within 5s: s0, s1 without a digest");
     assert_eq!(run.out, "a:1\nb:2\n", "the run goes on");
 }
 
@@ -760,7 +760,7 @@ fn how_a_node_fails_is_said() {
         ("read -r line; printf '{'", "wrote an incomplete line (no trailing newline), and then died: exit status 0"),
         ("exec >&-; exec sleep 600", "s0 closed its standard output but did not exit"),
         (". tests/nodes/node.sh; read -r line; accept; yes \"$(say s0 '{\"type\":\"x\"}')\"", "more than 100000 lines"),
-        ("echo last words >&2; exit 1", "the last lines of its log:\n  | last words\n"),
+        ("echo last words >&2; exit 1", "the last lines that the node logged:\n  | last words\n"),
         (leave.as_str(), "when its standard input was closed: exit status 4 (expected exit status 0)"),
     ];
     for (line, sentence) in cases {
@@ -843,7 +843,7 @@ fn a_store_with_a_key_twice_is_not_equal_to_one_that_has_it_once() {
     };
     assert_eq!(run(&script("")).code, Some(0), "stores that have it once are equal");
     let run = run(&script(twice));
-    run.assert(1, "expected stores equal; found 2 different stores");
+    run.assert(1, "`expect stores equal` failed: found 2 different stores");
     assert_eq!(run.out, "a:1\na:1\n");
 }
 

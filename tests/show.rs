@@ -245,7 +245,7 @@ fn a_shortened_record_has_the_findings_and_faults_of_its_middle() {
     let record = record_of(&run.expect("the master")).expect("a record");
     let diagram = read_diagram(&fs::read(record.join("trace.jsonl")).expect("a trace")[..]).expect("a trace");
     assert!(diagram.operations.iter().all(|operation| operation.text != "get a"), "the middle is left out");
-    assert_eq!(diagram.verdict(), "✗ expected get c1 a == 2; found 1");
+    assert_eq!(diagram.verdict(), "✗ `expect get c1 a == 2` failed: found the value `1`");
     let faults: Vec<_> = diagram.faults.iter().map(|fault| (&*fault.text, fault.ended.is_some())).collect();
     assert_eq!(faults, [("cut s1 s2", true), ("s3 is paused", true), ("cut s1 -> s3", false)]);
 }

@@ -216,7 +216,8 @@ fn a_long_run_is_shown_up_to_its_wrong_answer_and_whole_behind_a_pipe() {
         "put c1 a 1\n".repeat(100)
     );
     let folder = folder_with(&[("long.txt", &script)]);
-    let verdict = ["✗ expected get c2 a == 2; found 1 (at 0.204000)", "what led to it: --why 'c2 get a'"];
+    let verdict =
+        ["✗ `expect get c2 a == 2` failed: found the value `1` (at 0.204000)", "what led to it: --why 'c2 get a'"];
     let excerpt = shown(80, folder.path(), "NO_COLOR=1 $0 show long.txt");
     let lines: Vec<_> = excerpt.lines().collect();
     assert!(lines.len() < 70 && lines.ends_with(&verdict) && excerpt.contains("✗ get a: 1"), "{excerpt}");

@@ -26,12 +26,13 @@ fn a_run_in_which_nothing_works_says_so_last() {
         "async a = put c1 x 2\nexpect not answered a within 1s\nget c2 x\nawait a\n",
     ] {
         let (last, codes) = last_line(rest);
-        assert!(last.starts_with("unanswered: 2 operations, the first at standard input:"), "{rest}{last}");
+        let line = "unanswered: 2 operations got no response; the first is at standard input:";
+        assert!(last.starts_with(line), "{rest}{last}");
         assert_eq!(codes, [0, 5], "{rest}");
     }
     // An answer that arrives after the client has given up does not count.
     let (last, codes) = last_line("put c1 x 2\nrestart all\nwait 5s\n");
-    assert_eq!((last.as_str(), codes), ("unanswered: 1 operation, the first at standard input:4", [0, 5]));
+    assert_eq!((last.as_str(), codes), ("unanswered: 1 operation got no response; it is at standard input:4", [0, 5]));
     let (last, codes) = last_line("expect alive s2\nput c1 x 2\n");
     assert_eq!((last.starts_with("show: "), codes), (true, [1, 1]), "a finding is worse");
 }
@@ -58,7 +59,7 @@ fn a_client_without_a_server_is_not_answered() {
     let output = Run::start(&["--strict"], script).end();
     assert_eq!(output.status.code(), Some(5), "{}", golden(&output));
     assert!(
-        golden(&output).contains("\nunanswered: 2 operations, the first at standard input:3\n"),
+        golden(&output).contains("\nunanswered: 2 operations got no response; the first is at standard input:3\n"),
         "{}",
         golden(&output)
     );
@@ -78,5 +79,5 @@ fn it_is_said_before_anything_is_accepted() {
     assert!(said.contains("\naccepted: no golden files were written, because the run did not pass\n"), "{said}");
     let said = accept(&[]);
     let place = |text: &str| said.find(text).unwrap_or_else(|| panic!("no `{text}` in {said}"));
-    assert!(place("\nunanswered: 1 operation, ") < place("\naccepted: golden/end.txt"), "{said}");
+    assert!(place("\nunanswered: 1 operation ") < place("\naccepted: golden/end.txt"), "{said}");
 }

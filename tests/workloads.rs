@@ -201,7 +201,8 @@ fn a_figure_may_be_required() {
     assert!(passed.starts_with("exit code: 0\n"), "{passed}");
     let failed = said("echo", "", "require availability < 0.5\nrequire lost == 0\n");
     assert!(
-        failed.starts_with("exit code: 1\n") && failed.contains("expected availability < 0.5; found 1"),
+        failed.starts_with("exit code: 1\n")
+            && failed.contains("`require availability < 0.5` failed: the measured value is 1"),
         "{failed}"
     );
     assert!(failed.contains("echo has no metric `lost`; its metrics are ops, ok, "), "{failed}");

@@ -189,7 +189,7 @@ fn what_nobody_answers_is_told_before_the_golden_is_written() {
     let mut out = BufReader::new(runner.stdout.take().unwrap());
     let mut line = String::new();
     out.read_line(&mut line).unwrap();
-    assert_eq!(line, "accepting a  unanswered: 1 operation, the first at scripts/a.txt:3\n");
+    assert_eq!(line, "accepting a  unanswered: 1 operation got no response; it is at scripts/a.txt:3\n");
     assert_eq!(folder.read("snapshots/a/transcript.txt"), "old\n");
     drop(lock);
     let mut rest = String::new();

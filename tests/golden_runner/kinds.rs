@@ -51,7 +51,7 @@ fn by_expectations_alone_a_run_passes_whatever_it_prints() {
     assert_eq!(folder.read(GOLDEN), "# expectations only\n");
     folder.write("scripts/a.txt", script.replace("== 1", "== 2"));
     let said = folder.test(&["--junit", "report.xml"]);
-    assert!(said.code == 1 && said.out.contains("expected get 1 a == 2; found 1"), "{}", said.out);
+    assert!(said.code == 1 && said.out.contains("`expect get 1 a == 2` failed: found the value `1`"), "{}", said.out);
     assert!(folder.read("report.xml").contains("<failure message=\"failed: "), "{}", folder.read("report.xml"));
 }
 
@@ -104,6 +104,7 @@ fn a_script_that_only_expects_needs_no_golden() {
     // What nobody answers stands in no golden here.
     folder.write("scripts/b.txt", "cluster servers=1 clients=1\nkill s1\nput c1 x 1\nexpect not alive s1\n");
     let said = folder.test(&["scripts/b.txt"]);
-    assert!(said.out.contains("\n          unanswered: 1 operation, the first at scripts/b.txt:3\n"), "{}", said.out);
+    let line = "\n          unanswered: 1 operation got no response; it is at scripts/b.txt:3\n";
+    assert!(said.out.contains(line), "{}", said.out);
     assert_eq!(folder.test(&["scripts/b.txt", "--strict"]).code, 5);
 }

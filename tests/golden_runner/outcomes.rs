@@ -146,7 +146,7 @@ fn a_run_that_did_not_pass_is_never_accepted() {
 #[test]
 fn what_nobody_answers_is_told_before_it_becomes_a_golden() {
     let folder = Folder::with(&[("a.txt", "cluster servers=1 clients=1\nkill s1\nput c1 x 1\nput c1 x 2\n")]);
-    let line = "unanswered: 2 operations, the first at scripts/a.txt:3\n";
+    let line = "unanswered: 2 operations got no response; the first is at scripts/a.txt:3\n";
     assert!(folder.test(&[]).out.contains(&format!("\n  {line}  accept: ")));
     let strict = folder.test(&["--strict", "--accept"]);
     assert_eq!(strict.code, 5);

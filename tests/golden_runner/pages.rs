@@ -46,7 +46,7 @@ fn the_index_has_the_verdict_then_the_failures_with_links_to_their_runs() {
             "href=\"failure-01-b-differs.html#t=1.250000\"",
             "<del>-         = s0 a:2\n</del><ins>+         = s0 a:1\n</ins>",
             "master test scripts/b/differs.txt --accept",
-            "scripts/fails.txt:5: expected get 1 a == 2; found 1",
+            "scripts/fails.txt:5: `expect get 1 a == 2` failed: found the value `1`",
             "href=\"failure-02-fails.html\"",
             "master -v scripts/fails.txt",
             "did you mean `put`",
@@ -55,7 +55,7 @@ fn the_index_has_the_verdict_then_the_failures_with_links_to_their_runs() {
         ],
     );
     assert!(!index.contains("<script"));
-    assert!(folder.read("out/report/failure-02-fails.html").contains("expected get 1 a == 2"));
+    assert!(folder.read("out/report/failure-02-fails.html").contains("`expect get 1 a == 2` failed"));
     // The run of a case whose golden differs has no finding of its own.
     assert!(folder.read("out/report/failure-01-b-differs.html").contains("class=\"wrong\">✗ "));
 }

@@ -107,7 +107,11 @@ fn an_annotation_says_why_first_and_has_room_for_the_commands() {
     folder.write("scripts/b.txt", format!("run \"sh {}\"\n{SMALL}", folder.path().join("server.sh").display()));
     let said = folder.test(&["--format", "github"]).out;
     for (begin, command) in [
-        ("::error file=scripts/a.txt,line=5,title=failed::scripts/a.txt:5: expected get 1 a == x; found 1%0A", "a"),
+        (
+            "::error file=scripts/a.txt,line=5,title=failed::scripts/a.txt:5: `expect get 1 a == x` failed: found the \
+             value `1`%0A",
+            "a",
+        ),
         ("::error file=scripts/b.txt,line=2,title=node fault::SyntaxError: no (s0 died: exit status 1)%0A", "b"),
     ] {
         let line = said.lines().find(|line| line.starts_with(begin)).unwrap_or_else(|| panic!("no {begin} in {said}"));

@@ -187,7 +187,7 @@ fn the_last_line_shows_this_very_run() {
     let record = record_of(&master(&["script"])).expect("it is named last");
     place.write("script", SCRIPT);
     let shown = golden(&master(&["show", record.to_str().expect("UTF-8")]));
-    assert!(shown.contains("! expected get 1 a == 2; found 1"), "{shown}");
+    assert!(shown.contains("! `expect get 1 a == 2` failed: found the value `1`"), "{shown}");
 }
 
 #[test]

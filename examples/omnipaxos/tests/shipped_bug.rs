@@ -24,5 +24,5 @@ fn random_schedules_find_logs_that_differ() {
 fn the_script_fails() {
     let outcome = cluster().run(include_str!("decided-logs-differ.txt"));
     assert_eq!(outcome.verdict, Verdict::Failed, "{outcome}");
-    assert!(outcome.reported.contains("chains: violated: s5 and s1 have different blocks"), "{}", outcome.reported);
+    assert!(outcome.reported.contains("a violation: s5 and s1 have different blocks"), "{}", outcome.reported);
 }

@@ -10,9 +10,9 @@ type Row = (&'static str, &'static str, &'static str, &'static str, i32, &'stati
 #[rustfmt::skip]
 const ROWS: &[Row] = &[
     ("`expect get`, also with `not`", "the get times out", "s.txt",
-     "cluster servers=2 clients=1\ncut c1 s1\nexpect not get c1 x == 1\n", 1, "found ERR_TIMEOUT"),
+     "cluster servers=2 clients=1\ncut c1 s1\nexpect not get c1 x == 1\n", 1, "found the error ERR_TIMEOUT"),
     ("`expect get`, also with `not`", "the response is an error such as 11 or 13", "s.txt",
-     "run \"python3 idle.py errors\"\nnodes 1\njoinClient c1 n0\nexpect not get c1 x == ERR_KEY\n", 1, "found ERR_CODE_11"),
+     "run \"python3 idle.py errors\"\nnodes 1\njoinClient c1 n0\nexpect not get c1 x == ERR_KEY\n", 1, "error ERR_CODE_11"),
     ("`expect stores equal`, `chains equal`, also with `not`", "no server is running", "s.txt",
      "cluster servers=2 clients=1\nkill all\nexpect not stores equal\nexpect chains equal\n", 1, "found no running server"),
     ("`expect stores equal`, `chains equal`", "one server is running, or all are empty, so the assertion holds", "s.txt",

@@ -9,7 +9,7 @@ two_texts! {
     CommandFailure {
         NotConverged(limit: Span, why: Disagreement) =>
             frozen("stabilize did not converge within {limit}: {}", why.frozen())
-            message("stabilize did not converge within {limit}: {why}")
+            message("`stabilize` did not converge within {limit}: {why}")
         NotConvergedWithoutDigest(limit: Span, why: Disagreement) =>
             frozen(
                 "stabilize did not converge within {limit}: {}\n  a server tells what it holds by a `digest` in \
@@ -17,7 +17,7 @@ two_texts! {
                 why.frozen()
             )
             message(
-                "stabilize did not converge within {limit}: {why}\n  a server must report a `digest` of its state in \
+                "`stabilize` did not converge within {limit}: {why}\n  a server must report a `digest` of its state in \
                  `Machine::take_changes`, including at startup (docs/library.md)"
             )
         BrokenChain(server: NodeName, flaw: String) =>
@@ -40,9 +40,10 @@ two_texts! {
         InitUnanswered(limit: Span, nodes: String) =>
             frozen("no answer to `init` within {limit} from {nodes}")
             message("no response to `init` from {nodes} within {limit}")
-        NotReady(server: NodeName, missing: String, advice: String, log: Vec<String>) =>
+        // `problem` says the same as the frozen `missing` and `advice`.
+        NotReady(server: NodeName, missing: String, advice: String, problem: String, log: Vec<String>) =>
             frozen("{server} {missing}; {advice}{}", frozen_log(log))
-            message("{server} is not ready: it {missing}; {advice}{}", log_in_words(log))
+            message("{server} is not ready: {problem}{}", log_in_words(log))
         UnexpectedExit(server: NodeName, how: String, log: Vec<String>) =>
             frozen("{server} ended by itself: {how}{}", frozen_log(log))
             message("{server} exited unexpectedly: {how}{}", log_in_words(log))
@@ -85,14 +86,17 @@ two_texts! {
         // Expectations. `prefix` is empty, or the script's own message followed by `: `.
         Unexpected(prefix: String, expected: String, found: String) =>
             frozen("{prefix}expected {expected}; found {found}")
-            message("{prefix}expected {expected}; found {found}")
+            message("`expect {expected}` failed{}: found {found}", script_message(prefix))
+        UnmetRequirement(required: String, metric: String) =>
+            frozen("expected {required}; found {metric}")
+            message("`require {required}` failed: the measured value is {metric}")
         DidNotSucceed(command: String) =>
             frozen("expected `{command}` to succeed")
             message("expected `{command}` to succeed")
         // `output` is empty, or a colon followed by what the command printed.
         DidNotFail(command: String, output: String) =>
             frozen("expected `{command}` to fail; it succeeded{output}")
-            message("expected `{command}` to fail, but it succeeded{output}")
+            message("expected `{command}` to fail, but it succeeded{}", output_in_words(output))
     }
 }
 
@@ -155,10 +159,25 @@ fn joined(components: &[DigestGroups], differs: &str, no_digest: &str) -> String
     components.iter().map(component).collect::<Vec<_>>().join("; ")
 }
 
+/// Returns the script's own message in the `prefix` of [`CommandFailure::Unexpected`], in quotes and parentheses.
+fn script_message(prefix: &str) -> String {
+    prefix.strip_suffix(": ").map_or_else(String::new, |message| format!(" (\"{message}\")"))
+}
+
+/// Returns the `output` of [`CommandFailure::DidNotFail`] with a label.
+fn output_in_words(output: &str) -> String {
+    match output.strip_prefix(": ") {
+        Some("success") => String::new(),
+        Some(line) => format!(" with the output `{line}`"),
+        None if output.is_empty() => String::new(),
+        None => format!(" with this output{output}"),
+    }
+}
+
 /// Returns the last lines of a node's log, as they follow a message that they explain.
 #[must_use]
 pub fn log_in_words(lines: &[String]) -> String {
-    log_below(lines, "the last lines of its log:", "its log is empty")
+    log_below(lines, "the last lines that the node logged:", "the node wrote nothing to standard error")
 }
 
 /// Returns the frozen form of [`log_in_words`].

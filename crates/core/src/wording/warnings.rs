@@ -33,7 +33,7 @@ two_texts! {
             message("{} is already paused", server.in_words())
         NotPaused(server: NodeName) =>
             frozen("{} is not paused", server.in_words())
-            message("{} is not paused", server.in_words())
+            message("cannot resume {}: it is not paused", server.in_words())
         AlreadyExited(server: NodeName) =>
             frozen("{} has already ended", server.in_words())
             message("{} has already exited", server.in_words())
@@ -126,13 +126,13 @@ two_texts! {
             message("{} is not connected to any server", client.in_words())
         WriteFailed(command: String, reason: String) =>
             frozen("{command}: {reason}; it was not taken")
-            message("`{command}` was not applied: {reason}")
+            message("`{command}` was not applied: {}", reason_in_words(reason))
         WriteFailedWithCode(command: String, code: String) =>
             frozen("{command}: the server answered {code}; it was not taken")
             message("`{command}` was not applied: the server returned {code}")
         WriteTimedOut(command: String, reason: String) =>
             frozen("{command}: {reason}; it may or may not have been taken")
-            message("`{command}` may or may not have been applied: {reason}")
+            message("`{command}` may or may not have been applied: {}", reason_in_words(reason))
         WriteTimedOutWithCode(command: String, code: String) =>
             frozen("{command}: the server answered {code}; it may or may not have been taken")
             message("`{command}` may or may not have been applied: the server returned {code}")
@@ -141,10 +141,10 @@ two_texts! {
             message("`{name}` has not started: there is nothing to wait for")
         ResultNotAwaited(name: String) =>
             frozen("nobody awaited `{name}`: its answer is not printed")
-            message("the `async` operation `{name}` was never awaited, so its result is not printed")
+            message("the `async` operation named `{name}` was never awaited, so its result is not printed")
         OutputNotAwaited(name: String, node: NodeName) =>
             frozen("nobody awaited `{name}`: what it has printed at {node} is not shown")
-            message("the `async` command `{name}` was never awaited, so its output on {node} is not shown")
+            message("the `async` command named `{name}` was never awaited, so its output from {node} is not shown")
         NoResponse(server: NodeName, request: String) =>
             frozen("{server} does not answer `{request}`")
             message("{server} did not respond to `{request}`")
@@ -197,7 +197,7 @@ two_texts! {
             message("`{command}` had no effect: {reason}")
         AtNode(warning: Box<RunWarning>, node: NodeName) =>
             frozen("{} ({})", warning.frozen(), node.in_words())
-            message("{warning} ({})", node.in_words())
+            message("{}", at_node(warning, *node))
 
         // The run itself.
         Cancelled(at: Time) =>
@@ -210,19 +210,45 @@ two_texts! {
     }
 }
 
+/// Returns the message for the text of an error response. The texts of the built-in clients are frozen, so they are
+/// reworded here. Any other text is quoted.
+fn reason_in_words(text: &str) -> String {
+    let timeout = text.strip_prefix("no server has answered in time, ");
+    if let Some(last) = timeout.and_then(|rest| rest.strip_suffix("; the client goes on asking")) {
+        return match last.strip_prefix("the last one asked is ") {
+            Some(server) => format!("no server responded in time; the client last tried {server} and keeps retrying"),
+            None => "no server responded in time, and the client is no longer connected to any server".to_owned(),
+        };
+    }
+    match text.strip_suffix(" did not answer") {
+        Some(server) if server.parse::<NodeName>().is_ok() => format!("{server} did not respond"),
+        _ if text == "the client has no server" => "the client is not connected to any server".to_owned(),
+        _ => format!("the error was \"{text}\""),
+    }
+}
+
+/// Returns the message of a warning about one node.
+fn at_node(warning: &RunWarning, node: NodeName) -> String {
+    if let RunWarning::Unused(command, reason) = warning {
+        format!("`{command}` had no effect on {node}: {reason}")
+    } else {
+        format!("{warning} (on {node})")
+    }
+}
+
 two_texts! {
     /// Why a fault or a `when` had no effect.
     NoEffect {
         // `kind` is empty, or a message type followed by a space.
         NoMessage(kind: String) =>
             frozen("no {kind}message came to it while it was in force")
-            message("no matching {kind}message was sent while it was active")
+            message("no {kind}message was sent over the selected links while the fault was active")
         OneMessageSpared(kind: String) =>
             frozen("it did not take the one {kind}message that came to it")
-            message("the only matching {kind}message was not affected")
+            message("the fault did not affect the only {kind}message on the selected links")
         MessagesSpared(kind: String, count: u64) =>
             frozen("it took none of the {count} {kind}messages that came to it")
-            message("none of the {count} matching {kind}messages was affected")
+            message("the fault affected none of the {count} {kind}messages on the selected links")
         ClockUnread =>
             frozen("no step and no timer went by the clock")
             message("no step or timer used the clock")
@@ -273,7 +299,7 @@ two_texts! {
             message("{} had no input while it was paused", node.in_words())
         NeverTrue(condition: String) =>
             frozen("`{condition}` was never true")
-            message("`{condition}` was never true")
+            message("the awaited event (`{condition}`) never occurred")
     }
 }
 

@@ -91,7 +91,8 @@ fn report_missing_signs(experiment: &mut Experiment, server: NodeName, late: &st
         return Ok(());
     }
     let (missing, advice) = (format!("{}{late}", readiness.awaited), readiness.advice());
+    let problem = readiness.problem(late);
     readiness.awaited = ReadinessSigns::default();
     let log = experiment.cluster.log_since_start(server);
-    experiment.report_finding(&CommandFailure::NotReady(server, missing, advice, log))
+    experiment.report_finding(&CommandFailure::NotReady(server, missing, advice, problem, log))
 }

@@ -131,7 +131,7 @@ fn refuse_protocol(run: &Statement, chosen: &Protocol) -> Diagnostic {
 fn check_session(statement: &Statement, takes_requests: bool) -> Option<Diagnostic> {
     let is_refused = |one: &&Statement| one.action.asks_servers() && !(takes_requests && one.action.asks_by_requests());
     let asking = statement.and_nested().find(is_refused)?;
-    let message = format!("this `{}` command requires servers that use JSON on stdin and stdout", asking.typed_name);
+    let message = format!("this `{}` command cannot be used with `network=ip` servers", asking.typed_name);
     let mistake = Diagnostic::new(message, asking.place).label("the servers in this script use TCP or UDP");
     let help = if asking.action.asks_by_requests() {
         "specify how requests reach your servers: on the `run` line, add either `gateway=` or both `read=` and \
@@ -163,8 +163,8 @@ pub(super) fn needs_leader(statement: &Statement) -> bool {
 /// Refuses a command that needs nodes with a network of their own, if there are none.
 fn check_network(statement: &Statement) -> Option<Diagnostic> {
     let running = statement.and_nested().find(|one| one.action.needs_network())?;
-    let mistake =
-        Diagnostic::new("no node has an IP network", running.place).label("this command requires `network=ip`");
+    let message = format!("this `{}` command requires servers that were started with `network=ip`", running.typed_name);
+    let mistake = Diagnostic::new(message, running.place).label("no `run` with `network=ip` is in effect here");
     Some(mistake.help("add `run \"COMMAND\" network=ip` before the servers start"))
 }
 
@@ -182,10 +182,13 @@ fn check_leadership(statement: &Statement, protocol: &Protocol, listed: &[&Proto
     };
     let leading = PROTOCOLS.iter().filter(|protocol| protocol.consistency == Consistency::Consensus);
     let leading: Vec<_> = leading.map(|protocol| format!("`protocol {}`", protocol.name)).collect();
-    let also = role.map_or("", |_| "; every protocol has the roles `all`, `majority`, `minority` and `random`");
-    let choose = format!("choose {}{also}", leading.join(" or "));
-    let help = if listed.len() > 1 { format!("remove {name} from the protocol list, or {choose}") } else { choose };
-    let mistake = Diagnostic::new(message, statement.place).label(format!("{name} has no leader")).help(help);
+    let also = role.map_or("", |_| "\nor select servers with `all`, `majority`, `minority` or `random`");
+    let help = match listed.len() > 1 {
+        true => format!("remove {name} from the protocols that this script declares{also}"),
+        false => format!("use a protocol that has a leader: {}{also}", leading.join(" or ")),
+    };
+    let label = format!("this command needs a leader, but {name} has none");
+    let mistake = Diagnostic::new(message, statement.place).label(label).help(help);
     Some(mistake)
 }
 
@@ -199,11 +202,11 @@ fn check_message_types(statement: &Statement, protocol: &Protocol) -> Option<Dia
     let owners: Vec<_> = owners.map(|owner| owner.name).collect();
     let elsewhere = match owners.is_empty() {
         true => String::new(),
-        false => format!("`{unknown}` is a message type of {}\n", owners.join(" and ")),
+        false => format!("`{unknown}` messages exist only in {}\n", owners.join(" and ")),
     };
     let listed: Vec<_> = known().collect();
     let mistake = Diagnostic::new(format!("unknown message type `{unknown}` for {}", protocol.name), statement.place)
-        .label("this protocol never sends messages of that type")
-        .help(format!("{elsewhere}{near}the message types are {}", listed.join(", ")));
+        .label(format!("this command refers to `{unknown}` messages, which {} never sends", protocol.name))
+        .help(format!("{elsewhere}{near}valid message types for {}: {}", protocol.name, listed.join(", ")));
     Some(mistake)
 }

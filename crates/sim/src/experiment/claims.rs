@@ -17,7 +17,7 @@ use splitbrain_script::Claim;
 
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::inspection::{
-    Inspected, StoreEntries, block_in_words, first_lines, group_equal, inspect_all, names, quoted, store_entries,
+    Inspected, StoreEntries, first_lines, group_equal, inspect_all, names, quoted, store_entries,
 };
 use crate::experiment::state::{Experiment, NamedOperation};
 
@@ -141,12 +141,12 @@ fn can_see_roles(experiment: &Experiment) -> bool {
 fn check_leader_count(experiment: &Experiment, wanted: u64) -> CheckResult {
     let leads = |server: &&NodeName| experiment.cluster.reported_status(**server).role == Some(ServerRole::Leader);
     let found = experiment.servers.iter().filter(leads).count() as u64;
-    CheckResult::new(found == wanted, found.to_string()).with_state(reported_roles(experiment), "server")
+    CheckResult::new(found == wanted, counted(found, "leader")).with_state(reported_roles(experiment), "server")
 }
 
 fn check_leader(experiment: &Experiment, wanted: NodeName) -> CheckResult {
     let leader = experiment.cluster.leader();
-    let found = leader.map_or_else(|| "none".to_owned(), |leader| leader.to_string());
+    let found = leader.map_or_else(|| "no leader".to_owned(), |leader| format!("that the leader is {leader}"));
     CheckResult::new(leader == Some(wanted), found).with_state(reported_roles(experiment), "server")
 }
 
@@ -168,36 +168,34 @@ fn describe_death(experiment: &Experiment, server: NodeName) -> String {
         Death::Refused => "exited because of a disk fault",
         Death::Ended => "exited",
     };
-    format!("dead: it {how} at {at}")
+    format!("dead (it {how} at {at} s)")
 }
 
 /// Checks whether an operation that `async` started was answered. A timeout is not an answer, but an error from a
 /// server is.
 fn check_answered(experiment: &Experiment, name: &str) -> CheckResult {
+    let result = |holds: bool, state: &str| CheckResult::new(holds, format!("that the operation `{name}` {state}"));
     let completion = match experiment.operations.named.get(name) {
         // The `async` command stands in a `when` command whose condition has not been true yet.
-        None => return CheckResult::new(false, "that it has not started"),
+        None => return result(false, "has not started"),
         Some(NamedOperation::Awaited(completion)) => completion,
-        Some(NamedOperation::AwaitedAtNodes) => return CheckResult::new(true, "that it has finished"),
+        Some(NamedOperation::AwaitedAtNodes) => return result(true, "has finished"),
         Some(NamedOperation::AtNodes(commands)) => {
             let mut tickets = commands.tickets.iter();
             let have_ended = tickets.all(|(_, ticket)| experiment.node_commands.has_ended(*ticket));
-            return CheckResult::new(
-                have_ended,
-                if have_ended { "that it has finished" } else { "that it has not finished" },
-            );
+            return result(have_ended, if have_ended { "has finished" } else { "has not finished" });
         }
         Some(NamedOperation::Pending(ticket, _)) => match experiment.operations.answer(*ticket) {
-            None => return CheckResult::new(false, "that it has not finished"),
+            None => return result(false, "has not finished"),
             Some(completion) => completion,
         },
     };
     match completion {
-        Completion::Ok(_) => CheckResult::new(true, "the response: success"),
+        Completion::Ok(_) => result(true, "has succeeded"),
         Completion::Error(error) => {
             let has_answer = ![ErrorCode::TIMEOUT, ErrorCode::NO_SERVER].contains(&error.code);
-            let word = error.code.err_name();
-            CheckResult::new(has_answer, if has_answer { format!("the response: {word}") } else { word })
+            let got = if has_answer { "an error response" } else { "no response" };
+            result(has_answer, &format!("got {got} ({})", error.code.err_name()))
         }
     }
 }
@@ -232,7 +230,10 @@ fn check_equal<T: PartialEq>(
         Err(unknown) => return unknown,
     };
     match &*shown {
-        [] => CheckResult::unknown("no running server"),
+        [] => CheckResult::unknown("no running server to compare"),
+        [(servers, _)] if servers.len() == 1 => {
+            CheckResult::new(true, format!("only one server to compare ({})", names(servers)))
+        }
         [(servers, _)] => CheckResult::new(true, format!("the same {what} on {}", names(servers))),
         shown => {
             let (state, unit) = describe(shown);
@@ -271,10 +272,12 @@ fn differing_keys(stores: &[(Vec<NodeName>, StoreEntries)]) -> Vec<String> {
         let values = group_equal(values);
         if values.len() > 1 {
             let in_words = |(servers, value): &(Vec<NodeName>, Option<&Value>)| {
-                let value = value.map_or_else(|| "nothing".to_owned(), |value| quoted(&value.canonical().to_string()));
+                let value = value.map(|value| quoted(&value.canonical().to_string()));
+                let value = value.map_or_else(|| "missing".to_owned(), |value| format!("`{value}`"));
                 format!("{value} on {}", names(servers))
             };
-            lines.push(format!("{}: {}", quoted(key), values.iter().map(in_words).collect::<Vec<_>>().join("; ")));
+            let values: Vec<_> = values.iter().map(in_words).collect();
+            lines.push(format!("key `{}` is {}", quoted(key), values.join(" and ")));
         }
     }
     lines
@@ -289,7 +292,9 @@ fn differing_blocks(chains: &[(Vec<NodeName>, Vec<BlockRecord>)]) -> Vec<String>
     if let Some(height) = (0..longest).find(differs) {
         let at_height = chains.iter().map(|(servers, chain)| (servers, chain.get(height)));
         lines.extend(at_height.map(|(servers, block)| match block {
-            Some(block) => format!("{} on {}", quoted(&block_in_words(block)), names(servers)),
+            Some(BlockRecord { height, operation, client, request, .. }) => {
+                format!("block {height} on {}: `{}` ({client}, request {request})", names(servers), quoted(operation))
+            }
             // Heights count from 1, and places in a chain from 0.
             None => format!("no block {} on {}", height + 1, names(servers)),
         }));

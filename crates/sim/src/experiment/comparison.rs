@@ -82,9 +82,9 @@ pub fn protocols_to_compare(statements: &[Statement]) -> Vec<&'static Protocol> 
 #[must_use]
 pub fn check_comparable(statements: &[Statement]) -> Option<Diagnostic> {
     own_program(statements).map(|run| {
-        Diagnostic::new("cannot compare protocols: `run` sets a custom server program", run.place)
-            .label("not a built-in protocol")
-            .help("remove this line, or run the script with `master run`")
+        Diagnostic::new("cannot compare the built-in protocols: this script runs its own server program", run.place)
+            .label("this command replaces the built-in servers")
+            .help("remove this line to compare protocols, or use `master run` to run the script once")
     })
 }
 

@@ -14,9 +14,12 @@ const IN_PATTERN: [&str; 3] = ["NAME", "ADDRESS", "ID"];
 pub fn misspelt<'t>(texts: impl IntoIterator<Item = &'t String>, place: SourceSpan) -> Option<Diagnostic> {
     let (typed, meant) = texts.into_iter().find_map(|text| misspelt_in(text))?;
     let mistake = Diagnostic::new(format!("unknown placeholder `{typed}`"), place);
-    let (known, in_pattern) = (KNOWN.join(", "), IN_PATTERN.join(" or "));
-    let help = format!("the placeholders are {known}, where PATTERN contains {in_pattern}");
-    Some(mistake.label(format!("did you mean `{meant}`?")).help(help))
+    let (known, in_pattern) = (KNOWN.join(", "), IN_PATTERN.join(", "));
+    let help = format!(
+        "the placeholders are {known}\n`{{servers:PATTERN}}` repeats PATTERN for each server, replacing the words \
+         {in_pattern} with that server's values"
+    );
+    Some(mistake.label(format!("this command contains `{typed}`; did you mean `{meant}`?")).help(help))
 }
 
 /// Returns the first misspelt placeholder of a text, and the known one that it resembles.

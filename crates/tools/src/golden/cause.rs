@@ -243,7 +243,7 @@ mod tests {
         for (run, expected) in [
             (Some(stopped), Some("error: s1: it did not end its answer within 5 s")),
             (Some(failed), Some("a.txt:4: f")),
-            (Some(unanswered), Some("unanswered: 1 operation, the first at a.txt:2")),
+            (Some(unanswered), Some("unanswered: 1 operation got no response; it is at a.txt:2")),
             (Some(outcome()), None),
             (None, Some("error: unknown command")),
         ] {

@@ -28,9 +28,9 @@ impl Command for JoinClient {
             }],
             summary: "Start a client and connect it to SERVER, or move an existing client to SERVER.",
             details: "A client that moves keeps its session, which tracks its earlier reads and writes. Under the \
-                      gossip protocol, SERVER becomes the client's only server. If SERVER is dead, the command only \
-                      restores the network link between the client and SERVER, and prints a warning. Under consensus, \
-                      a client can use every server and tries SERVER first.",
+                      gossip protocol, SERVER becomes the client's only server. If SERVER is dead, the command prints \
+                      a warning and restores the network link to SERVER, but a gossip client does not start using \
+                      SERVER. Under a consensus protocol, the client tries SERVER first, but can use any server.",
             example: "joinClient 3 0",
             scripts: &["consensus/a-client-that-joins-a-dead-server-goes-on-to-the-others"],
             ..CommandInfo::default()

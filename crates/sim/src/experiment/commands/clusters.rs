@@ -14,7 +14,8 @@ use crate::experiment::commands::settings::ProtocolChoice;
 use crate::experiment::state::{Experiment, Settings};
 
 arguments! {
-    /// `cluster servers=N [clients=M] [protocol=NAME,...] [seed=NUMBER] [reads=READS] [prevote=PREVOTE] [within TIME]`
+    /// `cluster servers=N [clients=M] [protocol=NAME,...] [seed=NUMBER] [reads=chain|index] [prevote=on|off]
+    /// [within TIME]`
     pub struct Cluster {
         servers: NewServers => key_and_name("servers", "N"),
         clients: Option<NewClients> => key_and_name("clients", "M"),
@@ -56,15 +57,15 @@ impl Command for Cluster {
             summary: "Start N fully connected servers (s1, s2, …) and M clients (c1, c2, …).",
             details: "Client i connects to server i, wrapping around to s1 if there are more clients than servers. In \
                       later commands, a bare number such as 1 means s1 where a server is expected, and c1 where a \
-                      client is expected. Where either a server or a client is accepted, the number means the server. \
-                      Names such as s1 and c1 are never ambiguous. Add more nodes with `joinServer` and `joinClient`. \
-                      The options `protocol` and `seed` work like the commands of the same names. Under a consensus \
-                      protocol (multi-paxos or raft), each get is by default appended to the replicated log, like a \
-                      put. With `reads=index`, a get bypasses the log: the leader confirms its leadership with a \
-                      majority, and then reads from its own store. Under raft, `prevote=off` disables the pre-vote, so \
-                      a server increments its term without first checking that it could win the election. Multi-paxos \
-                      ignores `prevote`. If the servers run your own program, the command waits up to TIME for them to \
-                      become ready.",
+                      client is expected. If an argument accepts both servers and clients, 1 means s1. Names such as \
+                      s1 and c1 are never ambiguous. Add more nodes with `joinServer` and `joinClient`. The options \
+                      `protocol` and `seed` work like the commands of the same names. Under a consensus protocol \
+                      (multi-paxos or raft), each get is by default appended to the replicated log, like a put. With \
+                      `reads=index`, a get bypasses the log: the leader confirms its leadership with a majority, and \
+                      then reads from its own store. Under raft, `prevote=off` disables the pre-vote, so a server \
+                      increments its term without first checking that it could win the election. Multi-paxos ignores \
+                      `prevote`. If the servers run your own program, the command waits up to TIME for them to become \
+                      ready.",
             example: "cluster servers=5 clients=2 seed=7",
             ..CommandInfo::default()
         }
@@ -126,7 +127,7 @@ impl Command for StartNodes {
         CommandInfo {
             name: "nodes",
             phase: Phase::ClusterSetup,
-            summary: "Start servers with Maelstrom-style names: n0, n1, …",
+            summary: "Start servers with Maelstrom-style names (n0, n1 and so on).",
             details: "Use `nodes` instead of `cluster` for programs that expect these names. `nodes n1..n5` starts the \
                       numbering at n1. This command starts no clients. Clients are created later by `workload`, `call` \
                       or `joinClient`.",

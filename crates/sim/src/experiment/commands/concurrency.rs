@@ -178,12 +178,13 @@ impl Command for When {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "when",
-            summary: "Run COMMAND once, the next time node A sends a matching message or dies.",
-            details: "COMMAND runs as soon as node A has finished the step (the handling of one input) in which it \
-                      sent the message or died. The matching message is therefore already in flight, but nothing else \
-                      has happened yet. B may be `*` for any recipient. `dies` matches any cause of death. COMMAND \
-                      must not advance virtual time. A client operation takes time, so COMMAND must start such an \
-                      operation with `async`. To wait for another message, use a second `when` as COMMAND. To crash a \
+            summary: "Run COMMAND once, the next time a given event occurs.",
+            details: "With `sends`, the event is that node A sends a message of type TYPE to node B. B may be `*` for \
+                      any recipient. COMMAND runs as soon as A finishes its current step (the handling of one incoming \
+                      message or timer). The sent message is then in flight, and no node has taken another step. With \
+                      `dies`, COMMAND runs as soon as node A dies, whatever the cause. COMMAND must not advance \
+                      virtual time. A client operation takes time, so COMMAND must start such an operation with \
+                      `async`. To trigger on two messages in sequence, use a second `when` as COMMAND. To crash a \
                       server in the middle of a step, use `crash S when sends TYPE to B`. A warning is printed if the \
                       awaited message or death never occurs.",
             example: "when 0 sends write to 1: cut 0 1",

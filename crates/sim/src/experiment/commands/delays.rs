@@ -64,13 +64,14 @@ impl Command for SetDelay {
         CommandInfo {
             name: "delay",
             summary: "Set the latency of links (1ms by default).",
-            details: "Specify the links and messages as in the `drop` command. With `jitter`, each message gets a \
-                      random delay, which is never negative. With `dist uniform` (the default), the delay is between \
-                      DELAY - JITTER and DELAY + JITTER. With `dist normal`, the delay has mean DELAY and standard \
-                      deviation JITTER, and stays within six standard deviations of the mean. With `dist exponential`, \
-                      an exponentially distributed time is added to DELAY. The added time has mean JITTER and is at \
-                      most 16 times JITTER. By default, messages on a link arrive in the order sent. With `order any`, \
-                      a message with a shorter delay can overtake earlier messages. Messages already in flight are not \
+            details: "Specify the links as in the `cut` command. To affect only some messages, give a message TYPE or \
+                      `next N`, as in the `drop` command. With `jitter`, each message's delay varies at random. A \
+                      negative result is treated as 0. With `dist uniform` (the default), the delay is between DELAY - \
+                      JITTER and DELAY + JITTER. With `dist normal`, the delay has mean DELAY and standard deviation \
+                      JITTER, and stays within six standard deviations of the mean. With `dist exponential`, an \
+                      exponentially distributed time is added to DELAY. The added time has mean JITTER and is at most \
+                      16 times JITTER. By default, messages on a link arrive in the order sent. With `order any`, a \
+                      message with a shorter delay can overtake earlier messages. Messages already in flight are not \
                       affected.",
             example: "delay 0 1 50ms jitter 10ms dist normal",
             scripts: &[
@@ -102,9 +103,9 @@ impl Command for SetRate {
         CommandInfo {
             name: "rate",
             summary: "Limit the bandwidth of links, in bits per second; `off` removes the limit.",
-            details: "Specify the links as in the `cut` command. Messages are transmitted one at a time. The \
-                      transmission time depends on the size of the message's JSON body. A message arrives after its \
-                      transmission time plus the link's delay.",
+            details: "Specify the links as in the `cut` command. Each direction of a link transmits one message at a \
+                      time. The transmission time depends on the size of the message's JSON body. A message arrives \
+                      after its transmission time plus the link's delay.",
             example: "rate 0 -> 1 64kbit",
             scripts: &["network/a-rate-lets-messages-leave-one-after-the-other"],
             ..CommandInfo::default()

@@ -40,13 +40,13 @@ impl Command for Disk {
             summary: "Inject a fault into a server's disk, or clear its disk faults.",
             details: "`lie`: syncs report success but save nothing, so the data is lost at the next crash. `torn`: at \
                       the next crash, only half of the last unsynced append stays on the disk. `flip`: flip one bit of \
-                      the byte at OFFSET in the file `log`. `full`: appends fail, and the server exits. `slow`: each \
-                      sync takes TIME, and anything that the server sends after a sync waits until that sync \
-                      completes. `wipe`: erase the disk of a dead server. Under a consensus protocol, a wiped server \
-                      restarts as a learner: it copies committed log entries, but it never again votes, counts toward \
-                      a quorum or becomes leader. `heal`: clear `lie`, `torn`, `full` and `slow`. `lie`, `full` and \
-                      `slow` persist across restarts until they are cleared. `torn` applies to the next crash only. \
-                      See docs/faults.md.",
+                      the byte at OFFSET in the file named `log` on the server's disk. `full`: appends fail, and the \
+                      server exits. `slow`: each sync takes TIME, and anything that the server sends after a sync \
+                      waits until that sync completes. `wipe`: erase the disk of a dead server. Under a consensus \
+                      protocol, a wiped server restarts as a learner: it copies committed log entries, but it never \
+                      again votes, counts toward a quorum or becomes leader. `heal`: clear the `lie`, `torn`, `full` \
+                      and `slow` faults. A `torn` fault applies only to the next crash. The other three faults persist \
+                      across restarts until they are cleared. See docs/faults.md.",
             example: "disk 1 slow 50ms",
             scripts: &[
                 "disk/a-lie-loses-what-was-acknowledged",

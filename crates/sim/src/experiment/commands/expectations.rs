@@ -25,7 +25,7 @@ use crate::experiment::roles::{resolve_roles, resolve_targets};
 use crate::experiment::state::{CommandEnd, CommandOrder, EndedCommand, ExpectedFailure, Experiment};
 
 arguments! {
-    /// `expect [not] THAT [within TIME] ["MESSAGE"]`
+    /// `expect [not] CONDITION [within TIME] ["MESSAGE"]`
     pub struct Expect {
         that: Expectation,
         time: Option<Duration> => behind("within"),
@@ -52,20 +52,20 @@ impl Command for Expect {
             name: "expect",
             phase: Phase::TakesTime,
             summary: "Assert a condition; fail the run (exit code 1) if it does not hold.",
-            details: "The command prints nothing on success. The argument THAT is one of the following conditions. \
-                      `get C KEY == VALUE`: a get by client C returns VALUE. VALUE may also be an error name such as \
-                      ERR_KEY. `leader count == N`: exactly N servers claim to be leader. `leader == S`: S is the \
-                      leader. `stores equal` or `chains equal`: all live servers have the same store or the same \
-                      blockchain. To compare only some servers, list them after `equal`. `chain S prefix-of S`: the \
-                      first server's blockchain is a prefix of the second server's blockchain. `alive S`: S is alive. \
-                      `answered NAME`: the `async` operation NAME has completed, either successfully or with an error. \
-                      `exec NODES \"COMMAND\" == TEXT` (or `contains TEXT`, `matches REGEX`): on each of the nodes, \
-                      the command's standard output equals TEXT (or contains TEXT, or matches REGEX). `not` negates \
-                      the condition. By default, the condition must hold immediately. With `within TIME`, the \
-                      condition must become true before TIME has passed. During that time, a get that returns an \
-                      unexpected value is retried every 100 ms, and one last time just before the deadline. On \
-                      failure, MESSAGE and the actual value are written to standard error and to the transcript. The \
-                      script then continues, unless --fail-fast is given.",
+            details: "The command prints nothing on success. CONDITION has one of the following forms. `get C KEY \
+                      == VALUE`: a get by client C returns VALUE. VALUE may also be an error name such as ERR_KEY. \
+                      `leader count == N`: exactly N servers claim to be leader. `leader == S`: S is the leader. \
+                      `stores equal` or `chains equal`: all live servers have the same store or the same blockchain. \
+                      To compare only some servers, list them after `equal`. `chain A prefix-of B`: the blockchain of \
+                      server A is a prefix of the blockchain of server B. `alive S`: S is alive. `answered NAME`: the \
+                      `async` operation NAME has completed, either successfully or with an error. `exec NODES \
+                      \"COMMAND\" == TEXT` (or `contains TEXT`, `matches REGEX`): on each of the nodes, the command's \
+                      standard output equals TEXT (or contains TEXT, or matches REGEX). `not` negates the condition. \
+                      By default, the condition must hold immediately. With `within TIME`, the condition must become \
+                      true before TIME has passed. During that time, a get that returns an unexpected value is retried \
+                      every 100 ms, and one last time just before the deadline. On failure, the actual value and your \
+                      optional MESSAGE are written to standard error and to the transcript (the run's event log). The \
+                      script then continues, and exits with code 1 at the end. With --fail-fast, it stops immediately.",
             example: "expect stores equal within 5s \"replicas converge\"",
             scripts: &[
                 "expectations/what-holds-leaves-only-its-line",
@@ -87,7 +87,7 @@ impl Command for Expect {
 
     fn mistake_without_leader(&self, protocol: &str) -> Option<String> {
         let is_about_leaders = self.that.claim.is_about_leaders();
-        is_about_leaders.then(|| format!("cannot check `leader`: {protocol} has no leader"))
+        is_about_leaders.then(|| format!("cannot use `expect leader` with {protocol}"))
     }
 }
 
@@ -102,11 +102,11 @@ impl Command for MustFail {
             name: "!",
             phase: Phase::TakesTime,
             summary: "Run a command that is expected to fail; fail the run (exit code 1) if it succeeds.",
-            details: "A command fails if it returns an ERR_ result, times out, or is refused with a warning. For \
-                      example, killing a dead server or cutting a link that is already cut is refused. A command that \
-                      names several servers fails if it is refused for any of them. `stabilize` fails if the servers \
+            details: "A command fails if it returns an error such as ERR_KEY, times out, or cannot be applied. For \
+                      example, you cannot kill a dead server or cut a link that is already cut. A command that names \
+                      several servers fails if it cannot be applied to one of them. `stabilize` fails if the servers \
                       do not converge. When the command fails as expected, its output and its warning are suppressed. \
-                      The result appears only in the transcript.",
+                      The result appears only in the transcript (the run's event log).",
             example: "! put 2 x 1",
             scripts: &["expectations/a-command-must-fail-each-in-its-way"],
             nested: Some(Nested::Fallible),
@@ -131,8 +131,8 @@ impl Command for MustSucceed {
             name: "must",
             phase: Phase::TakesTime,
             summary: "Run a command that is expected to succeed; fail the run (exit code 1) if it fails.",
-            details: "Failure means the same as for `!`: an ERR_ result, a timeout, or a refusal with a warning. The \
-                      command's output is printed as usual.",
+            details: "As with `!`, a command fails if it returns an error such as ERR_KEY, times out, or cannot be \
+                      applied. The command's output is printed as usual.",
             example: "must put 2 x 1",
             scripts: &["expectations/a-command-must-succeed"],
             nested: Some(Nested::Fallible),
@@ -334,20 +334,15 @@ fn await_output(
 /// told where that explains something: a failure, or that it has printed nothing else.
 fn output_in_words(command: &EndedCommand) -> String {
     let (output, errors) = (command.output.trim_end(), command.errors.trim_end());
-    if !output.is_empty() && command.end == CommandEnd::Exited(0) {
-        return quoted(output);
+    let shown = if output.is_empty() { "no output".to_owned() } else { format!("the output \"{}\"", quoted(output)) };
+    let errors = if errors.is_empty() { String::new() } else { format!(" (standard error: \"{}\")", quoted(errors)) };
+    match command.end {
+        CommandEnd::Exited(0) if output.is_empty() => format!("{shown}{errors}"),
+        CommandEnd::Exited(0) => shown,
+        CommandEnd::Exited(code) => format!("that the command exited with code {code}, with {shown}{errors}"),
+        CommandEnd::TimedOut(_) => format!("that the command timed out, with {shown}{errors}"),
+        CommandEnd::NodeDied => format!("that the node died during the command, with {shown}{errors}"),
     }
-    let mut parts = vec![if output.is_empty() { "no output".to_owned() } else { format!("\"{}\"", quoted(output)) }];
-    if !errors.is_empty() {
-        parts.push(format!("standard error was \"{}\"", quoted(errors)));
-    }
-    parts.extend(match command.end {
-        CommandEnd::Exited(0) => None,
-        CommandEnd::Exited(code) => Some(format!("the command exited with code {code}")),
-        CommandEnd::TimedOut(_) => Some("the command did not finish".to_owned()),
-        CommandEnd::NodeDied => Some("the node died".to_owned()),
-    });
-    parts.join("; ")
 }
 
 /// Returns whether the end of a get shows that `value`, which it differs from, is not the answer. A timeout or an error
@@ -377,12 +372,16 @@ fn await_value(
             Some(deadline) => await_answer_until(experiment, ticket, deadline)?,
         };
         let Some(completion) = completion else {
-            return Ok(wrong.unwrap_or_else(|| CheckResult::unknown("no response in that time")));
+            return Ok(wrong.unwrap_or_else(|| CheckResult::unknown("that no server responded within the time limit")));
         };
         let found = value_in_words(&completion);
+        let shown = match &completion {
+            Completion::Ok(ok) if ok.value.is_some() => format!("the value `{}`", quoted(&found)),
+            Completion::Ok(_) | Completion::Error(_) => format!("the error {found}"),
+        };
         let result = match found == value || rules_out(&completion, value) {
-            true => CheckResult::new(found == value, quoted(&found)),
-            false => CheckResult::unknown(quoted(&found)),
+            true => CheckResult::new(found == value, shown),
+            false => CheckResult::unknown(shown),
         };
         let Some(deadline) = deadline.filter(|_| result.holds != Some(wanted)) else { return Ok(result) };
         let now = experiment.cluster.now();

@@ -139,9 +139,9 @@ impl Command for Connect {
                 example: "s1: reconnect 3",
                 summary: "Restore the links to all other servers, except those listed.",
             }],
-            summary: "Restore a server's links to all other servers, except those listed.",
-            details: "The optional BUT argument lists the servers to leave out: links to those servers are not \
-                      changed. The command affects only links that are currently cut.",
+            summary: "Restore a server's links to all other servers.",
+            details: "To leave the links to some servers unchanged, list those servers after SERVER. The command \
+                      affects only links that are currently cut.",
             example: "connect 0",
             ..CommandInfo::default()
         }

@@ -44,13 +44,14 @@ impl Command for Drop {
         CommandInfo {
             name: "drop",
             summary: "Drop future messages on links: all messages, messages of one type, or the next N messages.",
-            details: "Specify the links as in the `cut` command. `next N` counts the messages in each direction of a \
-                      link separately. `next` without a number means `next 1`. Messages already in flight are not \
-                      dropped. A fault that is limited by TYPE or `next` is called a filter. A filter takes precedence \
-                      over a fault of the same kind on the whole link. If several filters of the same kind match a \
-                      message, the newest filter applies. For these precedence rules, `drop`, `hold` and `deliver` \
-                      count as the same kind, while `loss`, `duplicate`, `reorder` and `delay` are four separate \
-                      kinds. `heal` cancels a `drop`, even if fewer than N messages have been dropped.",
+            details: "Specify the links as in the `cut` command. With TYPE, such as `write`, only messages of that \
+                      type are dropped. `next N` counts the messages in each direction of a link separately. `next` \
+                      without a number means `next 1`. Messages already in flight are not dropped. A fault that is \
+                      limited by TYPE or `next` is called a filter. There are five kinds of message fault: `loss`, \
+                      `duplicate`, `reorder`, `delay`, and one kind that `drop`, `hold` and `deliver` share. On each \
+                      link, a filter overrides an unfiltered fault of the same kind. If several filters of the same \
+                      kind match a message, the newest filter applies. `heal` cancels a `drop`, even if fewer than N \
+                      messages have been dropped.",
             example: "drop next 2 write 0 -> 1",
             scripts: &["network/drop-loses-the-next-few-of-a-type"],
             ..CommandInfo::default()
@@ -72,8 +73,9 @@ impl Command for Hold {
         CommandInfo {
             name: "hold",
             summary: "Hold messages on links, including those in flight, until `release`.",
-            details: "Specify the links and messages as in the `drop` command. `next N` counts only messages sent from \
-                      now on, not those in flight. Cutting a link drops its held messages.",
+            details: "Specify the links as in the `cut` command. To affect only some messages, give a message TYPE or \
+                      `next N`, as in the `drop` command. With `next N`, only the next N messages to be sent are held; \
+                      messages already in flight are not held. Cutting a link drops its held messages.",
             example: "hold 0 -> 1",
             scripts: &["network/what-is-held-is-released-in-order"],
             ..CommandInfo::default()
@@ -97,8 +99,8 @@ impl Command for Release {
             summary: "Deliver held messages in order, and stop holding new ones.",
             details: "Specify the links as in the `cut` command. Messages that were already in flight when the hold \
                       began arrive immediately. Messages sent during the hold arrive after the link's delay, counted \
-                      from the release. With TYPE, only messages of that type are released. If the `hold` command for \
-                      the link named no TYPE, `release TYPE` releases nothing and prints a warning.",
+                      from the release. With TYPE, only messages of that type are released. If the link was held \
+                      without a TYPE, `release` with a TYPE releases nothing and prints a warning.",
             example: "release 0 1",
             scripts: &["network/what-is-held-is-released-in-order"],
             ..CommandInfo::default()
@@ -128,10 +130,12 @@ impl Command for Deliver {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "deliver",
-            summary: "Exempt messages from `hold`, `drop` and `loss`, including messages that are already held.",
-            details: "Specify the links and messages as in the `drop` command. With `next N`, only N messages are \
-                      exempt: first the messages that are already held, in order, and then newly sent messages. Even \
-                      exempt messages never cross a cut link. Without `next`, the exemption lasts until `heal`.",
+            summary: "Let messages pass despite `hold`, `drop` and `loss`. This also applies to messages that are \
+                      already held.",
+            details: "Specify the links as in the `cut` command. To affect only some messages, give a message TYPE or \
+                      `next N`, as in the `drop` command. With `next N`, only N messages pass: first the messages that \
+                      are already held, in order, and then newly sent messages. Messages still never cross a cut link. \
+                      Without `next`, the effect lasts until `heal`.",
             example: "deliver next 1 write 0 -> 1",
             scripts: &["network/deliver-lets-messages-pass-a-hold"],
             ..CommandInfo::default()
@@ -158,10 +162,11 @@ impl Command for SetLoss {
         CommandInfo {
             name: "loss",
             summary: "Drop a percentage of the messages on links at random; 0% turns this off.",
-            details: "Specify the links and messages as in the `drop` command. Random choices are independent per \
-                      link: an extra message on one link does not change which messages another link loses. With TYPE, \
-                      a PERCENT of 0% clears the loss that was set for that message type. With `next N`, a PERCENT of \
-                      0% exempts the next N messages from loss.",
+            details: "Specify the links as in the `cut` command. To affect only some messages, give a message TYPE or \
+                      `next N`, as in the `drop` command. Random choices are independent per link: an extra message on \
+                      one link does not change which messages another link loses. With TYPE, a PERCENT of 0% clears \
+                      the loss that was set for that message type. With `next N`, a PERCENT of 0% exempts the next N \
+                      messages from loss.",
             example: "loss 0 1 5%",
             scripts: &["network/a-link-loses-all-or-nothing-or-a-part"],
             ..CommandInfo::default()
@@ -184,9 +189,10 @@ impl Command for Duplicate {
         CommandInfo {
             name: "duplicate",
             summary: "Duplicate a percentage of the messages on links at random; 0% turns this off.",
-            details: "Specify the links and messages as in the `drop` command. The copy is sent right after the \
-                      original and gets its own delay. With `after`, the copy arrives TIME later than the original, so \
-                      messages that were sent in the meantime can arrive before the copy.",
+            details: "Specify the links as in the `cut` command. To affect only some messages, give a message TYPE or \
+                      `next N`, as in the `drop` command. The copy is sent right after the original and gets its own \
+                      delay. With `after`, the copy arrives TIME later than the original, so messages that were sent \
+                      in the meantime can arrive before the copy.",
             example: "duplicate 0 -> 1 10%",
             scripts: &["network/duplicates-arrive-twice", "network/a-late-duplicate-arrives-behind-later-messages"],
             ..CommandInfo::default()
@@ -210,8 +216,9 @@ impl Command for Reorder {
         CommandInfo {
             name: "reorder",
             summary: "Reorder a percentage of the messages on links at random; 0% turns this off.",
-            details: "Specify the links and messages as in the `drop` command. A reordered message skips the link's \
-                      delay and overtakes the messages in flight. All other messages keep their order.",
+            details: "Specify the links as in the `cut` command. To affect only some messages, give a message TYPE or \
+                      `next N`, as in the `drop` command. A reordered message skips the link's delay and overtakes the \
+                      messages in flight. All other messages keep their order.",
             example: "reorder 0 1 25%",
             scripts: &["network/reorder-lets-messages-overtake"],
             ..CommandInfo::default()

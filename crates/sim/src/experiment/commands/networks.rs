@@ -22,10 +22,10 @@ impl Command for Heal {
         CommandInfo {
             name: "heal",
             summary: "Clear all network faults except delays and rate limits.",
-            details: "The command clears cuts, partitions, holds, loss, duplication and reordering. This includes \
-                      faults that apply only to one message type or to the next N messages. Held messages are \
-                      released. Each client stays connected to the servers that it currently uses. The command always \
-                      succeeds.",
+            details: "The command undoes `cut`, `partition`, `drop`, `hold`, `deliver`, `loss`, `duplicate` and \
+                      `reorder`. This includes faults that apply only to one message type or to the next N messages. \
+                      Held messages are released. The command does not change which servers each client uses. It \
+                      succeeds even if there are no faults to clear.",
             example: "heal",
             scripts: &["network/a-partition-has-groups-and-heal-joins-them"],
             ..CommandInfo::default()

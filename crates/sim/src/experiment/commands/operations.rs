@@ -74,8 +74,8 @@ impl Command for Get {
             details: "Under a consensus protocol, a get is committed to the replicated log like a put, and returns the \
                       value that the key has at that point in the log. With `cluster reads=index`, gets bypass the \
                       log. If the get fails, one of the following errors is printed in place of the value. \
-                      `key:ERR_KEY`: the key does not exist. `key:ERR_DEP`: the server has not yet received a write \
-                      that this client made or read earlier. `key:ERR_NO_SERVER`: the client is not connected to any \
+                      `key:ERR_KEY`: the key does not exist. `key:ERR_DEP`: the server is missing a write that this \
+                      client has already made or observed. `key:ERR_NO_SERVER`: the client is not connected to any \
                       server. `key:ERR_TIMEOUT`: the request timed out.",
             example: "get 2 color",
             scripts: &["gossip/read-your-writes", "consensus/every-operation-is-a-block-of-one-chain"],
@@ -107,14 +107,14 @@ impl Command for CompareAndSwap {
                 names: &["cas", "Operation cas"],
                 shape: ConsoleShape::Own,
                 example: "c1: cas 'color' 'blue' 'green'",
-                summary: "Compare-and-set: set KEY to TO if its value is FROM.",
+                summary: "Compare-and-set: if KEY has the value FROM, replace that value with TO.",
             }],
-            summary: "Compare-and-set: set KEY to TO if its value is FROM.",
+            summary: "Compare-and-set: if KEY has the value FROM, replace that value with TO.",
             details: "This command requires a consensus protocol. The operation is committed to the replicated log \
                       like a put. The command prints nothing on success. It prints a warning if the key's value is not \
-                      FROM, or if the key does not exist. The transcript shows these two cases as `ERR_PRECONDITION` \
-                      and `ERR_KEY`; the interactive prompt of a standalone `client` shows them as \
-                      `PRECONDITION_FAILED` and `KEY_DOES_NOT_EXIST`.",
+                      FROM, or if the key does not exist. The transcript (the run's event log) shows these two cases \
+                      as `ERR_PRECONDITION` and `ERR_KEY`; the interactive prompt of a standalone `client` shows them \
+                      as `PRECONDITION_FAILED` and `KEY_DOES_NOT_EXIST`.",
             example: "cas 2 color blue green",
             scripts: &["consensus/cas-is-decided-at-its-place"],
             ..CommandInfo::default()
@@ -270,7 +270,7 @@ pub fn warn_of_error(
 fn hint_at_reconnection(experiment: &Experiment, command: &OperationCommand, code: ErrorCode) -> Result<(), RunError> {
     let advice = how_to_reconnect(experiment, command.client, code).filter(|_| !experiment.expects_failure());
     let Some(advice) = advice else { return Ok(()) };
-    let text = format!("`{}` failed: the client has no server; {advice}", quoted(&command.text));
+    let text = format!("`{}` failed: the client is not connected to any server; {advice}", quoted(&command.text));
     experiment.hints.warn_at(experiment.current_line(), &text)
 }
 

@@ -30,7 +30,7 @@ impl Command for Exec {
         CommandInfo {
             name: "exec",
             phase: Phase::Operation,
-            summary: "Run a command in a node's network, and print its output.",
+            summary: "Run a command on a node's host, and print its output.",
             details: "The cluster must have been started with `run \"…\" network=ip`. In such a cluster, each client \
                       is a host on which `exec` can run commands. With several nodes, the command runs on all of them \
                       concurrently, and each output line is prefixed with the node's name. COMMAND is split into words \

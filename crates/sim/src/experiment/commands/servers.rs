@@ -31,10 +31,10 @@ impl Command for JoinServer {
         CommandInfo {
             name: "joinServer",
             summary: "Start a server and connect it to all other servers.",
-            details: "If ID names a dead server, that server restarts with the data on its disk, and its cut links are \
-                      restored. (The `restart` command, by contrast, leaves links cut.) If `run` has selected another \
-                      program since the server last started, the server runs the new program. If the server runs your \
-                      own program, the command waits up to TIME for it to become ready.",
+            details: "If ID names a dead server, that server restarts with the data on its disk, and any of its links \
+                      that were cut are reconnected. (The `restart` command, by contrast, leaves links cut.) If `run` \
+                      has selected another program since the server last started, the server runs the new program. If \
+                      the server runs your own program, the command waits up to TIME for it to become ready.",
             example: "joinServer 1",
             ..CommandInfo::default()
         }
@@ -114,10 +114,10 @@ impl Command for Kill {
                 },
             ],
             summary: "Kill a server immediately, before the next command starts.",
-            details: "Messages that the server has already sent are still delivered, and everything that it has \
-                      written survives; use `crash` to lose unsynced writes. Under the gossip protocol, clients stop \
-                      using the killed server until `joinClient` or `createConnection` reconnects them. Under a \
-                      consensus protocol, clients fail over to another server.",
+            details: "Messages that the server has already sent are still delivered. All of its disk writes survive, \
+                      even unsynced writes. To discard unsynced writes, use `crash` instead. Under the gossip \
+                      protocol, clients stop using the killed server until `joinClient` or `createConnection` \
+                      reconnects them. Under a consensus protocol, clients fail over to another server.",
             example: "killServer 1",
             scripts: &["process/a-kill-keeps-and-a-crash-keeps-what-was-synced"],
             ..CommandInfo::default()
@@ -178,15 +178,16 @@ impl Command for Crash {
             name: "crash",
             summary: "Crash a server as in a power failure: unsynced writes are lost.",
             details: "By default the crash is immediate. With `after N outputs`, the server crashes after N more \
-                      outputs (messages, timers, appends and syncs). The crash can therefore interrupt a step (the \
-                      handling of one input): the N outputs take effect, and the remaining outputs of that step are \
-                      discarded. With `after 0 outputs`, the server crashes in its next step, before any output takes \
-                      effect. With `when sends TYPE to B`, the server crashes right after it next sends a message of \
-                      type TYPE to node B. Add the keyword `before` to crash the server just before it sends that \
-                      message. B may be `*` for any recipient. A crash with `after` or `when` is called a scheduled \
-                      crash. If the server is dead, a scheduled crash applies after the server restarts. `off` cancels \
-                      a scheduled crash. A warning is printed if a scheduled crash never happens. See docs/faults.md \
-                      for how outputs are counted.",
+                      outputs. An output is one action of the server, such as sending a message, setting a timer, \
+                      appending to a file or syncing the disk. A step is the handling of one event, such as a message \
+                      or an expired timer. If the Nth output occurs partway through a step, the remaining outputs of \
+                      that step are discarded. With `after 0 outputs`, the server crashes in its next step, before any \
+                      output takes effect. With `when sends TYPE to B`, the server crashes right after it next sends a \
+                      message of type TYPE to node B. With `when sends TYPE to B before`, the server crashes just \
+                      before it sends that message. B may be `*` for any recipient. A crash with `after` or `when` is \
+                      called a scheduled crash. If the server is dead, a scheduled crash applies after the server \
+                      restarts. `off` cancels a scheduled crash. A warning is printed if a scheduled crash never \
+                      happens. See docs/faults.md for how outputs are counted.",
             example: "crash 1 after 3 outputs",
             scripts: &[
                 "process/a-kill-keeps-and-a-crash-keeps-what-was-synced",
@@ -238,7 +239,7 @@ impl Command for Restart {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "restart",
-            summary: "Restart a dead or exited server from its disk.",
+            summary: "Restart a server that was killed, crashed or exited. The server keeps the data on its disk.",
             details: "The server runs the same program as before. Its links are unchanged: a cut link stays cut. Under \
                       the gossip protocol, clients use the restarted server only after `joinClient` or \
                       `createConnection` reconnects them. Under a consensus protocol, the server recovers the \
@@ -321,10 +322,11 @@ impl Command for PrintBlockchain {
             }],
             summary: "Print a server's blockchain, one block per line.",
             details: "A block is a log entry that holds one client operation. Each line has the form `HEIGHT OPERATION \
-                      client=C request=N nonce=K previous=HASH hash=HASH`. The command also verifies the chain, and \
-                      fails the run if the chain is invalid. Under the gossip protocol, each server has its own chain. \
-                      That chain lists the writes that the server applied, in order, and omits writes that arrived \
-                      after a newer write to the same key.",
+                      client=C request=N nonce=K previous=HASH hash=HASH`. HEIGHT is the block's position, N is the \
+                      request number of client C, and K is the proof-of-work nonce. The command also verifies the \
+                      chain, and fails the run if the chain is invalid. Under the gossip protocol, each server has its \
+                      own chain. That chain lists writes in the order in which the server applied them. A write is \
+                      omitted if the server already had a newer value for the key.",
             example: "printBlockchain 1",
             ..CommandInfo::default()
         }

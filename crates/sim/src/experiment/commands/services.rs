@@ -33,7 +33,8 @@ impl Command for AllowServices {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "services",
-            summary: "Set which built-in services the servers may use from now on.",
+            summary: "Set which Maelstrom services (built-in key-value stores and a timestamp oracle) the servers may \
+                      use from now on.",
             details: "NAME is lin-kv, seq-kv, lww-kv, lin-tso, `all` or `none`. By default, all services are allowed. \
                       If a server sends a message to a service that is not allowed, the run ends with exit code 3. Use \
                       this command to prevent the program under test from delegating its work to a service.",

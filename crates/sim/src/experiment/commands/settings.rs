@@ -34,11 +34,11 @@ impl Command for ChooseProtocols {
         CommandInfo {
             name: "protocol",
             phase: Phase::Setting,
-            summary: "List the built-in protocols that the script supports. Servers run the first protocol listed.",
+            summary: "Declare which built-in protocols the script supports.",
             details: "The default is gossip. If several protocols are listed, the script must be valid for each of \
-                      them. `master test` then runs the script once per protocol, and compares the output with that \
-                      protocol's golden file. --protocol on the command line overrides this setting, and may name a \
-                      protocol that the script does not list.",
+                      them. A single run uses the first protocol listed, whereas `master test` runs the script once \
+                      per protocol, and compares the output with that protocol's golden file. --protocol on the \
+                      command line overrides this setting, and may name a protocol that the script does not list.",
             glossary: PROTOCOLS.iter().map(|protocol| (protocol.name, protocol.summary)).collect(),
             example: "protocol raft multi-paxos",
             ..CommandInfo::default()
@@ -67,8 +67,9 @@ impl Command for SetSeed {
             phase: Phase::Setting,
             summary: "Set the seed for all random choices, such as message loss, delays and a client's choice of \
                       server.",
-            details: "The default is 1. The seed also determines which node `random` selects. The same script with the \
-                      same seed produces byte-identical output. --seed on the command line overrides this setting.",
+            details: "The default is 1. The seed also determines which server is chosen when a command says `random` \
+                      in place of a server, as in `kill random`. The same script with the same seed produces \
+                      byte-identical output. --seed on the command line overrides this setting.",
             example: "seed 7",
             ..CommandInfo::default()
         }
@@ -163,29 +164,32 @@ impl Command for RunProgram {
         CommandInfo {
             name: "run",
             summary: "Run your own program on all servers started after this command.",
-            details: "By default, the program must speak the node protocol on standard input and output, and must \
-                      support lockstep mode, in which it runs in virtual time (docs/node-protocol.md). COMMAND is \
-                      split into words by shell rules, but no shell is started. `{id}` and `{name}` expand to the \
-                      server's number and name, such as `0` and `s0`. With the option `agreement consensus`, a client \
-                      may send its requests to any server. The client tries the next server if the current server does \
-                      not respond or returns error 11 (the error that a non-leader returns). Instead of relying on the \
-                      `agreement` option, the program can declare `\"agreement\":\"consensus\"` in its `init_ok` \
-                      message. With `network=ip`, the program uses TCP or UDP instead of the node protocol. Each \
-                      server and client then gets its own IP address and hostname (such as s1), and `exec` can run \
-                      commands on these hosts. `network=dual` adds IPv6 addresses. The `port` option implies \
-                      `network=ip`, and makes the `cluster` command wait until the servers listen on that TCP port. \
-                      The `ready` option makes `cluster` wait until the servers write TEXT to standard output or \
-                      standard error. `folder` sets the working directory, and `env` sets environment variables. In \
-                      `folder`, `env` and COMMAND, `{address}` expands to the server's address, and `{data}` expands \
-                      to the server's persistent data directory. `{servers:PATTERN}` expands to a comma-separated list \
-                      with one copy of PATTERN per server. In each copy, the words NAME, ADDRESS and ID are replaced \
-                      with that server's name, address and number. Nodes cannot reach anything outside the run, except \
-                      the external services that the `outside` option lists. Nodes must address those services by \
-                      hostname. The `names` option assigns additional hostnames, such as `db`, to the servers that run \
-                      this program. The `gateway` option selects a built-in adapter that translates the requests of \
-                      `workload lin-kv` and `call` into the servers' own protocol. Instead of a gateway, you can set \
-                      the `read` and `write` options to commands that read and write a key. In those commands, `{key}` \
-                      and `{value}` expand to the request's key and value. The gateways are:",
+            details: "By default, the program exchanges JSON messages on standard input and output; this is called the \
+                      node protocol. The program must support lockstep mode, in which splitbrain controls its clock. \
+                      See docs/node-protocol.md. COMMAND is split into words by shell rules, but no shell is started. \
+                      `{id}` and `{name}` expand to the server's number and name, such as `0` and `s0`. The option \
+                      `agreement consensus` declares that the program is a consensus system. A client may then send \
+                      its requests to any server, not only to the server that it joined. The client tries the next \
+                      server if the current server does not respond or returns error 11 (the error that a non-leader \
+                      returns). Instead of relying on the `agreement` option, the program can declare \
+                      `\"agreement\":\"consensus\"` in its `init_ok` message. With `network=ip`, the program uses TCP \
+                      or UDP instead of the node protocol. Each server and client then gets its own IP address and \
+                      hostname (such as s1), and `exec` can run commands on these hosts. `network=dual` adds IPv6 \
+                      addresses. The `port` option implies `network=ip`, and makes the `cluster` command wait until \
+                      the servers listen on that TCP port. The `ready` option makes `cluster` wait until the servers \
+                      write TEXT to standard output or standard error. `folder` sets the working directory, and `env` \
+                      sets environment variables. In `folder`, `env` and COMMAND, `{address}` expands to the server's \
+                      address, and `{data}` expands to the server's persistent data directory. `{servers:PATTERN}` \
+                      expands to a comma-separated list with one copy of PATTERN per server. In each copy, the words \
+                      NAME, ADDRESS and ID are replaced with that server's name, address and number. For example, with \
+                      two servers, `{servers:NAME:2380}` expands to `s1:2380,s2:2380`. With `network=ip`, nodes can \
+                      reach only each other and the external services that the `outside` option lists. Nodes must \
+                      address those services by hostname. The `names` option adds hostnames, such as `db`. Each of \
+                      these hostnames resolves to the addresses of all servers that run this program. The `gateway` \
+                      option selects a built-in adapter that translates the requests of `workload lin-kv` and `call` \
+                      into the servers' own protocol. Instead of a gateway, you can set the `read` and `write` options \
+                      to commands that read and write a key. In those commands, `{key}` and `{value}` expand to the \
+                      request's key and value. The `gateway` option accepts these values:",
             glossary: GATEWAYS.iter().map(|gateway| (gateway.name, gateway.summary)).collect(),
             example: "run \"python3 examples/register.py\"",
             ..CommandInfo::default()
@@ -239,14 +243,15 @@ impl Command for RunProgram {
                 self.outside.iter().flatten().find(|service| Some(service.port) == self.listening_port())
             {
                 let OutsideService { name, port, host, host_port } = taken;
-                let text = format!("`outside` uses port {port}, which the servers already listen on");
+                let text = format!("the `outside` option uses port {port}, but the servers listen on that port");
                 // The help proposes any other port. The greatest one is 65,535.
                 let other = if *port < 60_000 { port + 1_000 } else { port - 1_000 };
-                return Some(
-                    Diagnostic::new(text, place)
-                        .label("this service needs a different port inside the cluster")
-                        .help(format!("use another port, as in `{name}:{other}={host}:{host_port}`")),
+                let label = format!("this command uses port {port} for both the servers and `{name}`");
+                let help = format!(
+                    "write `{name}:{other}={host}:{host_port}`, so that nodes reach {host}:{host_port} by connecting \
+                     to {name}:{other}"
                 );
+                return Some(Diagnostic::new(text, place).label(label).help(help));
             }
             let values = self.environment.iter().flatten().map(|(_, value)| value);
             if self.read.is_some() != self.write.is_some() || self.read.is_some() && self.gateway.is_some() {
@@ -260,7 +265,7 @@ impl Command for RunProgram {
             if let Some(name) = self.names().iter().find(|name| !is_host(name)) {
                 let text = format!("invalid hostname `{name}` in `names`");
                 let help = "use only letters, digits, `-` and `.`; `localhost` and node names such as s1 are reserved";
-                return Some(Diagnostic::new(text, place).label("not allowed as a server's hostname").help(help));
+                return Some(Diagnostic::new(text, place).label("in the `names` option of this command").help(help));
             }
             let lacks = |command: &Option<Vec<String>>, place: &str| {
                 command.as_ref().is_some_and(|words| !words.iter().any(|word| word.contains(place)))
@@ -273,10 +278,9 @@ impl Command for RunProgram {
             return misspelt(self.command.iter().chain(&self.folder).chain(values).chain(clients), place);
         }
         let (key, _) = given.into_iter().find(|(_, is_given)| *is_given)?;
-        let mistake = Diagnostic::new(format!("`{key}` applies only to programs that use TCP or UDP"), place);
         Some(
-            mistake
-                .label("without `network=ip`, this program must speak the node protocol")
+            Diagnostic::new(format!("the option `{key}` applies only to programs that use TCP or UDP"), place)
+                .label("this command does not set `network=ip`")
                 .help("if the program uses TCP or UDP, add `network=ip` after the command"),
         )
     }

@@ -56,10 +56,10 @@ impl Command for Snapshot {
             details: "By default, the snapshot covers all servers that have joined. `of=SERVERS` limits the snapshot \
                       to the listed servers. Servers with identical state are listed together. PARTS selects what to \
                       capture, as a comma-separated list of `chain` (the blockchain), `store` (the keys and values) \
-                      and `hashes`. The `hashes` part shows the blockchain, and adds each block's nonce, its hash and \
-                      the hash of the previous block. By default, the snapshot is printed. With --snapshots DIR, the \
-                      snapshot is compared with DIR/NAME.txt instead. If --accept is also given, the snapshot is \
-                      written to that file. NAME must be unique within the script.",
+                      and `hashes`. `hashes` is like `chain`, but also shows each block's nonce, hash and previous \
+                      hash. PARTS defaults to `chain,store`. By default, the snapshot is printed. With --snapshots \
+                      DIR, the snapshot is compared with DIR/NAME.txt instead. If --accept is also given, the snapshot \
+                      is written to that file. NAME must be unique within the script.",
             example: "snapshot healed of=0,1 parts=store",
             scripts: &["snapshots/servers-that-hold-the-same-are-said-once"],
             is_check: true,

@@ -38,10 +38,10 @@ impl Command for Stabilize {
             must_succeed: true,
             summary: "Wait until all connected servers have the same state.",
             details: "The time limit is 5 s of virtual time or 20 times the largest link delay, whichever is longer. \
-                      If the servers still differ at that limit, the run fails (exit code 1). Under consensus, the \
-                      command waits until all servers that are connected to a majority have the same blockchain \
-                      (committed log) and no uncommitted requests. The command ignores the other servers, and fails if \
-                      no majority of the servers is connected.",
+                      If the servers still differ at that limit, the run fails (exit code 1). Under a consensus \
+                      protocol, the command considers only the servers that can reach a majority. It waits until they \
+                      have the same blockchain (committed log) and no uncommitted requests. The command fails if no \
+                      majority of the servers is connected.",
             example: "stabilize",
             scripts: &["gossip/stabilize-reaches-everyone-in-a-row", "consensus/a-server-that-was-cut-off-catches-up"],
             ..CommandInfo::default()

@@ -115,7 +115,8 @@ const CHECKS: [RunCheck; 10] = [
     },
     RunCheck {
         name: MESSAGES,
-        summary: "every delivered message was sent, and every sent message is accounted for",
+        summary: "every delivered message was sent, and every sent message was delivered, was dropped or is still \
+                  pending",
         is_promised: |_| true,
         needs_disks: false,
         judge: events::judge_messages,
@@ -129,14 +130,16 @@ const CHECKS: [RunCheck; 10] = [
     },
     RunCheck {
         name: "chains",
-        summary: "each block has a valid hash link and proof of work; under consensus, no two blockchains conflict",
+        summary: "each block has the previous block's hash and a valid proof of work; under a consensus protocol, no \
+                  two servers have different blocks at the same position",
         is_promised: |program| matches!(program, ServerProgram::Protocol(_)),
         needs_disks: true,
         judge: chains::judge_chains,
     },
     RunCheck {
         name: "available",
-        summary: "if a majority of the servers is free of faults, a new write and a new read must complete",
+        summary: "if a majority of the servers is running and connected, with no injected faults, each client can \
+                  complete a new write and a new read",
         // This is not promised for every fault: a leader stays as long as its heartbeats arrive, even if no other
         // message does.
         is_promised: |_| false,
@@ -145,7 +148,8 @@ const CHECKS: [RunCheck; 10] = [
     },
     RunCheck {
         name: recovery::CONVERGED,
-        summary: "after `stabilize`, connected servers have the same state (under gossip, each key's newest value)",
+        summary: "after `stabilize`, connected servers have the same state; under the gossip protocol, they must also \
+                  hold the newest value of each key",
         is_promised: |_| true,
         needs_disks: true,
         judge: recovery::judge_convergence,
@@ -197,7 +201,7 @@ impl Command for Verify {
     }
 
     fn info() -> CommandInfo {
-        let all = (ALL, "check every property that the protocol guarantees; checks that advance time run last");
+        let all = (ALL, "every property that the protocol guarantees (never `available`), in the order listed here");
         CommandInfo {
             name: "verify",
             phase: Phase::TakesTime,
@@ -315,6 +319,17 @@ fn has_only_failures(evidence: &Evidence) -> bool {
     !operations.is_empty() && operations.iter().all(|call| call.succeeded().is_none() && !call.is_mismatch())
 }
 
+/// Returns the message of a violation. A `reason` that lists its problems begins with a line that counts what was
+/// checked.
+fn violation_in_words(name: &str, reason: &str, problems: &[Problem]) -> String {
+    let is_list = problems.first().is_some_and(|problem| problem.text != reason);
+    let text = match reason.split_once('\n').filter(|_| is_list) {
+        Some((checked, list)) => format!("the `{name}` check found a violation ({checked})\n{list}"),
+        None => format!("the `{name}` check found a violation: {reason}"),
+    };
+    text.replace('\n', "\n  ")
+}
+
 /// Reports the verdict of a check: prints a success, reports a violation as a finding, and warns of any other verdict.
 fn tell(
     experiment: &mut Experiment,
@@ -328,6 +343,7 @@ fn tell(
         Verdict::Passed => experiment.print(&text),
         Verdict::Failed => {
             let kind = kind.clone().unwrap_or_else(|| FailureKind::Violation { reason: first_line(reason) });
+            let text = violation_in_words(name, reason, problems);
             experiment.report(FailureReport { check: name, kind, text, frozen: name.to_owned(), problems })
         }
         other => {

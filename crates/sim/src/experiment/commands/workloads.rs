@@ -104,12 +104,13 @@ impl Command for BeginWorkload {
                       faults and other commands run concurrently with the requests. RATE is the number of requests per \
                       second (5 by default), TIME is the duration (10s by default), and CLIENTS is the number of \
                       clients (one per server by default). When the script ends or reaches a `require` command, the \
-                      clients wait ten seconds and then send their final requests, such as final reads. Then the \
-                      verdict and the metrics are printed. TOPOLOGY is the topology that the broadcast workload sends \
-                      to the servers. MODEL is the consistency model that transactions must satisfy \
-                      (strict-serializable by default). KEYS is the number of keys that the transaction and kafka \
-                      workloads use at any one time. WRITES is the number of writes to a key after which these \
-                      workloads replace that key with a new key. A transaction has at most LENGTH micro-operations.",
+                      workload first runs until TIME has passed. If the workload checks the final state, the clients \
+                      then wait ten seconds for the servers to settle, and read that state. Then the verdict and the \
+                      metrics are printed. TOPOLOGY is the topology that the broadcast workload sends to the servers. \
+                      MODEL is the consistency model that transactions must satisfy (strict-serializable by default). \
+                      KEYS is the number of keys that the transaction and kafka workloads use at any one time. WRITES \
+                      is the number of writes to a key after which these workloads replace that key with a new key. A \
+                      transaction has at most LENGTH micro-operations.",
             glossary: WORKLOADS.iter().map(|kind| (kind.name, kind.summary)).collect(),
             example: "workload lin-kv rate=10 time=20s",
             is_check: true,
@@ -520,9 +521,9 @@ impl Command for Require {
             phase: Phase::TakesTime,
             summary: "Fail the run (exit code 1) unless a metric of the last workload satisfies a comparison.",
             details: "The command first waits for the workload to finish. You can compare any metric that the workload \
-                      prints. Latencies are in milliseconds. An element is a value that a client added, such as a \
-                      broadcast message or a set member. The stable latency of an element is the length of time for \
-                      which reads still omitted the element after the element was first acknowledged or read.",
+                      prints. Latencies are in milliseconds. Some metrics refer to elements. An element is a value \
+                      that a client added, such as a broadcast message or a set member. An element's stable latency is \
+                      the time from when it was first acknowledged or read until the last read that missed it.",
             glossary: FIGURES.to_vec(),
             example: "require msgs-per-op < 30",
             is_check: true,
@@ -541,7 +542,7 @@ impl Command for Require {
             Some(figure) => {
                 let required = statement.canonical();
                 let expected = required.strip_prefix("require ").unwrap_or(&required).to_owned();
-                CommandFailure::Unexpected(String::new(), expected, figure.to_string())
+                CommandFailure::UnmetRequirement(expected, figure.to_string())
             }
             None => {
                 let names = figures.iter().map(|(name, _)| name.clone()).collect();

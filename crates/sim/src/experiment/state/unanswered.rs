@@ -15,9 +15,10 @@ pub struct UnansweredOperations {
     pub first: String,
 }
 
-/// Writes for example `3 operations, the first at quorum.txt:4`.
+/// Writes for example `3 operations got no response; the first is at quorum.txt:4`.
 impl fmt::Display for UnansweredOperations {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}, the first at {}", counted(self.count, "operation"), self.first)
+        let which = if self.count == 1 { "it" } else { "the first" };
+        write!(formatter, "{} got no response; {which} is at {}", counted(self.count, "operation"), self.first)
     }
 }

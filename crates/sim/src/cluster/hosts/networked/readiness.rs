@@ -18,7 +18,7 @@ pub struct ReadinessSigns {
     pub text: Option<String>,
 }
 
-/// Says which signs are missing.
+/// Says which signs are missing. This text is frozen.
 impl fmt::Display for ReadinessSigns {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let port = self.port.map(|port| format!("does not listen at TCP port {port} of its address"));
@@ -99,7 +99,7 @@ impl ReadinessProbe {
         self.awaited.port.is_some_and(|port| self.addresses.iter().any(|address| address.port() == port))
     }
 
-    /// Returns what is probably wrong with a program whose signs are missing.
+    /// Returns what is probably wrong with a program whose signs are missing. This text is frozen.
     pub fn advice(&self) -> String {
         match self.awaited.port {
             None => "is its standard output flushed?".to_owned(),
@@ -110,6 +110,29 @@ impl ReadinessProbe {
                 format!("it listens at {}", addresses.join(", "))
             }
         }
+    }
+
+    /// Returns the message for people: the missing signs, and the probable cause. `late` is empty, or ` within TIME`.
+    pub fn problem(&self, late: &str) -> String {
+        let print = self.awaited.text.as_ref().map(|text| format!("print `{text}`"));
+        let Some(port) = self.awaited.port else {
+            return format!("it did not {}{late}; does it flush its standard output?", print.unwrap_or_default());
+        };
+        if self.listens_for_itself() {
+            let also = print.map_or_else(String::new, |print| format!(" (it also did not {print}{late})"));
+            return format!(
+                "its TCP port {port} is bound to a loopback address, which other nodes cannot reach; bind to 0.0.0.0 \
+                 instead{also}"
+            );
+        }
+        let also = print.map_or_else(String::new, |print| format!(" or {print}"));
+        let addresses: Vec<_> = self.addresses.iter().map(ToString::to_string).collect();
+        let cause = if addresses.is_empty() {
+            "if the program uses only UDP, remove `port=` from the `run` command".to_owned()
+        } else {
+            format!("it listens on {} instead", addresses.join(", "))
+        };
+        format!("it did not listen on TCP port {port}{also}{late}; {cause}")
     }
 
     fn log_says(&mut self, text: &[u8]) -> bool {

@@ -39,7 +39,8 @@ pub(super) fn judge_availability(experiment: &mut Experiment, _evidence: &Eviden
     for (client, group) in &groups {
         let deadline = experiment.cluster.now() + limit;
         if let Some((operation, flaw)) = ask_clients(experiment, &[*client], deadline)? {
-            let text = format!("{flaw} (time limit: {limit}), although a majority ({}) has no faults", names(group));
+            let group = names(group);
+            let text = format!("{flaw} (time limit: {limit}), although a majority ({group}) is running and connected");
             return Ok(RunVerdict::violated_as(text, |reason| FailureKind::FailedProbe { reason, operation }));
         }
     }

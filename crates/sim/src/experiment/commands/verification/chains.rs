@@ -11,6 +11,11 @@ use crate::experiment::commands::verification::RunVerdict;
 use crate::experiment::inspection::{Inspected, inspect_all};
 use crate::experiment::state::{Evidence, Experiment};
 
+/// Returns a block as `printBlockchain` shows it, with a label for its height.
+fn labelled(block: &BlockRecord) -> String {
+    format!("block {block}").replacen(&format!("{} ", block.height), &format!("{}: ", block.height), 1)
+}
+
 pub(super) fn judge_chains(experiment: &mut Experiment, _evidence: &Evidence) -> Result<RunVerdict, RunError> {
     let servers = experiment.servers();
     let inspected = inspect_all(experiment, &servers, SimulatedCluster::inspect_chain)?;
@@ -31,7 +36,9 @@ pub(super) fn judge_chains(experiment: &mut Experiment, _evidence: &Evidence) ->
         for (server, others) in &chains {
             if let Some((one, other)) = blocks.iter().zip(others).find(|(one, other)| one != other) {
                 return Ok(RunVerdict::violated(format!(
-                    "{longest} and {server} have different blocks\n{longest}: {one}\n{server}: {other}"
+                    "{longest} and {server} have different blocks\n{longest} has {}\n{server} has {}",
+                    labelled(one),
+                    labelled(other)
                 )));
             }
         }

@@ -150,7 +150,7 @@ fn lost_to_older(experiment: &Experiment, calls: &[Call]) -> Option<String> {
         let before = of_key.partition_point(|(_, answered, _)| *answered < call.begun);
         let (_, answered, known) = of_key[..before].last().filter(|(known, ..)| known >= stamp)?;
         Some(format!(
-            "{server} ordered the write `{}` before an operation that it had already completed at {}: `{}`",
+            "{server} ordered the write `{}` before an operation that it had already completed at {} s: `{}`",
             quoted(&call.command()),
             answered.at,
             quoted(&known.command())
