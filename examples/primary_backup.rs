@@ -104,7 +104,7 @@ fn main() {
     cluster().assert_survives(1..=20);
 }
 
-// tests/library_search.rs includes this file, and so runs the test.
+// tests/library/search.rs includes this file, and so runs the test.
 #[test]
 fn it_passes_all_checks() {
     main();

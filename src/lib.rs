@@ -81,7 +81,7 @@ pub mod wire {
 struct LibraryPage;
 
 /// Runs the examples of `docs/library.md` as of commit 08d5ad4, because programs that users wrote after that page must
-/// keep working. See `tests/library_08d5ad4.rs`.
+/// keep working. See `tests/library/released.rs`.
 #[cfg(doctest)]
 #[doc = include_str!("../tests/library_08d5ad4.md")]
 struct LibraryPageOf08d5ad4;

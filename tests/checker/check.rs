@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use crate::binary::golden;
+use crate::support::binary::golden;
 
 /// Returns what `master check` prints about a history.
 fn said(history: &str, options: &[&str]) -> String {

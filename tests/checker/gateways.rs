@@ -5,7 +5,7 @@ use std::process::Command;
 
 use test_needs::needs;
 
-use crate::binary::{Run, golden};
+use crate::support::binary::{Run, golden};
 
 const STORE: &str = "run \"python3 tests/sockets/store.py {data}/store\" gateway=redis\n";
 

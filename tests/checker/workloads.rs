@@ -8,7 +8,7 @@ use std::process::Command;
 
 use test_needs::needs;
 
-use crate::binary::{Run, golden};
+use crate::support::binary::{Run, golden};
 
 /// Returns a script that runs a workload on three of these servers, while `faults` are executed.
 fn script(workload: &str, bug: &str, faults: &str) -> String {
@@ -282,7 +282,7 @@ fn our_own_stores_are_linearizable_for_a_workload() {
 #[test]
 #[ignore = "slow"]
 fn the_page_shows_a_failing_run() {
-    let page = include_str!("../docs/your-own-nodes.md");
+    let page = include_str!("../../docs/your-own-nodes.md");
     let programs: Vec<_> = page.split("```python\n").skip(1).filter_map(|rest| rest.split("```").next()).collect();
     let session = page.split("```console\n").nth(1).and_then(|rest| rest.split("```").next()).expect("a session");
     let (command, shown) = session.split_once('\n').expect("a command");
@@ -310,7 +310,7 @@ fn the_page_shows_a_failing_run() {
 #[test]
 #[ignore = "slow"]
 fn the_page_has_the_server_in_other_languages() {
-    let page = include_str!("../docs/your-own-nodes.md");
+    let page = include_str!("../../docs/your-own-nodes.md");
     let program = |language: &str| {
         page.split(&format!("```{language}\n")).nth(1).and_then(|rest| rest.split("```").next()).expect("a program")
     };
@@ -319,7 +319,7 @@ fn the_page_has_the_server_in_other_languages() {
     fs::write(&path, program("javascript")).unwrap();
     takes_the_offer_of_virtual_time(&format!("node {}", path.display()), "broadcast");
     takes_the_offer_of_virtual_time(
-        &go_program(folder.path(), "broadcast", include_str!("maelstrom/broadcast.go")),
+        &go_program(folder.path(), "broadcast", include_str!("../maelstrom/broadcast.go")),
         "broadcast",
     );
 }
@@ -370,7 +370,7 @@ fn the_library_for_ruby_takes_the_offer_of_virtual_time() {
 #[ignore = "slow"]
 fn the_library_for_go_takes_the_offer_of_virtual_time() {
     let folder = tempfile::tempdir().unwrap();
-    let program = go_program(folder.path(), "counter", include_str!("maelstrom/counter.go"));
+    let program = go_program(folder.path(), "counter", include_str!("../maelstrom/counter.go"));
     takes_the_offer_of_virtual_time(&program, "g-counter");
 }
 

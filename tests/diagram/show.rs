@@ -8,7 +8,7 @@ use splitbrain_core::trace::is_heartbeat;
 use splitbrain_diagram::{Diagram, Fate, Judgement, NoteKind, read_diagram};
 use test_needs::needs;
 
-use crate::binary::{Run, golden, master_in, record_of};
+use crate::support::binary::{Run, golden, master_in, record_of};
 
 /// Returns what `master` prints with these arguments.
 fn said(words: &[&str]) -> String {
@@ -280,7 +280,7 @@ fn the_svg_diagram_of_the_manual() {
     let picture = folder.path().join("partition.svg");
     let drawn = said(&["show", "scripts/cs380d/partition.txt", "--svg", picture.to_str().unwrap()]);
     assert!(drawn.starts_with("exit code: 0\n"), "{drawn}");
-    assert_eq!(fs::read_to_string(&picture).unwrap(), include_str!("../docs/partition.svg"));
+    assert_eq!(fs::read_to_string(&picture).unwrap(), include_str!("../../docs/partition.svg"));
 }
 
 /// A mistyped name must not replace a file of the user's.
@@ -336,7 +336,7 @@ fn every_message_ends_as_it_did_in_the_run() {
 /// Release e520f5e6 wrote this trace. Where several messages are alike, each event is taken to be of the oldest one.
 #[test]
 fn a_record_without_numbers_of_messages_is_shown() {
-    insta::assert_snapshot!(said(&["show", "tests/show/trace_without_numbers.jsonl"]));
+    insta::assert_snapshot!(said(&["show", "tests/diagram/show/trace_without_numbers.jsonl"]));
 }
 
 /// The record of a run that was killed may end within a line. The complete lines are shown, with a remark that the rest

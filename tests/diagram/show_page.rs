@@ -14,7 +14,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use test_needs::needs;
 
-use crate::binary::{Run, kill, master_in};
+use crate::support::binary::{Run, kill, master_in};
 
 /// A script with losses, a restart, and a value that would be executed if the page did not escape it.
 const SCRIPT: &str = "cluster servers=3 clients=2 protocol=raft\nloss * * 10%\nput c1 a 1\nprintStore s1\n\
@@ -69,7 +69,7 @@ fn the_page_shows_what_the_trace_says() {
 fn seen_of(script: &str, options: &[&str], driver: &str) -> Value {
     let folder = tempfile::tempdir().expect("a folder");
     fs::write(folder.path().join("run.txt"), script).expect("our own folder");
-    fs::write(folder.path().join("workloads.py"), include_str!("maelstrom/workloads.py")).expect("our own folder");
+    fs::write(folder.path().join("workloads.py"), include_str!("../maelstrom/workloads.py")).expect("our own folder");
     let mut master = master_in(folder.path());
     master.current_dir(folder.path()).args(["show", "run.txt", "--html", "run.html"]).args(options);
     let shown = master.output().expect("the master");
@@ -95,7 +95,7 @@ fn a_failed_expectation_is_one_click_from_the_lost_write() {
 #[needs("chromium|chromium-browser|google-chrome")]
 #[test]
 fn a_stale_read_is_drawn_among_the_operations_on_its_key() {
-    let script = include_str!("planted/raft-reads-by-old-heartbeats.txt");
+    let script = include_str!("../planted/raft-reads-by-old-heartbeats.txt");
     let seen = first_sight(script, &["--plant", "raft-reads-by-old-heartbeats"]);
     insta::assert_snapshot!(seen);
 }

@@ -26,7 +26,7 @@ use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 use splitbrain_sim::cluster::Interruption;
 use test_series::one_of;
 
-use crate::binary::{Run, golden};
+use crate::support::binary::{Run, golden};
 
 const fn scope(servers: u8, operations: u8, faults: u8) -> Scope {
     Scope { servers, operations, faults }

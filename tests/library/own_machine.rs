@@ -11,7 +11,7 @@ use splitbrain_protocols::{Consistency, Protocol};
 use splitbrain_sim::cluster::InMemory;
 use splitbrain_sim::experiment::OutputForm;
 
-use crate::library::{self, Run, Setup};
+use crate::support::in_memory::{self, Run, Setup};
 
 /// The only message of the protocol.
 #[derive(Clone, Copy, Debug)]
@@ -84,7 +84,7 @@ static THROWING: Protocol = Protocol {
 };
 
 fn run<R: Observer + 'static>(script: &str, readers: impl IntoIterator<Item = R>) -> Run {
-    library::run(script, Setup { protocol: &THROWING, form: OutputForm::Transcript, spawner: InMemory }, readers)
+    in_memory::run(script, Setup { protocol: &THROWING, form: OutputForm::Transcript, spawner: InMemory }, readers)
 }
 
 /// Runs a script without observers.

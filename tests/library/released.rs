@@ -4,7 +4,7 @@
 //! These texts do not change with the current examples and pages. If an item gets a new name or place, the old one has
 //! to stay. The programs of the page are documentation tests, which `src/lib.rs` includes.
 
-#[path = "library_08d5ad4/register.rs"]
+#[path = "../library_08d5ad4/register.rs"]
 #[expect(dead_code, reason = "an example has a main function")]
 mod register;
 
@@ -14,10 +14,10 @@ use sha2::{Digest as _, Sha256};
 fn the_texts_are_those_of_that_commit() {
     let texts = [
         (
-            include_str!("library_08d5ad4/register.rs"),
+            include_str!("../library_08d5ad4/register.rs"),
             "cdcffedb78c3d62961350ac35535e6ced8a914f60cbb2dc53393e31080e00143",
         ),
-        (include_str!("library_08d5ad4.md"), "57f2ec9869f980f91ec06b065a5a8d56c3e692cc918b1b0afaef411d041f4437"),
+        (include_str!("../library_08d5ad4.md"), "57f2ec9869f980f91ec06b065a5a8d56c3e692cc918b1b0afaef411d041f4437"),
     ];
     for (text, expected) in texts {
         let digest: String = Sha256::digest(text).iter().map(|byte| format!("{byte:02x}")).collect();

@@ -17,7 +17,7 @@ use splitbrain_protocols::raft::{self, RaftServer};
 use splitbrain_protocols::replicated::{Store, respond};
 use splitbrain_sim::cluster::Interruption;
 
-#[path = "../examples/primary_backup.rs"]
+#[path = "../../examples/primary_backup.rs"]
 mod primary_backup;
 
 /// A server that keeps a store in memory, and tells nobody of it.
@@ -153,11 +153,12 @@ fn a_check_fails_schedules_only_while_it_is_switched_on() {
 
 #[test]
 fn the_manual_names_every_fault_and_every_check_of_verify() {
-    let manual = include_str!("../docs/library.md");
+    let manual = include_str!("../../docs/library.md");
     let faults = ScheduleFault::ALL.iter().map(|fault| format!("`{fault:?}`"));
     let names = faults.chain(ScheduleCheck::ALL.iter().map(|check| format!("`{check:?}`")));
     assert_eq!(names.filter(|name| !manual.contains(name)).collect::<Vec<_>>(), [""; 0]);
-    let table = include_str!("../docs/checking.md").split("| `verify` |").nth(1).unwrap().split("\n\n").next().unwrap();
+    let table =
+        include_str!("../../docs/checking.md").split("| `verify` |").nth(1).unwrap().split("\n\n").next().unwrap();
     let checks: BTreeSet<_> = table.lines().filter_map(|row| row.strip_prefix("| `")?.split('`').next()).collect();
     assert_eq!(checks, ScheduleCheck::ALL.iter().map(|check| check.name()).chain(["all"]).collect());
 }
@@ -255,7 +256,7 @@ fn a_schedule_in_which_a_server_panics_is_drawn() {
 
 #[test]
 fn a_search_prints_a_panic_once() {
-    let test = "library_search::a_schedule_in_which_a_server_panics_is_drawn";
+    let test = "library::search::a_schedule_in_which_a_server_panics_is_drawn";
     let output = Command::new(env::current_exe().unwrap()).args([test, "--exact", "--nocapture"]).output().unwrap();
     let printed = String::from_utf8(output.stderr).unwrap();
     let counts = ["one write is enough", "other panics are still printed"].map(|text| printed.matches(text).count());

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use test_needs::needs;
 
-use crate::binary::{Run, golden, kill};
+use crate::support::binary::{Run, golden, kill};
 
 /// A script in which the node under test is s0. The put is its second step.
 const PUT: &str = "joinServer 0\njoinClient 1 0\nput 1 a 1\n";

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use test_needs::needs;
 
-use crate::binary::{Run, golden};
+use crate::support::binary::{Run, golden};
 
 /// Only s1 is at fault: s2 first listens for itself and then for all, and s3 needs longer than anyone waits for s1.
 #[needs(python3, namespaces, tun, ptrace)]

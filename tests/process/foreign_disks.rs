@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::binary::{Run, golden};
+use crate::support::binary::{Run, golden};
 
 /// Returns what `master` prints for a script that has to pass.
 fn passes(script: String) -> String {

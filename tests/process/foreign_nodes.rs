@@ -13,8 +13,8 @@ use nix::sys::signal::Signal;
 use splitbrain_core::base::limits;
 use test_needs::needs;
 
-use crate::binary::{self, golden};
-use crate::files::scripts;
+use crate::support::binary::{self, golden};
+use crate::support::files::scripts;
 
 const SERVER: &str = env!("CARGO_BIN_EXE_server");
 
@@ -370,8 +370,7 @@ fn what_is_no_file_is_none_of_a_servers_files() {
         assert_eq!(files_after(&empty, "", "put 1 a 1\nkill 0\n"), "", "{place}");
         let write = format!("append log a; rm log; {place}; answer");
         let server = run_line(&["sh", "tests/nodes/files.sh", &write]);
-        let sentence =
-            "s0 misreported its file writes: the node told the simulated disk that the file `log` has 1 bytes, but \
+        let sentence = "s0 misreported its file writes: the node told the simulated disk that the file `log` has 1 bytes, but \
              it has 0";
         run(&format!("{server}{put}disk 0 flip 0\nkill 0\n")).assert(3, sentence);
     }
@@ -724,11 +723,7 @@ fn what_breaks_the_protocol_is_refused_with_the_line() {
         (&later, line("disk", r#"{"type":"append","file":"log","length":0}"#), "must make the file `log` longer"),
         (&later, line("disk", r#"{"type":"sync","file":"log"}"#), "was never created by an `append`"),
         (&later, line("disk", r#"{"type":"rename","file":"log","to":"old"}"#), "was never created by an `append`"),
-        (
-            &later,
-            line("disk", r#"{"type":"truncate","file":"log","length":0}"#),
-            "was never created by an `append`",
-        ),
+        (&later, line("disk", r#"{"type":"truncate","file":"log","length":0}"#), "was never created by an `append`"),
         (&later, line("s0", r#"{"type":"x"}"#).replacen(r#""body""#, r#""early":1,"body""#, 1), "expected a boolean"),
     ];
     let says = |lines: &[&str]| {

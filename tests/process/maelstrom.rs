@@ -7,7 +7,7 @@
 use test_needs::needs;
 use test_series::one_of;
 
-use crate::binary::{Run, golden};
+use crate::support::binary::{Run, golden};
 
 /// After a partition both sides have the write of the smaller one, and a server that was killed gets what it has
 /// missed.

@@ -15,7 +15,7 @@ use nix::sys::signal::{self, Signal};
 use nix::unistd::{Pid, getpgid};
 use tempfile::TempDir;
 
-use crate::binary::{Run, golden, kill};
+use crate::support::binary::{Run, golden, kill};
 
 /// How long processes may take to end after the master was killed.
 const DEATH_WALL_LIMIT: Duration = Duration::from_secs(1);

@@ -7,7 +7,7 @@ use std::fs;
 
 use test_needs::needs;
 
-use crate::binary::{Run, golden};
+use crate::support::binary::{Run, golden};
 
 const MISTAKES: [&str; 6] =
     ["reads-locally", "saves-nothing", "forgets-vote", "truncates-always", "commits-too-far", "fails-pending"];

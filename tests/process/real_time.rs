@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use test_needs::needs;
 
-use crate::binary::{Run, golden};
+use crate::support::binary::{Run, golden};
 
 /// Runs a script whose servers are shell scripts. Returns what it prints, and how long it took.
 fn said(options: &[&str], script: &str) -> (String, Duration) {

@@ -5,7 +5,7 @@ use std::process::Stdio;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use crate::binary::{Run, golden, master_in};
+use crate::support::binary::{Run, golden, master_in};
 
 /// A script that runs for much longer than the limit.
 const LONG: &str = "cluster servers=3 clients=1 protocol=raft\nput c1 x 1\nwait 900000s\n";

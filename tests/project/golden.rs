@@ -15,7 +15,7 @@ use splitbrain_tools::golden::{
     self, EarlierRules, HumanReporter, Mode, Reporters, SCRIPTS, SNAPSHOTS, ScriptSelection, Suite,
 };
 
-use crate::files::scripts;
+use crate::support::files::scripts;
 
 /// Scripts that are original input of a course. They stay unchanged, so they have no first line about their purpose.
 const REAL_INPUT: &[&str] = &["cs380d/input.txt", "cs380d/input2.txt", "cs380d/input3.txt", "cs380d/input4.txt"];

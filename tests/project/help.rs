@@ -107,7 +107,7 @@ fn the_clock_of_a_node() {
 /// Every fault of `disk` and `clock` has an explanation in `docs/faults.md`.
 #[test]
 fn every_fault_is_explained_in_the_page_about_faults() {
-    let page = include_str!("../docs/faults.md");
+    let page = include_str!("../../docs/faults.md");
     let disk = TABLE.find("disk").expect("a command");
     let choices: Vec<_> = disk.parameters.iter().flat_map(|parameter| &parameter.choices).collect();
     assert!(choices.len() >= 7);
@@ -124,7 +124,7 @@ fn every_fault_is_explained_in_the_page_about_faults() {
 
 #[test]
 fn every_script_in_the_page_about_faults_is_there() {
-    let page = include_str!("../docs/faults.md");
+    let page = include_str!("../../docs/faults.md");
     let scripts: Vec<_> = page.split("](../").skip(1).filter_map(|rest| rest.split(')').next()).collect();
     assert!(scripts.len() > 15, "{scripts:?}");
     for script in scripts {

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use test_needs::needs;
 
-const README: &str = include_str!("../README.md");
+const README: &str = include_str!("../../README.md");
 /// The files of the repository that the commands read.
 const FILES: [&str; 4] = [
     "scripts/failover.yaml",
@@ -70,7 +70,7 @@ fn the_figures_are_those_of_the_performance_page() {
         words.map(|word| word.trim_matches(',')).filter(|word| !word.is_empty()).collect::<Vec<_>>()
     };
     let section = README.split("\n## ").find(|section| section.starts_with("Performance")).unwrap();
-    let (claimed, measured) = (numbers(section), numbers(include_str!("../docs/performance.md")));
+    let (claimed, measured) = (numbers(section), numbers(include_str!("../../docs/performance.md")));
     assert!(!claimed.is_empty());
     for figure in claimed {
         assert!(measured.contains(&figure), "{figure} is not in docs/performance.md");

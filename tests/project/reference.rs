@@ -8,7 +8,7 @@ use splitbrain_script as script;
 use splitbrain_script::{CommandInfo, Phase, Source, Topic, hint_in_yaml};
 use splitbrain_sim::experiment::TABLE;
 
-use crate::generated::assert_current;
+use crate::support::generated::assert_current;
 
 const PROGRAMS: [(&str, &str); 3] = [
     ("master", env!("CARGO_BIN_EXE_master")),

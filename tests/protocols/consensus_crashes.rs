@@ -18,8 +18,8 @@ use scenarios::{SCENARIOS, SLOW_LEADER, Scenario, WHOLE_STORY};
 use splitbrain_protocols::Protocol;
 use test_series::one_of;
 
-use crate::consensus::words::{in_words_of, protocols};
-use crate::consensus::{self, Ended, Objection};
+use crate::support::consensus::words::{in_words_of, protocols};
+use crate::support::consensus::{self, Ended, Objection};
 
 const SERVERS: [u32; 3] = [1, 2, 3];
 /// A number of outputs that no server reaches in these runs.

@@ -18,7 +18,7 @@ use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 use splitbrain_sim::cluster::{InMemory, Interruption, Spawner};
 use splitbrain_sim::experiment::OutputForm;
 
-use crate::library::{Run, Setup, run};
+use crate::support::in_memory::{Run, Setup, run};
 
 const SERVERS: [u32; 3] = [0, 1, 2];
 /// More outputs than a server has before its final restart.

@@ -9,8 +9,8 @@ use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer};
 use splitbrain_protocols::Protocol;
 use test_series::one_of;
 
-use crate::consensus;
-use crate::consensus::words::{in_words_of, protocols, word};
+use crate::support::consensus;
+use crate::support::consensus::words::{in_words_of, protocols, word};
 
 /// The longest message with a piece of a log, in bytes. Only little surrounds its blocks.
 const LONGEST_BYTES: usize = limits::CHUNK_BYTES + 1024;

@@ -15,8 +15,8 @@ use std::path::Path;
 use splitbrain_core::base::Verdict;
 use splitbrain_protocols::Protocol;
 
-use crate::consensus::words::{in_words_of, protocols};
-use crate::consensus::{self, Ended, Objection};
+use crate::support::consensus::words::{in_words_of, protocols};
+use crate::support::consensus::{self, Ended, Objection};
 
 fn run(script: &str, protocol: &'static Protocol) -> Ended {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/multi-paxos").join(script).with_extension("txt");

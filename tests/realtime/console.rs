@@ -13,7 +13,7 @@ use splitbrain_core::base::NodeName;
 use splitbrain_sim::experiment::ShownState;
 use splitbrain_tools::standalone::console::{ConsoleCommand, ConsoleInput, ConsoleReader, InputLines, OpenedInput};
 
-use crate::pseudo_terminal::seen::Seen;
+use crate::support::pseudo_terminal::seen::Seen;
 
 /// Runs the console of server 1, which prints the command that each line stands for. The answer to `printQueue` comes
 /// late, while the next line is typed.

@@ -10,7 +10,7 @@ use std::process::{Command, Output, Stdio};
 
 use splitbrain_core::base::limits;
 
-use crate::binary::{Run, assert_left, golden};
+use crate::support::binary::{Run, assert_left, golden};
 
 /// Two servers, and a client of each.
 const NODES: &str = "joinServer 0\njoinServer 1\njoinClient 2 0\njoinClient 3 1\n";

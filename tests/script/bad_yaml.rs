@@ -8,7 +8,7 @@ use splitbrain_script as script;
 use splitbrain_script::{Notation, Source};
 use splitbrain_sim::experiment::TABLE;
 
-use crate::binary::{Run, golden};
+use crate::support::binary::{Run, golden};
 
 /// Three servers and a client.
 const CLUSTER: &str = "cluster: {servers: 3, clients: 1}\n";

@@ -8,8 +8,8 @@ use splitbrain_script as script;
 use splitbrain_script::{Notation, Source};
 use splitbrain_sim::experiment::{Script, TABLE, listed_protocols};
 
-use crate::binary::{Run, golden, master_in};
-use crate::files::scripts;
+use crate::support::binary::{Run, golden, master_in};
+use crate::support::files::scripts;
 
 fn read(name: &str, text: &str) -> Script {
     let source = Source::from_bytes(name, text.as_bytes().to_vec()).unwrap();

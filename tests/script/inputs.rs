@@ -8,7 +8,7 @@ use splitbrain_script::{Notation, Source};
 use splitbrain_sim::experiment::TABLE;
 use test_needs::needs;
 
-use crate::binary::{Run, golden};
+use crate::support::binary::{Run, golden};
 
 /// Returns the last command of a script, after checking that it survives `master fmt` to either notation.
 fn last_command(text: &str) -> Result<(String, Vec<String>), String> {

@@ -7,7 +7,7 @@ use std::fs;
 use std::thread;
 use std::time::Duration;
 
-use crate::binary::{Run, golden, kill};
+use crate::support::binary::{Run, golden, kill};
 use serde_json::Value;
 
 /// Returns what `master compare` prints for a script.
@@ -51,7 +51,7 @@ fn a_small_script_under_consensus() {
 /// isolated from 0.305 on. s2 leads from 1.202 on, so that the second put takes from 0.305 to 1.205.
 #[test]
 fn the_page_shows_what_is_printed() {
-    let page = include_str!("../docs/comparing.md");
+    let page = include_str!("../../docs/comparing.md");
     let script = page.split("```\n").nth(1).expect("a script");
     let said = compared(&["--protocols", "multi-paxos,gossip"], script);
     let table = said.split("stdout:\n").nth(1).expect("a table");
@@ -64,7 +64,7 @@ fn the_page_shows_what_is_printed() {
 /// the start. With Raft nobody leads before `heal` at 6.0075, and s5, which has all entries, leads 0.08 s later.
 #[test]
 fn the_page_of_stores_shows_what_a_constrained_election_costs() {
-    let page = include_str!("../docs/stores.md");
+    let page = include_str!("../../docs/stores.md");
     let said = compared(&["scripts/consensus/constrained-election.txt"], "");
     let figures = figure(&said, "time without a leader");
     let [multi_paxos, raft] = figures.split_whitespace().collect::<Vec<_>>()[..] else { panic!("{figures}") };

@@ -8,7 +8,7 @@ use splitbrain_explore::script_of_seed;
 use splitbrain_protocols::{multi_paxos, raft};
 use test_series::one_of;
 
-use crate::binary::{Run, golden};
+use crate::support::binary::{Run, golden};
 
 const SCRIPT: &str = "scripts/network/jitter-kills-and-several-servers.txt";
 const RUNS: usize = 100;

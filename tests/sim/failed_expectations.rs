@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use crate::binary::{Run, golden};
+use crate::support::binary::{Run, golden};
 
 /// Two servers, and a client of each.
 const NODES: &str = "joinServer 0\njoinServer 1\njoinClient 2 0\njoinClient 3 1\n";

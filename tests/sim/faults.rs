@@ -7,9 +7,9 @@ use splitbrain_script::CommandInfo;
 use splitbrain_sim::cluster::InMemory;
 use splitbrain_sim::experiment::{OutputForm, TABLE};
 
-use crate::files::scripts;
-use crate::generated::assert_current;
-use crate::library::{self, Run, Setup};
+use crate::support::files::scripts;
+use crate::support::generated::assert_current;
+use crate::support::in_memory::{self, Run, Setup};
 
 #[test]
 fn generated_table_of_faults_is_current() {
@@ -39,7 +39,7 @@ const FAULT_FOLDERS: [&str; 3] = ["network/", "process/", "disk/"];
 
 #[test]
 fn the_page_of_stores_has_the_types_of_all_messages() {
-    let (_, section) = include_str!("../docs/stores.md").split_once("\n## Message types\n").expect("the section");
+    let (_, section) = include_str!("../../docs/stores.md").split_once("\n## Message types\n").expect("the section");
     for kind in PROTOCOLS.iter().flat_map(|protocol| protocol.all_message_types()) {
         assert!(section.contains(&format!("`{kind}`")), "docs/stores.md does not say `{kind}`");
     }
@@ -85,7 +85,7 @@ fn effects(text: &str, without: &CommandInfo) -> (Verdict, Vec<String>) {
     let is_named = |protocol: &&Protocol| text.contains(&format!("protocol={}", protocol.name));
     let protocol = PROTOCOLS.iter().find(is_named).unwrap_or(&PROTOCOLS[0]);
     let setup = Setup { protocol, form: OutputForm::Transcript, spawner: InMemory };
-    let Run { verdict, out, err } = library::run(text, setup, Vec::<TraceHash>::new());
+    let Run { verdict, out, err } = in_memory::run(text, setup, Vec::<TraceHash>::new());
     assert!(!err.contains("error:"), "{err}");
     let is_echo = |line: &str| line.split_once(' ').is_some_and(|(_, command)| gives(without, command));
     // Warnings about faults without effect are left out, because they also differ if the fault has none.

@@ -29,7 +29,7 @@ use splitbrain_sim::cluster::InMemory;
 use splitbrain_sim::experiment::{OutputForm, TABLE};
 use test_series::one_of;
 
-use crate::library::{self, Setup};
+use crate::support::in_memory::{self, Setup};
 
 /// How many scripts are run in memory, unless `SPLITBRAIN_SCRIPTS` is set.
 const SCRIPTS: u64 = 2_000;
@@ -43,7 +43,7 @@ fn scripts() -> u64 {
 
 /// Returns what a script prints in memory.
 fn output_in_memory(text: &str) -> String {
-    let run = library::run(
+    let run = in_memory::run(
         text,
         Setup { protocol: &PROTOCOLS[0], form: OutputForm::Plain, spawner: InMemory },
         None::<TraceHash>,
@@ -195,7 +195,7 @@ fn random_scripts_meet_every_fault() {
 /// by then.
 #[test]
 fn a_stabilize_that_is_over_moves_nothing() {
-    let text = include_str!("../scripts/gossip/a-stabilize-that-is-over-moves-nothing.txt");
+    let text = include_str!("../../scripts/gossip/a-stabilize-that-is-over-moves-nothing.txt");
     for output in [output_in_memory(text), output_on_processes(text)] {
         assert_eq!(output, "a:1\na:1\n", "server 1, and server 2 only after its own stabilize");
     }

@@ -9,9 +9,9 @@ use splitbrain_protocols::PROTOCOLS;
 use splitbrain_sim::cluster::{InMemory, Interruption, ReplayStop, Replayed, TraceReplay, replay};
 use tempfile::TempDir;
 
-use crate::binary::{self, golden};
-use crate::files::scripts;
-use crate::library;
+use crate::support::binary::{self, golden};
+use crate::support::files::scripts;
+use crate::support::in_memory;
 
 /// A script with every fault that changes the content of a disk, and every kind of death.
 const EVERYTHING: &str = "joinServer 0\njoinServer 1\njoinServer 2\njoinClient 9 0\ndelay 0 1 5ms jitter 2ms\n\
@@ -28,7 +28,7 @@ fn replayed(trace: &str) -> Result<TraceReplay, ReplayStop> {
 }
 
 fn trace_in_memory(script: &str) -> String {
-    library::trace_in_memory(&PROTOCOLS[0], script)
+    in_memory::trace_in_memory(&PROTOCOLS[0], script)
 }
 
 /// Returns the number of steps in a trace.
@@ -224,7 +224,7 @@ fn what_a_release_has_recorded_is_done_again() {
         let output = master(&["replay", &format!("{}/tests/released/{name}.jsonl", env!("CARGO_MANIFEST_DIR"))], "");
         assert_eq!((output.status.code(), text(&output.stderr).as_str()), (Some(0), ""), "{name}");
     }
-    let trace = include_str!("released/nominated-leader-is-deposed.jsonl");
+    let trace = include_str!("../released/nominated-leader-is-deposed.jsonl");
     let revised = trace.replace(r#""protocol":"multi-paxos""#, r#""protocol":"multi-paxos","revision":"2""#);
     assert!(matches!(replayed(&revised), Err(ReplayStop::Difference(_))), "the trace needs no earlier rule");
 }

@@ -12,8 +12,8 @@ use splitbrain_sim::cluster::{InMemory, Interruption, Spawner};
 use splitbrain_sim::experiment::OutputForm;
 use tempfile::{TempDir, tempdir};
 
-use crate::files::scripts;
-use crate::library::{Run, Setup, run};
+use crate::support::files::scripts;
+use crate::support::in_memory::{Run, Setup, run};
 
 /// Returns a spawner for nodes as processes. Their files are in `folder`.
 fn processes(folder: &TempDir) -> Processes {

@@ -1,6 +1,6 @@
 //! Tests operations that nobody answers: the run reports them, and does not pass with `--strict`.
 
-use crate::binary::{Run, golden};
+use crate::support::binary::{Run, golden};
 
 /// Three servers with consensus, of which two have crashed.
 const NO_MAJORITY: &str = "cluster servers=3 clients=2 protocol=raft\nput c1 x 1\ncrash s2,s3\n";

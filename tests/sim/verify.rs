@@ -13,13 +13,13 @@ use splitbrain_sim::experiment::OutputForm;
 use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::binary::{Run, golden};
-use crate::library;
+use crate::support::binary::{Run, golden};
+use crate::support::in_memory;
 
 /// Returns how a run ended, and what it printed.
 fn run(script: &str, protocol: &'static Protocol) -> (Verdict, String) {
-    let setup = library::Setup { protocol, form: OutputForm::Plain, spawner: InMemory };
-    let library::Run { verdict, out, err } = library::run(script, setup, Vec::<Box<dyn Observer>>::new());
+    let setup = in_memory::Setup { protocol, form: OutputForm::Plain, spawner: InMemory };
+    let in_memory::Run { verdict, out, err } = in_memory::run(script, setup, Vec::<Box<dyn Observer>>::new());
     (verdict, out + &err)
 }
 

@@ -7,7 +7,7 @@ use splitbrain::{Options, Outcome};
 use splitbrain_diagram::read_diagram;
 use tempfile::TempDir;
 
-use crate::binary::{Run, golden};
+use crate::support::binary::{Run, golden};
 
 fn run(script: &str) -> Outcome {
     splitbrain::run(script, &Options::default())

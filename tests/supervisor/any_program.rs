@@ -13,7 +13,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::binary::{Run, golden, kill};
+use crate::support::binary::{Run, golden, kill};
 
 /// Returns the code blocks in this language from `docs/any-program.md`.
 fn blocks(language: &str) -> Vec<String> {

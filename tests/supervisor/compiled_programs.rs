@@ -7,7 +7,7 @@ use std::process::Command;
 use insta::assert_snapshot;
 use test_needs::needs;
 
-use crate::binary::{Run, golden};
+use crate::support::binary::{Run, golden};
 
 /// Builds a program in `folder` with this command, whose last word is the source. Returns the path of the program.
 fn build(folder: &Path, command: &[&str]) -> String {

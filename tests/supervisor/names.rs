@@ -2,7 +2,7 @@
 
 use test_needs::needs;
 
-use crate::binary::{Run, golden};
+use crate::support::binary::{Run, golden};
 
 /// Runs a script in virtual time and by the wall clock. Both must print the same, and end well.
 fn in_both_times(script: &str) -> String {

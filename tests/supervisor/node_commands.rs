@@ -2,7 +2,7 @@
 
 use test_needs::needs;
 
-use crate::binary::{Run, golden};
+use crate::support::binary::{Run, golden};
 
 #[needs(namespaces)]
 #[test]

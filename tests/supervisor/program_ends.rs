@@ -5,7 +5,7 @@ use std::fs;
 use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::binary::{Run, golden};
+use crate::support::binary::{Run, golden};
 
 /// Needs a moment to end after SIGTERM, ends with 3 when it is told to, and keeps a connection open when it is told to.
 const SERVER: &str = r#"

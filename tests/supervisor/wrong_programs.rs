@@ -7,7 +7,7 @@ use std::path::Path;
 
 use test_needs::needs;
 
-use crate::binary::{Run, golden, master_in};
+use crate::support::binary::{Run, golden, master_in};
 
 const PROGRAM: &str = "tests/maelstrom/wrong.py";
 const WORKLOAD: &str = "nodes 2\nworkload echo time=2s\n";

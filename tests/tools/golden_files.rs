@@ -6,7 +6,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Output;
 
-use crate::binary::{Run, golden, master_in};
+use crate::support::binary::{Run, golden, master_in};
 use tempfile::TempDir;
 
 /// Two servers with different stores, and a snapshot of their stores and of a chain.

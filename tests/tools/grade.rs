@@ -15,9 +15,9 @@ use tempfile::TempDir;
 use test_needs::needs;
 use test_series::one_of;
 
-use crate::binary::{golden, master_in};
+use crate::support::binary::{golden, master_in};
 
-const RIGHT: &str = include_str!("../examples/course/submissions/right/server.py");
+const RIGHT: &str = include_str!("../../examples/course/submissions/right/server.py");
 
 /// A folder with scripts, submissions and results.
 struct Desk {
@@ -58,7 +58,7 @@ impl Desk {
 
     /// Adds the submission with this name: a folder of `tests/grade/submissions`, or the right one with a mistake.
     fn submit(&self, name: &str) {
-        let mistakes: Vec<Value> = serde_json::from_str(include_str!("grade/mistakes.json")).expect("JSON");
+        let mistakes: Vec<Value> = serde_json::from_str(include_str!("../grade/mistakes.json")).expect("JSON");
         if let Some(mistake) = mistakes.iter().find(|mistake| mistake["name"] == name) {
             let [right, wrong] = ["replace", "by"].map(|field| mistake[field].as_str().expect("a text"));
             return self.write(&format!("{name}/server.py"), &RIGHT.replace(right, wrong));
@@ -288,7 +288,7 @@ fn golden_files_decide_where_a_script_has_no_check() {
         "scripts/get.txt",
         "run \"python3 register.py\"\ncluster servers=1 clients=1\nput c1 a 1\ncrash s1\nrestart s1\nprintStore s1\n",
     );
-    desk.write("saves/register.py", include_str!("../examples/register.py"));
+    desk.write("saves/register.py", include_str!("../../examples/register.py"));
     assert!(golden(&desk.grade(&["saves"])).contains("get.txt checks nothing"));
     for (line, points, reason) in [
         ("a:1", "1 of 1", ""),

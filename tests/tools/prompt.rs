@@ -7,8 +7,8 @@ use std::thread;
 
 use test_needs::needs;
 
-use crate::pseudo_terminal::PseudoTerminal;
-use crate::pseudo_terminal::seen::Seen;
+use crate::support::pseudo_terminal::PseudoTerminal;
+use crate::support::pseudo_terminal::seen::Seen;
 
 /// Types lines at the prompt of a terminal without a line editor. Returns the standard output and standard error of
 /// `master`, and its exit code. Both streams are pipes, so that they do not contain what the terminal shows.

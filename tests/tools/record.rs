@@ -16,8 +16,8 @@ use std::process::Output;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::binary::{self, Run};
-use crate::files::{files_below, scripts};
+use crate::support::binary::{self, Run};
+use crate::support::files::{files_below, scripts};
 
 /// A temporary folder in which `master` runs.
 struct Place(TempDir);

@@ -7,8 +7,8 @@ use std::process::Command;
 use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::binary::{Run, master_in};
-use crate::pseudo_terminal::seen::Seen;
+use crate::support::binary::{Run, master_in};
+use crate::support::pseudo_terminal::seen::Seen;
 
 const CTRL_C: &str = "\u{3}";
 /// Moves the cursor to the beginning of its line, and erases the line.

@@ -10,7 +10,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use test_needs::needs;
 
-use crate::binary::{Run, golden, master_in};
+use crate::support::binary::{Run, golden, master_in};
 
 /// Returns the exit code of `master check` for a history, and what it prints.
 fn check(history: impl AsRef<[u8]>) -> (i32, String) {

@@ -11,7 +11,7 @@ use std::fs;
 
 use tempfile::TempDir;
 
-use crate::binary::{Run, golden};
+use crate::support::binary::{Run, golden};
 
 /// A working directory with the script `s.txt` and the server `idle.py`.
 struct Directory(TempDir);

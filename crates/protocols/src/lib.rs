@@ -10,7 +10,7 @@
 //! 2. Describe it in a `const PROTOCOL`, and add that to [`PROTOCOLS`]. Scripts, `compare` and servers by hand know it
 //!    then.
 //! 3. With consensus, implement `ProtocolUnderTest` for it, add it to the tests of `invariant_tests.rs` in splitbrain-explore, and
-//!    name its messages in `tests/consensus/words.rs`. The tests of all protocols with consensus then include it.
+//!    name its messages in `tests/support/consensus/words.rs`. The tests of all protocols with consensus then include it.
 
 pub mod client;
 pub mod gossip;

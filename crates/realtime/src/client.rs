@@ -516,13 +516,15 @@ impl Client {
                 if connected >= majority && connected.saturating_sub(learners.len() as u32) < majority =>
             {
                 let lost = without_disks(&learners);
-                format!("no quorum: at most {connected} of {all} servers can reach each other, and {lost}")
+                format!(
+                    "no quorum: no more than {connected} of the {all} servers are connected to each other, and {lost}"
+                )
             }
             (Consistency::Consensus, Some((leader, status))) if status.connected >= majority => {
                 format!("{} is the leader, but has not committed the operation yet", leader.in_words())
             }
             (Consistency::Consensus, _) if connected < majority => {
-                format!("no quorum: at most {connected} of {all} servers can reach each other")
+                format!("no quorum: no more than {connected} of the {all} servers are connected to each other")
             }
             (Consistency::Consensus, _) => "no leader has been elected yet".to_owned(),
         }

@@ -86,7 +86,7 @@ fn a_learner_leaves_no_majority_where_another_server_is_down() {
         let mut client = cluster.client(2);
         client.begin("put 'a' 2");
         client.console.wait_for_remark(
-            "`put 'a' 2` is waiting: no quorum: at most 2 of 3 servers can reach each other, and server 3 lost its \
+            "`put 'a' 2` is waiting: no quorum: no more than 2 of the 3 servers are connected to each other, and server 3 lost its \
              disk and is a non-voting learner",
         );
     });
@@ -98,7 +98,7 @@ fn a_learner_leaves_no_majority_where_another_server_is_down() {
 fn a_server_needs_little_room_and_says_where_a_folder_cannot_be_synced() {
     let mut cluster = Cluster::planned(Plan { servers: 1, ..Plan::of("raft") });
     let library = cluster.path("poor_disk.so");
-    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/by_hand/poor_disk.c");
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/realtime/standalone/poor_disk.c");
     let built = Command::new("cc").args(["-shared", "-fPIC", "-o"]).arg(&library).arg(source).status();
     assert!(built.expect("the compiler that links Rust").success());
     let mut client = cluster.client(1);
@@ -153,7 +153,7 @@ fn a_server_whose_log_was_cut_short_does_not_begin() {
 fn a_folder_of_format_1_is_opened_whole() {
     under_both(|protocol| {
         let mut cluster = Cluster::planned(Plan { servers: 1, ..Plan::of(protocol) });
-        let old = format!("{}/tests/by_hand/folders_of_format_1/{protocol}", env!("CARGO_MANIFEST_DIR"));
+        let old = format!("{}/tests/realtime/standalone/folders_of_format_1/{protocol}", env!("CARGO_MANIFEST_DIR"));
         fs::create_dir_all(cluster.data(1)).expect("the folder can be written");
         for name in ["founding.json", "log"] {
             fs::copy(format!("{old}/{name}"), cluster.data(1).join(name)).expect("it is in the repository");

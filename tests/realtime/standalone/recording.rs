@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use super::harness::{Cluster, Plan, ended, eventually};
-use crate::recordings::{self, difference, with_line};
+use crate::sim::recordings::{self, difference, with_line};
 
 fn replay(file: &Path) -> Output {
     let folder = file.parent().expect("it is in a folder");

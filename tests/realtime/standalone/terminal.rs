@@ -5,7 +5,7 @@ use std::thread;
 use std::time::Duration;
 
 use super::harness::{Cluster, Plan};
-use crate::pseudo_terminal::seen::Seen;
+use crate::support::pseudo_terminal::seen::Seen;
 
 /// The characters that the keys send.
 const CTRL_C: &str = "\u{3}";

@@ -10,7 +10,7 @@ use splitbrain_script::Source;
 use splitbrain_sim::cluster::{InMemory, Interruption};
 use splitbrain_sim::experiment::{OnFinding, OutputForm, RunOptions, SnapshotOutput, TABLE, own_program, run_script};
 
-use crate::files::scripts;
+use crate::support::files::scripts;
 
 /// Keeps the account of a run.
 #[derive(Clone, Default)]

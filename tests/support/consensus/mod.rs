@@ -19,7 +19,7 @@ use splitbrain_protocols::Protocol;
 use splitbrain_sim::cluster::InMemory;
 use splitbrain_sim::experiment::OutputForm;
 
-use crate::library::{self, Setup};
+use crate::support::in_memory::{self, Setup};
 
 /// What was seen of a run.
 #[derive(Default)]
@@ -138,7 +138,7 @@ pub fn run(text: &str, protocol: &'static Protocol, others: Vec<Box<dyn Observer
     let seen = Rc::default();
     let witness: Box<dyn Observer> = Box::new(Witness(Rc::clone(&seen)));
     let setup = Setup { protocol, form: OutputForm::Transcript, spawner: InMemory };
-    let library::Run { verdict, out, err } = library::run(text, setup, others.into_iter().chain([witness]));
+    let in_memory::Run { verdict, out, err } = in_memory::run(text, setup, others.into_iter().chain([witness]));
     Ended { seen: seen.take(), transcript: out, verdict, err }
 }
 

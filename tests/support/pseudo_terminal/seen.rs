@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
 use super::PseudoTerminal;
-use crate::binary::kill;
+use crate::support::binary::kill;
 
 /// How long a process may take to show what it is waited for. Generous: what takes so long hangs.
 const PATIENCE: Duration = Duration::from_secs(60);

@@ -73,7 +73,7 @@ fn an_interrupted_runner_leaves_no_process_and_no_file() {
         let runner = waiting.folder.command(&["--accept", "-j", "1"]).spawn().unwrap();
         waiting.until_started();
         assert!(!waiting.processes().is_empty());
-        crate::binary::kill(runner.id().cast_signed(), signal);
+        crate::support::binary::kill(runner.id().cast_signed(), signal);
         let said = waiting.folder.said(&runner.wait_with_output().unwrap());
         assert_eq!(said.code, 130, "{said:?}");
         assert!(said.out.contains("2 scripts: 1 accepted, interrupted, 1 without a result"), "{}", said.out);

@@ -184,7 +184,7 @@ fn an_interrupted_suite_reports_the_results_that_it_has() {
     folder.write("scripts/a.txt", format!("{SMALL}expect get 1 a == 2\n"));
     let runner = folder.command(&["--html", "report", "--summary", "summary.md", "-j", "1"]).spawn().unwrap();
     waiting.until_started();
-    crate::binary::kill(runner.id().cast_signed(), "INT");
+    crate::support::binary::kill(runner.id().cast_signed(), "INT");
     assert_eq!(folder.said(&runner.wait_with_output().unwrap()).code, 130);
     let verdict = "✗ Interrupted after 1 of 2 cases";
     assert_in_order(
@@ -202,7 +202,7 @@ fn the_index_is_written_although_standard_output_was_closed_before_the_end() {
     waiting.until_started();
     // No case has ended yet, so the totals are the first line that cannot be written.
     drop(runner.stdout.take());
-    crate::binary::kill(runner.id().cast_signed(), "HUP");
+    crate::support::binary::kill(runner.id().cast_signed(), "HUP");
     assert!(!runner.wait().unwrap().success());
     assert!(folder.read("report/index.html").contains("✗ Interrupted after 0 of 1 case"));
 }

@@ -7,8 +7,8 @@ use serde_json::Value;
 use splitbrain_explore::script_of_seed;
 use splitbrain_protocols::{gossip, raft};
 
-use crate::files::scripts;
-use crate::library::trace_in_memory;
+use crate::support::files::scripts;
+use crate::support::in_memory::trace_in_memory;
 
 /// A script in which faults of links and disks meet messages on their way.
 const FAULTS: &str = "cluster servers=3 clients=1 protocol=raft seed=3\nput c1 a 0\nloss s1 s2 30%\nduplicate s2 s3 60%\n\

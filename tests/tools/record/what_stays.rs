@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use test_needs::needs;
 
 use super::{Place, Record, assert_golden};
-use crate::binary::{Run, golden, kill, master_in, record_of};
+use crate::support::binary::{Run, golden, kill, master_in, record_of};
 
 const SCRIPT: &str = "joinServer 0\njoinClient 1 0\nput 1 a 1\nget 1 a\n";
 /// Its run ends with exit code 3.

@@ -8,7 +8,7 @@ use splitbrain_core::machine::{Input, Machine, Outputs, Violation};
 use test_needs::needs;
 
 use super::{Directory, assert_says};
-use crate::binary::Run;
+use crate::support::binary::Run;
 
 #[test]
 fn shards_that_have_judged_nothing_merge_to_undecided() {

@@ -520,7 +520,12 @@ impl<A> StepWriter<'_, A> {
     fn refuse_nothing(&mut self, name: &Text, value: &Node, command: Option<&CommandInfo>) {
         if command.is_some_and(|command| command.parameters.is_empty()) {
             let what = format!("unexpected colon after `{}`", name.text);
-            return self.refuse(name.place, what, "this command takes no arguments", format!("write `- {}`", name.text));
+            return self.refuse(
+                name.place,
+                what,
+                "this command takes no arguments",
+                format!("write `- {}`", name.text),
+            );
         }
         let what = format!("missing value after `{}:`", name.text);
         let help = command.map_or_else(String::new, |command| self.hint(command));

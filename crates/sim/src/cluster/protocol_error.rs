@@ -294,7 +294,7 @@ impl LineProblem {
 
     /// Rewords the text of an error of serde in the terms of JSON, where serde uses those of Rust. The position is left
     /// out.
-    pub(super) fn in_json_terms(error: &str) -> String {
+    pub fn in_json_terms(error: &str) -> String {
         let reason = error.rsplit_once(" at line ").map_or(error, |(reason, _)| reason);
         if let Some(field) = reason.strip_prefix("missing field ") {
             return format!("the field {field} is missing");

@@ -1,0 +1,4 @@
+//! Tests of `master show`, on a terminal and in a browser.
+
+mod show;
+mod show_page;

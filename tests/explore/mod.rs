@@ -1,0 +1,5 @@
+//! Tests of random and exhaustive searches, and the planted bugs that they must find.
+
+mod planted;
+mod scope;
+mod search;

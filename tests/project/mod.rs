@@ -1,0 +1,7 @@
+//! Tests of the repository as a whole: its golden files, README, help, generated pages and source rules.
+
+mod architecture;
+mod golden;
+mod help;
+mod readme;
+mod reference;

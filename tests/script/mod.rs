@@ -1,0 +1,7 @@
+//! Tests of scripts in lines and in YAML: what is accepted, the errors, and `master fmt`.
+
+mod bad_scripts;
+mod bad_yaml;
+mod fmt;
+mod inputs;
+mod piped_scripts;

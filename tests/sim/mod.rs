@@ -1,0 +1,13 @@
+//! Tests of runs: determinism, faults, expectations, `verify`, comparisons and replay.
+
+mod compare;
+mod determinism;
+mod failed_expectations;
+mod faults;
+mod model;
+pub mod recordings;
+mod replay;
+mod traces;
+mod unanswered;
+mod verify;
+mod wording;

@@ -1,0 +1,10 @@
+//! Tests of unmodified programs in virtual time.
+
+mod any_program;
+#[cfg(target_arch = "x86_64")]
+mod compiled_programs;
+mod names;
+mod node_commands;
+mod program_ends;
+#[cfg(target_arch = "x86_64")]
+mod wrong_programs;

@@ -1,0 +1,8 @@
+//! Code that several groups of tests share. `needs` and `series` are crates, because unit tests use them too.
+
+pub mod binary;
+pub mod consensus;
+pub mod files;
+pub mod generated;
+pub mod in_memory;
+pub mod pseudo_terminal;
