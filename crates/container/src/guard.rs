@@ -19,7 +19,6 @@ use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::Path;
 use std::process::{Command, ExitCode, ExitStatus, exit};
 
-use fork::Fork;
 use nix::sched::{sched_getaffinity, sched_setaffinity};
 use nix::sys::personality::{self, Persona};
 use nix::sys::prctl::{set_dumpable, set_thp_disable};
@@ -30,12 +29,11 @@ use rustix::process::WaitOptions;
 use signal_hook::consts::{SIGCHLD, SIGCONT, SIGKILL, SIGTERM};
 use signal_hook::iterator::Signals;
 use signal_hook::low_level;
+use splitbrain_sys::{ForkResult, fork};
 
 use crate::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
 use crate::namespaces::{NetworkPlace, start_in_namespaces};
-use crate::process_tree::{
-    adopt_orphans, end_children, exit_status, follow, follow_parent, fork_single_thread, reap_all_but,
-};
+use crate::process_tree::{adopt_orphans, end_children, exit_status, follow, follow_parent, reap_all_but};
 
 /// The signal that ends a guard and all processes below it. It comes from the master, or from the kernel when the
 /// guard's parent ends. A guard that has not installed its handlers yet dies of this signal, and has started nothing by
@@ -110,8 +108,8 @@ fn guard_over(master: i32, master_thread: i32, start: impl FnOnce() -> io::Resul
 fn start(guarded: Guarded, words: &[String]) -> io::Result<Pid> {
     let null = File::options().read(true).write(true).open("/dev/null")?;
     let guard = i32::try_from(std::process::id()).expect("a process id");
-    let process = match fork_single_thread()? {
-        Fork::Child => {
+    let process = match fork()? {
+        ForkResult::Child => {
             let ready = follow_parent(guard).and_then(|()| Ok(setpgid(Pid::from_raw(0), Pid::from_raw(0))?));
             let ready = ready.and_then(|()| match guarded {
                 Guarded::Program => keep_capabilities(SERVER_CAPABILITIES),
@@ -120,7 +118,7 @@ fn start(guarded: Guarded, words: &[String]) -> io::Result<Pid> {
             eprintln!("{}", ready.err().unwrap_or_else(|| exec(words)));
             exit(1)
         }
-        Fork::Parent(process) => Pid::from_raw(process),
+        ForkResult::Parent { child } => child,
     };
     // Parent and child both set the group, because it must exist before the child calls `exec` and before the parent
     // sends signals to it. The slower one of them may fail.

@@ -11,7 +11,6 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 use std::{fs, io};
 
-use fork::{Fork, fork};
 use nix::errno::Errno;
 use nix::sys::prctl::{set_child_subreaper, set_pdeathsig};
 use nix::sys::signal::{Signal, kill};
@@ -36,20 +35,6 @@ pub(super) fn follow(parent: i32, signal: Signal) -> io::Result<()> {
     set_pdeathsig(signal)?;
     // If the parent ended before `set_pdeathsig`, no signal will come. This process then has another parent.
     if getppid() == Pid::from_raw(parent) { Ok(()) } else { Err(io::Error::other("the parent process has exited")) }
-}
-
-/// Forks this process, which must have a single thread. `fork` copies only the calling thread, so a lock that another
-/// one holds would stay locked in the copy for ever. The crate declares the function safe all the same.
-///
-/// # Errors
-/// The kernel refuses.
-///
-/// # Panics
-/// In builds with debug assertions, such as tests, if there are several threads.
-pub(super) fn fork_single_thread() -> io::Result<Fork> {
-    let has_one_thread = || fs::read_dir("/proc/self/task").is_ok_and(|threads| threads.count() == 1);
-    debug_assert!(has_one_thread(), "a process with several threads forks");
-    fork()
 }
 
 /// Kills the processes that a run has left, when it is dropped.

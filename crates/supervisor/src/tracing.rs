@@ -6,7 +6,7 @@ use std::io;
 use nix::libc;
 use nix::unistd::Pid;
 use rustix::process::{WaitOptions, wait, waitpid};
-use safeptrace::Stopped;
+use splitbrain_sys::ptrace;
 
 /// The number of a signal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,33 +40,29 @@ impl Signal {
 
     /// Lets a thread go on with this signal.
     pub fn deliver(self, thread: Pid) -> io::Result<()> {
-        stopped(thread).resume_raw(self.0).map(drop).map_err(io::Error::other)
+        ptrace::cont(thread, self.0)
     }
 
     /// Lets a thread go on with this signal, until it has entered the handler or has carried out an instruction.
     pub fn deliver_and_step(self, thread: Pid) -> io::Result<()> {
-        stopped(thread).step_raw(self.0).map(drop).map_err(io::Error::other)
+        ptrace::step(thread, self.0)
     }
-}
-
-fn stopped(thread: Pid) -> Stopped {
-    Stopped::new_unchecked(safeptrace::Pid::from_raw(thread.as_raw()))
 }
 
 /// Decides what a handler finds out about the signal with which a thread has stopped: the reason, and two numbers whose
 /// meaning depends on that.
 pub(super) fn set_information(thread: i32, signal: Signal, reason: i32, [first, second]: [u64; 2]) -> io::Result<()> {
-    let mut information = [0; 128];
+    let mut information = [0; ptrace::SIGINFO_SIZE];
     information[..4].copy_from_slice(&signal.0.to_le_bytes());
     information[8..12].copy_from_slice(&reason.to_le_bytes());
     information[16..24].copy_from_slice(&first.to_le_bytes());
     information[24..32].copy_from_slice(&second.to_le_bytes());
-    stopped(Pid::from_raw(thread)).setsiginfo_bytes(&information).map_err(io::Error::other)
+    ptrace::set_siginfo(Pid::from_raw(thread), &information)
 }
 
 /// Returns the signals that a stopped thread blocks.
 pub(super) fn blocked_signals(thread: i32) -> u64 {
-    stopped(Pid::from_raw(thread)).getsigmask().unwrap_or(0)
+    ptrace::sigmask(Pid::from_raw(thread)).unwrap_or(0)
 }
 
 /// What has stopped or ended a thread.

@@ -23,23 +23,23 @@ use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, ExitStatus, exit};
 
-use fork::Fork;
 use nix::libc;
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::prctl::{set_dumpable, set_pdeathsig};
 use nix::sys::signal::{SigSet, Signal};
-use nix::unistd::{Pid, dup2_stdin, dup2_stdout};
+use nix::unistd::{dup2_stdin, dup2_stdout};
 use rustix::mount::{MountFlags, mount};
 use rustix::process::{Gid, Resource, Rlimit, Uid, WaitOptions, geteuid, setrlimit};
 use rustix::thread::{CapabilitySet, set_thread_gid, set_thread_groups, set_thread_uid};
 use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
 use serde::{Deserialize, Serialize};
+use splitbrain_sys::{ForkResult, fork};
 
 use crate::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
 use crate::guard::{end_like, not_started};
 use crate::host_errors::{is_refusal, while_trying};
 use crate::namespaces::{enter_new_namespaces, keep_ids, start_loopback};
-use crate::process_tree::{adopt_orphans, end_children, exit_status, fork_single_thread};
+use crate::process_tree::{adopt_orphans, end_children, exit_status};
 use crate::socket_filter::restrict_socket_families;
 
 pub use root::{SYSTEM_FOLDERS, SandboxFolders};
@@ -117,15 +117,15 @@ fn start_first_process(sandbox: &Sandbox, words: &[String], report: &File) -> io
     }
     // The first process of a namespace cannot die of a signal of its own, so it sends the program's status.
     let (mut status, sender) = io::pipe()?;
-    let first = match fork_single_thread()? {
-        Fork::Child => {
+    let first = match fork()? {
+        ForkResult::Child => {
             match be_first_process(sandbox, words, (report, &null)) {
                 Ok(status) => _ = (&sender).write_all(&status.into_raw().to_ne_bytes()),
                 Err(error) => SandboxReport::of_error(&error).write(report),
             }
             exit(0)
         }
-        Fork::Parent(first) => Pid::from_raw(first),
+        ForkResult::Parent { child } => child,
     };
     drop(sender);
     close_stdin_and_stdout(&null)?;
@@ -145,13 +145,13 @@ fn be_first_process(sandbox: &Sandbox, words: &[String], (report, null): (&File,
     set_pdeathsig(Signal::SIGKILL)?;
     adopt_orphans()?;
     sandbox.folders.iter().try_for_each(SandboxFolders::mount_as_root_folder)?;
-    let program = match fork_single_thread()? {
-        Fork::Child => {
+    let program = match fork()? {
+        ForkResult::Child => {
             let Err(error) = become_program(sandbox, words, report);
             eprintln!("{error}");
             exit(1)
         }
-        Fork::Parent(program) => Pid::from_raw(program),
+        ForkResult::Parent { child } => child,
     };
     set_dumpable(false)?;
     close_stdin_and_stdout(null)?;

@@ -1,0 +1,10 @@
+//! All unsafe code of splitbrain, behind a safe API: `fork`, and four `ptrace` requests.
+//!
+//! Every function is sound for all arguments, and every unsafe block says why. The crate has no policy, and no syscall
+//! for which `nix` or `rustix` has a safe wrapper that suffices. Nothing here depends on the CPU architecture.
+
+mod fork;
+pub mod ptrace;
+
+pub use fork::fork;
+pub use nix::unistd::ForkResult;

@@ -1,0 +1,176 @@
+//! The `ptrace` requests that `nix` lacks, or cannot make for a real-time signal such as that of `pthread_cancel`.
+//!
+//! Signals are plain numbers. Every request fails with `ESRCH` unless the calling thread traces `tid`, and `tid` is in a
+//! ptrace stop. A process cannot trace its own threads, so no request changes the state of this one.
+
+use std::ffi::c_void;
+use std::{io, ptr};
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::unistd::Pid;
+
+/// The size of the kernel's `siginfo_t` in bytes, on every architecture.
+pub const SIGINFO_SIZE: usize = 128;
+
+const _: () = assert!(size_of::<libc::siginfo_t>() == SIGINFO_SIZE);
+
+/// The argument `addr` of a request that ignores it.
+const UNUSED: *mut c_void = ptr::null_mut();
+
+/// Resumes a thread and delivers `signal` to it, or none if that is 0 (`PTRACE_CONT`).
+///
+/// # Errors
+/// `ESRCH`, or `EIO` if `signal` is not a signal.
+pub fn cont(tid: Pid, signal: i32) -> io::Result<()> {
+    // SAFETY: This request takes `data` as a number, and accesses no memory of this process.
+    check(unsafe { libc::ptrace(libc::PTRACE_CONT, tid.as_raw(), UNUSED, number(signal as usize)) })
+}
+
+/// Like [`cont`], but the thread stops again after one instruction, or on entering the handler (`PTRACE_SINGLESTEP`).
+///
+/// # Errors
+/// `ESRCH`, or `EIO` if `signal` is not a signal.
+pub fn step(tid: Pid, signal: i32) -> io::Result<()> {
+    // SAFETY: This request takes `data` as a number, and accesses no memory of this process.
+    check(unsafe { libc::ptrace(libc::PTRACE_SINGLESTEP, tid.as_raw(), UNUSED, number(signal as usize)) })
+}
+
+/// Replaces the `siginfo_t` of the signal that has stopped a thread (`PTRACE_SETSIGINFO`).
+///
+/// # Errors
+/// `ESRCH`, or `EINVAL` if the stop has no `siginfo_t`.
+pub fn set_siginfo(tid: Pid, siginfo: &[u8; SIGINFO_SIZE]) -> io::Result<()> {
+    // SAFETY: The kernel reads at most `SIGINFO_SIZE` bytes at `data`, at any alignment, and keeps no pointer to them.
+    check(unsafe { libc::ptrace(libc::PTRACE_SETSIGINFO, tid.as_raw(), UNUSED, siginfo.as_ptr()) })
+}
+
+/// Returns the signals that a thread blocks: bit `n - 1` is set for signal `n` (`PTRACE_GETSIGMASK`).
+///
+/// # Errors
+/// `ESRCH`.
+pub fn sigmask(tid: Pid) -> io::Result<u64> {
+    let mut mask = 0_u64;
+    // SAFETY: The kernel writes as many bytes to `data` as `addr` says, which is the size of `mask`, or fails. Every bit
+    // pattern is a valid `u64`.
+    check(unsafe { libc::ptrace(libc::PTRACE_GETSIGMASK, tid.as_raw(), number(size_of::<u64>()), &raw mut mask) })?;
+    Ok(mask)
+}
+
+/// Returns a number as the pointer that the variadic `ptrace` expects.
+fn number(value: usize) -> *mut c_void {
+    ptr::without_provenance_mut(value)
+}
+
+fn check(result: libc::c_long) -> io::Result<()> {
+    Errno::result(result)?;
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use nix::sys::ptrace::{getsiginfo, traceme};
+    use nix::sys::signal::{SigSet, Signal, kill, raise};
+    use nix::unistd::ForkResult;
+    use test_needs::needs;
+
+    use super::*;
+
+    const REAL_TIME_SIGNAL: i32 = 40;
+
+    /// Starts a tracee that blocks only SIGUSR1 and has stopped with SIGUSR2. If it is resumed, it exits with 7.
+    fn stopped_tracee() -> Pid {
+        // SAFETY: The child makes only async-signal-safe calls.
+        match unsafe { nix::unistd::fork() }.unwrap() {
+            ForkResult::Child => {
+                let masked = SigSet::from(Signal::SIGUSR1).thread_set_mask();
+                let stopped = masked.and_then(|()| traceme()).and_then(|()| raise(Signal::SIGUSR2));
+                // SAFETY: `_exit` has no precondition.
+                unsafe { libc::_exit(if stopped.is_ok() { 7 } else { 1 }) }
+            }
+            ForkResult::Parent { child } => {
+                assert_eq!(wait(child), stopped_by(libc::SIGUSR2));
+                child
+            }
+        }
+    }
+
+    /// Returns the raw wait status, since `nix` cannot represent one with a real-time signal.
+    fn wait(child: Pid) -> i32 {
+        let mut status = 0;
+        // SAFETY: `status` is valid for the write of one `int`.
+        assert_eq!(unsafe { libc::waitpid(child.as_raw(), &raw mut status, 0) }, child.as_raw());
+        status
+    }
+
+    fn stopped_by(signal: i32) -> i32 {
+        libc::W_STOPCODE(signal)
+    }
+
+    fn end(tracee: Pid) {
+        kill(tracee, Signal::SIGKILL).unwrap();
+        assert_eq!(wait(tracee), libc::SIGKILL);
+    }
+
+    #[needs(ptrace)]
+    #[test]
+    fn cont_and_step_deliver_a_real_time_signal() {
+        for resume in [cont, step] {
+            let tracee = stopped_tracee();
+            resume(tracee, REAL_TIME_SIGNAL).unwrap();
+            assert_eq!(wait(tracee), libc::W_EXITCODE(0, REAL_TIME_SIGNAL));
+        }
+    }
+
+    #[needs(ptrace)]
+    #[test]
+    fn step_stops_again_and_cont_does_not() {
+        let tracee = stopped_tracee();
+        step(tracee, 0).unwrap();
+        assert_eq!(wait(tracee), stopped_by(libc::SIGTRAP));
+        cont(tracee, 0).unwrap();
+        assert_eq!(wait(tracee), libc::W_EXITCODE(7, 0));
+    }
+
+    #[needs(ptrace)]
+    #[test]
+    fn a_number_that_is_no_signal_is_rejected() {
+        let tracee = stopped_tracee();
+        for signal in [-1, 1000, i32::MIN] {
+            assert_eq!(cont(tracee, signal).unwrap_err().raw_os_error(), Some(libc::EIO));
+            assert_eq!(step(tracee, signal).unwrap_err().raw_os_error(), Some(libc::EIO));
+        }
+        end(tracee);
+    }
+
+    #[needs(ptrace)]
+    #[test]
+    fn siginfo_is_replaced() {
+        let tracee = stopped_tracee();
+        let mut siginfo = [0; SIGINFO_SIZE];
+        siginfo[..4].copy_from_slice(&REAL_TIME_SIGNAL.to_ne_bytes());
+        siginfo[8..12].copy_from_slice(&libc::SI_TIMER.to_ne_bytes());
+        set_siginfo(tracee, &siginfo).unwrap();
+        let read = getsiginfo(tracee).unwrap();
+        end(tracee);
+        assert_eq!((read.si_signo, read.si_code), (REAL_TIME_SIGNAL, libc::SI_TIMER));
+    }
+
+    #[needs(ptrace)]
+    #[test]
+    fn sigmask_has_the_blocked_signals() {
+        let tracee = stopped_tracee();
+        let mask = sigmask(tracee);
+        end(tracee);
+        assert_eq!(mask.unwrap(), 1 << (libc::SIGUSR1 - 1));
+    }
+
+    #[needs(ptrace)]
+    #[test]
+    fn every_request_fails_for_a_thread_that_is_not_traced() {
+        let tid = Pid::this();
+        for result in [cont(tid, 0), step(tid, 0), set_siginfo(tid, &[0; SIGINFO_SIZE]), sigmask(tid).map(drop)] {
+            assert_eq!(result.unwrap_err().raw_os_error(), Some(libc::ESRCH));
+        }
+    }
+}
