@@ -8,6 +8,7 @@
 
 mod kind;
 mod pattern;
+mod phrases;
 mod reader;
 mod reports;
 

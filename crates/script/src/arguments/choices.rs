@@ -154,7 +154,7 @@ impl<'r> ArgumentReader<'r> {
         self.report(word.range.clone(), |reader, place| {
             let meant = nearest_choice(word.text, choices.iter().copied());
             let invalid = format!("invalid argument {} for `{}`", in_backquotes(word.text), reader.typed);
-            let expected = format!("expected {}", super::reports::alternatives(choices.iter().copied()));
+            let expected = format!("expected {}", super::phrases::alternatives(choices.iter().copied()));
             let mistake = match choices.len() <= CHOICES_IN_MESSAGE {
                 true => Diagnostic::new(format!("{invalid}; {expected}"), place),
                 false => Diagnostic::new(invalid, place).help(expected),

@@ -283,7 +283,7 @@ impl<'r> ArgumentReader<'r> {
             return;
         }
         let (at, name) = (self.behind_name + behind.len() - first.len(), node.called());
-        let (place, noun) = (self.line.place(at..at), super::reports::described(&name));
+        let (place, noun) = (self.line.place(at..at), super::phrases::described(&name));
         let mistake = Diagnostic::new(format!("`{}` is missing {noun}", self.typed), place)
             .label(format!("{name} expected before this"))
             .help(self.line.hint(self.command, None));
