@@ -103,7 +103,6 @@ enum Answer {
     Error { code: ErrorCode, text: String },
 }
 
-#[doc(hidden)]
 impl From<&Request> for ClientFrame {
     fn from(request: &Request) -> Self {
         // The client's name is not sent, because the server knows it from the connection.
@@ -117,7 +116,6 @@ impl From<&Request> for ClientFrame {
     }
 }
 
-#[doc(hidden)]
 impl From<ClientFrame> for Request {
     fn from(asked: ClientFrame) -> Self {
         let ClientFrame { sequence: msg_id, session, operation, after, clock } = asked;
@@ -129,7 +127,6 @@ impl From<ClientFrame> for Request {
     }
 }
 
-#[doc(hidden)]
 impl From<&machine::SessionResponse> for AnswerFrame {
     fn from(machine::SessionResponse { session, response }: &machine::SessionResponse) -> Self {
         let answer = match response.clone() {
@@ -142,7 +139,6 @@ impl From<&machine::SessionResponse> for AnswerFrame {
     }
 }
 
-#[doc(hidden)]
 impl From<AnswerFrame> for Response {
     fn from(answered: AnswerFrame) -> Self {
         let AnswerFrame { session: _, sequence: in_reply_to, answer } = answered;
