@@ -1,197 +1,195 @@
-//! Checks rules about the whole source: which module may import which, no large import cycles between files, one
-//! meaning for each type name, and where time and randomness may enter.
+//! Checks the rules about the source that the compiler does not enforce: layers inside a crate, import cycles, unique type
+//! names, where time and randomness enter, and the bounds on attributes that weaken the boundaries between crates.
 //!
-//! The tests read the text of the source. An import is any path that begins with `crate::`, `super::` or `self::` (or with
-//! the name of one of our packages), also inside a function. Comments are ignored. Paths that a macro generates are not seen.
+//! The tests read the text of `src` and `crates/*/src`. An import is any path that begins with `crate::`, `super::` or
+//! `self::`, also inside a function. Comments are ignored. Paths that a macro generates are not seen.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// A module of the library, with its layer. Layer 0 is the lowest.
-struct Module {
-    name: &'static str,
-    layer: u32,
-    /// The modules of the same layer that this one may import.
-    beside: &'static [&'static str],
-}
+/// The top-level modules of a crate, from the lowest layer to the highest. A module imports only from lower layers.
+type Layers = &'static [&'static [&'static str]];
 
-const fn module(name: &'static str, layer: u32, beside: &'static [&'static str]) -> Module {
-    Module { name, layer, beside }
-}
-
-/// All modules. A module imports from lower layers, and within its own layer only what is listed.
-const MODULES: &[Module] = &[
-    module("base", 0, &[]),
-    module("series", 0, &[]), // only in tests
-    module("wording", 0, &["base"]),
-    module("fault", 0, &["base", "wording"]),
-    module("store", 0, &["base"]),
-    module("ledger", 0, &["base", "store"]),
-    module("wire", 0, &["base", "store", "ledger"]),
-    module("machine", 0, &["base", "store", "wire"]),
-    module("protocol", 1, &[]),
-    module("client", 1, &[]),
-    module("trace", 1, &[]),
-    module("script", 1, &[]),
-    module("gateway", 1, &[]),
-    module("history", 1, &["trace"]),
-    module("checker", 1, &["history", "trace"]),
-    module("workload", 1, &["checker", "history", "trace"]),
-    module("node", 2, &[]),
-    module("container", 2, &[]),
-    module("supervisor", 2, &["container", "node"]),
-    module("realtime", 2, &["node"]),
-    module("network", 2, &[]),
-    module("cluster", 3, &[]),
-    module("experiment", 4, &[]),
-    module("diagram", 4, &[]),
-    module("console", 5, &[]),
-    module("explore", 5, &[]),
-    module("golden", 5, &["console"]),
-    module("by_hand", 5, &["console"]),
-    module("grade", 6, &[]),
-    module("library", 6, &[]),
-    module("bin", 7, &[]),
+const LAYERS: &[(&str, Layers)] = &[
+    (
+        "crates/core/src",
+        &[
+            &["base"],
+            &["wording", "store"],
+            &["fault", "ledger"],
+            &["wire"],
+            &["machine"],
+            &["trace"],
+            &["addresses", "gateway", "late_output"],
+        ],
+    ),
+    ("crates/checker/src", &[&["history"], &["consistency"], &["workload"]]),
+    (
+        "crates/protocols/src",
+        &[
+            &["client", "messages", "server_bug"],
+            &["invariants", "replicated"],
+            &["gossip", "multi_paxos", "raft"],
+            &["node", "strangers"],
+        ],
+    ),
+    ("crates/sim/src", &[&["network"], &["cluster"], &["experiment"]]),
+    ("crates/tools/src", &[&["console", "search"], &["golden", "standalone"], &["grade"]]),
 ];
 
-/// The largest number of files of one module that may import each other in a cycle.
-const LARGEST_RING: usize = 3;
+/// The largest number of files that may import each other in a cycle.
+const LARGEST_CYCLE: usize = 3;
 
-/// The names of public types that may occur in several modules, because each module needs that name.
+/// The names of public types that may be defined more than once.
 const SHARED_NAMES: &[&str] = &[
-    // `script` has these types for any commands, and `experiment` has them for its own.
+    // splitbrain-script has these types for any commands, and splitbrain-sim has them for its own.
     "Script",
     "Statement",
 ];
 
-/// The words that let wall-clock time or randomness in, each with the only files that may use it.
-const ENTRANCES: &[(&str, &[&str])] = &[
-    // Servers and clients in real time, whose output is never compared. File times identify moved files, for a warning.
-    ("SystemTime", &["realtime/system.rs", "cluster/hosts/moved_files.rs"]),
-    // golden: how long scripts took. explore: the progress of a search. Both are only shown to people. supervisor: how long
-    // a program computes, which ends at the limit of a step.
+/// The identifiers that bring in wall-clock time or randomness, each with the only files and directories that may use it.
+const NONDETERMINISM: &[(&str, &[&str])] = &[
+    // The output of standalone nodes is never compared. File times identify moved files, for a warning.
+    ("SystemTime", &["crates/process/src/moved_files.rs", "crates/realtime/src/system.rs"]),
+    // The duration of golden tests and the progress of a search are only displayed. The supervisor enforces the step timeout.
     (
         "Instant::now",
         &[
-            "bin/master/search_progress.rs",
-            "cluster/hosts/wall_clock.rs",
-            "golden/wall_time.rs",
-            "realtime/system.rs",
-            "supervisor/watch.rs",
+            "crates/realtime/src/system.rs",
+            "crates/sim/src/cluster/hosts/wall_clock.rs",
+            "crates/supervisor",
+            "crates/tools/src/golden/wall_time.rs",
+            "src/bin/master/search_progress.rs",
         ],
     ),
-    ("thread_rng", &[]),
-    ("HashMap", &[]),
-    ("HashSet", &[]),
-    // golden: waits for another runner that writes the same golden files.
+    // The golden test runner waits for another runner that writes the same files.
     (
         "thread::sleep",
         &[
-            "cluster/hosts/interruption/signals.rs",
-            "cluster/hosts/listener.rs",
-            "cluster/hosts/pipes.rs",
-            "cluster/hosts/waits.rs",
-            "golden/wall_time.rs",
-            "container/removal.rs",
-            "supervisor/watch.rs",
+            "crates/container/src/removal.rs",
+            "crates/process/src/listener.rs",
+            "crates/process/src/pipes.rs",
+            "crates/process/src/signals.rs",
+            "crates/sim/src/cluster/hosts/waits.rs",
+            "crates/supervisor",
+            "crates/tools/src/golden/wall_time.rs",
         ],
     ),
+    // Virtual time is measured in `Span`.
     (
         "time::Duration",
         &[
-            "bin/master/check_process.rs",
-            "bin/master/common.rs",
-            "bin/master/search_progress.rs",
-            "cluster/hosts/interruption/signals.rs",
-            "cluster/hosts/listener.rs",
-            "cluster/hosts/pipes.rs",
-            "cluster/hosts/process.rs",
-            "cluster/hosts/waits.rs",
-            "cluster/hosts/wall_clock.rs",
-            "cluster/hosts/wall_limit.rs",
-            "cluster/hosts/watchdog.rs",
-            "console/terminal.rs",
-            "grade/job.rs",
-            "container/relay.rs",
-            "container/removal.rs",
-            "by_hand/console/client.rs",
-            "realtime/system.rs",
-            "supervisor/watch.rs",
+            "crates/container",
+            "crates/process",
+            "crates/realtime",
+            "crates/sim/src/cluster/hosts",
+            "crates/supervisor",
+            "crates/tools",
+            "src/bin",
         ],
     ),
+    ("getrandom::", &["crates/realtime/src/system.rs"]),
+    ("thread_rng", &[]),
+    ("RandomState", &[]),
+    ("HashMap", &[]),
+    ("HashSet", &[]),
 ];
 
-/// A source file.
+/// The only crate that may contain unsafe code.
+const UNSAFE_CRATE: &str = "crates/sys";
+
+/// A module or item, from the root of its crate: `["cluster", "replay"]`.
+type ItemPath = Vec<String>;
+
+/// The files that each file imports.
+type ImportGraph = BTreeMap<String, BTreeSet<String>>;
+
 struct SourceFile {
-    /// The path below `src`: `cluster/replay.rs`.
+    /// The path in the repository: `crates/sim/src/cluster/replay.rs`.
     name: String,
-    /// The lines without comments.
-    lines: Vec<String>,
+    /// The directory of the crate's `lib.rs` or `main.rs`: `crates/sim/src`.
+    crate_root: String,
+    text: String,
+    /// The text without comments.
+    code: String,
 }
 
 impl SourceFile {
-    /// Returns the module that contains the file. `None` for `lib.rs`.
-    fn module(&self) -> Option<&'static Module> {
-        let first = self.path().into_iter().next()?;
-        MODULES.iter().find(|module| module.name == first)
+    fn new(name: &str, text: &str) -> Self {
+        let depth = if name.starts_with("crates/") || name.starts_with("src/bin/") { 3 } else { 1 };
+        let crate_root = name.split('/').take(depth).collect::<Vec<_>>().join("/");
+        let lines: Vec<_> = text.lines().map(|line| line.split("//").next().unwrap_or_default()).collect();
+        Self { name: name.to_owned(), crate_root, text: text.to_owned(), code: lines.join("\n") }
     }
 
-    /// Returns the file without the tests at its end.
-    fn without_tests(&self) -> Self {
-        let is_code = |line: &&String| *line != "mod tests {";
-        Self { name: self.name.clone(), lines: self.lines.iter().take_while(is_code).cloned().collect() }
+    /// Returns the path of the file's module, which is empty for `lib.rs` and `main.rs`.
+    fn module(&self) -> ItemPath {
+        let path = self.name[self.crate_root.len() + 1..].trim_end_matches(".rs").trim_end_matches("/mod");
+        path.split('/').filter(|_| path != "lib" && path != "main").map(str::to_owned).collect()
     }
 
-    /// Returns the path of the file's module: `["cluster", "replay"]`, and `["cluster"]` for `cluster/mod.rs`. The
-    /// packages are seen as the library exports them: `core/base` is `["base"]`.
-    fn path(&self) -> Vec<String> {
-        let path = self.name.trim_start_matches("core/").trim_end_matches(".rs").trim_end_matches("/mod");
-        path.split('/').filter(|part| *part != "lib").map(str::to_owned).collect()
+    fn is_test(&self) -> bool {
+        self.module().iter().any(|part| part.ends_with("tests"))
     }
 
-    /// Returns the imported paths, each from the root of the crate. Re-exports with `pub use` are left out.
-    fn imports(&self) -> Vec<Vec<String>> {
-        let root = if self.name.starts_with("bin/") { "splitbrain" } else { "crate" };
-        let text = self.lines.join("\n");
-        let mut found = Vec::new();
-        for start in [root, "splitbrain_core", "super", "self"] {
-            for (at, _) in text.match_indices(&format!("{start}::")) {
-                let before = &text[..at];
-                let is_word = before.ends_with(|letter: char| letter.is_alphanumeric() || "_:".contains(letter));
-                let statement = before.rsplit([';', '}']).next().unwrap_or_default();
-                if is_word || statement.trim_start().starts_with("pub use") {
-                    continue;
-                }
-                let above = match start {
-                    "super" => self.path()[..self.path().len().saturating_sub(1)].to_vec(),
-                    "self" => self.path(),
-                    "crate" if self.name.starts_with("realtime/") => vec!["realtime".to_owned()],
-                    _ => Vec::new(),
-                };
-                for path in expand(&text[at + start.len() + 2..]) {
-                    found.push(above.iter().cloned().chain(path).collect());
-                }
+    /// Returns the code without the unit tests at its end.
+    fn product_code(&self) -> &str {
+        if self.is_test() { "" } else { self.code.split("\nmod tests {").next().unwrap_or_default() }
+    }
+
+    /// Returns the paths that the product code imports, except in `pub use`.
+    fn imports(&self) -> Vec<ItemPath> {
+        let code = self.product_code();
+        let starts = ["crate::", "super::", "self::"].into_iter().flat_map(|start| code.match_indices(start));
+        let is_import = |at: &usize| {
+            let before = &code[..*at];
+            let statement = before.rsplit([';', '}']).next().unwrap_or_default();
+            !before.ends_with(|character| is_in_identifier(character) || character == ':')
+                && !statement.trim_start().starts_with("pub use")
+        };
+        let paths = starts.map(|(at, _)| at).filter(is_import).flat_map(|at| expand(&code[at..]));
+        paths.map(|path| self.resolve(path)).collect()
+    }
+
+    /// Returns the paths that the file re-exports with `pub use`.
+    fn reexports(&self) -> Vec<ItemPath> {
+        let paths = self.product_code().split("pub use ").skip(1).flat_map(expand);
+        paths.map(|path| self.resolve(path)).collect()
+    }
+
+    /// Makes a path that occurs in this file absolute.
+    fn resolve(&self, path: ItemPath) -> ItemPath {
+        let mut resolved = self.module();
+        for part in path {
+            match part.as_str() {
+                "crate" => resolved.clear(),
+                "super" => resolved.truncate(resolved.len().saturating_sub(1)),
+                _ => resolved.push(part),
             }
         }
-        found
+        resolved
     }
 }
 
+fn is_in_identifier(character: char) -> bool {
+    character.is_alphanumeric() || character == '_'
+}
+
 /// Expands the path at the beginning of a text: `a::{b, c::D}` becomes `a::b` and `a::c::D`.
-fn expand(text: &str) -> Vec<Vec<String>> {
-    let end = text.find(|letter: char| !letter.is_alphanumeric() && letter != '_').unwrap_or(text.len());
+fn expand(text: &str) -> Vec<ItemPath> {
+    let end = text.find(|character| !is_in_identifier(character)).unwrap_or(text.len());
     let (first, rest) = text.split_at(end);
     if let Some(list) = rest.strip_prefix('{').filter(|_| first.is_empty()) {
         let (mut depth, mut from, mut paths) = (0, 0, Vec::new());
-        for (at, letter) in list.char_indices() {
+        for (at, character) in list.char_indices() {
             // Splits the list at its own commas, and not at those of inner lists.
-            match letter {
+            match character {
                 '{' => depth += 1,
                 ',' | '}' if depth == 0 => {
                     paths.extend(expand(list[from..at].trim_start()));
                     from = at + 1;
-                    if letter == '}' {
+                    if character == '}' {
                         break;
                     }
                 }
@@ -201,132 +199,116 @@ fn expand(text: &str) -> Vec<Vec<String>> {
         }
         return paths;
     }
-    if first.is_empty() || first == "self" {
+    if first.is_empty() {
         return vec![Vec::new()];
     }
-    let behind = rest.strip_prefix("::").map_or_else(|| vec![Vec::new()], expand);
-    behind.into_iter().map(|path| std::iter::once(first.to_owned()).chain(path).collect()).collect()
+    let tails = rest.strip_prefix("::").map_or_else(|| vec![Vec::new()], expand);
+    let head = (first != "self").then(|| first.to_owned());
+    tails.into_iter().map(|tail| head.iter().cloned().chain(tail).collect()).collect()
 }
 
-fn source() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("src")
+fn in_repository(path: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
 }
 
-/// Returns all source files, sorted by name.
+fn read(path: &str) -> String {
+    fs::read_to_string(in_repository(path)).unwrap_or_else(|error| panic!("{path}: {error}"))
+}
+
+/// Returns the sorted entries of a directory, as paths in the repository.
+fn entries(directory: &str) -> BTreeSet<String> {
+    let entries = fs::read_dir(in_repository(directory)).unwrap();
+    entries.map(|entry| format!("{directory}/{}", entry.unwrap().file_name().display())).collect()
+}
+
+/// Returns the source files of the root package and of all crates.
 fn source_files() -> Vec<SourceFile> {
+    let mut pending: Vec<_> = entries("crates").iter().map(|directory| format!("{directory}/src")).collect();
+    pending.push("src".to_owned());
     let mut files = Vec::new();
-    let mut folders = vec![source()];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(folder).unwrap() {
-            let path = entry.unwrap().path();
-            if path.is_dir() {
-                folders.push(path);
-            } else if path.extension().is_some_and(|extension| extension == "rs") {
-                let name = path.strip_prefix(source()).unwrap().display().to_string();
-                let text = fs::read_to_string(&path).unwrap();
-                files.push(SourceFile { name, lines: text.lines().map(without_comment).collect() });
-            }
+    while let Some(path) = pending.pop() {
+        if in_repository(&path).is_dir() {
+            pending.extend(entries(&path));
+        } else if path.ends_with(".rs") {
+            files.push(SourceFile::new(&path, &read(&path)));
         }
     }
-    files.sort_by(|one, other| one.name.cmp(&other.name));
+    assert!(files.len() > 400, "only {} source files were found", files.len());
     files
 }
 
-fn without_comment(line: &str) -> String {
-    line.split("//").next().unwrap_or_default().to_owned()
+/// Returns `FILE:LINE` for each line of code that matches.
+fn lines_where(files: &[SourceFile], matches: impl Fn(&SourceFile, &str) -> bool) -> Vec<String> {
+    let lines = files.iter().flat_map(|file| (1..).zip(file.code.lines()).map(move |line| (file, line)));
+    let matching = lines.filter(|(file, (_, line))| matches(file, line));
+    matching.map(|(file, (number, _))| format!("{}:{number}", file.name)).collect()
 }
 
-/// Returns why `importer` may not import `imported`, or `None` if it may.
-fn objection(importer: &Module, imported: &str) -> Option<String> {
-    let Some(imported) = MODULES.iter().find(|module| module.name == imported) else {
-        return Some(format!("`{imported}` is not in the list of modules"));
-    };
-    let allowed = importer.name == imported.name
-        || imported.layer < importer.layer
-        || imported.layer == importer.layer && importer.beside.contains(&imported.name);
-    (!allowed).then(|| {
-        format!(
-            "`{}` (layer {}) may not import `{}` (layer {})",
-            importer.name, importer.layer, imported.name, imported.layer
-        )
-    })
+#[track_caller]
+fn assert_none(rule: &str, violations: &[String]) {
+    assert!(violations.is_empty(), "{rule}:\n{}", violations.join("\n"));
 }
 
 #[test]
-fn imports_go_downward_only() {
-    let mut objections = Vec::new();
-    let mut seen = 0;
-    for file in source_files() {
-        let Some(importer) = file.module() else { continue };
-        for imported in file.imports().iter().filter_map(|path| path.first()) {
-            // A binary may import a function or type from `lib.rs`, such as `splitbrain::run`, which is no module.
-            let is_item = importer.name == "bin" && MODULES.iter().all(|module| module.name != imported);
-            seen += 1;
-            objections.extend(
-                objection(importer, imported).filter(|_| !is_item).map(|why| format!("src/{}: {why}", file.name)),
-            );
+fn modules_import_only_from_lower_layers() {
+    let (files, mut violations, mut imports) = (source_files(), Vec::new(), 0);
+    for (crate_root, layers) in LAYERS {
+        let layer = |module: &str| layers.iter().position(|layer| layer.contains(&module));
+        let mut modules = BTreeSet::new();
+        for file in files.iter().filter(|file| file.crate_root == *crate_root) {
+            let Some(module) = file.module().into_iter().next() else { continue };
+            for imported in file.imports().iter().chain(&file.reexports()).filter_map(|path| path.first()) {
+                imports += 1;
+                // An item of `lib.rs` has no layer.
+                if *imported != module && layer(imported).is_some() && layer(imported) >= layer(&module) {
+                    violations.push(format!("{}: `{module}` imports `{imported}`", file.name));
+                }
+            }
+            modules.insert(module);
+        }
+        let listed: BTreeSet<_> = layers.concat().into_iter().map(str::to_owned).collect();
+        assert_eq!(modules, listed, "the modules of {crate_root} differ from those in `LAYERS`");
+    }
+    assert!(imports > 1_000, "only {imports} imports were found");
+    assert_none("a module may import only from lower layers", &violations);
+}
+
+#[test]
+fn imports_are_resolved_from_the_crate_root() {
+    let text = "use crate::a::{self, b::{C, D}};\nuse super::super::e::F; // crate::g\npub use self::h::I;\n\
+                fn f() { other_crate::j(); super::k(); }\nmod tests {\n    use crate::l;\n}";
+    let file = SourceFile::new("crates/sim/src/x/y.rs", text);
+    let joined = |paths: Vec<ItemPath>| paths.iter().map(|path| path.join("::")).collect::<Vec<_>>();
+    assert_eq!(joined(file.imports()), ["a", "a::b::C", "a::b::D", "e::F", "x::k"]);
+    assert_eq!(joined(file.reexports()), ["x::y::h::I"]);
+}
+
+/// Returns the imports between the files of one crate. A re-exported name counts as an import of the file that defines it.
+fn import_graph(files: &[&SourceFile]) -> ImportGraph {
+    let by_module: BTreeMap<_, _> = files.iter().map(|file| (file.module(), &file.name)).collect();
+    let mut origins = BTreeMap::<ItemPath, ItemPath>::new();
+    for file in files {
+        for origin in file.reexports() {
+            origins.insert(file.module().into_iter().chain(origin.last().cloned()).collect(), origin);
         }
     }
-    assert!(seen > 1_000, "only {seen} imports were found: the test sees too little");
-    assert!(objections.is_empty(), "{}", objections.join("\n"));
-}
-
-#[test]
-fn an_import_upward_is_objected_to() {
-    let module = |name: &str| MODULES.iter().find(|module| module.name == name).unwrap();
-    assert!(objection(module("base"), "store").is_some());
-    assert!(objection(module("protocol"), "client").is_some());
-    assert!(objection(module("network"), "cluster").is_some());
-    assert!(objection(module("cluster"), "network").is_none());
-}
-
-#[test]
-fn every_file_belongs_to_a_module() {
-    for file in source_files() {
-        assert!(file.path().is_empty() || file.module().is_some(), "src/{} is in no module of the list", file.name);
-    }
-}
-
-/// Returns for each file of a module which files it imports. A name that a `mod.rs` re-exports counts as an import of
-/// the file that defines it.
-fn imports_between(files: &[&SourceFile]) -> BTreeMap<String, BTreeSet<String>> {
-    let by_path: BTreeMap<_, _> = files.iter().map(|file| (file.path(), file.name.clone())).collect();
-    let handed_on: BTreeMap<_, _> = files
-        .iter()
-        .flat_map(|file| {
-            let text = file.lines.join("\n");
-            let statements: Vec<_> = text.split(';').map(|one| one.trim().to_owned()).collect();
-            let uses = statements.into_iter().filter_map(|one| one.strip_prefix("pub use ").map(expand));
-            let own = file.path();
-            uses.flatten().filter(|path| path.len() > 1).map(move |path| {
-                let item = own.iter().chain(path.last()).cloned().collect::<Vec<_>>();
-                let from = match path.split_first() {
-                    Some((first, rest)) if first == "crate" => rest[..rest.len() - 1].to_vec(),
-                    _ => own.iter().chain(&path[..path.len() - 1]).cloned().collect(),
-                };
-                (item, from)
-            })
-        })
-        .collect();
-    let file_of = |path: &[String]| {
-        let mut path = path.to_vec();
-        // Follows re-exports until a path leads to the file that defines the item.
-        while let Some(from) = (1..=path.len()).find_map(|end| handed_on.get(&path[..end]))
-            && !path.starts_with(from)
+    let defining_file = |mut path: ItemPath| {
+        while let Some(origin) = (1..=path.len()).find_map(|end| origins.get(&path[..end]))
+            && !path.starts_with(origin)
         {
-            path = from.clone();
+            path.clone_from(origin);
         }
-        (1..=path.len()).rev().find_map(|end| by_path.get(&path[..end])).cloned()
+        (0..=path.len()).rev().find_map(|end| by_module.get(&path[..end])).map(|name| (*name).clone())
     };
-    let imported = |file: &&SourceFile| {
-        let others = file.imports().into_iter().filter_map(|path| file_of(&path));
-        (file.name.clone(), others.filter(|other| *other != file.name).collect())
+    let edges = |file: &&SourceFile| {
+        let imported = file.imports().into_iter().filter_map(defining_file);
+        (file.name.clone(), imported.filter(|other| *other != file.name).collect())
     };
-    files.iter().map(imported).collect()
+    files.iter().map(edges).collect()
 }
 
 /// Returns all files that a file imports, directly or indirectly.
-fn reached(imports: &BTreeMap<String, BTreeSet<String>>, from: &str) -> BTreeSet<String> {
+fn reached(imports: &ImportGraph, from: &str) -> BTreeSet<String> {
     let (mut reached, mut next) = (BTreeSet::new(), vec![from]);
     while let Some(file) = next.pop() {
         for other in imports.get(file).into_iter().flatten() {
@@ -339,147 +321,185 @@ fn reached(imports: &BTreeMap<String, BTreeSet<String>>, from: &str) -> BTreeSet
 }
 
 /// Returns the largest set of files that all import each other, directly or indirectly.
-fn largest_ring(imports: &BTreeMap<String, BTreeSet<String>>) -> BTreeSet<String> {
+fn largest_cycle(imports: &ImportGraph) -> BTreeSet<String> {
     let reached: BTreeMap<_, _> = imports.keys().map(|file| (file, reached(imports, file))).collect();
-    let ring = |file: &String| {
+    let cycle = |file: &String| {
         let is_in_it = |other: &&String| reached.get(other).is_some_and(|back| back.contains(file));
         reached[file].iter().filter(is_in_it).cloned().collect::<BTreeSet<_>>()
     };
-    imports.keys().map(ring).max_by_key(BTreeSet::len).unwrap_or_default()
+    imports.keys().map(cycle).max_by_key(BTreeSet::len).unwrap_or_default()
 }
 
 #[test]
-fn no_module_has_a_large_ring_of_files() {
-    let files: Vec<_> = source_files().iter().map(SourceFile::without_tests).collect();
-    let mut rings = Vec::new();
-    for module in MODULES {
-        let own: Vec<_> = files
-            .iter()
-            .filter(|file| file.module().is_some_and(|one| one.name == module.name) && !file.name.contains("tests"))
-            .collect();
-        let ring = largest_ring(&imports_between(&own));
-        if ring.len() > LARGEST_RING {
-            let ring: Vec<_> = ring.into_iter().collect();
-            rings.push(format!("src/{}: {} files import each other: {}", module.name, ring.len(), ring.join(", ")));
+fn import_cycles_are_small() {
+    let files = source_files();
+    let mut crates = BTreeMap::<_, Vec<_>>::new();
+    for file in &files {
+        crates.entry(&file.crate_root).or_default().push(file);
+    }
+    let cycles = crates.values().map(|files| largest_cycle(&import_graph(files)));
+    let large: Vec<_> = cycles.filter(|cycle| cycle.len() > LARGEST_CYCLE).map(|cycle| format!("{cycle:?}")).collect();
+    assert_none(&format!("at most {LARGEST_CYCLE} files may import each other"), &large);
+}
+
+#[test]
+fn a_cycle_through_a_reexport_is_found() {
+    let files = [
+        SourceFile::new("src/lib.rs", "pub use b::B;"),
+        SourceFile::new("src/a.rs", "use crate::B;"),
+        SourceFile::new("src/b.rs", "use super::c::C;"),
+        SourceFile::new("src/c.rs", "use crate::B;"),
+    ];
+    let cycle = largest_cycle(&import_graph(&files.each_ref()));
+    assert_eq!(Vec::from_iter(cycle), ["src/b.rs", "src/c.rs"]);
+}
+
+/// A public type name has one meaning in all libraries.
+#[test]
+fn public_type_names_are_unique() {
+    let files = source_files();
+    let mut definitions = BTreeMap::<_, BTreeSet<_>>::new();
+    for file in files.iter().filter(|file| !file.name.starts_with("src/bin/")) {
+        for line in file.product_code().lines() {
+            let keywords = ["pub struct ", "pub enum ", "pub trait ", "pub type "];
+            let Some(rest) = keywords.iter().find_map(|keyword| line.strip_prefix(keyword)) else { continue };
+            let name = rest.split(|character| !is_in_identifier(character)).next().unwrap();
+            definitions.entry(name).or_default().insert(&file.name);
         }
     }
-    assert!(rings.is_empty(), "{}", rings.join("\n"));
-}
-
-#[test]
-fn a_ring_is_found() {
-    let imports = |pairs: &[(&str, &str)]| {
-        let mut imports = BTreeMap::<String, BTreeSet<String>>::new();
-        for (from, to) in pairs {
-            imports.entry((*from).to_owned()).or_default().insert((*to).to_owned());
-        }
-        imports
-    };
-    assert_eq!(largest_ring(&imports(&[("a", "b"), ("b", "c"), ("c", "d"), ("d", "b")])).len(), 3);
-    assert_eq!(largest_ring(&imports(&[("a", "b"), ("b", "c")])).len(), 0);
-    assert_eq!(
-        expand("a::{self, b::{C, D}, e::F};"),
-        [vec!["a"], vec!["a", "b", "C"], vec!["a", "b", "D"], vec!["a", "e", "F"]]
-    );
-}
-
-/// A public type name has one meaning in the whole source.
-#[test]
-fn no_public_type_name_stands_in_two_modules() {
-    let mut places = BTreeMap::<String, BTreeSet<String>>::new();
-    for file in source_files().iter().filter(|file| !file.name.starts_with("bin/") && !file.name.contains("tests")) {
-        for line in &file.lines {
-            let Some(item) = line.strip_prefix("pub ") else { continue };
-            let keyword = ["struct ", "enum ", "trait ", "type "].iter().find_map(|keyword| item.strip_prefix(keyword));
-            let Some(rest) = keyword else { continue };
-            let name = rest.split(|letter: char| !letter.is_alphanumeric() && letter != '_').next().unwrap();
-            places.entry(name.to_owned()).or_default().insert(format!("src/{}", file.name));
-        }
-    }
-    assert!(places.len() > 200, "only {} types were found: the test sees too little", places.len());
-    let twice =
-        |(name, files): &(&String, &BTreeSet<String>)| files.len() > 1 && !SHARED_NAMES.contains(&name.as_str());
-    let twice: Vec<_> = places.iter().filter(twice).map(|(name, files)| format!("{name}: {files:?}")).collect();
-    assert!(twice.is_empty(), "one name, several types:\n{}", twice.join("\n"));
+    assert!(definitions.len() > 200, "only {} types were found", definitions.len());
+    definitions.retain(|_, files| files.len() > 1);
     for name in SHARED_NAMES {
-        assert!(places.get(*name).is_some_and(|files| files.len() > 1), "`{name}` needs no exception");
+        assert!(definitions.remove(name).is_some(), "`{name}` is unique: remove it from `SHARED_NAMES`");
     }
+    assert!(definitions.is_empty(), "several types have the same name: {definitions:#?}");
 }
 
 #[test]
 fn time_and_randomness_enter_in_few_files() {
-    let mut found = Vec::new();
-    for file in source_files() {
-        for (number, line) in (1..).zip(&file.lines) {
-            for (word, allowed) in ENTRANCES {
-                if line.contains(word) && !allowed.contains(&file.name.as_str()) {
-                    found.push(format!("src/{}:{number}: `{word}` belongs in {allowed:?}", file.name));
-                }
-            }
-        }
+    let (files, mut violations) = (source_files(), Vec::new());
+    for (identifier, allowed) in NONDETERMINISM {
+        let is_in = |file: &SourceFile, place: &str| Path::new(&file.name).starts_with(place);
+        // `time::{Duration, Instant}` counts as a use of `time::Duration`.
+        let is_used = |code: &str| code.replace("::{", "::").contains(identifier);
+        let uses = lines_where(&files, |file, line| is_used(line) && !allowed.iter().any(|place| is_in(file, place)));
+        violations.extend(uses.iter().map(|line| format!("{line}: `{identifier}` belongs in {allowed:?}")));
+        let stale = allowed.iter().filter(|place| !files.iter().any(|file| is_in(file, place) && is_used(&file.code)));
+        violations.extend(stale.map(|place| format!("{place} does not use `{identifier}`: remove the entry")));
     }
-    assert!(found.is_empty(), "{}", found.join("\n"));
+    assert_none("the source differs from `NONDETERMINISM`", &violations);
 }
 
-/// Every file begins with a sentence about its purpose.
+/// An item that users must not see belongs in a crate that the root does not re-export.
 #[test]
-fn every_file_opens_with_a_sentence() {
-    for file in source_files() {
-        let text = fs::read_to_string(source().join(&file.name)).unwrap();
-        assert!(text.starts_with("//! "), "src/{} opens without a sentence about itself", file.name);
-    }
+fn few_items_are_hidden_from_the_documentation() {
+    let hidden = lines_where(&source_files(), |_, line| line.contains("doc(hidden)"));
+    assert!(hidden.len() <= 20, "at most 20 items may be `doc(hidden)`: {hidden:#?}");
+}
+
+/// Code that only the programs need belongs in an optional crate.
+#[test]
+fn little_code_depends_on_the_feature_programs() {
+    let conditions = lines_where(&source_files(), |_, line| line.contains(r#"feature = "programs""#));
+    assert!(conditions.len() <= 10, "at most 10 conditions may name the feature `programs`: {conditions:#?}");
+}
+
+#[test]
+fn no_module_allows_dead_code() {
+    let is_blanket = |file: &&SourceFile| {
+        let code = file.product_code();
+        code.match_indices("allow(").chain(code.match_indices("expect(")).any(|(at, _)| {
+            let Some((_, attribute_start)) = code[..at].rsplit_once('#') else { return false };
+            let Some((lints, rest)) = code[at..].split_once(")]") else { return false };
+            let mut lints = lints.split(|character| !is_in_identifier(character));
+            let item = rest.lines().map(str::trim).find(|line| !line.is_empty() && !line.starts_with('#'));
+            let is_module = item.is_some_and(|item| item.split(' ').take(2).any(|word| word == "mod"));
+            !attribute_start.contains(']')
+                && lints.any(|lint| lint == "dead_code" || lint == "unused")
+                && (attribute_start.starts_with('!') || is_module)
+        })
+    };
+    let files: Vec<_> = source_files().iter().filter(is_blanket).map(|file| file.name.clone()).collect();
+    assert_none("`dead_code` may be allowed only for single items", &files);
+}
+
+/// A packaged crate contains only its own directory.
+#[test]
+fn no_path_attribute_leaves_its_crate() {
+    let leaves = |file: &SourceFile, line: &str| {
+        let Some((_, rest)) = line.split_once("#[path = \"") else { return false };
+        let target = in_repository(&file.name).with_file_name(rest.split('"').next().unwrap());
+        let crate_root = in_repository(&file.crate_root).canonicalize().unwrap();
+        !target.canonicalize().is_ok_and(|target| target.starts_with(crate_root))
+    };
+    assert_none("`#[path]` must stay inside its crate", &lines_where(&source_files(), leaves));
+}
+
+#[test]
+fn only_one_crate_may_contain_unsafe_code() {
+    assert!(read("Cargo.toml").contains("[workspace.lints.rust]\nunsafe_code = \"forbid\""));
+    let packages = entries("crates").into_iter().chain(entries("tests/support")).chain([".".to_owned()]);
+    let manifests = packages.filter(|package| package != UNSAFE_CRATE).map(|package| format!("{package}/Cargo.toml"));
+    let without_lints: Vec<_> = manifests
+        .filter(|manifest| in_repository(manifest).exists() && !read(manifest).contains("[lints]\nworkspace = true"))
+        .collect();
+    assert_none("each package must inherit the lints of the workspace", &without_lints);
+}
+
+#[test]
+fn the_architecture_page_lists_every_crate() {
+    let page = read("docs/architecture.md");
+    let has_row = |directory: &str| page.contains(&format!("\n| [{}](", directory.trim_start_matches("crates/")));
+    let missing: Vec<_> = entries("crates").into_iter().filter(|directory| !has_row(directory)).collect();
+    assert_none("the table in docs/architecture.md lacks", &missing);
+}
+
+#[test]
+fn every_file_begins_with_a_doc_comment() {
+    let files = source_files().into_iter().filter(|file| !file.text.starts_with("//! "));
+    assert_none("a file must begin with its purpose", &files.map(|file| file.name).collect::<Vec<_>>());
 }
 
 /// A doc comment that begins with "The same" sends its reader to the item above, and often further up.
 #[test]
 fn every_doc_comment_stands_alone() {
-    // The texts of `--help` stand below each other, where a reader sees the one above.
-    let files = source_files().into_iter().filter(|file| !file.name.starts_with("bin/master/arguments"));
-    let dependent: Vec<_> = files
-        .flat_map(|file| {
-            let text = fs::read_to_string(source().join(&file.name)).unwrap();
-            let is_dependent =
-                |line: &str| ["/// The same", "//! The same"].iter().any(|begin| line.starts_with(begin));
-            let lines = text.lines().map(str::trim_start).enumerate().filter(|(_, line)| is_dependent(line));
-            lines.map(|(index, line)| format!("src/{}:{}: {line}", file.name, index + 1)).collect::<Vec<_>>()
-        })
-        .collect();
-    assert!(dependent.is_empty(), "say what the item does:\n{}", dependent.join("\n"));
-}
-
-/// Links in the documentation lead to existing files.
-#[test]
-fn the_manual_links_to_files_that_exist() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let pages = [root.to_owned(), root.join("docs")].into_iter().flat_map(|folder| fs::read_dir(folder).unwrap());
-    let (mut links, mut dead) = (0, Vec::new());
-    for page in pages.map(|entry| entry.unwrap().path()).filter(|path| path.extension().is_some_and(|end| end == "md"))
-    {
-        let text = fs::read_to_string(&page).unwrap();
-        for link in text.split("](").skip(1).filter_map(|behind| behind.split([')', '#']).next()) {
-            links += 1;
-            if !link.is_empty() && !link.contains("://") && !page.parent().unwrap().join(link).exists() {
-                dead.push(format!("{}: {link}", page.display()));
+    let mut dependent = Vec::new();
+    // `--help` prints its texts in order, so the reader sees the one above.
+    for file in source_files().iter().filter(|file| !file.name.starts_with("src/bin/master/arguments")) {
+        for (number, line) in (1..).zip(file.text.lines()) {
+            if ["/// The same", "//! The same"].iter().any(|start| line.trim_start().starts_with(start)) {
+                dependent.push(format!("{}:{number}", file.name));
             }
         }
     }
-    assert!(links > 100, "only {links} links were found: the test sees too little");
-    assert!(dead.is_empty(), "{}", dead.join("\n"));
+    assert_none("a doc comment must say what its item does", &dependent);
+}
+
+#[test]
+fn the_manual_links_to_files_that_exist() {
+    let (mut links, mut broken) = (0, Vec::new());
+    for page in entries(".").into_iter().chain(entries("docs")).filter(|path| path.ends_with(".md")) {
+        for link in read(&page).split("](").skip(1).filter_map(|rest| rest.split([')', '#']).next()) {
+            links += 1;
+            if !link.is_empty() && !link.contains("://") && !in_repository(&page).with_file_name(link).exists() {
+                broken.push(format!("{page}: {link}"));
+            }
+        }
+    }
+    assert!(links > 100, "only {links} links were found");
+    assert_none("broken links", &broken);
 }
 
 /// A file that no `mod` declares is not compiled, and its tests never run.
 #[test]
 fn every_file_is_a_module() {
-    let declared = |file: &SourceFile| {
-        let path = Path::new(&file.name);
-        let name = if path.ends_with("mod.rs") { path.parent().unwrap() } else { path };
-        let (folder, name) =
-            (source().join(name).parent().unwrap().to_owned(), name.file_stem().unwrap().to_string_lossy());
-        let above = [folder.join("mod.rs"), folder.join("lib.rs"), folder.join("main.rs"), folder.with_extension("rs")];
-        let is_declared = |text: String| text.lines().any(|line| line.trim().ends_with(&format!("mod {name};")));
-        above.into_iter().any(|above| fs::read_to_string(above).is_ok_and(is_declared))
+    let files = source_files();
+    let by_module: BTreeMap<_, _> = files.iter().map(|file| ((&file.crate_root, file.module()), file)).collect();
+    let is_declared = |file: &SourceFile| {
+        let mut parent = file.module();
+        let Some(name) = parent.pop() else { return true };
+        by_module.get(&(&file.crate_root, parent)).is_some_and(|parent| parent.code.contains(&format!("mod {name};")))
     };
-    let is_root = |file: &&SourceFile| ["lib.rs", "main.rs"].iter().any(|root| file.name.ends_with(root));
-    let lost: Vec<_> = source_files().into_iter().filter(|file| !is_root(&file) && !declared(file)).collect();
-    assert!(lost.is_empty(), "no `mod` names {:?}", lost.iter().map(|file| &file.name).collect::<Vec<_>>());
+    let undeclared: Vec<_> = files.iter().filter(|file| !is_declared(file)).map(|file| file.name.clone()).collect();
+    assert_none("no `mod` declares", &undeclared);
 }
