@@ -2,7 +2,7 @@
 //! the run.
 //!
 //! The nodes are the shell scripts in `tests/nodes/`. The first line of each states what the node does wrong. Each case
-//! has a snapshot in `tests/snapshots/` with exit code, standard output and standard error.
+//! has a snapshot in `tests/process/snapshots/` with exit code, standard output and standard error.
 
 use std::fs;
 use std::process::Output;

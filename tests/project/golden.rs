@@ -1,7 +1,7 @@
 //! Checks that every script below `scripts/` has golden files below `snapshots/`, and that every golden file has a
 //! script. `master test` does the same. This makes it part of `cargo test`.
 //!
-//! `ACCEPT=1 cargo test --test suite golden::` writes the golden files that differ. Read every changed line before you
+//! `ACCEPT=1 cargo test --test suite project::golden::` writes the golden files that differ. Read every changed line before you
 //! commit it.
 
 use std::num::{NonZeroU32, NonZeroUsize};

@@ -1,6 +1,6 @@
 //! Tests the program `server` with folders and disks that it cannot use: its messages, and that it changes nothing.
 //!
-//! Each case has a snapshot in `tests/snapshots/` with exit code, standard output and standard error, without the path
+//! Each case has a snapshot in `tests/realtime/snapshots/` with exit code, standard output and standard error, without the path
 //! of the folder.
 
 use std::fs;

@@ -1,7 +1,7 @@
 //! Tests scripts with mistakes, and wrong command lines, with the program `master`: what it prints, and that it starts
 //! nothing.
 //!
-//! Each case has a snapshot in `tests/snapshots/` with exit code, standard output and standard error. The last section
+//! Each case has a snapshot in `tests/script/snapshots/` with exit code, standard output and standard error. The last section
 //! has scripts that only look wrong, and are executed.
 
 use std::fs;

@@ -1,7 +1,7 @@
 //! Tests scripts in YAML with mistakes, with the program `master`: what it prints, which place it names, and that it
 //! starts nothing.
 //!
-//! Each case has a snapshot in `tests/snapshots/` with exit code, standard output and standard error.
+//! Each case has a snapshot in `tests/script/snapshots/` with exit code, standard output and standard error.
 
 use splitbrain_core::base::limits;
 use splitbrain_script as script;

@@ -1,15 +1,15 @@
-//! What a user program runs in: a guard process and, on request, its own network, directories and resource limits. It
-//! leaves out time, which splitbrain-supervisor controls, and knows nothing of scripts or other nodes.
+//! Isolates a user program: under a guard process and, on request, with its own network, directories and resource
+//! limits. It leaves out time, which splitbrain-supervisor controls, and knows nothing of scripts or other nodes.
 //!
-//! - `guard.rs` starts the program, and ends every process that the program leaves behind. `process_tree.rs` finds
-//!   these processes. `command.rs` has the command lines of guards and nodes.
-//! - `namespaces.rs` gives a program a network of its own, `private_folders.rs` gives it its own `/tmp`, and `relay.rs`
-//!   forwards connections out of that network.
-//! - `capabilities.rs` and `socket_filter.rs` take from a program what would let it reach the host. `host_errors.rs` says
-//!   why the host could not isolate it.
-//! - `sandbox` runs a program that nobody trusts, for `master grade`.
+//! - `guard.rs` starts the program, and kills every process that the program leaves behind. `process_tree.rs` finds
+//!   these processes. `command.rs` builds the command lines of guards and nodes.
+//! - `namespaces.rs` gives a program a network namespace, `private_folders.rs` gives it a private `/tmp`, and `relay.rs`
+//!   forwards connections out of that namespace.
+//! - `capabilities.rs` drops capabilities and `socket_filter.rs` blocks socket families that would let a program reach
+//!   the host. `host_errors.rs` explains why the host could not isolate it.
+//! - `sandbox` runs an untrusted program, for `master grade`.
 //! - `name_server.rs` answers DNS queries for the addresses of nodes.
-//! - `removal.rs` removes the temporary folder of a master that was killed.
+//! - `removal.rs` removes the temporary directory of a master that was killed.
 
 mod capabilities;
 mod command;

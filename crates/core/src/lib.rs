@@ -1,7 +1,7 @@
 //! The types that all parts of splitbrain share: node names, virtual time, values, blocks, the node protocol, faults
 //! and trace events. It leaves out everything that acts on them: no protocol, no simulation, no process and no socket.
 //!
-//! A module imports only the modules that are declared before it.
+//! A module imports only modules that are declared before it.
 
 pub mod base;
 

@@ -1,17 +1,15 @@
-//! The space-time diagram of a run: a line for each node, and the messages between nodes.
+//! Draws the space-time diagram of a run, with a line for each node and the messages between nodes, as text, SVG or
+//! HTML. It leaves out access to a live run: a diagram shows only what is in the trace, or follows from replaying it.
 //!
-//! `reading.rs` reads the diagram from a saved trace, with the durations of faults (`faults.rs`) and the verdict
-//! (`findings.rs`); `states.rs` adds what servers held. `causes.rs` finds the steps that led to an answer, and the lost
-//! messages that would have changed it. `columns.rs` prints a diagram on a terminal, `page.rs` makes a page for
-//! browsers, `picture.rs` a picture, and `comparison.rs` shows two runs side by side. `timeline.rs` draws rate and
-//! latency, `html.rs` has the frame of all pages, and `words.rs` the words of all views. `drawing.rs` offers the views to
-//! users of the library.
+//! `reading.rs` builds the diagram from a saved trace, with the durations of faults (`faults.rs`) and the verdict
+//! (`findings.rs`); `states.rs` adds the servers' states. `causes.rs` finds the steps that led to a response, and the lost
+//! messages that would have changed it. `columns.rs` renders a diagram for a terminal, `page.rs` as HTML, `picture.rs`
+//! as SVG, and `comparison.rs` shows two runs side by side. `timeline.rs` plots throughput and latency, `html.rs` has
+//! the template of all pages, and `words.rs` the labels of all views. `drawing.rs` exposes the views in the library.
 //!
 //! Invariants:
 //! 1. Steps, messages, operations, notes, faults, findings and states are each in the order of their events.
 //! 2. No message ends before it was sent.
-//!
-//! Deliberately missing: access to a run. A diagram has only what is in the trace, or follows from replaying it.
 
 mod causes;
 mod columns;

@@ -1,6 +1,5 @@
-//! What `master`, `server` and `client` all need from the host: the signals that end a program, the limit on open
-//! files, and atomic replacement of a file. It leaves out child processes, which are in splitbrain-container and
-//! splitbrain-process.
+//! Operating system services that `master`, `server` and `client` share: termination signals, the limit on open files,
+//! and atomic file replacement. It leaves out child processes, which are in splitbrain-container and splitbrain-process.
 
 pub mod open_files;
 pub mod signals;

@@ -12,12 +12,12 @@
 //! | `networked/device_host.rs` | a program with its own network, in real time |
 //!
 //! - `launcher.rs` starts a process. `starting.rs` decides how a user program runs, and `timekeeping.rs` remembers the
-//!   decision. `shims.rs` brings Python and Node.js into virtual time without ptrace. `hash_seed.rs` seeds Python's
+//!   decision. `shims.rs` runs Python and Node.js in virtual time without ptrace. `hash_seed.rs` seeds Python's
 //!   `hash()`.
 //! - `pipes.rs` exchanges lines with a process, and `node_line.rs` parses them. The master trusts no line of a node.
 //! - `idle.rs` keeps processes for the next run, and `processors.rs` chooses their CPUs.
 //! - `watchdog.rs` stops a step that takes too long, `wall_limit.rs` a run that does, and `signals.rs` a run that gets a
-//!   signal. To explain a silent program, `activity.rs` finds out whether it computes, `listener.rs` whether it listens
+//!   signal. To explain a silent program, `activity.rs` detects whether it uses the CPU, `listener.rs` whether it listens
 //!   on a socket, and `stalled.rs` whether it can continue without input.
 //! - `removal.rs` removes the temporary directory even if the master is killed. `moved_files.rs` saves files that a node
 //!   has moved into its temporary directories.

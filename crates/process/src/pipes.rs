@@ -283,7 +283,7 @@ impl NodePipes {
         self.listener = None;
     }
 
-    /// See [`WallClockProgram::poll_listener`](super::WallClockProgram::poll_listener).
+    /// See [`WallClockProgram::poll_listener`](splitbrain_sim::cluster::WallClockProgram::poll_listener).
     pub fn poll_listener(&mut self) -> Result<(), ProtocolError> {
         self.listener.as_mut().map_or(Ok(()), |monitor| monitor.poll(has_unread(self.input.as_ref())))
     }
@@ -372,7 +372,7 @@ impl NodePipes {
         self.watchdog.end();
     }
 
-    /// See [`Host::kill`](super::Host::kill).
+    /// See [`Host::kill`](splitbrain_sim::cluster::Host::kill).
     pub fn kill(&mut self) {
         // The node may have died in a step, and the run may go on after that.
         self.watchdog.end();
@@ -471,7 +471,7 @@ impl NodePipes {
         self
     }
 
-    /// See [`Host::close`](super::Host::close).
+    /// See [`Host::close`](splitbrain_sim::cluster::Host::close).
     pub fn close(&mut self) {
         if let (NodeProcess::Node(process), Ok(None)) = (self.process, self.child.try_wait()) {
             // The exit of a process takes as long as many steps, and all nodes exit now, so all processors help.
@@ -483,7 +483,7 @@ impl NodePipes {
         self.input = None;
     }
 
-    /// See [`Host::wait`](super::Host::wait).
+    /// See [`Host::wait`](splitbrain_sim::cluster::Host::wait).
     pub fn wait(&mut self) -> Result<(), ProtocolError> {
         if self.is_ended {
             self.kill();

@@ -132,7 +132,7 @@ impl Processes {
         Self { confinement: Some(confinement), ..self }
     }
 
-    /// Plants a bug in splitbrain's own servers: one of [`BUGS`](splitbrain_explore::planted::BUGS).
+    /// Plants a bug in splitbrain's own servers: one of `planted::BUGS` in splitbrain-explore.
     #[must_use]
     pub fn with_planted_bug(self, planted_bug: Option<&'static str>) -> Self {
         Self { planted_bug, ..self }

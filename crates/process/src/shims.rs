@@ -1,7 +1,7 @@
 //! Shims let programs for Maelstrom run in virtual time, although these use clocks, threads and random numbers freely.
 //!
 //! A shim is a module that the interpreter of a language loads before the program, because environment variables tell
-//! it to. The shim speaks the node protocol on behalf of the program. To add a language, add its module in `src/shim`,
+//! it to. The shim speaks the node protocol on behalf of the program. To add a language, add its module in `shim/`,
 //! and the variables that make its interpreter load the module to [`ShimFiles::environment`].
 
 use std::cell::Cell;

@@ -6,7 +6,7 @@
 //! | start | the program runs | if not |
 //! |---|---|---|
 //! | as it is | in steps, if its `init_ok` accepts lockstep | it answers as under Maelstrom, or dies of fields that it does not know |
-//! | under a supervisor (src/supervisor) | in steps | the kernel does not let processes trace others, or the program does what the supervisor does not know |
+//! | under a supervisor (splitbrain-supervisor) | in steps | the kernel does not let processes trace others, or the program does what the supervisor does not know |
 //! | with a shim | in steps, if its interpreter loads the shim | the program answers as under Maelstrom |
 //! | by the wall clock | whenever it wants to | |
 //!

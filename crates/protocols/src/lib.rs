@@ -1,16 +1,16 @@
 //! The built-in stores (gossip, Multi-Paxos and Raft) and their [`client`] sessions, as state machines, and the [`node`]
-//! that joins a machine to its log on disk. It leaves out networks, clocks and faults: the caller supplies every input.
+//! that connects a machine to its log on disk. It leaves out networks, clocks and faults: the caller supplies every input.
 //!
 //! [`PROTOCOLS`] lists the protocols, and all other code reads that list.
 //!
 //! To add a protocol:
-//! 1. Write its server in a folder of its own here: a [`Machine`](splitbrain_core::machine::Machine), with its messages in
+//! 1. Write its server in a new directory here: a [`Machine`](splitbrain_core::machine::Machine), with its messages in
 //!    `protocol_messages!`. [`gossip`] is the smallest example. [`replicated`] has the log, the client requests and the
-//!    reads of protocols with consensus.
-//! 2. Describe it in a `const PROTOCOL`, and add that to [`PROTOCOLS`]. Scripts, `compare` and servers by hand know it
-//!    then.
-//! 3. With consensus, implement `ProtocolUnderTest` for it, add it to the tests of `invariant_tests.rs` in splitbrain-explore, and
-//!    name its messages in `tests/support/consensus/words.rs`. The tests of all protocols with consensus then include it.
+//!    reads that consensus protocols share.
+//! 2. Describe it in a `const PROTOCOL`, and add that to [`PROTOCOLS`]. Scripts, `compare` and standalone servers then
+//!    support it.
+//! 3. For a consensus protocol, implement `ProtocolUnderTest`, add the protocol to `invariant_tests.rs` in
+//!    splitbrain-explore, and list its messages in `tests/support/consensus/words.rs`. All consensus tests then include it.
 
 pub mod client;
 pub mod gossip;

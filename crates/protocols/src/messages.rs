@@ -5,7 +5,7 @@
 //!   and then the fields in order, without names. This form is short and fast, and does not describe itself.
 //!
 //! Messages carry no version. A change of a message, or of its position in the list, changes the binary form. It needs
-//! a new version in the handshake of connections (`realtime/handshake.rs`), or another build would misread the message.
+//! a new version in the handshake of connections (splitbrain-realtime), or another build would misread the message.
 
 use serde::Serialize;
 use serde::de::{Deserialize as _, DeserializeOwned, Deserializer, Error as _};

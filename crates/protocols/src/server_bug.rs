@@ -1,6 +1,6 @@
 //! Bugs that can only be planted with knowledge of a server's internals.
 //!
-//! The file `bugs.rs` beside each server has the bugs of that protocol, and `explore/planted` plants
+//! The file `bugs.rs` beside each server has the bugs of that protocol, and `planted` in splitbrain-explore plants
 //! them. The servers themselves contain no code for them.
 //!
 //! Deliberately missing: bugs that any server may have, such as a missing sync.

@@ -1,8 +1,7 @@
-//! Servers and clients in real time: they run the machines of the simulator over TCP, each in a process and a terminal
-//! of its own.
+//! Runs standalone servers and clients: the built-in state machines over TCP, in real time, one per process. It leaves
+//! out the simulator, on which it does not depend, and the consoles, which are in splitbrain-tools.
 //!
-//! `server 1` and `client 1` are such processes; docs/by-hand.md shows them in use. The simulator (`master`) uses
-//! nothing in this package, and this package nothing of the simulator.
+//! `server 1` and `client 1` are such processes; docs/by-hand.md shows them in use.
 //!
 //! # How it runs the machines
 //!
@@ -11,32 +10,32 @@
 //! event queue with virtual time. Here they come from sockets and from a clock, and the outputs go to sockets, timers
 //! and a log file that is synced.
 //!
-//! # A `put`, from the typed line to its answer
+//! # A `put`, from the typed line to its response
 //!
-//! 1. In the package `splitbrain`, `console/input.rs` reads the line. `by_hand/console` parses it with the table of
+//! 1. In splitbrain-tools, `console/input.rs` reads the line. `standalone/console` parses it with the table of
 //!    commands that scripts use, and gives the operation to the client.
-//! 2. [`client`] gives the operation to the machine of the client's session, which returns a request to the leading
-//!    server. `peers.rs` encodes the request as a frame (`frame.rs`), and `connection.rs` writes it to the socket.
-//! 3. [`server`] gives the request to the machine of its protocol, and [`engine`] carries out the outputs: records are
-//!    synced, then messages leave. The machine answers when a majority of the servers has the operation.
-//! 4. The answer returns the same way, and `console/terminal.rs` prints it above the line that is being typed.
+//! 2. [`client`] gives the operation to the machine of the client's session, which returns a request to the
+//!    leader. `peers.rs` encodes the request as a frame (`frame.rs`), and `connection.rs` writes it to the socket.
+//! 3. [`server`] gives the request to the machine of its protocol, and [`engine`] executes the outputs: records are
+//!    synced, then messages are sent. The machine responds when a majority of the servers has the operation.
+//! 4. The response returns the same way, and `console/terminal.rs` prints it above the line that is being typed.
 //!
-//! Before that, the cluster has to be [founded](founding), and both ends of each connection introduce themselves
+//! Before that, the cluster has to be [bootstrapped](founding), and each connection begins with a handshake
 //! (`handshake.rs`).
 //!
-//! # What is guaranteed
+//! # Guarantees
 //!
-//! 1. A message leaves after every record on which it depends is on the disk, as in the simulator.
-//! 2. No received data ends a server. A frame that a correct node would not send closes its connection, and changes
+//! 1. A message is sent only after every record on which it depends is on disk, as in the simulator.
+//! 2. No received data crashes a server. A frame that a correct node would not send closes its connection, and changes
 //!    nothing else.
 //! 3. All data that is kept for other nodes is [bounded](bounds).
 //!
 //! The clock, random numbers and signals enter through one file, `system.rs`.
 //!
-//! # What is missing
+//! # Not implemented
 //!
 //! Encryption and authentication: any program that reaches a server's port can act as a client or as a server. By
-//! default servers listen only on this machine. Changes of membership are missing, too.
+//! default servers listen only on this machine. Membership changes are not implemented either.
 
 pub mod bounds;
 pub mod client;

@@ -1,20 +1,20 @@
 //! Parses scripts, in lines or in YAML, into statements. It leaves out what commands do (the table's function type is a
-//! parameter), whether a node is alive (known only when a script runs), and any input or output.
+//! parameter), whether a node is alive (known only when a script runs), and I/O.
 //!
 //! A caller reads a [`Source`] and passes it to [`parse`] with a [`Table`] of commands. The interactive prompt keeps
 //! one [`LineParser`] and passes lines one by one. The table alone defines the syntax of a line: its entries list the
 //! parameters with their kinds, from which the checks, the usage lines and the suggestions are derived.
 //!
-//! What is guaranteed:
-//! 1. No command is executed before the whole script is checked. Every mistake is reported with line, column, the line
+//! Guarantees:
+//! 1. No command is executed before the whole script is checked. Every error is reported with line, column, the line
 //!    itself, a caret and a correction.
 //! 2. A [`Statement`] holds one argument for each parameter, of the parameter's kind. Each node that it names joined on
 //!    an earlier line, as a node of the kind that the command needs.
 //! 3. The canonical text of a statement parses back to the same statement.
-//! 4. If a line has a mistake, it is parsed again with ordinary blanks and quotes in place of look-alikes, and without
+//! 4. If a line has an error, it is parsed again with ordinary spaces and quotes in place of look-alikes, and without
 //!    invisible characters. In the keys and values of a correct line such characters stay, with a
 //!    [warning](DoubtfulWords).
-//! 5. Time and memory grow linearly with the length of the script, however many mistakes it has.
+//! 5. Time and memory grow linearly with the length of the script, however many errors it has.
 
 mod arguments;
 mod command;

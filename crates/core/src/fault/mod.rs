@@ -1,6 +1,6 @@
 //! All faults that a script can order, and the warning about a fault that had no effect.
 //!
-//! To add a fault:
+//! To add a fault (paths other than `trace/event.rs` are in splitbrain-sim):
 //! 1. Add a variant to [`LinkFault`], [`DiskFault`], [`ClockFault`] or [`CrashPoint`].
 //! 2. The compiler names each `match` that lists all faults: for links in `network/link.rs` and, for `printNetwork`, in
 //!    `experiment/commands/networks.rs`; for disks in `cluster/disk/faults.rs`, for clocks in `cluster/clock.rs`, for
@@ -14,7 +14,7 @@
 //!    that shows it to `scripts/`. `CONTRIBUTING.md` says how to renew the generated table of `docs/faults.md`.
 //!
 //! Deliberately missing: `kill`, `crash` without a point, and `pause`. They have no parameters to describe, and are
-//! functions of `SimulatedCluster` in the package `splitbrain`.
+//! functions of `SimulatedCluster` in splitbrain-sim.
 
 mod delay;
 

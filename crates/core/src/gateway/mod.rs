@@ -4,7 +4,7 @@
 //! server's own protocol, and answers the client. To add a gateway, write a file with its two functions, and add it to
 //! [`GATEWAYS`].
 //!
-//! Deliberately missing: connections, which `supervisor/network/requests.rs` has.
+//! Deliberately missing: connections, which splitbrain-supervisor opens.
 
 mod etcd;
 mod redis;

@@ -8,7 +8,7 @@
 //! Implement [`Machine`] for a protocol of your own. It then implements [`AnyMachine`], with which it runs in all these
 //! places.
 //!
-//! Deliberately missing: how records are stored, which is the task of [`Shell`](splitbrain_protocols::node::Shell).
+//! Deliberately missing: how records are stored, which is the task of `Shell` in splitbrain-protocols.
 
 mod any;
 mod outputs;

@@ -1,9 +1,9 @@
 //! The events of a run, with their fields. They are grouped by subject: the script, a node, an operation, a message.
 //!
 //! To add an event, add a variant to its group, and its number, name and fields to the `visit` below the group. Transcripts
-//! show events of the script in `experiment/transcript.rs`, and events of nodes and messages in `experiment/changes.rs`.
-//! `diagram/reading.rs` draws events by their names, and ignores new ones. Other observers match on groups, or on the few
-//! events that they need.
+//! show events of the script in `experiment/transcript.rs`, and events of nodes and messages in `experiment/changes.rs`,
+//! both in splitbrain-sim. `reading.rs` in splitbrain-diagram draws events by their names, and ignores new ones. Other
+//! observers match on groups, or on the few events that they need.
 //!
 //! The saved trace and the trace hash consist of these fields, and both are released formats. So numbers, names and the
 //! order of fields never change, and a new event takes the next number: 39.

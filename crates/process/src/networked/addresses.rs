@@ -56,7 +56,7 @@ impl HostsFile {
         let write = || {
             // The file is overwritten and not replaced, because it is mounted in each node.
             fs::write(&self.path, text)?;
-            // These are mounted as well. They stand where `container/namespaces.rs` looks for them.
+            // These are mounted as well. They are where splitbrain-container looks for them.
             fs::write(self.path.with_file_name("resolv.conf"), NAME_SERVER_SETTINGS)?;
             fs::write(self.path.with_file_name("nsswitch.conf"), SOURCES_OF_NAMES)?;
             fs::write(self.path.with_file_name("gai.conf"), ORDER_OF_ADDRESSES)

@@ -1,6 +1,6 @@
 //! Invariants of protocols with consensus, and a checker that follows a run and reports the first violation.
 //!
-//! `explore/invariant_tests.rs` feeds the checker. The trait [`ProtocolUnderTest`] has everything that depends on the
+//! splitbrain-explore feeds the checker. The trait [`ProtocolUnderTest`] has everything that depends on the
 //! protocol, such as the state of its servers and the claims of their messages.
 
 mod answers;

@@ -3,7 +3,7 @@
 //! - `shell.rs` joins a machine and its log. `step.rs` defines the inputs and outputs of a step, and their lines;
 //!   `line_node.rs` reads and writes these on the pipes of a process.
 //!
-//! Deliberately missing: nodes on sockets, in real time; they are in the package `splitbrain-realtime`.
+//! Deliberately missing: nodes on sockets, in real time; they are in splitbrain-realtime.
 
 mod line_node;
 pub mod log;

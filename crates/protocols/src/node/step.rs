@@ -1,7 +1,7 @@
 //! The input and the outputs of a node's step, and the lines of the node protocol for both.
 //!
 //! A host writes an input as a line; the node reads it, and so does the replay of a trace. The lines for the outputs
-//! are written here, and `cluster/hosts/process_host.rs` reads them.
+//! are written here, and `process_host.rs` in splitbrain-process reads them.
 
 use std::borrow::Cow;
 use std::ops::Range;

@@ -5,7 +5,8 @@
 //! are processes or in memory.
 //!
 //! `simulation` is the cluster itself, and `queue.rs` orders the events. The master controls the disk (`disk`) and the
-//! clock (`clock.rs`) of each node, so that it can give them faults. `hosts` starts nodes, as processes or in memory.
+//! clock (`clock.rs`) of each node, so that it can give them faults. `hosts` has the traits that start nodes, and
+//! runs nodes in memory; splitbrain-process runs them as processes.
 //! `replay.rs` replays a saved trace or a recording.
 //!
 //! Deliberately missing: the commands of scripts, which are in [`experiment`](crate::experiment).

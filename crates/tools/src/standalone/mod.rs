@@ -1,4 +1,4 @@
-//! What the programs `server` and `client` add to the nodes of [`realtime`](splitbrain_realtime): their consoles, and the load
+//! What the programs `server` and `client` add to the nodes of [`splitbrain_realtime`]: their consoles, and the load
 //! of `client bench`. Both use parts of the simulator: the commands of scripts, and the charts of pages.
 
 pub mod console;
