@@ -1,26 +1,27 @@
 //! The addresses of nodes with a network of their own, and the recipients of packets.
 //!
-//! Each node has an address of IPv4, and one of IPv6 that ends with it. In virtual time there are only packets of IPv4, in which
-//! a stand-in has the place of an address of IPv6: the same address of IPv4 with one more bit. So programs see both families,
-//! and one stack is enough.
+//! Each node has an IPv4 address, and an IPv6 address that ends with it. In virtual time all packets are IPv4, and an
+//! IPv6 address is represented by its *IPv4 alias*: the node's IPv4 address with one more bit set. So programs see both
+//! families, and one stack is enough.
 
 use std::borrow::Cow;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use crate::base::{NodeKind, NodeName};
+use crate::ip::{IpPacket, IpProtocol};
 
-/// The address for the first host outside.
+/// The address of the relay to the first external host.
 pub const FIRST_RELAY: Ipv4Addr = Ipv4Addr::new(127, 0, 1, 1);
 
 /// The kinds of nodes, and the subnet of `10.0.0.0/8` for each.
 const SUBNETS: [(NodeKind, u32); 3] = [(NodeKind::Server, 0), (NodeKind::Client, 1), (NodeKind::Node, 2)];
-/// Where the kind of a node begins in its address.
+/// The lowest bit of the node kind in an address.
 const KIND_BIT: u32 = 22;
-/// The bit that only stand-ins have.
-const STAND_IN: u32 = 1 << 21;
+/// The bit that only IPv4 aliases have.
+const ALIAS_BIT: u32 = 1 << 21;
 /// The greatest number of a node that has an address of its own.
-const LAST_NUMBER: u32 = STAND_IN - 1;
-/// How the addresses of IPv6 begin.
+const LAST_NUMBER: u32 = ALIAS_BIT - 1;
+/// The prefix of the IPv6 addresses.
 const PREFIX: [u8; 12] = [0xfd, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
 
 /// Returns the address of a node: `10.0.0.1` for s1, `10.64.0.1` for c1, `10.128.0.0` for n0.
@@ -29,7 +30,7 @@ pub fn address_of(name: NodeName) -> Ipv4Addr {
     Ipv4Addr::from_bits(10 << 24 | subnet << KIND_BIT | name.number & LAST_NUMBER)
 }
 
-/// Returns the address of IPv6 that belongs to one of IPv4: `fd00::10.0.0.1` for `10.0.0.1`.
+/// Returns the IPv6 address that belongs to an IPv4 address: `fd00::10.0.0.1` for `10.0.0.1`.
 #[must_use]
 pub fn ipv6_of(address: Ipv4Addr) -> Ipv6Addr {
     let mut octets = [0; 16];
@@ -38,98 +39,74 @@ pub fn ipv6_of(address: Ipv4Addr) -> Ipv6Addr {
     octets.into()
 }
 
-/// Returns the address of IPv4 that belongs to one of IPv6.
+/// Returns the IPv4 address that belongs to an IPv6 address.
 fn ipv4_of(address: Ipv6Addr) -> Option<Ipv4Addr> {
     let octets = address.octets();
     let last = octets.last_chunk::<4>().filter(|_| octets.starts_with(&PREFIX))?;
     Some(Ipv4Addr::from(*last))
 }
 
-/// Returns the stand-in for an address of IPv6: `10.32.0.1` for that of s1, and `127.32.0.1` for `::1`. There is none for
+/// Returns the IPv4 alias of an IPv6 address: `10.32.0.1` for that of s1, and `127.32.0.1` for `::1`. There is none for
 /// addresses that no node has.
 #[must_use]
-pub fn stand_in_for(address: Ipv6Addr) -> Option<Ipv4Addr> {
+pub fn to_ipv4_alias(address: Ipv6Addr) -> Option<Ipv4Addr> {
     let address = if address.is_loopback() { Some(Ipv4Addr::LOCALHOST) } else { ipv4_of(address) };
     address.map(|address| in_family(address, true))
 }
 
-/// Returns whether this address stands for one of IPv6.
+/// Returns whether this address is the alias of an IPv6 address.
 #[must_use]
-pub fn is_stand_in(address: Ipv4Addr) -> bool {
-    address.to_bits() & STAND_IN != 0
+pub fn is_ipv4_alias(address: Ipv4Addr) -> bool {
+    address.to_bits() & ALIAS_BIT != 0
 }
 
-/// Returns an address of IPv4, or the stand-in for the address of IPv6 that belongs to it.
+/// Returns the plain IPv4 address, or with `is_v6` the alias of the IPv6 address that belongs to it.
 #[must_use]
 pub fn in_family(address: Ipv4Addr, is_v6: bool) -> Ipv4Addr {
-    let address = address.to_bits() & !STAND_IN;
-    Ipv4Addr::from_bits(if is_v6 { address | STAND_IN } else { address })
+    let address = address.to_bits() & !ALIAS_BIT;
+    Ipv4Addr::from_bits(if is_v6 { address | ALIAS_BIT } else { address })
 }
 
-/// Returns the address for which this one stands. An address that is no stand-in is returned as it is.
+/// Returns the IPv6 address that an alias represents. Any other address is returned unchanged.
 #[must_use]
-pub fn behind(address: Ipv4Addr) -> IpAddr {
+pub fn from_ipv4_alias(address: Ipv4Addr) -> IpAddr {
     let plain = in_family(address, false);
-    match is_stand_in(address) {
+    match is_ipv4_alias(address) {
         true if plain.is_loopback() => Ipv6Addr::LOCALHOST.into(),
         true => ipv6_of(plain).into(),
         false => address.into(),
     }
 }
 
-/// Returns the node with this address, or with this stand-in.
+/// Returns the node with this address, or with this alias.
 fn node_at(address: Ipv4Addr) -> Option<NodeName> {
     let bits = address.to_bits();
     let (kind, _) = SUBNETS.iter().find(|(_, subnet)| bits >> KIND_BIT == 10 << 2 | subnet)?;
     Some(NodeName { kind: *kind, number: bits & LAST_NUMBER })
 }
 
-/// What the header of IP says of a packet.
-struct Header {
-    to: Ipv4Addr,
-    protocol: u8,
-    length: usize,
-    /// Whether the header of the protocol follows. Only the first fragment of a packet has it.
-    is_first: bool,
-}
-
-impl Header {
-    fn of(packet: &[u8]) -> Option<Self> {
-        match packet.first()? >> 4 {
-            4 => {
-                let to: [u8; 4] = packet.get(16..20)?.try_into().expect("four bytes");
-                let is_first = u16::from_be_bytes([packet[6], packet[7]]) & 0x1fff == 0;
-                Some(Self { to: to.into(), protocol: packet[9], length: usize::from(packet[0] & 0xf) * 4, is_first })
-            }
-            6 => {
-                let to: [u8; 16] = packet.get(24..40)?.try_into().expect("16 bytes");
-                Some(Self { to: ipv4_of(to.into())?, protocol: packet[6], length: 40, is_first: true })
-            }
-            _ => None,
-        }
-    }
-}
-
-/// Returns the recipient of an IP packet, and its protocol with the port of the service. That is the lower one of both
-/// ports, because clients use high ports.
+/// Returns the recipient of an IP packet, and its message type: the protocol, with the port of the service. That is the
+/// lower of the two ports, because clients use ephemeral ports.
 pub fn recipient(packet: &[u8]) -> Option<(NodeName, Cow<'static, str>)> {
-    let Header { to, protocol, length, is_first } = Header::of(packet)?;
-    let ports = packet.get(length..length + 4).map(|ports| {
-        let port = |at: usize| u16::from_be_bytes([ports[at], ports[at + 1]]);
-        port(0).min(port(2))
-    });
-    let kind = match (protocol, ports.filter(|_| is_first)) {
-        (1 | 58, _) => "icmp".into(),
-        (6, None) => "tcp".into(),
-        (17, None) => "udp".into(),
-        (6, Some(port)) => format!("tcp:{port}").into(),
-        (17, Some(port)) => format!("udp:{port}").into(),
-        _ => "ip".into(),
+    let packet = IpPacket::parse(packet)?;
+    let destination = match packet.destination {
+        IpAddr::V4(address) => address,
+        IpAddr::V6(address) => ipv4_of(address)?,
     };
-    Some((node_at(to)?, kind))
+    let protocol = match packet.protocol {
+        IpProtocol::Tcp => "tcp",
+        IpProtocol::Udp => "udp",
+        IpProtocol::Icmp => "icmp",
+        IpProtocol::Other => "ip",
+    };
+    let kind = match packet.ports() {
+        Some((from, to)) => format!("{protocol}:{}", from.min(to)).into(),
+        None => protocol.into(),
+    };
+    Some((node_at(destination)?, kind))
 }
 
-/// Returns whether this is an address for a host outside.
+/// Returns whether this is the address of a relay to an external host.
 pub fn is_relay(ip: IpAddr) -> bool {
     matches!(ip, IpAddr::V4(ip) if ip.is_loopback() && ip >= FIRST_RELAY)
 }
@@ -168,16 +145,15 @@ mod tests {
     }
 
     #[test]
-    fn a_stand_in_is_an_address_of_ipv6() {
-        for (address, stand_in) in
+    fn an_ipv4_alias_represents_an_ipv6_address() {
+        for (address, alias) in
             [("fd00::10.64.0.1", "10.96.0.1"), ("fd00::a00:12c", "10.32.1.44"), ("::1", "127.32.0.1")]
         {
-            let (address, stand_in): (Ipv6Addr, Ipv4Addr) =
-                (address.parse().expect("v6"), stand_in.parse().expect("v4"));
-            assert_eq!((stand_in_for(address), behind(stand_in)), (Some(stand_in), address.into()));
+            let (address, alias): (Ipv6Addr, Ipv4Addr) = (address.parse().expect("v6"), alias.parse().expect("v4"));
+            assert_eq!((to_ipv4_alias(address), from_ipv4_alias(alias)), (Some(alias), address.into()));
         }
-        assert_eq!(stand_in_for("fe80::1".parse().expect("v6")), None);
+        assert_eq!(to_ipv4_alias("fe80::1".parse().expect("v6")), None);
         assert_eq!(node_at([10, 96, 0, 1].into()), Some(NodeName::client(1)));
-        assert_eq!(behind([10, 64, 0, 1].into()), IpAddr::from([10, 64, 0, 1]));
+        assert_eq!(from_ipv4_alias([10, 64, 0, 1].into()), IpAddr::from([10, 64, 0, 1]));
     }
 }

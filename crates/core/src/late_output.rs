@@ -11,9 +11,9 @@ use std::os::unix::fs::FileExt as _;
 pub struct LateOutput(Vec<(File, u64)>);
 
 impl LateOutput {
-    /// Begins behind these lengths of the files.
+    /// Starts after these lengths of the files.
     #[must_use]
-    pub fn behind(files: Vec<(File, u64)>) -> Self {
+    pub fn after(files: Vec<(File, u64)>) -> Self {
         Self(files)
     }
 

@@ -13,6 +13,8 @@ pub mod store;
 
 pub mod ledger;
 
+pub mod ip;
+
 pub mod wire;
 
 pub mod machine;

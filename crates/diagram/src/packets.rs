@@ -4,7 +4,8 @@
 //! so they are shown only if they were lost, or broke a connection off.
 
 use serde_json::json;
-use splitbrain_core::trace::{Segment, packet_in_body};
+use splitbrain_core::ip::Segment;
+use splitbrain_core::trace::packet_in_body;
 
 /// The most characters of the data that are shown.
 const LETTERS: usize = 200;
@@ -15,9 +16,9 @@ pub(super) const WITHOUT_DATA: &str = "{}";
 /// Returns the body under which a packet is shown, or `None` if the message is none.
 pub(super) fn shown_body(kind: &str, body: &str) -> Option<String> {
     let packet = packet_in_body(kind, body)?;
-    let segment = Segment::of(&packet);
+    let segment = Segment::parse(&packet);
     let data = segment.map_or(&*packet, |segment| segment.data);
-    if segment.is_some_and(|segment| segment.has(Segment::RST) != 0) {
+    if segment.is_some_and(|segment| segment.has(Segment::RST)) {
         return Some(json!({"data": "reset"}).to_string());
     }
     if data.is_empty() {

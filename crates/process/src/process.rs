@@ -476,8 +476,8 @@ impl Processes {
         self.refuses_folders = directories.is_none();
         self.renames_nodes |= directories.is_some();
         self.keep_directories(name, directories);
-        let readiness = ReadinessProbe::new(signs, Ports::In(commands.join("ports")), &launcher.log, log_start);
-        let host = ProcessHost::new(name, pipes, Timekeeping::Lockstep, lines, None);
+        let readiness = ReadinessProbe::new(signs, Ports::Reported(Vec::new()), &launcher.log, log_start);
+        let host = ProcessHost::of_network_supervisor(name, pipes, lines);
         Ok(Box::new(SteppedHost::new(host, readiness, commands)))
     }
 

@@ -6,6 +6,7 @@ use splitbrain_core::base::{Incarnation, NodeName, limits};
 use splitbrain_core::wire::control::{Init, InitOk, Inspect, InspectOk, LOCKSTEP};
 use splitbrain_core::wire::envelope::{FIRST_CLIENT, MASTER, StepHeader, write_line};
 use splitbrain_core::wire::json::write_json;
+use splitbrain_core::wire::supervisor::SupervisorEvent;
 use splitbrain_protocols::Consistency;
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
 use splitbrain_sim::cluster::{Host, HostedProcess, LineCapture, LineProblem, ProtocolError, Quoted};
@@ -36,6 +37,9 @@ pub(super) struct ProcessHost {
     can_begin_anew: bool,
     /// The place in which the process waits for the next run, if there may be one.
     next_run: Option<IdlePlace>,
+    /// The events that were not taken yet. `None` unless the process is the supervisor of a node with a network: from
+    /// any other process, the line of an event is a protocol error.
+    events: Option<Vec<SupervisorEvent>>,
 }
 
 /// The lines that a node got ahead of their steps.
@@ -92,7 +96,18 @@ impl ProcessHost {
             ahead: LinesAhead::default(),
             can_begin_anew: false,
             next_run,
+            events: None,
         }
+    }
+
+    /// Takes over the supervisor of a node with a network, which speaks the node protocol and also reports events.
+    pub fn of_network_supervisor(name: NodeName, pipes: NodePipes, lines: LineCapture) -> Self {
+        Self { events: Some(Vec::new()), ..Self::new(name, pipes, Timekeeping::Lockstep, lines, None) }
+    }
+
+    /// Returns the events that the supervisor has reported since the last call.
+    pub fn take_events(&mut self) -> Vec<SupervisorEvent> {
+        self.events.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
     /// Returns whether a shim or a supervisor speaks for the program.
@@ -163,6 +178,16 @@ impl ProcessHost {
         loop {
             let (speaker, has_speaker) = (self.speaker(), self.has_speaker());
             let line = self.pipes.receive()?;
+            if let Some(events) = &mut self.events
+                && let Some(event) = SupervisorEvent::parse_line(line)
+            {
+                if events.len() >= limits::OUTPUTS_IN_A_STEP {
+                    return Err(ProtocolError::TooMuchOutput { line: Quoted::new(line), is_in_lines: true });
+                }
+                // An event is not among the lines of the step, so that it reaches no trace.
+                events.push(event);
+                continue;
+            }
             let begin = output.lines.len();
             keep_line(line, &mut output.lines);
             match parse(&self.text, line, speaker)? {

@@ -9,6 +9,7 @@ use serde_json::value::RawValue;
 use splitbrain_container::die_of;
 use splitbrain_core::base::{Draw, NodeName, beginning, limits};
 use splitbrain_core::wire::envelope::{CLOCK, GiveUp, MASTER};
+use splitbrain_core::wire::supervisor::SupervisorEvent;
 
 use crate::network::{Network, PlaceInNetwork};
 use crate::program::OUTPUT_AT_THE_BEGINNING;
@@ -78,7 +79,7 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
         let deadline = supervisor.run_until_idle(now * 1_000)?;
         output.bytes.append(&mut supervisor.streams.written()?);
         supervisor.log_late_output()?;
-        supervisor.tell_end_of_program()?;
+        supervisor.tell_end_of_program();
         if supervisor.end.is_some() {
             // The machine lives on when a program ends, and sends what that has written.
             supervisor.exchange_packets();
@@ -87,6 +88,7 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
         if !has_begun && output.bytes.len() >= OUTPUT_AT_THE_BEGINNING {
             return output.escape("it writes without end, and virtual time never passes");
         }
+        output.report_events(&mut supervisor);
         let is_over = supervisor.end.is_none() && supervisor.busy_steps == 0;
         if is_over && !output.bytes.ends_with(b"\n") && !output.bytes.is_empty() {
             return output.refuse_half_line();
@@ -151,6 +153,10 @@ impl Output {
     pub fn line(&mut self, recipient: &str, body: &str) {
         let line = format!("{{\"src\":\"{}\",\"dest\":\"{recipient}\",\"body\":{body}}}\n", self.node);
         self.bytes.extend(line.into_bytes());
+    }
+
+    pub fn event(&mut self, event: &SupervisorEvent) {
+        event.write_line(&mut self.bytes);
     }
 
     fn tell_clock(&mut self, body: &str) {

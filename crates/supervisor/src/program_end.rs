@@ -1,12 +1,13 @@
 //! The end of a program with a network, whose machine lives on: sends the signals of `stop`, and tells the master how
 //! the program has ended, and whether somebody had asked for that.
 
-use std::{fs, io};
+use std::io;
 
 use nix::libc;
 use nix::sys::signal::{self, kill};
 use nix::unistd::{Pid, getpgid};
 use splitbrain_container::WENT_INTO_BACKGROUND;
+use splitbrain_core::wire::supervisor::SupervisorEvent;
 
 use crate::state::{End, Supervisor};
 use crate::tracing::Signal;
@@ -68,15 +69,13 @@ impl Supervisor {
         }
     }
 
-    /// Writes into a file how the program has ended, if it has. The master looks for that file after each step. After
-    /// `stop` it is written only when no process of the program is left.
-    pub(super) fn tell_end_of_program(&mut self) -> io::Result<()> {
-        let Some(end) = &self.program_end else { return Ok(()) };
+    /// Reports how the program has ended, if it has. After `stop` this waits until no process of the program is left.
+    pub(super) fn tell_end_of_program(&mut self) {
+        let Some(end) = &self.program_end else { return };
         if self.end_request == EndRequest::OfMaster && !self.processes_of_program().is_empty() {
-            return Ok(());
+            return;
         }
-        // As `wait` returns it.
-        let status = match end {
+        let wait_status = match end {
             End::Exited(code) => i32::from(*code) << 8,
             End::Killed(signal) => signal.0,
             End::GaveUp(_) | End::Endless(_) => 1 << 8,
@@ -85,9 +84,8 @@ impl Supervisor {
         if !is_expected && self.went_into_background(end) {
             eprintln!("{WENT_INTO_BACKGROUND}");
         }
-        let folder = &self.network.as_ref().expect("the machine lives on").place.commands;
-        fs::write(folder.join("program"), format!("{status} {is_expected}"))?;
+        let network = self.network.as_mut().expect("the machine lives on");
+        network.report(SupervisorEvent::ProgramExited { wait_status, is_expected });
         self.program_end = None;
-        Ok(())
     }
 }

@@ -8,10 +8,12 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fmt;
+use std::net::SocketAddrV4;
 use std::rc::Rc;
 
 use crate::base::{NodeName, SystemError, Time};
-use crate::trace::packet::{Endpoint, Segment, ip_packet};
+use crate::ip::Segment;
+use crate::trace::packet::ip_packet;
 use crate::trace::{Event, EventHeader, Measure, Observer};
 
 /// Counts connections. Clones share the counts.
@@ -29,7 +31,7 @@ pub struct Connections {
 }
 
 /// The endpoint that connects, and the one that it connects to.
-type Ends = (Endpoint, Endpoint);
+type Ends = (SocketAddrV4, SocketAddrV4);
 /// The node that connects, the node that it connects to, and the port there.
 type Service = (NodeName, NodeName, u16);
 
@@ -183,9 +185,8 @@ impl Connections {
         (from, to): (NodeName, NodeName),
         packet: &[u8],
     ) -> Option<(ConnectionName, ConnectionEvent)> {
-        let segment = Segment::of(packet)?;
-        // Only a SYN without an ACK asks for a connection.
-        if segment.has(Segment::SYN | Segment::ACK) != Segment::SYN {
+        let segment = Segment::parse(packet)?;
+        if !segment.is_initial_syn() {
             return self.note_end_of_stream(&segment);
         }
         let ends = (segment.from, segment.to);
@@ -194,7 +195,7 @@ impl Connections {
             return None;
         }
         self.number += 1;
-        let (service, first) = ((from, to, segment.to.1), segment.number);
+        let (service, first) = ((from, to, segment.to.port()), segment.number);
         let connection = Connection {
             number: self.number,
             service,
@@ -212,7 +213,7 @@ impl Connections {
 
     fn note_end_of_stream(&mut self, segment: &Segment<'_>) -> Option<(ConnectionName, ConnectionEvent)> {
         let (connection, way) = find(&mut self.last, segment)?;
-        if connection.state != State::Open || segment.has(Segment::FIN) == 0 {
+        if connection.state != State::Open || !segment.has(Segment::FIN) {
             return None;
         }
         let bytes = connection.end_stream(way, segment.end())?;
@@ -221,17 +222,17 @@ impl Connections {
 
     /// Takes note of a packet that arrives, and returns what it changes in its connection, other than the number of bytes.
     pub fn note_arrived(&mut self, packet: &[u8]) -> Option<(ConnectionName, ConnectionEvent)> {
-        let segment = Segment::of(packet)?;
+        let segment = Segment::parse(packet)?;
         let (connection, way) = find(&mut self.last, &segment)?;
         let counts = self.counts.entry(connection.service).or_default();
-        let is_reset = segment.has(Segment::RST) != 0;
+        let is_reset = segment.has(Segment::RST);
         let event = match connection.state {
             State::Asked if way == 1 && is_reset => {
                 connection.state = State::Refused;
                 (counts.unanswered, counts.refused) = (counts.unanswered - 1, counts.refused + 1);
                 Some(ConnectionEvent::Refused)
             }
-            State::Asked if way == 1 && segment.has(Segment::SYN) != 0 => {
+            State::Asked if way == 1 && segment.has(Segment::SYN) => {
                 connection.state = State::Open;
                 connection.ends[1] = segment.number.wrapping_add(1);
                 (counts.unanswered, counts.opened) = (counts.unanswered - 1, counts.opened + 1);
@@ -308,7 +309,7 @@ mod tests {
     /// Returns a segment between a port of a client and port 80 of a server.
     fn segment((port, is_back): (u16, bool), flags: u8, number: u32, length: usize) -> Payload {
         let (client, server) = (([10, 64, 0, 1], port), ([10, 0, 0, 1], 80));
-        let (from, to): Ends = if is_back { (server, client) } else { (client, server) };
+        let (from, to) = if is_back { (server, client) } else { (client, server) };
         let mut bytes = vec![0x45, 0, 0, 0, 0, 0, 0, 0, 64, 6, 0, 0];
         bytes.extend([from.0, to.0].as_flattened());
         bytes.extend([from.1, to.1].map(u16::to_be_bytes).as_flattened());

@@ -14,6 +14,7 @@ pub mod printed;
 pub mod request;
 pub mod stamp;
 pub mod state;
+pub mod supervisor;
 
 pub use control::Completion;
 pub use disk::DiskSpace;

@@ -151,8 +151,8 @@ impl WallClockProgram for NetworkedHost {
         }
         // The pipe has a line when the program has ended. It ends when the node dies, and `try_receive` returns that error.
         let line = self.pipes.try_receive()?;
-        let end = line.and_then(|line| ProgramEnd::read(&String::from_utf8_lossy(line)));
-        Ok(end.map(ProgramOutput::Ended))
+        let wait_status = line.and_then(|line| str::from_utf8(line).ok()?.trim().parse().ok());
+        Ok(wait_status.map(ProgramEnd::from_wait_status).map(ProgramOutput::Ended))
     }
 
     fn poll_fds(&self) -> Vec<PollFd<'_>> {

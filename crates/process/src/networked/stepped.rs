@@ -1,11 +1,15 @@
 //! A program with a network of its own in virtual time. Its supervisor speaks the node protocol, and packets are messages.
 
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use splitbrain_core::wire::envelope::StepHeader;
+use splitbrain_core::wire::supervisor::SupervisorEvent;
 use splitbrain_protocols::node::{StepInput, StepOutput};
-use splitbrain_sim::cluster::{Host, HostedProcess, ProgramEnd, ProtocolError, Quoted, ReadinessProbe, SteppedNetwork};
+use splitbrain_sim::cluster::{
+    ExitSlot, Host, HostedProcess, NodeCommand, Ports, ProgramEnd, ProtocolError, Quoted, ReadinessProbe,
+    SteppedNetwork,
+};
 
 use crate::process_host::ProcessHost;
 
@@ -13,13 +17,32 @@ use crate::process_host::ProcessHost;
 pub struct SteppedHost {
     host: ProcessHost,
     readiness: ReadinessProbe,
-    /// The folder for what commands print, and how they end.
-    commands: PathBuf,
+    /// The directory for the output of commands.
+    output_directory: PathBuf,
+    /// The commands that have not exited, by their numbers.
+    commands: BTreeMap<u64, ExitSlot>,
+    /// The end of the program, until the cluster takes it.
+    program_end: Option<ProgramEnd>,
 }
 
 impl SteppedHost {
-    pub(crate) fn new(host: ProcessHost, readiness: ReadinessProbe, commands: PathBuf) -> Self {
-        Self { host, readiness, commands }
+    pub(crate) fn new(host: ProcessHost, readiness: ReadinessProbe, output_directory: PathBuf) -> Self {
+        Self { host, readiness, output_directory, commands: BTreeMap::new(), program_end: None }
+    }
+
+    fn handle_event(&mut self, event: SupervisorEvent) {
+        match event {
+            SupervisorEvent::CommandExited { number, exit } => {
+                // The supervisor also starts commands itself, for client requests. Nobody waits for those here.
+                if let Some(slot) = self.commands.remove(&number) {
+                    slot.get_or_init(|| exit);
+                }
+            }
+            SupervisorEvent::ProgramExited { wait_status, is_expected } => {
+                self.program_end = Some(ProgramEnd { is_expected, ..ProgramEnd::from_wait_status(wait_status) });
+            }
+            SupervisorEvent::Listening { addresses } => self.readiness.ports = Ports::Reported(addresses),
+        }
     }
 }
 
@@ -32,22 +55,22 @@ impl SteppedNetwork for SteppedHost {
         self.host.pipes.last_stderr_lines(self.readiness.log_start)
     }
 
-    fn take_program_end(&self) -> Option<ProgramEnd> {
-        let file = self.commands.join("program");
-        let text = fs::read_to_string(&file).ok()?;
-        // An error is ignored: the folder is the master's own.
-        let _ = fs::remove_file(file);
-        ProgramEnd::read(&text)
+    fn take_program_end(&mut self) -> Option<ProgramEnd> {
+        self.program_end.take()
     }
 
-    fn commands(&self) -> &Path {
-        &self.commands
+    fn expect_command(&mut self, number: u64) -> NodeCommand {
+        let exit = self.commands.entry(number).or_default().clone();
+        NodeCommand::supervised(number, self.output_directory.clone(), exit)
     }
 }
 
 impl Host for SteppedHost {
     fn step(&mut self, header: StepHeader, input: StepInput<'_>, output: &mut StepOutput) -> Result<(), ProtocolError> {
-        self.host.step(header, input, output).map_err(|error| match error {
+        let result = self.host.step(header, input, output);
+        // A command may have exited in the step in which its node died.
+        self.host.take_events().into_iter().for_each(|event| self.handle_event(event));
+        result.map_err(|error| match error {
             // The line was for the supervisor: the program takes none.
             ProtocolError::Died { how, .. } => ProtocolError::Died { how, line: Quoted::new(b"") },
             error => error,

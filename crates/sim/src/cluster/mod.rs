@@ -23,10 +23,10 @@ mod simulation;
 
 pub use disk::{FaultSource, NodeFiles};
 pub use hosts::{
-    Beginning, Cancellation, CommandResult, ErrorStream, Host, HostedProcess, InMemory, Interruption, LineCapture,
-    NetworkDevice, NetworkedProgram, NodeCommand, NodeStart, OngoingWait, Ports, ProgramEnd, ProgramOutput,
-    ReadinessProbe, ReadinessSigns, ServerProgram, SignalEffect, Spawner, SteppedNetwork, Waits, WallClock,
-    WallClockProgram, fill_in, fill_in_with_network, how_it_died,
+    Beginning, Cancellation, CommandResult, ErrorStream, ExitSlot, Host, HostedProcess, InMemory, Interruption,
+    LineCapture, NetworkDevice, NetworkedProgram, NodeCommand, NodeStart, OngoingWait, Ports, ProgramEnd,
+    ProgramOutput, ReadinessProbe, ReadinessSigns, ServerProgram, SignalEffect, Spawner, SteppedNetwork, Waits,
+    WallClock, WallClockProgram, fill_in, fill_in_with_network, how_it_died,
 };
 pub use protocol_error::{Activity, LineProblem, NodeFailure, ProtocolError, QUOTABLE_BYTES, Quoted, Transport};
 pub use replay::{

@@ -12,7 +12,7 @@ use rustix::io::Errno;
 use rustix::net::sockopt::socket_cookie;
 use rustix::net::{SendFlags, SocketAddrUnix, bind as bind_to, send};
 use smoltcp::wire::Ipv4Cidr;
-use splitbrain_core::addresses::{behind, stand_in_for};
+use splitbrain_core::addresses::{from_ipv4_alias, to_ipv4_alias};
 
 use crate::network::datagrams::missing_option;
 use crate::network::{ConnectionEvent, Listener};
@@ -74,7 +74,7 @@ impl Supervisor {
                 match ip.to_ipv4_mapped() {
                     Some(ip) => ip,
                     None if ip.is_unspecified() => Ipv4Addr::UNSPECIFIED,
-                    None => stand_in_for(ip).ok_or(Errno::NETUNREACH)?,
+                    None => to_ipv4_alias(ip).ok_or(Errno::NETUNREACH)?,
                 }
             }
             _ => return Err(Errno::AFNOSUPPORT),
@@ -89,7 +89,7 @@ impl Supervisor {
         }
         let (port, ip) = (address.port().to_be_bytes(), address.ip());
         let bytes = if is_v6 {
-            let ip = match behind(*ip) {
+            let ip = match from_ipv4_alias(*ip) {
                 IpAddr::V4(ip) if ip.is_unspecified() => std::net::Ipv6Addr::UNSPECIFIED,
                 IpAddr::V4(ip) => ip.to_ipv6_mapped(),
                 IpAddr::V6(ip) => ip,

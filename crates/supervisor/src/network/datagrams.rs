@@ -26,7 +26,7 @@ use smoltcp::wire::{
     Icmpv4DstUnreachable, Icmpv4Packet, Icmpv4Repr, IpProtocol, Ipv4Cidr, Ipv4Packet, Ipv4Repr, UDP_HEADER_LEN,
     UdpPacket, UdpRepr,
 };
-use splitbrain_core::addresses::is_stand_in;
+use splitbrain_core::addresses::is_ipv4_alias;
 
 use crate::network::Network;
 use crate::network::calls::{ANYWHERE, Socket, bind_socket, refuse};
@@ -244,7 +244,7 @@ impl Network {
             let local = local.filter(|local| local.port() == to.port())?;
             let is_everywhere = local.ip().is_unspecified();
             let fits = (is_everywhere || local.ip() == to.ip()) && remote.is_none_or(|remote| remote == from);
-            let takes_family = if is_stand_in(*to.ip()) { *is_v6 } else { !socket.is_v6_only() };
+            let takes_family = if is_ipv4_alias(*to.ip()) { *is_v6 } else { !socket.is_v6_only() };
             (fits && takes_family).then_some((remote.is_some(), !is_everywhere, !is_v6, *cookie))
         });
         fitting.max().map(|(.., cookie)| cookie)

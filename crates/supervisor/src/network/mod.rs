@@ -17,7 +17,6 @@ use std::os::fd::{AsFd as _, OwnedFd};
 use std::path::PathBuf;
 use std::{fs, io};
 
-use nix::libc;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use rustix::io::Errno;
 use rustix::net::{
@@ -29,9 +28,11 @@ use smoltcp::socket::tcp;
 use smoltcp::time::{Duration, Instant};
 use smoltcp::wire::{HardwareAddress, IpCidr, IpEndpoint, IpListenEndpoint};
 use splitbrain_container::{NAME_SERVER_SETTINGS, ORDER_OF_ADDRESSES, SOURCES_OF_NAMES};
-use splitbrain_core::addresses::{behind, in_family, is_stand_in};
+use splitbrain_core::addresses::{from_ipv4_alias, in_family, is_ipv4_alias};
 use splitbrain_core::gateway::Access;
+use splitbrain_core::ip::Segment;
 use splitbrain_core::late_output::LateOutput;
+use splitbrain_core::wire::supervisor::SupervisorEvent;
 
 use crate::network::requests::Requests;
 use crate::network::wire::Wire;
@@ -59,7 +60,7 @@ pub struct PlaceInNetwork {
     pub address: Ipv4Addr,
     /// The file with the names and addresses of all nodes, which programs find as `/etc/hosts`.
     pub hosts: PathBuf,
-    /// The folder for what commands print, and how they end.
+    /// The directory for the output of commands.
     pub commands: PathBuf,
     /// Where the program begins, if that is not the folder of the master.
     pub folder: Option<PathBuf>,
@@ -88,6 +89,8 @@ pub(super) struct Network {
     /// The output of processes that commands have left in the background, by the numbers of the commands.
     late_output: BTreeMap<u64, LateOutput>,
     requests: Requests,
+    /// The events that the master gets at the end of this step.
+    events: Vec<SupervisorEvent>,
     /// How many connections there were, and the port of the next one from here.
     opened: u64,
     next_port: u16,
@@ -175,6 +178,7 @@ impl Network {
             commands: BTreeMap::new(),
             late_output: BTreeMap::new(),
             requests: Requests::default(),
+            events: Vec::new(),
             opened: 0,
             next_port: FIRST_PORT + (chance % u64::from(PORTS)) as u16,
         })
@@ -206,15 +210,21 @@ impl Network {
         }
     }
 
-    /// Writes down at which addresses the program listens. The master looks for that between two steps.
-    fn tell_ports(&self) {
-        let shown = |(address, is_v6): &(SocketAddrV4, bool)| match behind(*address.ip()) {
+    /// Queues an event for the master.
+    pub fn report(&mut self, event: SupervisorEvent) {
+        self.events.push(event);
+    }
+
+    /// Reports the addresses on which the program listens.
+    fn tell_ports(&mut self) {
+        let shown = |(address, is_v6): &(SocketAddrV4, bool)| match from_ipv4_alias(*address.ip()) {
             ip if *is_v6 && ip.is_unspecified() => SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), address.port()),
             ip => SocketAddr::new(ip, address.port()),
         };
-        let ports: String = self.listeners.keys().map(|place| format!("{}\n", shown(place))).collect();
-        // An error is ignored: then the program seems not to listen, and the user is told.
-        let _ = fs::write(self.place.commands.join("ports"), ports);
+        let addresses = self.listeners.keys().map(shown).collect();
+        // Only the last set of a step matters, and a program may call `listen` in a loop.
+        self.events.retain(|event| !matches!(event, SupervisorEvent::Listening { .. }));
+        self.report(SupervisorEvent::Listening { addresses });
     }
 
     /// Forgets the listeners whose sockets the program has closed. Their names are free again.
@@ -305,7 +315,7 @@ impl Network {
     /// all, and rather one of the same family than one for both.
     fn listener_for(&self, to: SocketAddrV4) -> Option<(SocketAddrV4, bool)> {
         let everywhere = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, to.port());
-        let is_v6 = is_stand_in(*to.ip());
+        let is_v6 = is_ipv4_alias(*to.ip());
         let fits = |place: &(SocketAddrV4, bool)| {
             self.listeners.get(place).is_some_and(|listener| is_v6 || !listener.is_v6_only)
         };
@@ -545,14 +555,5 @@ fn has_closed(end: &OwnedFd) -> bool {
 
 /// Returns the sender and the recipient of a packet if it is a SYN that opens a connection.
 fn syn_in(packet: &[u8]) -> Option<(SocketAddrV4, SocketAddrV4)> {
-    const FLAGS: usize = 13;
-    const SYN: u8 = 2;
-    const ACK: u8 = 16;
-    let segment = packet.get(usize::from(packet.first()? & 0xf) * 4..)?;
-    if packet.get(9)? != &(libc::IPPROTO_TCP as u8) || segment.get(FLAGS)? & (SYN | ACK) != SYN {
-        return None;
-    }
-    let address = |at: usize| Some(Ipv4Addr::from(<[u8; 4]>::try_from(packet.get(at..at + 4)?).ok()?));
-    let port = |at: usize| Some(u16::from_be_bytes(segment.get(at..at + 2)?.try_into().ok()?));
-    Some((SocketAddrV4::new(address(12)?, port(0)?), SocketAddrV4::new(address(16)?, port(2)?)))
+    Segment::parse(packet).filter(Segment::is_initial_syn).map(|syn| (syn.from, syn.to))
 }

@@ -1,6 +1,6 @@
 //! What the master tells a node with a network: packets that have arrived, and commands to carry out.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
 use std::process::Stdio;
 
@@ -11,6 +11,7 @@ use serde_json::value::RawValue;
 use splitbrain_core::addresses::recipient;
 use splitbrain_core::late_output::LateOutput;
 use splitbrain_core::wire::envelope::MASTER;
+use splitbrain_core::wire::supervisor::{CommandExit, SupervisorEvent, output_files};
 
 use crate::lockstep::Output;
 use crate::process::Process;
@@ -87,9 +88,9 @@ impl Supervisor {
     /// Starts a command beside the program.
     fn execute(&mut self, (number, errors_apart): (u64, bool), words: &[String]) -> io::Result<()> {
         let folder = self.network.as_ref().expect("it takes orders").place.commands.clone();
-        let output = File::create(folder.join(format!("{number}.output")))?;
-        let errors =
-            if errors_apart { File::create(folder.join(format!("{number}.errors")))? } else { output.try_clone()? };
+        let [output, errors] = output_files(number).map(|name| folder.join(name));
+        let output = File::create(output)?;
+        let errors = if errors_apart { File::create(errors)? } else { output.try_clone()? };
         let virtual_pid = self.next_number();
         let process = self.start_process(words, [Stdio::null(), output.into(), errors.into()], virtual_pid, None)?;
         self.processes.get_mut(&process.as_raw()).expect("it was started").command = Some(number);
@@ -120,7 +121,7 @@ impl Supervisor {
             && self.processes.iter().any(is_left)
     }
 
-    /// Keeps how a command has ended, if the process is one. The master looks for that between two steps.
+    /// Reports how a command has ended, if the process is one.
     pub(crate) fn note_end_of_command(&mut self, process: i32, end: &End) {
         let Some(network) = &mut self.network else { return };
         let Some(number) = network.commands.remove(&process) else { return };
@@ -130,17 +131,15 @@ impl Supervisor {
             End::Killed(signal) => 128 + signal.0,
             End::GaveUp(_) | End::Endless(_) => 1,
         };
-        let name = network.place.commands.join(number.to_string());
-        let files = ["output", "errors"].map(|kind| File::open(name.with_extension(kind)).ok());
+        let files = output_files(number).map(|name| File::open(network.place.commands.join(name)).ok());
         let files = files.into_iter().flatten().map(|file| {
             let length = file.metadata().map_or(0, |file| file.len());
             (file, length)
         });
         let files: Vec<_> = files.collect();
-        let lengths: String = files.iter().map(|(_, length)| format!(" {length}")).collect();
-        // An error is ignored: then the command seems to go on, and the master ends it.
-        let _ = fs::write(name.with_extension("end"), format!("{code}{lengths}"));
-        network.late_output.insert(number, LateOutput::behind(files));
+        let exit = CommandExit { code, output_lengths: files.iter().map(|(_, length)| *length).collect() };
+        network.report(SupervisorEvent::CommandExited { number, exit });
+        network.late_output.insert(number, LateOutput::after(files));
         network.note_end_of_request(number, code);
     }
 
@@ -158,6 +157,12 @@ impl Supervisor {
 }
 
 impl Output {
+    /// Sends the master the events of this step.
+    pub(crate) fn report_events(&mut self, supervisor: &mut Supervisor) {
+        let Some(network) = &mut supervisor.network else { return };
+        network.events.drain(..).for_each(|event| self.event(&event));
+    }
+
     /// Sends the packets of a node on their way, and its answers to requests.
     pub(crate) fn send_packets(&mut self, supervisor: &mut Supervisor) {
         let Some(network) = &mut supervisor.network else { return };

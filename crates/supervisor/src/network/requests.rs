@@ -11,6 +11,7 @@ use smoltcp::wire::IpEndpoint;
 use splitbrain_core::gateway::{Access, ClientCommands, Failure, Received, response};
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::envelope::kind_of;
+use splitbrain_core::wire::supervisor::output_files;
 use splitbrain_core::wire::{ErrorBody, ErrorCode, Request, Response};
 
 use crate::network::Network;
@@ -169,8 +170,9 @@ impl Network {
         let client = client.clone();
         let OpenRequest { msg_id, operation, .. } = self.requests.open.remove(&client).expect("it was found");
         // What has failed says why on its standard error.
-        let file = if code == 0 { "output" } else { "errors" };
-        let output = fs::read_to_string(self.place.commands.join(format!("{number}.{file}"))).unwrap_or_default();
+        let [stdout, stderr] = output_files(number);
+        let file = if code == 0 { stdout } else { stderr };
+        let output = fs::read_to_string(self.place.commands.join(file)).unwrap_or_default();
         let answer = ClientCommands::answer(code, &output);
         self.requests.responses.push((client, response(&operation, answer, msg_id)));
     }

@@ -1,14 +1,15 @@
 //! The network device of a node: packets that have arrived, and those that leave.
 
 use std::collections::VecDeque;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 
 use smoltcp::phy::{ChecksumCapabilities, Device, DeviceCapabilities, Medium, RxToken, TxToken};
 use smoltcp::time::Instant;
 use smoltcp::wire::{Ipv4Packet, Ipv4Repr};
 use splitbrain_container::answer_packet;
-use splitbrain_core::addresses::{in_family, is_stand_in};
+use splitbrain_core::addresses::{in_family, is_ipv4_alias};
+use splitbrain_core::ip::IpPacket;
 
 /// The largest packet. The fewer packets carry a stream, the fewer steps the nodes take.
 const PACKET_BYTES: usize = 16_384;
@@ -31,7 +32,7 @@ impl Wire {
 
     /// Returns the address from which this node reaches another one.
     pub fn source_for(&self, to: Ipv4Addr) -> Ipv4Addr {
-        in_family(if to.is_loopback() { Ipv4Addr::LOCALHOST } else { self.address }, is_stand_in(to))
+        in_family(if to.is_loopback() { Ipv4Addr::LOCALHOST } else { self.address }, is_ipv4_alias(to))
     }
 
     /// Sends a packet whose payload `write` writes.
@@ -80,8 +81,8 @@ impl TxToken for Leaving<'_> {
     fn consume<R, F: FnOnce(&mut [u8]) -> R>(self, length: usize, write: F) -> R {
         let mut packet = vec![0; length];
         let result = write(&mut packet);
-        let recipient = recipient(&packet);
-        if recipient.is_some_and(|address| self.0.is_own(address)) {
+        let destination = IpPacket::parse(&packet).map(|packet| packet.destination);
+        if matches!(destination, Some(IpAddr::V4(address)) if self.0.is_own(address)) {
             self.0.arrived.push_back(packet);
         } else if let Some(answer) = answer_packet(&packet, &self.0.hosts) {
             self.0.arrived.push_back(answer);
@@ -90,10 +91,4 @@ impl TxToken for Leaving<'_> {
         }
         result
     }
-}
-
-/// Returns the address to which an IPv4 packet goes.
-pub fn recipient(packet: &[u8]) -> Option<Ipv4Addr> {
-    let address: [u8; 4] = packet.get(16..20)?.try_into().ok()?;
-    Some(address.into())
 }

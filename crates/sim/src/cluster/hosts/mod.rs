@@ -22,8 +22,8 @@ pub use memory::InMemory;
 #[cfg(test)]
 pub use memory::MemoryHost;
 pub use networked::{
-    CommandResult, ErrorStream, NetworkDevice, NetworkedProgram, NodeCommand, Ports, ProgramEnd, ReadinessProbe,
-    ReadinessSigns, SteppedNetwork, how_it_died,
+    CommandResult, ErrorStream, ExitSlot, NetworkDevice, NetworkedProgram, NodeCommand, Ports, ProgramEnd,
+    ReadinessProbe, ReadinessSigns, SteppedNetwork, how_it_died,
 };
 pub use placeholders::{fill_in, fill_in_with_network};
 pub use waits::{OngoingWait, Waits};

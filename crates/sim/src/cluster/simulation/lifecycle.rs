@@ -204,14 +204,14 @@ impl SimulatedCluster {
         errors: ErrorStream,
     ) -> Result<Option<NodeCommand>, RunError> {
         self.spawner.before_command(words);
+        let number = self.numbers.control + 1;
         let network = self.node(name).host.as_mut().and_then(|host| host.as_stepped_network());
-        if let Some(folder) = network.map(|network| network.commands().to_owned()) {
-            self.numbers.control += 1;
-            let number = self.numbers.control;
+        if let Some(command) = network.map(|network| network.expect_command(number)) {
+            self.numbers.control = number;
             let errors_apart = errors == ErrorStream::Apart;
             let order = json!({"type": "execute", "number": number, "words": words, "errors_apart": errors_apart});
             self.order(name, &order)?;
-            return Ok(Some(NodeCommand::in_steps(&folder, number)));
+            return Ok(Some(command));
         }
         // Nobody sees by the wall clock who sends a signal.
         let node = self.node(name);

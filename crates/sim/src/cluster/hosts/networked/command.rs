@@ -1,15 +1,18 @@
 //! Commands of a script that run in the namespaces of a node, beside its program.
 
-use std::fs::{self, File};
+use std::cell::OnceCell;
+use std::fs::File;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Child;
+use std::rc::Rc;
 
 use nix::sys::signal::{Signal, killpg};
 use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
 use splitbrain_core::base::SystemError;
 use splitbrain_core::late_output::{LateOutput, read_part};
+use splitbrain_core::wire::supervisor::{CommandExit, output_files};
 
 /// A command that runs in the namespaces of a node. Dropping this ends the command with everything that it has started.
 pub struct NodeCommand(Running);
@@ -20,9 +23,14 @@ enum Running {
         /// Its standard output, and its standard error if that has a file of its own.
         files: Vec<File>,
     },
-    /// A command that the supervisor of the node runs. It leaves the output and the exit code in files of this name.
-    InSteps(PathBuf),
+    /// A command that the supervisor of the node runs, with its output files in `directory`.
+    Supervised { number: u64, directory: PathBuf, exit: ExitSlot },
 }
+
+/// Where a node's host puts the exit of a command when the supervisor reports it in a
+/// [`SupervisorEvent`](splitbrain_core::wire::supervisor::SupervisorEvent). It is shared, because the result of a command
+/// is read even after its node has died.
+pub type ExitSlot = Rc<OnceCell<CommandExit>>;
 
 /// The result of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,15 +63,15 @@ impl NodeCommand {
         Self(Running::Process { child, files })
     }
 
-    /// Returns a command that the supervisor of a node runs under this number. `folder` is that for the results.
-    pub fn in_steps(folder: &Path, number: u64) -> Self {
-        Self(Running::InSteps(folder.join(number.to_string())))
+    /// Returns a command that the supervisor of a node runs under this number, with its output files in `directory`.
+    #[must_use]
+    pub fn supervised(number: u64, directory: PathBuf, exit: ExitSlot) -> Self {
+        Self(Running::Supervised { number, directory, exit })
     }
 
     /// Returns the number of the command, if the supervisor of a node runs it.
     pub fn number(&self) -> Option<u64> {
-        let Running::InSteps(name) = &self.0 else { return None };
-        name.file_name()?.to_str()?.parse().ok()
+        if let Running::Supervised { number, .. } = self.0 { Some(number) } else { None }
     }
 
     /// Returns whether the command has ended.
@@ -73,7 +81,7 @@ impl NodeCommand {
     pub fn has_ended(&mut self) -> Result<bool, SystemError> {
         let child = match &mut self.0 {
             Running::Process { child, .. } => child,
-            Running::InSteps(name) => return Ok(name.with_extension("end").exists()),
+            Running::Supervised { exit, .. } => return Ok(exit.get().is_some()),
         };
         let status = child.try_wait().map_err(SystemError::while_trying(|| "wait for a command".to_owned()))?;
         Ok(status.is_some())
@@ -96,17 +104,14 @@ impl NodeCommand {
                 let files = std::mem::take(files).into_iter().map(with_length).collect::<io::Result<Vec<_>>>()?;
                 (code, files, code.map(|_| group_of(child)))
             }
-            Running::InSteps(name) => {
-                // The supervisor has written the exit code, and how long the files were at the end of the command.
-                let end = fs::read_to_string(name.with_extension("end")).unwrap_or_default();
-                let mut numbers = end.split(' ');
-                let code = numbers.next().and_then(|code| code.parse().ok());
+            Running::Supervised { number, directory, exit } => {
+                let mut lengths = exit.get().into_iter().flat_map(|exit| &exit.output_lengths);
                 let mut files = Vec::new();
-                for file in ["output", "errors"].iter().filter_map(|kind| File::open(name.with_extension(kind)).ok()) {
+                for file in output_files(*number).iter().filter_map(|name| File::open(directory.join(name)).ok()) {
                     let (file, length) = with_length(file)?;
-                    files.push((file, numbers.next().and_then(|length| length.parse().ok()).unwrap_or(length)));
+                    files.push((file, lengths.next().copied().unwrap_or(length)));
                 }
-                (code, files, None)
+                (exit.get().map(|exit| exit.code), files, None)
             }
         };
         let texts = files.iter().map(|(file, length)| read_part(file, 0..OUTPUT_BYTES.min(*length)));
@@ -116,7 +121,7 @@ impl NodeCommand {
         drop(texts);
         // The signal 0 only finds out whether there is anybody.
         let has_left_some = group.is_some_and(|group| killpg(group, None).is_ok());
-        Ok((result, has_left_some.then(|| LateOutput::behind(files))))
+        Ok((result, has_left_some.then(|| LateOutput::after(files))))
     }
 }
 

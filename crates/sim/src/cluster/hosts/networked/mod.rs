@@ -8,11 +8,9 @@ mod command;
 mod program_end;
 mod readiness;
 
-pub use command::{CommandResult, ErrorStream, NodeCommand};
+pub use command::{CommandResult, ErrorStream, ExitSlot, NodeCommand};
 pub use program_end::{ProgramEnd, how_it_died};
 pub use readiness::{Ports, ReadinessProbe, ReadinessSigns};
-
-use std::path::Path;
 
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
@@ -83,9 +81,10 @@ pub trait SteppedNetwork {
     /// Returns the last lines that the program has written to its log since this start.
     fn log_since_start(&self) -> Vec<String>;
 
-    /// Returns how the program has ended, if it has since the last call. The supervisor writes that down.
-    fn take_program_end(&self) -> Option<ProgramEnd>;
+    /// Returns how the program has ended, if its supervisor has reported that since the last call.
+    fn take_program_end(&mut self) -> Option<ProgramEnd>;
 
-    /// Returns the folder for what commands print, and how they end.
-    fn commands(&self) -> &Path;
+    /// Returns the handle of the command with this number. Call this before the supervisor is told to start the
+    /// command, which may exit in that same step.
+    fn expect_command(&mut self, number: u64) -> NodeCommand;
 }

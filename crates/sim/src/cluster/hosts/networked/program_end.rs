@@ -15,12 +15,10 @@ pub struct ProgramEnd {
 }
 
 impl ProgramEnd {
-    /// Reads what the supervisor or the first process of a node has written: a status as `wait` returns it, and perhaps
-    /// whether the end was asked for.
-    pub fn read(text: &str) -> Option<Self> {
-        let mut words = text.split_whitespace();
-        let status = ExitStatus::from_raw(words.next()?.parse().ok()?);
-        Some(Self { how: how_it_died(status), is_expected: words.next() == Some("true") })
+    /// Returns an unexpected end with this status, as `wait` returns it.
+    #[must_use]
+    pub fn from_wait_status(status: i32) -> Self {
+        Self { how: how_it_died(ExitStatus::from_raw(status)), is_expected: false }
     }
 }
 

@@ -4,7 +4,7 @@ use std::fmt;
 use std::fs::{self, File};
 use std::io::{Read as _, Seek as _, SeekFrom};
 use std::net::{IpAddr, SocketAddr};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use memchr::memmem;
 use splitbrain_core::addresses::is_relay;
@@ -27,12 +27,12 @@ impl fmt::Display for ReadinessSigns {
     }
 }
 
-/// Where it stands at which addresses a program listens.
+/// The source of the addresses on which a program listens.
 pub enum Ports {
-    /// In the tables of the kernel for the network of this process.
+    /// The kernel's socket tables for the network namespace of this pid.
     OfProcess(i32),
-    /// In this file of its supervisor, one in each line.
-    In(PathBuf),
+    /// The addresses that the node's supervisor reported last.
+    Reported(Vec<SocketAddr>),
 }
 
 impl Ports {
@@ -40,10 +40,7 @@ impl Ports {
     fn addresses(&self) -> Vec<SocketAddr> {
         let mut addresses = match self {
             Self::OfProcess(process) => addresses_of(*process),
-            Self::In(file) => {
-                let text = fs::read_to_string(file).unwrap_or_default();
-                text.lines().filter_map(|line| line.parse().ok()).collect()
-            }
+            Self::Reported(addresses) => addresses.clone(),
         };
         addresses.retain(|address| !is_relay(address.ip()));
         addresses.sort_unstable();
@@ -55,7 +52,8 @@ impl Ports {
 pub struct ReadinessProbe {
     /// The signs that were not seen yet.
     pub awaited: ReadinessSigns,
-    ports: Ports,
+    /// The source of the listening addresses.
+    pub ports: Ports,
     /// Where the program listened when that was last looked at.
     addresses: Vec<SocketAddr>,
     /// The length of the log when the program started. Text before that is from an earlier life.

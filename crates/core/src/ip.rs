@@ -1,0 +1,277 @@
+//! Parses the headers of IPv4, IPv6 and TCP, for the master, the supervisor and the diagram.
+//!
+//! Any bytes are accepted as input: a truncated or malformed header gives `None`.
+//!
+//! Deliberately missing: IPv6 extension headers, and checks of checksums and of the total length. The recipient's IP
+//! stack validates a packet; with segmentation offload its checksum is not even computed yet.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
+
+/// The length of an IPv4 or TCP header without options.
+const MIN_HEADER_BYTES: usize = 20;
+const IPV6_HEADER_BYTES: usize = 40;
+
+/// An IPv4 or IPv6 packet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct IpPacket<'a> {
+    /// The source address.
+    pub source: IpAddr,
+    /// The destination address.
+    pub destination: IpAddr,
+    /// The protocol of the payload.
+    pub protocol: IpProtocol,
+    /// The transport header and its data. Empty in a fragment other than the first, which has no such header.
+    pub transport: &'a [u8],
+}
+
+/// The protocol of a packet's payload.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IpProtocol {
+    /// TCP.
+    Tcp,
+    /// UDP.
+    Udp,
+    /// ICMP or `ICMPv6`.
+    Icmp,
+    /// Any other protocol, or an IPv6 extension header.
+    Other,
+}
+
+impl IpProtocol {
+    fn from_number(number: u8) -> Self {
+        match number {
+            6 => Self::Tcp,
+            17 => Self::Udp,
+            1 | 58 => Self::Icmp,
+            _ => Self::Other,
+        }
+    }
+}
+
+impl<'a> IpPacket<'a> {
+    /// Parses the IP header at the start of `bytes`.
+    #[must_use]
+    pub fn parse(bytes: &'a [u8]) -> Option<Self> {
+        match bytes.first()? >> 4 {
+            4 => Self::parse_v4(bytes),
+            6 => Self::parse_v6(bytes),
+            _ => None,
+        }
+    }
+
+    /// See RFC 791, section 3.1.
+    fn parse_v4(bytes: &'a [u8]) -> Option<Self> {
+        const FRAGMENT_OFFSET_MASK: u16 = 0x1fff;
+        let payload = after_header(bytes, bytes.first()? & 0xf)?;
+        let is_first_fragment = u16::from_be_bytes(field(bytes, 6)?) & FRAGMENT_OFFSET_MASK == 0;
+        Some(Self {
+            source: field::<4>(bytes, 12)?.into(),
+            destination: field::<4>(bytes, 16)?.into(),
+            protocol: IpProtocol::from_number(*bytes.get(9)?),
+            transport: if is_first_fragment { payload } else { &[] },
+        })
+    }
+
+    /// See RFC 8200, section 3.
+    fn parse_v6(bytes: &'a [u8]) -> Option<Self> {
+        Some(Self {
+            source: field::<16>(bytes, 8)?.into(),
+            destination: field::<16>(bytes, 24)?.into(),
+            protocol: IpProtocol::from_number(*bytes.get(6)?),
+            transport: bytes.get(IPV6_HEADER_BYTES..)?,
+        })
+    }
+
+    /// Returns the source port and the destination port of a TCP or UDP packet.
+    #[must_use]
+    pub fn ports(&self) -> Option<(u16, u16)> {
+        let port = |offset| field(self.transport, offset).map(u16::from_be_bytes);
+        match self.protocol {
+            IpProtocol::Tcp | IpProtocol::Udp => port(0).zip(port(2)),
+            IpProtocol::Icmp | IpProtocol::Other => None,
+        }
+    }
+}
+
+/// A TCP segment. An IPv6 address is reduced to its last four bytes, which are the IPv4 address of the same node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Segment<'a> {
+    /// The source.
+    pub from: SocketAddrV4,
+    /// The destination.
+    pub to: SocketAddrV4,
+    /// The sequence number.
+    pub number: u32,
+    flags: u8,
+    /// The part of the stream that the segment carries.
+    pub data: &'a [u8],
+}
+
+impl<'a> Segment<'a> {
+    /// The flag of the last segment of a stream.
+    pub const FIN: u8 = 0x01;
+    /// The flag of the first segment of a stream.
+    pub const SYN: u8 = 0x02;
+    /// The flag of a segment that resets the connection.
+    pub const RST: u8 = 0x04;
+    /// The flag of a segment that acknowledges data.
+    pub const ACK: u8 = 0x10;
+
+    /// Parses the IP and TCP headers (RFC 9293, section 3.1). Returns `None` for packets of other protocols.
+    #[must_use]
+    pub fn parse(bytes: &'a [u8]) -> Option<Self> {
+        let packet = IpPacket::parse(bytes).filter(|packet| packet.protocol == IpProtocol::Tcp)?;
+        let (tcp, (source_port, destination_port)) = (packet.transport, packet.ports()?);
+        Some(Self {
+            from: SocketAddrV4::new(last_four_bytes(packet.source), source_port),
+            to: SocketAddrV4::new(last_four_bytes(packet.destination), destination_port),
+            number: u32::from_be_bytes(field(tcp, 4)?),
+            flags: *tcp.get(13)?,
+            data: after_header(tcp, tcp.get(12)? >> 4)?,
+        })
+    }
+
+    /// Returns whether the segment has this flag.
+    #[must_use]
+    pub fn has(&self, flag: u8) -> bool {
+        self.flags & flag != 0
+    }
+
+    /// Returns whether the segment asks for a connection: a SYN without an ACK.
+    #[must_use]
+    pub fn is_initial_syn(&self) -> bool {
+        self.has(Self::SYN) && !self.has(Self::ACK)
+    }
+
+    /// Returns the sequence number after the last byte of the data.
+    #[must_use]
+    pub fn end(&self) -> u32 {
+        // A packet has at most 64 KiB.
+        self.number.wrapping_add(self.data.len() as u32)
+    }
+}
+
+fn field<const N: usize>(bytes: &[u8], offset: usize) -> Option<[u8; N]> {
+    bytes.get(offset..)?.first_chunk().copied()
+}
+
+/// Returns what follows an IPv4 or TCP header. Both give their length in 32-bit words.
+fn after_header(bytes: &[u8], words: u8) -> Option<&[u8]> {
+    let length = usize::from(words) * 4;
+    bytes.get(length..).filter(|_| length >= MIN_HEADER_BYTES)
+}
+
+fn last_four_bytes(address: IpAddr) -> Ipv4Addr {
+    match address {
+        IpAddr::V4(address) => address,
+        IpAddr::V6(address) => Ipv4Addr::from_bits(address.to_bits() as u32),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const DATA: &[u8] = b"PING";
+
+    /// Returns an IPv4 header from 10.64.0.1 to 10.0.0.2, with this many words of options.
+    fn v4(protocol: u8, options: u8) -> Vec<u8> {
+        let mut header = vec![0x45 + options, 0, 0, 0, 0, 0, 0x40, 0, 64, protocol, 0, 0, 10, 64, 0, 1, 10, 0, 0, 2];
+        header.extend(vec![1; usize::from(options) * 4]);
+        header
+    }
+
+    /// Returns an IPv6 header between the same nodes.
+    fn v6(protocol: u8) -> Vec<u8> {
+        let prefix = [0xfd, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
+        [&[0x60, 0, 0, 0, 0, 0, protocol, 64][..], &prefix, &[10, 64, 0, 1], &prefix, &[10, 0, 0, 2]].concat()
+    }
+
+    /// Returns a TCP header from port 5000 to port 80, with this many words of options.
+    fn tcp(flags: u8, options: u8) -> Vec<u8> {
+        let mut header = vec![0x13, 0x88, 0, 80, 0xff, 0xff, 0xff, 0xfe, 0, 0, 0, 0, (5 + options) << 4, flags];
+        header.extend(vec![1; 6 + usize::from(options) * 4]);
+        header
+    }
+
+    #[test]
+    fn a_segment_parses_in_both_families_with_any_options_unless_a_header_is_truncated() {
+        let (from, to) = ("10.64.0.1:5000".parse().unwrap(), "10.0.0.2:80".parse().unwrap());
+        let expected = Segment { from, to, number: u32::MAX - 1, flags: Segment::ACK, data: DATA };
+        for ip in [v4(6, 0), v4(6, 10), v6(6)] {
+            for options in [0, 3, 10] {
+                let bytes = [&ip, &tcp(Segment::ACK, options), DATA].concat();
+                assert_eq!(Segment::parse(&bytes), Some(expected));
+                for length in 0..bytes.len() {
+                    assert_eq!(IpPacket::parse(&bytes[..length]).is_some(), length >= ip.len(), "{length}");
+                    assert_eq!(Segment::parse(&bytes[..length]).is_some(), length >= bytes.len() - DATA.len());
+                }
+            }
+        }
+        assert_eq!(expected.end(), 2, "sequence numbers wrap around");
+    }
+
+    #[test]
+    fn only_tcp_and_udp_have_ports_and_only_tcp_has_segments() {
+        use IpProtocol::{Icmp, Other, Tcp, Udp};
+        let ports = Some((5000, 80));
+        for (number, expected) in
+            [(6, (Tcp, ports)), (17, (Udp, ports)), (1, (Icmp, None)), (58, (Icmp, None)), (0, (Other, None))]
+        {
+            for ip in [v4(number, 0), v6(number)] {
+                let bytes = [ip, tcp(0, 0)].concat();
+                let packet = IpPacket::parse(&bytes).unwrap();
+                assert_eq!((packet.protocol, packet.ports()), expected);
+                assert_eq!(Segment::parse(&bytes).is_some(), packet.protocol == Tcp);
+            }
+        }
+    }
+
+    #[test]
+    fn only_the_first_fragment_has_ports() {
+        for (flags_and_offset, ports) in [([0x20, 0], Some((5000, 80))), ([0x20, 1], None), ([0x01, 0], None)] {
+            let mut bytes = [v4(17, 0), tcp(0, 0)].concat();
+            bytes[6..8].copy_from_slice(&flags_and_offset);
+            assert_eq!(IpPacket::parse(&bytes).unwrap().ports(), ports);
+        }
+    }
+
+    #[test]
+    fn an_unknown_version_and_a_header_length_below_the_minimum_are_rejected() {
+        for (offset, byte) in [(0, 0x55), (0, 0x44), (0, 0x40), (32, 0x40)] {
+            let mut bytes = [v4(6, 0), tcp(0, 0)].concat();
+            bytes[offset] = byte;
+            assert_eq!(Segment::parse(&bytes), None, "{byte:#x} at {offset}");
+        }
+    }
+
+    #[test]
+    fn only_a_syn_without_an_ack_asks_for_a_connection() {
+        let asks = |flags| Segment::parse(&[v4(6, 0), tcp(flags, 0)].concat()).unwrap().is_initial_syn();
+        assert_eq!([Segment::SYN, Segment::SYN | Segment::ACK, Segment::RST].map(asks), [true, false, false]);
+    }
+
+    proptest! {
+        /// The start of a valid header lets most cases get past the version and the protocol.
+        #[test]
+        fn random_bytes_never_panic_and_data_follows_both_headers(
+            header in prop_oneof![Just(v4(6, 0)), Just(v6(6))],
+            kept in 0..=IPV6_HEADER_BYTES,
+            rest in vec(any::<u8>(), 0..128),
+        ) {
+            let bytes = [&header[..kept.min(header.len())], &rest].concat();
+            if let Some(packet) = IpPacket::parse(&bytes) {
+                prop_assert!(bytes.ends_with(packet.transport));
+                prop_assert!(packet.transport.len() + MIN_HEADER_BYTES <= bytes.len());
+                prop_assert!(packet.ports().is_none() || packet.transport.len() >= 4);
+            }
+            if let Some(segment) = Segment::parse(&bytes) {
+                prop_assert!(bytes.ends_with(segment.data));
+                prop_assert!(segment.data.len() + 2 * MIN_HEADER_BYTES <= bytes.len());
+            }
+        }
+    }
+}

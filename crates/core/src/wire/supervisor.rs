@@ -1,0 +1,113 @@
+//! The events that the supervisor of a node with a network reports to the master.
+//!
+//! The supervisor writes each event as one line, before the `done` of the step in which it happened. So the master
+//! learns of it at the virtual time of that step.
+//!
+//! Deliberately not part of the node protocol: the master accepts these lines only from such a supervisor, whose
+//! program has another stdout, and leaves them out of the lines of the step. So they are in no trace, record or hash.
+
+use std::net::SocketAddr;
+
+use serde::{Deserialize, Serialize};
+
+use crate::wire::json::write_json;
+
+/// The start of an event's line. A line of the node protocol starts with its envelope instead.
+const PREFIX: &[u8] = b"event ";
+
+/// Something that happened in a supervised node during a step.
+///
+/// `Output::report_events` in splitbrain-supervisor writes it, and `SteppedHost::handle_event` in splitbrain-process
+/// acts on it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum SupervisorEvent {
+    /// A command, such as that of `exec`, has exited or was killed.
+    CommandExited {
+        /// The number under which the command was started.
+        number: u64,
+        /// Its exit code, and the size of its output.
+        exit: CommandExit,
+    },
+    /// The node's program has exited or was killed; the node lives on. After `stop` this is reported only when no
+    /// process of the program is left.
+    ProgramExited {
+        /// The status as `wait` returns it.
+        wait_status: i32,
+        /// Whether the master or a command had sent the program a signal to end it.
+        is_expected: bool,
+    },
+    /// The set of listening TCP sockets has changed.
+    Listening {
+        /// All addresses on which the node now listens.
+        addresses: Vec<SocketAddr>,
+    },
+}
+
+/// How a command has ended. Its output is in the files of [`output_files`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CommandExit {
+    /// The exit code, or 128 plus the number of the signal that killed it, as in a shell.
+    pub code: i32,
+    /// The length in bytes of each output file when the command ended. Later bytes are from processes that it left in
+    /// the background, and belong in the node's log.
+    pub output_lengths: Vec<u64>,
+}
+
+/// Returns the names of the files with a command's stdout and stderr. The second exists only if stderr is separate.
+#[must_use]
+pub fn output_files(number: u64) -> [String; 2] {
+    [format!("{number}.output"), format!("{number}.errors")]
+}
+
+impl SupervisorEvent {
+    /// Appends the event as a line, with its newline.
+    pub fn write_line(&self, out: &mut Vec<u8>) {
+        out.extend_from_slice(PREFIX);
+        write_json(out, self);
+        out.push(b'\n');
+    }
+
+    /// Parses a line. Returns `None` if it is not a well-formed event.
+    #[must_use]
+    pub fn parse_line(line: &[u8]) -> Option<Self> {
+        serde_json::from_slice(line.strip_prefix(PREFIX)?).ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_event_is_one_line_that_parses_back() {
+        let addresses = ["0.0.0.0:80", "[::]:80", "[fd00::a00:1]:6379"].map(|text| text.parse().unwrap()).to_vec();
+        for event in [
+            SupervisorEvent::CommandExited {
+                number: 1 << 32,
+                exit: CommandExit { code: 137, output_lengths: vec![5, 0] },
+            },
+            SupervisorEvent::ProgramExited { wait_status: 3 << 8, is_expected: true },
+            SupervisorEvent::Listening { addresses },
+            SupervisorEvent::Listening { addresses: Vec::new() },
+        ] {
+            let mut bytes = Vec::new();
+            event.write_line(&mut bytes);
+            let line = bytes.strip_suffix(b"\n").unwrap();
+            assert!(!line.contains(&b'\n'));
+            assert_eq!(SupervisorEvent::parse_line(line), Some(event));
+            assert!((0..line.len()).all(|length| SupervisorEvent::parse_line(&line[..length]).is_none()));
+        }
+    }
+
+    #[test]
+    fn other_lines_are_not_events() {
+        for line in [
+            r#"{"src":"s1","dest":"clock","body":{"type":"done","step":1}}"#,
+            r#"{"listening":{"addresses":[]}}"#,
+            r#"event {"rebooted":{}}"#,
+        ] {
+            assert_eq!(SupervisorEvent::parse_line(line.as_bytes()), None, "{line}");
+        }
+    }
+}
