@@ -167,7 +167,7 @@ fn the_hint_for_a_directory_runs_its_scripts() {
         let shell = Shell::new();
         shell.write(format!("{directory}/a.txt"), "cluster servers=1\nexpect alive s1\n");
         let refusal = shell.run(r#"master "$1""#, directory.as_bytes());
-        shell.paste(refusal.split('`').nth(1).unwrap(), "", "1 script: ");
+        shell.paste(refusal.split('`').nth(3).unwrap(), "", "1 script: ");
     }
 }
 

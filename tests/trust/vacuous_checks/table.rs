@@ -26,7 +26,7 @@ const ROWS: &[Row] = &[
     ("`expect alive`", "not possible: `master` always knows", "s.txt",
      "cluster servers=2 clients=1\nkill all\nexpect alive s1\n", 1, "s1 is dead"),
     ("`expect answered`", "the operation is in a `when` that has not fired", "s.txt",
-     "cluster servers=2 clients=1\nwhen s1 dies: async a = get c1 x\nexpect answered a\n", 1, "it has not started"),
+     "cluster servers=2 clients=1\nwhen s1 dies: async a = get c1 x\nexpect answered a\n", 1, "has not started"),
     ("`await`", "same as above", "s.txt",
      "cluster servers=2 clients=1\nwhen s1 dies: async a = get c1 x\nawait a\n", 0, "there is nothing to wait for"),
     ("`must`", "no response", "s.txt",
