@@ -29,8 +29,8 @@ impl Command for JoinClient {
             summary: "Start a client and connect it to SERVER, or move an existing client to SERVER.",
             details: "A client that moves keeps its session, which tracks its earlier reads and writes. Under the \
                       gossip protocol, SERVER becomes the client's only server. If SERVER is dead, the command prints \
-                      a warning and restores the network link to SERVER, but a gossip client does not start using \
-                      SERVER. Under a consensus protocol, the client tries SERVER first, but can use any server.",
+                      a warning but still restores the network link to SERVER. A gossip client does not switch to the \
+                      dead server. Under a consensus protocol, the client tries SERVER first, but can use any server.",
             example: "joinClient 3 0",
             scripts: &["consensus/a-client-that-joins-a-dead-server-goes-on-to-the-others"],
             ..CommandInfo::default()

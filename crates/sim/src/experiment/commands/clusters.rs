@@ -55,17 +55,17 @@ impl Command for Cluster {
             name: "cluster",
             phase: Phase::ClusterSetup,
             summary: "Start N fully connected servers (s1, s2, …) and M clients (c1, c2, …).",
-            details: "Client i connects to server i, wrapping around to s1 if there are more clients than servers. In \
-                      later commands, a bare number such as 1 means s1 where a server is expected, and c1 where a \
-                      client is expected. If an argument accepts both servers and clients, 1 means s1. Names such as \
-                      s1 and c1 are never ambiguous. Add more nodes with `joinServer` and `joinClient`. The options \
-                      `protocol` and `seed` work like the commands of the same names. Under a consensus protocol \
-                      (multi-paxos or raft), each get is by default appended to the replicated log, like a put. With \
-                      `reads=index`, a get bypasses the log: the leader confirms its leadership with a majority, and \
-                      then reads from its own store. Under raft, `prevote=off` disables the pre-vote, so a server \
-                      increments its term without first checking that it could win the election. Multi-paxos ignores \
-                      `prevote`. If the servers run your own program, the command waits up to TIME for them to become \
-                      ready.",
+            details: "Client c1 connects to s1, c2 to s2, and so on. If there are more clients than servers, the \
+                      assignment starts again at s1. In later commands, a bare number such as 1 means s1 where a \
+                      server is expected, and c1 where a client is expected. If an argument accepts both servers and \
+                      clients, 1 means s1. Names such as s1 and c1 are never ambiguous. Add more nodes with \
+                      `joinServer` and `joinClient`. The options `protocol` and `seed` work like the commands of the \
+                      same names. Under a consensus protocol (multi-paxos or raft), each get is by default appended to \
+                      the replicated log, like a put. With `reads=index`, a get bypasses the log: the leader confirms \
+                      its leadership with a majority, and then reads from its own store. Under raft, `prevote=off` \
+                      disables the pre-vote, so a server increments its term without first checking that it could win \
+                      the election. Multi-paxos ignores `prevote`. If the servers run your own program, the command \
+                      waits up to TIME for them to become ready.",
             example: "cluster servers=5 clients=2 seed=7",
             ..CommandInfo::default()
         }

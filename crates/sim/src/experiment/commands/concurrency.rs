@@ -28,8 +28,8 @@ impl Command for Async {
             summary: "Start a client operation or an `exec` in the background.",
             details: "Use `await NAME` to wait for the result. Each client runs its background operations one at a \
                       time, in order. Background `exec` commands, by contrast, run concurrently. At the end of the \
-                      script, the run waits for all pending operations. If the script never calls `await` for a \
-                      background `get`, a warning is printed instead of the result of that `get`.",
+                      script, the run waits for all pending operations. The result of a background `get` is printed \
+                      only by `await`. If the script never awaits the `get`, a warning is printed.",
             example: "async a = put 2 x 1",
             scripts: &["concurrency/operations-of-several-clients-overlap"],
             nested: Some(Nested::Operation),
@@ -179,14 +179,14 @@ impl Command for When {
         CommandInfo {
             name: "when",
             summary: "Run COMMAND once, the next time a given event occurs.",
-            details: "With `sends`, the event is that node A sends a message of type TYPE to node B. B may be `*` for \
-                      any recipient. COMMAND runs as soon as A finishes its current step (the handling of one incoming \
-                      message or timer). The sent message is then in flight, and no node has taken another step. With \
-                      `dies`, COMMAND runs as soon as node A dies, whatever the cause. COMMAND must not advance \
-                      virtual time. A client operation takes time, so COMMAND must start such an operation with \
-                      `async`. To trigger on two messages in sequence, use a second `when` as COMMAND. To crash a \
-                      server in the middle of a step, use `crash S when sends TYPE to B`. A warning is printed if the \
-                      awaited message or death never occurs.",
+            details: "With `sends`, the event occurs when node A sends a message of type TYPE to node B. B may be `*` \
+                      for any recipient. COMMAND runs as soon as A finishes its current step (the handling of one \
+                      incoming message or timer). At that point, the message is still in flight, and no node has taken \
+                      another step. With `dies`, COMMAND runs as soon as node A dies, whatever the cause. COMMAND must \
+                      not advance virtual time. Client operations do advance it, so to use one as COMMAND, start it \
+                      with `async`. To wait for one message and then for another, use a second `when` as COMMAND. To \
+                      crash a server in the middle of a step, use `crash S when sends TYPE to B`. A warning is printed \
+                      if the awaited message or death never occurs.",
             example: "when 0 sends write to 1: cut 0 1",
             scripts: &[
                 "process/a-command-comes-at-a-message-that-is-under-way",

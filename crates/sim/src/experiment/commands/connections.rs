@@ -65,9 +65,9 @@ impl Command for CreateConnection {
             name: "createConnection",
             summary: "Create or restore a connection between two servers, or between a client and a server.",
             details: "Under the gossip protocol, a client may be connected to several servers, and picks one for each \
-                      operation. Under a consensus protocol, a client uses every server to which its connection is not \
-                      broken. If A or B is a dead server, the command restores the link and prints a warning, and the \
-                      server stays dead.",
+                      operation. Under a consensus protocol, a client may use any server unless its connection to that \
+                      server is broken. If A or B is a dead server, the command restores the link and prints a \
+                      warning, and the server stays dead.",
             example: "createConnection 0 1",
             scripts: &["cs380d/partition"],
             ..CommandInfo::default()

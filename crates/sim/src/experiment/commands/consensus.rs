@@ -121,8 +121,8 @@ impl Command for PrintRole {
             details: "The server reports its role as leader, candidate, follower or learner. Under raft, a server in \
                       the pre-vote phase is reported as a candidate, although it has not yet incremented its term. A \
                       learner is a server that restarted after losing its disk; it copies committed blocks (log \
-                      entries), but never votes or leads. The queue length counts the server's pending requests and \
-                      its blocks that are not yet committed.",
+                      entries), but never votes or leads. The queue length is the number of the server's pending \
+                      requests plus the number of its uncommitted blocks.",
             example: "printRole 1",
             scripts: &[
                 "consensus/a-leader-that-crashes-is-replaced",
@@ -175,9 +175,9 @@ impl Command for PrintLog {
             summary: "Print the committed and uncommitted blocks in a server's replicated log, one per line.",
             details: "Each line shows one block (a log entry that holds a client operation). A committed block has the \
                       form `HEIGHT OPERATION client=C request=N decided`, where HEIGHT is the block's position in the \
-                      blockchain and N is the request number of client C. An uncommitted block shows `accepted \
-                      ballot=B` (`accepted term=T` under raft) instead of `decided`. A leader may still replace an \
-                      uncommitted block. No-op log entries create no block and are not shown.",
+                      blockchain, C is the client, and N is that client's request number. An uncommitted block shows \
+                      `accepted ballot=B` (`accepted term=T` under raft) instead of `decided`. A leader may still \
+                      replace an uncommitted block. No-op log entries create no block and are not shown.",
             example: "printLog 1",
             scripts: &["consensus/what-waits-is-shown-in-queue-and-log"],
             ..CommandInfo::default()
@@ -213,10 +213,11 @@ impl Command for PrintQueue {
                 summary: "Print this server's uncommitted requests, one per line.",
             }],
             summary: "Print a server's uncommitted requests, one per line.",
-            details: "Each line has the form `OPERATION client=C request=N`, where N is the request number of client \
-                      C. Requests that are already in the server's log are printed first. Buffered requests follow. (A \
-                      server buffers requests until it becomes leader or learns who the leader is.) An operation that \
-                      the client has not yet sent is not shown. Under the gossip protocol, servers have no queue.",
+            details: "Each line has the form `OPERATION client=C request=N`, where C is the client and N is that \
+                      client's request number. Requests that are already in the server's log are printed first. \
+                      Buffered requests follow. (A server buffers requests until it becomes leader or learns who the \
+                      leader is.) An operation that the client has not yet sent is not shown. Under the gossip \
+                      protocol, servers have no queue.",
             example: "printQueue 1",
             scripts: &["consensus/what-waits-is-shown-in-queue-and-log"],
             ..CommandInfo::default()

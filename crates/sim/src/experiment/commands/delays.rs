@@ -65,14 +65,14 @@ impl Command for SetDelay {
             name: "delay",
             summary: "Set the latency of links (1ms by default).",
             details: "Specify the links as in the `cut` command. To affect only some messages, give a message TYPE or \
-                      `next N`, as in the `drop` command. With `jitter`, each message's delay varies at random. A \
-                      negative result is treated as 0. With `dist uniform` (the default), the delay is between DELAY - \
-                      JITTER and DELAY + JITTER. With `dist normal`, the delay has mean DELAY and standard deviation \
-                      JITTER, and stays within six standard deviations of the mean. With `dist exponential`, an \
-                      exponentially distributed time is added to DELAY. The added time has mean JITTER and is at most \
-                      16 times JITTER. By default, messages on a link arrive in the order sent. With `order any`, a \
-                      message with a shorter delay can overtake earlier messages. Messages already in flight are not \
-                      affected.",
+                      `next N`, as in the `drop` command. With `jitter`, each message's delay varies at random. If the \
+                      resulting delay is negative, it is treated as 0. With `dist uniform` (the default), the delay is \
+                      between DELAY - JITTER and DELAY + JITTER. With `dist normal`, the delay has mean DELAY and \
+                      standard deviation JITTER, and stays within six standard deviations of the mean. With `dist \
+                      exponential`, an exponentially distributed time is added to DELAY. The added time has mean \
+                      JITTER and is at most 16 times JITTER. By default, messages on a link arrive in the order sent. \
+                      With `order any`, a message with a shorter delay can overtake earlier messages. The command does \
+                      not affect messages that are already in flight.",
             example: "delay 0 1 50ms jitter 10ms dist normal",
             scripts: &[
                 "network/delay-slows-every-message-of-a-link",

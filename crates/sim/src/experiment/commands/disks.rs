@@ -45,8 +45,8 @@ impl Command for Disk {
                       waits until that sync completes. `wipe`: erase the disk of a dead server. Under a consensus \
                       protocol, a wiped server restarts as a learner: it copies committed log entries, but it never \
                       again votes, counts toward a quorum or becomes leader. `heal`: clear the `lie`, `torn`, `full` \
-                      and `slow` faults. A `torn` fault applies only to the next crash. The other three faults persist \
-                      across restarts until they are cleared. See docs/faults.md.",
+                      and `slow` faults. A `torn` fault applies only to the next crash. The `lie`, `full` and `slow` \
+                      faults persist across restarts until they are cleared. See docs/faults.md.",
             example: "disk 1 slow 50ms",
             scripts: &[
                 "disk/a-lie-loses-what-was-acknowledged",

@@ -52,20 +52,21 @@ impl Command for Expect {
             name: "expect",
             phase: Phase::TakesTime,
             summary: "Assert a condition; fail the run (exit code 1) if it does not hold.",
-            details: "The command prints nothing on success. CONDITION has one of the following forms. `get C KEY \
-                      == VALUE`: a get by client C returns VALUE. VALUE may also be an error name such as ERR_KEY. \
+            details: "The command prints nothing on success. CONDITION has one of the following forms. `get C KEY == \
+                      VALUE`: a get by client C returns VALUE. VALUE may also be an error name such as ERR_KEY. \
                       `leader count == N`: exactly N servers claim to be leader. `leader == S`: S is the leader. \
                       `stores equal` or `chains equal`: all live servers have the same store or the same blockchain. \
                       To compare only some servers, list them after `equal`. `chain A prefix-of B`: the blockchain of \
                       server A is a prefix of the blockchain of server B. `alive S`: S is alive. `answered NAME`: the \
                       `async` operation NAME has completed, either successfully or with an error. `exec NODES \
-                      \"COMMAND\" == TEXT` (or `contains TEXT`, `matches REGEX`): on each of the nodes, the command's \
-                      standard output equals TEXT (or contains TEXT, or matches REGEX). `not` negates the condition. \
-                      By default, the condition must hold immediately. With `within TIME`, the condition must become \
-                      true before TIME has passed. During that time, a get that returns an unexpected value is retried \
+                      \"COMMAND\" == TEXT`: on each of the nodes, the command's standard output equals TEXT. In place \
+                      of `== TEXT`, you can write `contains TEXT` or `matches REGEX`. `not` negates the condition. By \
+                      default, the condition must hold immediately. With `within TIME`, the condition must become true \
+                      before TIME has passed. During that time, a get that returns an unexpected value is retried \
                       every 100 ms, and one last time just before the deadline. On failure, the actual value and your \
                       optional MESSAGE are written to standard error and to the transcript (the run's event log). The \
-                      script then continues, and exits with code 1 at the end. With --fail-fast, it stops immediately.",
+                      script then continues, and exits with code 1 at the end. With --fail-fast, the script stops at \
+                      the failure instead.",
             example: "expect stores equal within 5s \"replicas converge\"",
             scripts: &[
                 "expectations/what-holds-leaves-only-its-line",
@@ -104,7 +105,7 @@ impl Command for MustFail {
             summary: "Run a command that is expected to fail; fail the run (exit code 1) if it succeeds.",
             details: "A command fails if it returns an error such as ERR_KEY, times out, or cannot be applied. For \
                       example, you cannot kill a dead server or cut a link that is already cut. A command that names \
-                      several servers fails if it cannot be applied to one of them. `stabilize` fails if the servers \
+                      several servers fails unless it can be applied to all of them. `stabilize` fails if the servers \
                       do not converge. When the command fails as expected, its output and its warning are suppressed. \
                       The result appears only in the transcript (the run's event log).",
             example: "! put 2 x 1",

@@ -46,12 +46,13 @@ impl Command for Drop {
             summary: "Drop future messages on links: all messages, messages of one type, or the next N messages.",
             details: "Specify the links as in the `cut` command. With TYPE, such as `write`, only messages of that \
                       type are dropped. `next N` counts the messages in each direction of a link separately. `next` \
-                      without a number means `next 1`. Messages already in flight are not dropped. A fault that is \
-                      limited by TYPE or `next` is called a filter. There are five kinds of message fault: `loss`, \
-                      `duplicate`, `reorder`, `delay`, and one kind that `drop`, `hold` and `deliver` share. On each \
-                      link, a filter overrides an unfiltered fault of the same kind. If several filters of the same \
-                      kind match a message, the newest filter applies. `heal` cancels a `drop`, even if fewer than N \
-                      messages have been dropped.",
+                      without a number means `next 1`. Messages already in flight are not dropped. If several `drop`, \
+                      `hold` or `deliver` commands match the same message, only the newest one applies. The exception \
+                      is a `hold` without TYPE or `next`, which always has the lowest priority. A fault that is \
+                      limited by TYPE or `next` is called a filter. If several `loss` filters match the same message, \
+                      only the newest one applies. A `loss` without TYPE or `next` applies only to messages that match \
+                      no `loss` filter. `duplicate`, `reorder` and `delay` each follow the same rules as `loss`. \
+                      `heal` cancels a `drop`, even if fewer than N messages have been dropped.",
             example: "drop next 2 write 0 -> 1",
             scripts: &["network/drop-loses-the-next-few-of-a-type"],
             ..CommandInfo::default()
@@ -98,9 +99,10 @@ impl Command for Release {
             name: "release",
             summary: "Deliver held messages in order, and stop holding new ones.",
             details: "Specify the links as in the `cut` command. Messages that were already in flight when the hold \
-                      began arrive immediately. Messages sent during the hold arrive after the link's delay, counted \
-                      from the release. With TYPE, only messages of that type are released. If the link was held \
-                      without a TYPE, `release` with a TYPE releases nothing and prints a warning.",
+                      began arrive immediately. Messages sent during the hold start to cross the link at the release, \
+                      and arrive after the link's delay. With TYPE, only messages of that type are released. If the \
+                      `hold` command named no TYPE, you cannot release a single type: such a `release` only prints a \
+                      warning.",
             example: "release 0 1",
             scripts: &["network/what-is-held-is-released-in-order"],
             ..CommandInfo::default()
@@ -134,8 +136,8 @@ impl Command for Deliver {
                       already held.",
             details: "Specify the links as in the `cut` command. To affect only some messages, give a message TYPE or \
                       `next N`, as in the `drop` command. With `next N`, only N messages pass: first the messages that \
-                      are already held, in order, and then newly sent messages. Messages still never cross a cut link. \
-                      Without `next`, the effect lasts until `heal`.",
+                      are already held, in order, and then newly sent messages. `deliver` does not let messages cross \
+                      a cut link. Without `next`, the effect lasts until `heal`.",
             example: "deliver next 1 write 0 -> 1",
             scripts: &["network/deliver-lets-messages-pass-a-hold"],
             ..CommandInfo::default()
@@ -164,9 +166,9 @@ impl Command for SetLoss {
             summary: "Drop a percentage of the messages on links at random; 0% turns this off.",
             details: "Specify the links as in the `cut` command. To affect only some messages, give a message TYPE or \
                       `next N`, as in the `drop` command. Random choices are independent per link: an extra message on \
-                      one link does not change which messages another link loses. With TYPE, a PERCENT of 0% clears \
-                      the loss that was set for that message type. With `next N`, a PERCENT of 0% exempts the next N \
-                      messages from loss.",
+                      one link does not change which messages another link loses. If you combine 0% with TYPE, the \
+                      command clears the loss rate that was set for that message type. If you combine 0% with `next \
+                      N`, the next N messages are exempt from loss.",
             example: "loss 0 1 5%",
             scripts: &["network/a-link-loses-all-or-nothing-or-a-part"],
             ..CommandInfo::default()

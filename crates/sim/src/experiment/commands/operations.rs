@@ -28,7 +28,7 @@ impl Command for Put {
                 names: &["put", "Operation put"],
                 shape: ConsoleShape::Own,
                 example: "c1: put 'color' {'name': 'blue'}",
-                summary: "Set KEY to VALUE, and print `success` once the write is decided.",
+                summary: "Set KEY to VALUE, and print `success` once the write is committed.",
             }],
             summary: "Set KEY to VALUE through a client, and wait for the response.",
             details: "Under the gossip protocol, a put completes when one server has accepted it. Under a consensus \
@@ -112,9 +112,9 @@ impl Command for CompareAndSwap {
             summary: "Compare-and-set: if KEY has the value FROM, replace that value with TO.",
             details: "This command requires a consensus protocol. The operation is committed to the replicated log \
                       like a put. The command prints nothing on success. It prints a warning if the key's value is not \
-                      FROM, or if the key does not exist. The transcript (the run's event log) shows these two cases \
-                      as `ERR_PRECONDITION` and `ERR_KEY`; the interactive prompt of a standalone `client` shows them \
-                      as `PRECONDITION_FAILED` and `KEY_DOES_NOT_EXIST`.",
+                      FROM, or if the key does not exist. The transcript (the run's event log) shows a value mismatch \
+                      as `ERR_PRECONDITION`, and a missing key as `ERR_KEY`. The interactive prompt of a standalone \
+                      `client` shows `PRECONDITION_FAILED` and `KEY_DOES_NOT_EXIST` instead.",
             example: "cas 2 color blue green",
             scripts: &["consensus/cas-is-decided-at-its-place"],
             ..CommandInfo::default()

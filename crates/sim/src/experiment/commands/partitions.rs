@@ -38,13 +38,14 @@ impl Command for PartitionNodes {
             name: "partition",
             summary: "Partition the network: cut the links between groups, and restore the links within each group.",
             details: "Separate groups with `|`. If a server is not listed in any group, it is isolated and a warning \
-                      is printed. A client that is in no group keeps its links, so under a consensus protocol it can \
-                      reach the servers of every group. To confine a client to one group, list the client in that \
-                      group: `partition s1 c1 | s2 s3 c2`. Instead of listing groups, you can name a predefined \
-                      partition. `halves` separates the first half of the servers from the rest. `one` separates one \
-                      random server from the rest. `bridge` separates two halves, but leaves one server connected to \
-                      both halves. `majorities-ring` lets each server reach a different majority. The partition lasts \
-                      until `heal` or the next `partition`. A server that joins during the partition is isolated.",
+                      is printed. A client that is not listed in any group keeps its links. Under a consensus \
+                      protocol, such a client can reach the servers of every group. To confine a client to one group, \
+                      list the client in that group: `partition s1 c1 | s2 s3 c2`. Instead of listing groups, you can \
+                      name a predefined partition. `halves` separates the first half of the servers from the rest. \
+                      `one` separates one random server from the rest. `bridge` splits the servers into two halves, \
+                      but leaves one server connected to both halves. `majorities-ring` lets each server reach a \
+                      different majority. The partition lasts until `heal` or the next `partition`. A server that \
+                      joins during the partition is isolated.",
             example: "partition 0 | 1",
             scripts: &[
                 "network/a-partition-has-groups-and-heal-joins-them",

@@ -18,12 +18,12 @@ impl Command for Pause {
         CommandInfo {
             name: "pause",
             summary: "Suspend a server until `resume`.",
-            details: "A paused server is alive but does nothing. Incoming messages, expired timers and script commands \
-                      for the server are queued, and are delivered in order at `resume`. Messages that the server has \
-                      already sent still arrive, and its disk keeps working. `stabilize` ignores a paused server, and \
-                      commands such as `printStore` show nothing for that server. `killServer` and `crash` still work \
-                      on a paused server, and discard the queued events. A warning is printed if nothing was queued \
-                      for the server during the pause.",
+            details: "A paused server is alive but does nothing. Events for the server (incoming messages, expired \
+                      timers and script commands) are queued. `resume` delivers them in order. Messages that the \
+                      server has already sent still arrive, and its disk keeps working. `stabilize` ignores a paused \
+                      server, and commands such as `printStore` show nothing for that server. `killServer` and `crash` \
+                      still work on a paused server, and discard the queued events. A warning is printed if nothing \
+                      was queued for the server during the pause.",
             example: "pause 1",
             scripts: &["process/what-a-paused-server-is-sent-waits-until-it-is-resumed"],
             ..CommandInfo::default()

@@ -31,10 +31,10 @@ impl Command for JoinServer {
         CommandInfo {
             name: "joinServer",
             summary: "Start a server and connect it to all other servers.",
-            details: "If ID names a dead server, that server restarts with the data on its disk, and any of its links \
-                      that were cut are reconnected. (The `restart` command, by contrast, leaves links cut.) If `run` \
-                      has selected another program since the server last started, the server runs the new program. If \
-                      the server runs your own program, the command waits up to TIME for it to become ready.",
+            details: "If ID names a dead server, that server restarts and keeps the data on its disk. Any cut links of \
+                      that server are restored. (The `restart` command, by contrast, leaves links cut.) If `run` has \
+                      selected another program since the server last started, the server runs the new program. If the \
+                      server runs your own program, the command waits up to TIME for it to become ready.",
             example: "joinServer 1",
             ..CommandInfo::default()
         }
@@ -185,9 +185,9 @@ impl Command for Crash {
                       output takes effect. With `when sends TYPE to B`, the server crashes right after it next sends a \
                       message of type TYPE to node B. With `when sends TYPE to B before`, the server crashes just \
                       before it sends that message. B may be `*` for any recipient. A crash with `after` or `when` is \
-                      called a scheduled crash. If the server is dead, a scheduled crash applies after the server \
-                      restarts. `off` cancels a scheduled crash. A warning is printed if a scheduled crash never \
-                      happens. See docs/faults.md for how outputs are counted.",
+                      called a scheduled crash. If you schedule a crash for a dead server, the crash happens only \
+                      after the server has restarted. `off` cancels a scheduled crash. A warning is printed if a \
+                      scheduled crash never happens. See docs/faults.md for how outputs are counted.",
             example: "crash 1 after 3 outputs",
             scripts: &[
                 "process/a-kill-keeps-and-a-crash-keeps-what-was-synced",
@@ -239,7 +239,8 @@ impl Command for Restart {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "restart",
-            summary: "Restart a server that was killed, crashed or exited. The server keeps the data on its disk.",
+            summary: "Restart a server that has been killed, has crashed or has exited. The server keeps the data on \
+                      its disk.",
             details: "The server runs the same program as before. Its links are unchanged: a cut link stays cut. Under \
                       the gossip protocol, clients use the restarted server only after `joinClient` or \
                       `createConnection` reconnects them. Under a consensus protocol, the server recovers the \
@@ -322,11 +323,12 @@ impl Command for PrintBlockchain {
             }],
             summary: "Print a server's blockchain, one block per line.",
             details: "A block is a log entry that holds one client operation. Each line has the form `HEIGHT OPERATION \
-                      client=C request=N nonce=K previous=HASH hash=HASH`. HEIGHT is the block's position, N is the \
-                      request number of client C, and K is the proof-of-work nonce. The command also verifies the \
-                      chain, and fails the run if the chain is invalid. Under the gossip protocol, each server has its \
-                      own chain. That chain lists writes in the order in which the server applied them. A write is \
-                      omitted if the server already had a newer value for the key.",
+                      client=C request=N nonce=K previous=HASH hash=HASH`. HEIGHT is the block's position, C is the \
+                      client, N is that client's request number, and K is the proof-of-work nonce. The command also \
+                      verifies the chain, and fails the run if the chain is invalid. Under the gossip protocol, each \
+                      server has its own chain. That chain lists writes in the order in which the server applied them. \
+                      A write is left out of the chain if the server already had a newer value for the key when the \
+                      write arrived.",
             example: "printBlockchain 1",
             ..CommandInfo::default()
         }

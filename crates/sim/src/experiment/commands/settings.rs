@@ -36,9 +36,10 @@ impl Command for ChooseProtocols {
             phase: Phase::Setting,
             summary: "Declare which built-in protocols the script supports.",
             details: "The default is gossip. If several protocols are listed, the script must be valid for each of \
-                      them. A single run uses the first protocol listed, whereas `master test` runs the script once \
-                      per protocol, and compares the output with that protocol's golden file. --protocol on the \
-                      command line overrides this setting, and may name a protocol that the script does not list.",
+                      them. A single run uses the first protocol listed. `master test` runs the script once per \
+                      protocol, and compares each run's output with the golden file for that protocol. The \
+                      command-line option --protocol overrides this setting, and may name a protocol that the script \
+                      does not list.",
             glossary: PROTOCOLS.iter().map(|protocol| (protocol.name, protocol.summary)).collect(),
             example: "protocol raft multi-paxos",
             ..CommandInfo::default()
@@ -67,9 +68,9 @@ impl Command for SetSeed {
             phase: Phase::Setting,
             summary: "Set the seed for all random choices, such as message loss, delays and a client's choice of \
                       server.",
-            details: "The default is 1. The seed also determines which server is chosen when a command says `random` \
-                      in place of a server, as in `kill random`. The same script with the same seed produces \
-                      byte-identical output. --seed on the command line overrides this setting.",
+            details: "The default is 1. The seed also determines which server `random` selects in a command such as \
+                      `kill random`. The same script with the same seed produces byte-identical output. The \
+                      command-line option --seed overrides this setting.",
             example: "seed 7",
             ..CommandInfo::default()
         }
@@ -165,30 +166,31 @@ impl Command for RunProgram {
             name: "run",
             summary: "Run your own program on all servers started after this command.",
             details: "By default, the program exchanges JSON messages on standard input and output; this is called the \
-                      node protocol. The program must support lockstep mode, in which splitbrain controls its clock. \
-                      See docs/node-protocol.md. COMMAND is split into words by shell rules, but no shell is started. \
-                      `{id}` and `{name}` expand to the server's number and name, such as `0` and `s0`. The option \
-                      `agreement consensus` declares that the program is a consensus system. A client may then send \
-                      its requests to any server, not only to the server that it joined. The client tries the next \
-                      server if the current server does not respond or returns error 11 (the error that a non-leader \
-                      returns). Instead of relying on the `agreement` option, the program can declare \
+                      node protocol. The program must support lockstep mode, in which splitbrain controls the \
+                      program's clock. See docs/node-protocol.md. COMMAND is split into words by shell rules, but no \
+                      shell is started. `{id}` and `{name}` expand to the server's number and name, such as `0` and \
+                      `s0`. The option `agreement consensus` declares that the program is a consensus system. A client \
+                      may then send its requests to any server, not only to the server that it joined. The client \
+                      tries the next server if the current server does not respond or returns error 11 (the error that \
+                      a non-leader returns). Instead of relying on the `agreement` option, the program can declare \
                       `\"agreement\":\"consensus\"` in its `init_ok` message. With `network=ip`, the program uses TCP \
                       or UDP instead of the node protocol. Each server and client then gets its own IP address and \
                       hostname (such as s1), and `exec` can run commands on these hosts. `network=dual` adds IPv6 \
-                      addresses. The `port` option implies `network=ip`, and makes the `cluster` command wait until \
-                      the servers listen on that TCP port. The `ready` option makes `cluster` wait until the servers \
-                      write TEXT to standard output or standard error. `folder` sets the working directory, and `env` \
-                      sets environment variables. In `folder`, `env` and COMMAND, `{address}` expands to the server's \
-                      address, and `{data}` expands to the server's persistent data directory. `{servers:PATTERN}` \
-                      expands to a comma-separated list with one copy of PATTERN per server. In each copy, the words \
-                      NAME, ADDRESS and ID are replaced with that server's name, address and number. For example, with \
-                      two servers, `{servers:NAME:2380}` expands to `s1:2380,s2:2380`. With `network=ip`, nodes can \
-                      reach only each other and the external services that the `outside` option lists. Nodes must \
-                      address those services by hostname. The `names` option adds hostnames, such as `db`. Each of \
-                      these hostnames resolves to the addresses of all servers that run this program. The `gateway` \
-                      option selects a built-in adapter that translates the requests of `workload lin-kv` and `call` \
-                      into the servers' own protocol. Instead of a gateway, you can set the `read` and `write` options \
-                      to commands that read and write a key. In those commands, `{key}` and `{value}` expand to the \
+                      addresses. The `port` option makes the `cluster` command wait until the servers listen on TCP \
+                      port PORT. It also implies `network=ip`. The `ready` option makes `cluster` wait until the \
+                      servers write TEXT to standard output or standard error. `folder` sets the working directory, \
+                      and `env` sets environment variables. In `folder`, `env` and COMMAND, `{address}` expands to the \
+                      server's address, and `{data}` expands to the server's persistent data directory. \
+                      `{servers:PATTERN}` expands to a comma-separated list with one copy of PATTERN per server. In \
+                      each copy, the words NAME, ADDRESS and ID are replaced with that server's name, address and \
+                      number. For example, with two servers, `{servers:NAME:2380}` expands to `s1:2380,s2:2380`. With \
+                      `network=ip`, nodes can reach each other, but can reach an external service only if the \
+                      `outside` option lists it. Nodes must address such a service by hostname. The `names` option \
+                      adds hostnames, such as `db`. Each of these hostnames resolves to the addresses of all servers \
+                      that run this program. The `gateway` option selects a built-in adapter that translates the \
+                      requests of `workload lin-kv` and `call` into the servers' own protocol. Instead of using a \
+                      gateway, you can supply two commands: one that reads a key (the `read` option) and one that \
+                      writes a key (the `write` option). In those commands, `{key}` and `{value}` expand to the \
                       request's key and value. The `gateway` option accepts these values:",
             glossary: GATEWAYS.iter().map(|gateway| (gateway.name, gateway.summary)).collect(),
             example: "run \"python3 examples/register.py\"",

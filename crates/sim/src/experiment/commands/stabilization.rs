@@ -39,9 +39,9 @@ impl Command for Stabilize {
             summary: "Wait until all connected servers have the same state.",
             details: "The time limit is 5 s of virtual time or 20 times the largest link delay, whichever is longer. \
                       If the servers still differ at that limit, the run fails (exit code 1). Under a consensus \
-                      protocol, the command considers only the servers that can reach a majority. It waits until they \
-                      have the same blockchain (committed log) and no uncommitted requests. The command fails if no \
-                      majority of the servers is connected.",
+                      protocol, the command considers only the servers that can reach a majority. It waits until those \
+                      servers have the same blockchain (committed log) and hold no uncommitted requests. The command \
+                      fails if no majority of the servers is connected.",
             example: "stabilize",
             scripts: &["gossip/stabilize-reaches-everyone-in-a-row", "consensus/a-server-that-was-cut-off-catches-up"],
             ..CommandInfo::default()

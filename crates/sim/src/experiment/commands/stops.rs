@@ -47,9 +47,9 @@ impl Command for Stop {
             details: "The servers must have been started with `run \"…\" network=ip`. The signal is sent to the \
                       program's whole process group. If a program has not exited after TIME (10s by default), it is \
                       killed and the run fails. `signal=KILL` kills the program immediately. The server's host stays \
-                      up, so open connections are closed and new connections are refused. By contrast, `killServer` \
-                      takes down the host, which then does not respond at all. Use `restart` to start the program \
-                      again.",
+                      up, so the host closes the program's open connections and refuses new ones. By contrast, \
+                      `killServer` takes down the host, which then does not respond at all. Use `restart` to start the \
+                      program again.",
             example: "stop s1 within 5s",
             ..CommandInfo::default()
         }

@@ -34,14 +34,14 @@ impl Command for SetClock {
         CommandInfo {
             name: "clock",
             summary: "Change the speed of a node's clock, or move the clock forward or back.",
-            details: "The change affects the node's time and timers, and persists across restarts. Everything else, \
-                      including the timestamps in the transcript (the run's event log), uses the run's global clock, \
-                      which does not change. `rate` sets the clock's speed to FACTOR times normal speed, where FACTOR \
-                      is between 0.001 and 1000. `rate 1` restores normal speed, but the clock stays as far ahead or \
-                      behind as it already is. `jump +5s` moves the clock forward, and overdue timers fire \
-                      immediately. `jump -200ms` moves the clock back (never below 0), so timers fire later. A warning \
-                      is printed if the change has no effect, that is, if the node never runs with the changed clock \
-                      and none of its timers is affected.",
+            details: "The change affects the node's time and timers, and persists across restarts. The run's global \
+                      clock does not change. Everything outside the node uses the global clock, including the \
+                      timestamps in the transcript (the run's event log). `rate` sets the clock's speed to FACTOR \
+                      times normal speed, where FACTOR is between 0.001 and 1000. `rate 1` restores normal speed, but \
+                      the clock stays as far ahead or behind as it already is. `jump +5s` moves the clock forward, and \
+                      overdue timers fire immediately. `jump -200ms` moves the clock back (never below 0), so timers \
+                      fire later. If the change affects none of the node's timers and the node never runs after the \
+                      change, a warning reports that the change had no effect.",
             example: "clock 1 rate 1.5",
             scripts: &[
                 "process/a-fast-clock-asks-again-sooner-and-gives-up-sooner",

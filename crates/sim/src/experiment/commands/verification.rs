@@ -115,8 +115,8 @@ const CHECKS: [RunCheck; 10] = [
     },
     RunCheck {
         name: MESSAGES,
-        summary: "every delivered message was sent, and every sent message was delivered, was dropped or is still \
-                  pending",
+        summary: "no message was delivered without being sent, and each sent message is accounted for as delivered, \
+                  dropped or still pending",
         is_promised: |_| true,
         needs_disks: false,
         judge: events::judge_messages,
@@ -130,16 +130,17 @@ const CHECKS: [RunCheck; 10] = [
     },
     RunCheck {
         name: "chains",
-        summary: "each block has the previous block's hash and a valid proof of work; under a consensus protocol, no \
-                  two servers have different blocks at the same position",
+        summary: "each block contains the previous block's hash and a valid proof of work; under a consensus protocol, \
+                  no two servers have different blocks at the same position",
         is_promised: |program| matches!(program, ServerProgram::Protocol(_)),
         needs_disks: true,
         judge: chains::judge_chains,
     },
     RunCheck {
         name: "available",
-        summary: "if a majority of the servers is running and connected, with no injected faults, each client can \
-                  complete a new write and a new read",
+        summary: "each client that can reach a healthy majority can complete a new write and a new read; a majority is \
+                  healthy if its servers are running and connected, and neither they nor the links between them have \
+                  injected faults",
         // This is not promised for every fault: a leader stays as long as its heartbeats arrive, even if no other
         // message does.
         is_promised: |_| false,
@@ -201,7 +202,7 @@ impl Command for Verify {
     }
 
     fn info() -> CommandInfo {
-        let all = (ALL, "every property that the protocol guarantees (never `available`), in the order listed here");
+        let all = (ALL, "checks every property that the protocol guarantees, except `available`, in the order above");
         CommandInfo {
             name: "verify",
             phase: Phase::TakesTime,
@@ -209,8 +210,8 @@ impl Command for Verify {
                       evidence.",
             details: "The command prints what was checked and which faults occurred during the run. If there was \
                       nothing to check, the run neither passes nor fails: it is undecided (exit code 5). `verify \
-                      available` runs with all current faults still active. Under some faults even a correct \
-                      implementation can fail that check, so `verify all` omits it. `verify converged` first runs \
+                      available` leaves all current faults active. Some faults can make even a correct implementation \
+                      fail the `available` check, so `verify all` omits that check. `verify converged` first runs \
                       `stabilize`, which waits for the servers to reach the same state. `verify progress` first clears \
                       network and disk faults, cancels scheduled crashes, restarts dead servers and resumes paused \
                       servers. In the `available` and `progress` checks, each client writes and then reads a key of \

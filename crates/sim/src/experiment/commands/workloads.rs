@@ -103,13 +103,13 @@ impl Command for BeginWorkload {
             details: "The workload creates its own clients. The script continues while the workload runs, so `wait`, \
                       faults and other commands run concurrently with the requests. RATE is the number of requests per \
                       second (5 by default), TIME is the duration (10s by default), and CLIENTS is the number of \
-                      clients (one per server by default). When the script ends or reaches a `require` command, the \
-                      workload first runs until TIME has passed. If the workload checks the final state, the clients \
-                      then wait ten seconds for the servers to settle, and read that state. Then the verdict and the \
-                      metrics are printed. TOPOLOGY is the topology that the broadcast workload sends to the servers. \
-                      MODEL is the consistency model that transactions must satisfy (strict-serializable by default). \
-                      KEYS is the number of keys that the transaction and kafka workloads use at any one time. WRITES \
-                      is the number of writes to a key after which these workloads replace that key with a new key. A \
+                      clients (one per server by default). If the script ends or reaches a `require` command before \
+                      TIME has passed, the script waits for the workload to finish. Some workloads check the servers' \
+                      final state. Their clients wait ten more seconds for the servers to settle, and then read that \
+                      state. Then the verdict and the metrics are printed. TOPOLOGY is the topology that the broadcast \
+                      workload sends to the servers. MODEL is the consistency model that transactions must satisfy \
+                      (strict-serializable by default). The transaction workloads and the kafka workload use KEYS keys \
+                      at a time. Once a key has been written WRITES times, they replace it with a new key. A \
                       transaction has at most LENGTH micro-operations.",
             glossary: WORKLOADS.iter().map(|kind| (kind.name, kind.summary)).collect(),
             example: "workload lin-kv rate=10 time=20s",
@@ -522,8 +522,9 @@ impl Command for Require {
             summary: "Fail the run (exit code 1) unless a metric of the last workload satisfies a comparison.",
             details: "The command first waits for the workload to finish. You can compare any metric that the workload \
                       prints. Latencies are in milliseconds. Some metrics refer to elements. An element is a value \
-                      that a client added, such as a broadcast message or a set member. An element's stable latency is \
-                      the time from when it was first acknowledged or read until the last read that missed it.",
+                      that a client added, such as a broadcast message or a set member. An element's stable latency \
+                      measures how long reads kept missing the element. It starts when the element is first \
+                      acknowledged or read, and ends at the last read that did not return the element.",
             glossary: FIGURES.to_vec(),
             example: "require msgs-per-op < 30",
             is_check: true,
