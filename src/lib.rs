@@ -75,13 +75,16 @@ pub mod wire {
     };
 }
 
-/// Runs the examples of `docs/library.md` as documentation tests.
+/// Runs the examples of `docs/library.md` as documentation tests, also as each release had them, because programs that
+/// users wrote after those pages must keep working. See `tests/library/released.rs`.
 #[cfg(doctest)]
-#[doc = include_str!("../docs/library.md")]
-struct LibraryPage;
-
-/// Runs the examples of `docs/library.md` as of commit 08d5ad4, because programs that users wrote after that page must
-/// keep working. See `tests/library/released.rs`.
-#[cfg(doctest)]
-#[doc = include_str!("../tests/library_08d5ad4.md")]
-struct LibraryPageOf08d5ad4;
+mod library_pages {
+    #[doc = include_str!("../docs/library.md")]
+    struct Current;
+    #[doc = include_str!("../tests/library_08d5ad4.md")]
+    struct Release08d5ad4;
+    #[doc = include_str!("../tests/library_e520f5e6.md")]
+    struct Releasee520f5e6;
+    #[doc = include_str!("../tests/library_7b0612ef.md")]
+    struct Release7b0612ef;
+}

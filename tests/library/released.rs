@@ -1,5 +1,5 @@
-//! Checks that programs of library users still compile and pass: `examples/register.rs` and the programs of
-//! `docs/library.md`, as they were in commit 08d5ad4.
+//! Checks that programs of library users still compile and pass: `examples/register.rs` of commit 08d5ad4, and the
+//! programs of `docs/library.md` in each release.
 //!
 //! These texts do not change with the current examples and pages. If an item gets a new name or place, the old one has
 //! to stay. The programs of the page are documentation tests, which `src/lib.rs` includes.
@@ -11,13 +11,15 @@ mod register;
 use sha2::{Digest as _, Sha256};
 
 #[test]
-fn the_texts_are_those_of_that_commit() {
+fn the_texts_are_those_of_the_releases() {
     let texts = [
         (
             include_str!("../library_08d5ad4/register.rs"),
             "cdcffedb78c3d62961350ac35535e6ced8a914f60cbb2dc53393e31080e00143",
         ),
         (include_str!("../library_08d5ad4.md"), "57f2ec9869f980f91ec06b065a5a8d56c3e692cc918b1b0afaef411d041f4437"),
+        (include_str!("../library_e520f5e6.md"), "c43a3906ba315ccfcdee6b2c87f7f38a98cde7be877e8aa9abc141e6e4ce3efe"),
+        (include_str!("../library_7b0612ef.md"), "5c132d9d33520fb23291a3fadcd27137a2fb0e8ca684f0c301cbcef67c8afdcd"),
     ];
     for (text, expected) in texts {
         let digest: String = Sha256::digest(text).iter().map(|byte| format!("{byte:02x}")).collect();

@@ -427,7 +427,7 @@ pub static FIGURES: &[(&str, &str)] = &[
     ("msgs-per-op", "messages among servers and services, divided by the number of client requests"),
     ("elements", "elements that were acknowledged or read at least once"),
     ("lost", "elements missing from a final read; for kafka, messages that were skipped or missing from final polls"),
-    ("stale", "elements that a read missed although they had already been acknowledged or read"),
+    ("stale", "elements that a read did not return, although an earlier response had shown them to exist"),
     ("stable-latency-p0", "minimum stable latency, in ms"),
     ("stable-latency-p50", "median stable latency, in ms"),
     ("stable-latency-p95", "95th percentile of stable latency, in ms"),

@@ -9,7 +9,7 @@ use crate::wire::ErrorCode;
 
 pub(super) const REDIS: Gateway = Gateway {
     name: "redis",
-    summary: "sends requests to the primary, because replicas reject them",
+    summary: "sends each request to the primary, the only server that accepts it",
     port: 6379,
     request,
     answer,
