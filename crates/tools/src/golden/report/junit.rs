@@ -1,8 +1,7 @@
 //! Writes the report for CI systems: JUnit XML with one test for each case.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_host::whole_file::{expect_writable, make_folder_of, may_be_replaced, write_whole};
 
@@ -10,6 +9,7 @@ use crate::golden::case::Case;
 use crate::golden::cause::cause;
 use crate::golden::outcome::{CaseOutcome, Finding};
 use crate::golden::report::description::commands;
+use crate::golden::report::xml::Element;
 use crate::golden::report::{ReportError, Reporter};
 use crate::golden::suite::Summary;
 
@@ -19,7 +19,10 @@ const NAME: &str = "splitbrain";
 /// The JUnit report.
 pub struct JunitReporter {
     path: PathBuf,
-    suite: TestSuite,
+    suite: String,
+    tests: Vec<Element>,
+    failures: usize,
+    errors: usize,
 }
 
 impl JunitReporter {
@@ -32,7 +35,21 @@ impl JunitReporter {
         if !may_be_replaced(&path, &format!("<testsuites name=\"{NAME}\"")) {
             return Err(ReportError::ForeignFile { option: "--junit", path });
         }
-        Ok(Self { path, suite: TestSuite::new(name.unwrap_or(NAME)) })
+        Ok(Self { path, suite: name.unwrap_or(NAME).to_owned(), tests: Vec::new(), failures: 0, errors: 0 })
+    }
+
+    /// Counts a test that did not pass, and returns the name of the element that says why. A finding about the script
+    /// is a failure, and anything else is an error.
+    fn count(&mut self, verdict: Verdict) -> Option<&'static str> {
+        let (count, element) = match verdict {
+            Verdict::Passed => return None,
+            Verdict::Failed | Verdict::NodeFault => (&mut self.failures, "failure"),
+            Verdict::Undecided | Verdict::Environment | Verdict::Interrupted | Verdict::Mistake => {
+                (&mut self.errors, "error")
+            }
+        };
+        *count += 1;
+        Some(element)
     }
 }
 
@@ -46,54 +63,68 @@ impl Reporter for JunitReporter {
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
         let CaseOutcome { case, status, wall, stderr, evidence, .. } = outcome;
         let (folder, name) = case.name.rsplit_once('/').unwrap_or(("", &case.name));
-        let mut test = TestCase::new(name, status_of(outcome));
-        // Some readers skip cases with an empty class name.
-        let suite = self.suite.name.as_str().to_owned();
-        test.set_classname(if folder.is_empty() { &suite } else { folder }).set_time(*wall);
-        test.add_property(("script", case.script.display().to_string().as_str()));
-        if let Some(protocol) = case.protocol {
-            test.add_property(("protocol", protocol.name));
-        }
-        if let Some(unanswered) = outcome.unanswered() {
-            test.add_property(("unanswered", unanswered.count.to_string().as_str()));
-        }
-        if let Some(notice) = &outcome.notice {
-            test.add_property(("notice", notice.as_str()));
-        }
+        let mut children = vec![properties(outcome)];
+        children.extend(self.count(status.verdict()).map(|element| problem(element, outcome)));
         let said = format!("{stderr}{}", evidence.logs);
         if !status.is_passed() && !said.is_empty() {
-            test.set_system_err(said);
+            children.push(Element::text("system-err", &said));
         }
-        self.suite.add_test_case(test);
+        // Some readers skip cases with an empty class name.
+        let class = if folder.is_empty() { &self.suite } else { folder };
+        let test = Element::new("testcase", children).attribute("name", name).attribute("classname", class);
+        self.tests.push(test.attribute("time", seconds(wall.as_secs_f64())));
         Ok(())
     }
 
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
-        for path in &summary.unreferenced {
-            let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
-            status.set_message("no script produces this golden file").set_type("unreferenced");
-            let mut test = TestCase::new(path.display().to_string(), status);
-            test.set_classname("unreferenced");
-            self.suite.add_test_case(test);
-        }
-        self.suite.set_time(summary.wall);
-        let mut report = quick_junit::Report::new(NAME);
-        report.set_time(summary.wall).add_test_suite(self.suite.clone());
-        let attempt = || format!("write {} as XML", self.path.display());
-        let text = report.to_string().map_err(std::io::Error::other).map_err(SystemError::while_trying(attempt))?;
-        // `quick_junit` removes control characters, but not the two noncharacters that XML forbids as well.
-        write_whole(&self.path, &text.replace('\u{fffe}', "\\u{fffe}").replace('\u{ffff}', "\\u{ffff}"))
+        self.failures += summary.unreferenced.len();
+        self.tests.extend(summary.unreferenced.iter().map(|path| unreferenced(path)));
+        let (tests, time) = (self.tests.len(), seconds(summary.wall.as_secs_f64()));
+        let suite = Element::new("testsuite", self.tests.drain(..))
+            .attribute("name", &self.suite)
+            .attribute("tests", tests)
+            .attribute("skipped", 0)
+            .attribute("errors", self.errors)
+            .attribute("failures", self.failures)
+            .attribute("time", &time);
+        let report = Element::new("testsuites", [suite])
+            .attribute("name", NAME)
+            .attribute("tests", tests)
+            .attribute("skipped", 0)
+            .attribute("failures", self.failures)
+            .attribute("errors", self.errors)
+            .attribute("time", &time);
+        write_whole(&self.path, &report.to_string())
     }
 }
 
-/// Returns the status of a test. A finding about the script is a failure, and anything else is an error.
-fn status_of(outcome: &CaseOutcome) -> TestCaseStatus {
-    let kind = match outcome.status.verdict() {
-        Verdict::Passed => return TestCaseStatus::success(),
-        Verdict::Failed | Verdict::NodeFault => NonSuccessKind::Failure,
-        Verdict::Undecided | Verdict::Environment | Verdict::Interrupted | Verdict::Mistake => NonSuccessKind::Error,
+fn seconds(seconds: f64) -> String {
+    format!("{seconds:.3}")
+}
+
+fn properties(outcome: &CaseOutcome) -> Element {
+    let properties = [
+        ("script", Some(outcome.case.script.display().to_string())),
+        ("protocol", outcome.case.protocol.map(|protocol| protocol.name.to_owned())),
+        ("unanswered", outcome.unanswered().map(|unanswered| unanswered.count.to_string())),
+        ("notice", outcome.notice.clone()),
+    ];
+    let property = |(name, value): (&str, Option<String>)| {
+        Some(Element::new("property", []).attribute("name", name).attribute("value", value?))
     };
-    let mut status = TestCaseStatus::non_success(kind);
+    Element::new("properties", properties.into_iter().filter_map(property))
+}
+
+/// Returns the failed test that stands for a golden file without a script.
+fn unreferenced(path: &Path) -> Element {
+    let failure = Element::new("failure", []).attribute("message", "no script produces this golden file");
+    Element::new("testcase", [failure.attribute("type", "unreferenced")])
+        .attribute("name", path.display())
+        .attribute("classname", "unreferenced")
+}
+
+/// Returns the element that says why a test did not pass.
+fn problem(element: &'static str, outcome: &CaseOutcome) -> Element {
     let mut text = String::new();
     for Finding { path, what } in &outcome.findings {
         text.push_str(&format!("{}: {}\n", path.display(), what.sentence()));
@@ -104,6 +135,5 @@ fn status_of(outcome: &CaseOutcome) -> TestCaseStatus {
     let message = cause(outcome).map_or_else(|| words.clone(), |cause| format!("{words}: {cause}"));
     text.extend(outcome.evidence.show.iter().map(|show| format!("show: {show}\n")));
     text.extend(commands(outcome).map(|(label, command)| format!("{label}: {command}\n")));
-    status.set_message(message).set_type(outcome.status.name()).set_description(text);
-    status
+    Element::text(element, &text).attribute("message", message).attribute("type", outcome.status.name())
 }

@@ -16,6 +16,7 @@ mod json;
 mod junit;
 mod markdown;
 mod workflow;
+mod xml;
 
 pub use html::HtmlReporter;
 pub use human::HumanReporter;
