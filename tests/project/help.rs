@@ -7,6 +7,12 @@ use std::process::{Command, Stdio};
 use splitbrain_sim::experiment::TABLE;
 use test_needs::needs;
 
+const PROGRAMS: [(&str, &str); 3] = [
+    ("master", env!("CARGO_BIN_EXE_master")),
+    ("server", env!("CARGO_BIN_EXE_server")),
+    ("client", env!("CARGO_BIN_EXE_client")),
+];
+
 fn help(arguments: &[&str]) -> String {
     let output = Command::new(env!("CARGO_BIN_EXE_master")).args(arguments).output().unwrap();
     assert_eq!(output.status.code(), Some(0));
@@ -39,6 +45,15 @@ fn all_help_fits_80_columns() {
     for text in texts {
         assert!(!text.is_empty());
         assert_eq!(text.lines().find(|line| line.chars().count() > 80 && !is_path(line)), None, "{text}");
+    }
+}
+
+#[test]
+fn the_version_names_splitbrain_after_the_number() {
+    for (name, program) in PROGRAMS {
+        let output = Command::new(program).arg("--version").output().unwrap();
+        let expected = format!("{name} {} (splitbrain)\n", env!("CARGO_PKG_VERSION"));
+        assert_eq!(String::from_utf8(output.stdout).unwrap(), expected);
     }
 }
 

@@ -1,66 +1,16 @@
 //! `client bench`: puts load on a cluster, and prints its throughput and latencies.
 
 use std::io::{self, Write as _};
-use std::path::PathBuf;
 use std::rc::Rc;
 
-use clap::builder::{PathBufValueParser, TypedValueParser as _};
-use clap::{Args, ValueEnum};
 use indicatif::{ProgressBar, ProgressStyle};
-use splitbrain_core::base::{NodeName, Span, SystemError, Verdict, counted, whole_number};
+use splitbrain_core::base::{NodeName, Span, SystemError, Verdict, counted};
 use splitbrain_realtime::engine::FatalError;
 use splitbrain_realtime::options::NodeOptions;
-use splitbrain_tools::standalone::console::ClusterArguments;
-use splitbrain_tools::standalone::load::{CLIENTS, LatencyPercentiles, Load, LoadEnd, LoadFigures, put_load as put};
+use splitbrain_tools::standalone::arguments::{BenchArguments, BenchFormat};
+use splitbrain_tools::standalone::load::{LatencyPercentiles, Load, LoadEnd, LoadFigures, put_load as put};
 
 use crate::page;
-
-/// The end of `client bench --help`.
-pub const EXAMPLES: &str = "\
-Examples:
-  client bench --clients 64 --reads 90   run 64 clients with 90% reads
-  client bench --html load.html          also chart throughput and latency";
-
-/// The longest value, in bytes. With its key it must fit into a frame.
-const VALUE_BYTES: u64 = 512 * 1024;
-
-/// The load.
-#[derive(Args)]
-pub struct BenchArguments {
-    #[command(flatten)]
-    cluster: ClusterArguments,
-    /// Number of concurrent clients. Each client runs one operation at a time
-    #[arg(long, value_name = "N", default_value_t = 16, allow_negative_numbers = true, value_parser = whole_number::<u32>(1..=CLIENTS.into()))]
-    clients: u32,
-    /// Total number of operations across all clients. Without this option, the benchmark runs until --duration has
-    /// passed
-    #[arg(long, value_name = "M", conflicts_with = "duration", allow_negative_numbers = true, value_parser = whole_number::<u64>(1..=u64::MAX))]
-    operations: Option<u64>,
-    /// Duration of the benchmark
-    #[arg(long, value_name = "T", default_value = "10s")]
-    duration: Span,
-    /// Size of each value, in bytes
-    #[arg(long, value_name = "B", default_value_t = 64, allow_negative_numbers = true, value_parser = whole_number::<u64>(0..=VALUE_BYTES))]
-    value_size: u64,
-    /// Percentage of operations that are reads (`get`); the rest are writes (`put`)
-    #[arg(long, value_name = "P", default_value_t = 0, allow_negative_numbers = true, value_parser = whole_number::<u32>(0..=100))]
-    reads: u32,
-    /// Output format
-    #[arg(long, value_name = "FORMAT", default_value = "text")]
-    format: Format,
-    /// Also write an HTML report that charts throughput and latency over time, and marks leader changes and lost
-    /// connections to servers
-    #[arg(long, value_name = "FILE", value_parser = PathBufValueParser::new().try_map(page::destination))]
-    html: Option<PathBuf>,
-}
-
-#[derive(Clone, Copy, ValueEnum)]
-enum Format {
-    /// Human-readable text
-    Text,
-    /// One JSON object, with latencies in microseconds
-    Json,
-}
 
 /// Puts load on the cluster, and prints the measurements.
 pub fn put_load(arguments: &BenchArguments) -> Result<Verdict, FatalError> {
@@ -85,8 +35,8 @@ pub fn put_load(arguments: &BenchArguments) -> Result<Verdict, FatalError> {
     bar.finish_and_clear();
     let figures = figures?;
     let text = match arguments.format {
-        Format::Text => in_words(&figures),
-        Format::Json => serde_json::to_string(&figures).expect("numbers are representable in JSON"),
+        BenchFormat::Text => in_words(&figures),
+        BenchFormat::Json => serde_json::to_string(&figures).expect("numbers are representable in JSON"),
     };
     // Each output is tried even if the other fails: a load cannot be repeated exactly.
     let printed = writeln!(io::stdout(), "{text}");

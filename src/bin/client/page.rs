@@ -2,12 +2,12 @@
 //!
 //! A file that is no page of splitbrain is never replaced.
 
-use std::path::{Path, PathBuf};
-use std::{fs, io};
+use std::fs;
+use std::path::Path;
 
 use splitbrain_core::base::{SystemError, counted, decimal};
-use splitbrain_diagram::{PAGE_MARK, document, escaped};
-use splitbrain_host::whole_file::may_be_replaced;
+use splitbrain_diagram::{document, escaped};
+use splitbrain_tools::standalone::arguments::refuse_foreign;
 use splitbrain_tools::standalone::load::{LatencyPercentiles, Load, LoadFigures};
 
 const STYLE: &str = include_str!("load.css");
@@ -65,29 +65,9 @@ fn table(figures: &LoadFigures) -> String {
     format!("<dl>{}</dl>\n", cells.collect::<String>())
 }
 
-/// Checks the argument of `--html`, so that no load is run for a page that has no place.
-pub fn destination(file: PathBuf) -> io::Result<PathBuf> {
-    let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty());
-    if let Some(folder) = folder.filter(|folder| !folder.is_dir()) {
-        return Err(io::Error::other(format!("directory `{}` does not exist", folder.display())));
-    }
-    if file.is_dir() {
-        return Err(io::Error::other("expected a file, found a directory"));
-    }
-    refuse_foreign(&file).map(|()| file)
-}
-
 /// Writes a page.
 pub fn write(file: &Path, page: &str) -> Result<(), SystemError> {
     // Another program may have made the file during the load.
     let written = refuse_foreign(file).and_then(|()| fs::write(file, page));
     written.map_err(SystemError::while_trying(|| format!("write {}", file.display())))
-}
-
-/// Returns an error if a file has content, and is no page of splitbrain.
-fn refuse_foreign(file: &Path) -> io::Result<()> {
-    if may_be_replaced(file, PAGE_MARK) {
-        return Ok(());
-    }
-    Err(io::Error::other("the file exists and is not a splitbrain report; choose another name"))
 }

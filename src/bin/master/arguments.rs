@@ -11,6 +11,7 @@ mod test;
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
 use splitbrain_sim::experiment::HELP_WIDTH;
+use splitbrain_tools::console::VERSION;
 
 pub use explore::{ExploreArguments, ExploreCommand, FaultsOf, MergeArguments};
 pub use grade::{GradeArguments, OnOrOff};
@@ -23,7 +24,7 @@ pub use test::{Format, TestArguments};
 /// Test a distributed system: run its nodes as real processes while a short script controls their network, clocks and
 /// disks. In virtual (simulated) time, a script prints the same output on every run.
 #[derive(Parser)]
-#[command(name = "master", version, term_width = HELP_WIDTH)]
+#[command(name = "master", version = VERSION, term_width = HELP_WIDTH)]
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
 #[command(after_help = "Examples:
   master scripts/gossip/heal.txt        run a script and print its output

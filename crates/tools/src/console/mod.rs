@@ -22,3 +22,6 @@ pub use record::{
 };
 pub use terminal::{Printer, Terminal, redirect_output_to_terminal};
 pub use width::{terminal_width, width};
+
+/// What `--version` prints after the name of a program. Scripts rely on the number being the first word.
+pub const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (splitbrain)");

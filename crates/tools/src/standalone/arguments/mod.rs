@@ -1,0 +1,9 @@
+//! The command lines of `server` and `client`. They are here because `master man` describes them too.
+
+mod bench;
+mod client;
+mod server;
+
+pub use bench::{BenchArguments, BenchFormat, refuse_foreign};
+pub use client::{ClientArguments, ClientCommand};
+pub use server::ServerArguments;
