@@ -1,9 +1,12 @@
 //! Tests the help texts and completions of `master`.
 
+use std::collections::BTreeSet;
+use std::fs;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
+use splitbrain_script::Topic;
 use splitbrain_sim::experiment::TABLE;
 use test_needs::needs;
 
@@ -33,19 +36,106 @@ fn help_with_subcommands(program: &str, words: &[&str]) -> Vec<String> {
     texts
 }
 
+/// Returns every help text, except the pages of the manual.
+fn all_help() -> Vec<String> {
+    let mut texts = PROGRAMS.map(|(_, program)| help_with_subcommands(program, &[])).concat();
+    assert!(texts.iter().any(|text| text.contains("Usage: master maelstrom test")));
+    let topics = ["commands", "yaml", "manual", "test"].into_iter().chain(Topic::ALL.map(Topic::name));
+    texts.extend(topics.map(|topic| help(&["help", topic])));
+    texts.extend(TABLE.commands().map(|command| help(&["help", "commands", command.name])));
+    texts
+}
+
 #[test]
 fn all_help_fits_80_columns() {
-    let programs = [env!("CARGO_BIN_EXE_master"), env!("CARGO_BIN_EXE_server"), env!("CARGO_BIN_EXE_client")];
-    let mut texts = programs.map(|program| help_with_subcommands(program, &[])).concat();
-    assert!(texts.iter().any(|text| text.contains("Usage: master maelstrom test")));
-    texts.extend(["commands", "yaml", "test"].map(|topic| help(&["help", topic])));
-    texts.extend(TABLE.commands().map(|command| help(&["help", "commands", command.name])));
-    // The path of a script is one word, which stays whole.
-    let is_path = |line: &str| line.trim_start_matches("see:").trim().starts_with("scripts/");
-    for text in texts {
+    for text in all_help() {
         assert!(!text.is_empty());
-        assert_eq!(text.lines().find(|line| line.chars().count() > 80 && !is_path(line)), None, "{text}");
+        assert_eq!(text.lines().find(|line| line.chars().count() > 80), None, "{text}");
     }
+}
+
+/// Returns the paths in a text that lead into the repository, which `cargo install` does not install.
+fn paths_of_the_repository(text: &str) -> Vec<&str> {
+    let words = text.split(|character: char| !character.is_alphanumeric() && !"/.-_".contains(character));
+    let is_of_repository = |word: &&str| match word.split_once('/') {
+        Some(("docs" | "examples" | "tests" | "benches" | "crates", _)) => true,
+        // Users have such directories too. `explore` creates scripts/found there.
+        Some(("scripts" | "snapshots", rest)) => {
+            !["", "found"].contains(&rest) && Path::new(env!("CARGO_MANIFEST_DIR")).join(word).exists()
+        }
+        _ => ["README.md", "CONTRIBUTING.md"].contains(word),
+    };
+    words.map(|word| word.trim_end_matches('.')).filter(is_of_repository).collect()
+}
+
+/// Returns the lines of the source below a directory that are neither comments nor tests, and embed no file.
+fn product_lines(directory: &Path) -> Vec<String> {
+    let paths = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    let mut lines = Vec::new();
+    for path in paths.filter(|path| path.file_stem().is_some_and(|stem| stem != "tests")) {
+        if path.is_dir() {
+            lines.extend(product_lines(&path));
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            let text = fs::read_to_string(path).unwrap();
+            let code = text.lines().map(str::trim).take_while(|line| *line != "mod tests {");
+            lines.extend(
+                code.filter(|line| !line.starts_with("//") && !line.contains("include_str!")).map(str::to_owned),
+            );
+        }
+    }
+    lines
+}
+
+/// Returns all help, and the source of all messages.
+fn help_and_messages() -> Vec<String> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    [all_help(), product_lines(&root.join("src")), product_lines(&root.join("crates"))].concat()
+}
+
+#[test]
+fn help_and_messages_name_no_file_of_the_repository() {
+    let sample = "(docs/ci.md), `scripts/failover.yaml`. See examples/x.py. Not scripts/mine.txt or scripts/found";
+    assert_eq!(paths_of_the_repository(sample), ["docs/ci.md", "scripts/failover.yaml", "examples/x.py"]);
+    // This text is frozen: it is in the golden files of users.
+    let is_frozen = |text: &String| text.contains("also when it starts (docs/library.md)");
+    for text in help_and_messages().iter().filter(|text| !is_frozen(text)) {
+        assert_eq!(paths_of_the_repository(text), [""; 0], "{text}");
+    }
+}
+
+#[test]
+fn every_page_that_help_or_a_message_names_is_embedded() {
+    let text = help_and_messages().join(" ").split_whitespace().collect::<Vec<_>>().join(" ");
+    let names = text.split("`master help manual ").skip(1).filter_map(|rest| rest.split('`').next());
+    let names: BTreeSet<_> = names.filter(|name| *name != "NAME").collect();
+    assert!(names.len() > 10, "{names:?}");
+    for name in names {
+        assert!(help(&["help", "manual", name]).starts_with("# "), "{name}");
+    }
+}
+
+#[test]
+fn the_manual_is_embedded_except_for_generated_pages_and_those_for_developers() {
+    let contents = help(&["help", "manual"]);
+    for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs")).unwrap() {
+        let path = entry.unwrap().path();
+        let file = path.file_name().unwrap().to_str().unwrap();
+        let is_embedded = |name: &&str| !["architecture", "cli", "commands", "performance"].contains(name);
+        if let Some(name) = file.strip_suffix(".md").filter(is_embedded) {
+            assert!(contents.contains(&format!("\n{name} ")), "add {name} to src/bin/master/manual.rs");
+            assert!(help(&["help", "manual", file]).starts_with(&fs::read_to_string(&path).unwrap()), "{name}");
+        }
+    }
+}
+
+#[test]
+fn an_unknown_page_gets_a_suggestion() {
+    let output = Command::new(env!("CARGO_BIN_EXE_master")).args(["help", "manual", "fault"]).output().unwrap();
+    assert_eq!(output.status.code(), Some(2));
+    assert_eq!(
+        String::from_utf8(output.stderr).unwrap(),
+        "error: unknown manual page `fault`; did you mean `faults`? `master help manual` lists all pages\n"
+    );
 }
 
 #[test]

@@ -3,5 +3,6 @@
 mod architecture;
 mod golden;
 mod help;
+mod man;
 mod readme;
 mod reference;

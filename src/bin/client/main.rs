@@ -14,7 +14,7 @@ use splitbrain_protocols::{PROTOCOLS, node};
 use splitbrain_realtime::engine::FatalError;
 use splitbrain_realtime::options::NodeOptions;
 use splitbrain_tools::console::colour::{exit_with, with_suggestion};
-use splitbrain_tools::standalone::arguments::{ClientArguments, ClientCommand};
+use splitbrain_tools::standalone::arguments::{ClientArguments, ClientSubcommand};
 use splitbrain_tools::standalone::console;
 
 /// Prints what is wrong with the command line, and exits. Users may type commands of the console there, which clap
@@ -40,7 +40,7 @@ fn main() -> ExitCode {
     let arguments =
         ClientArguments::try_parse().map_err(with_suggestion).unwrap_or_else(|error| refuse_arguments(&error));
     match (arguments.command, arguments.id) {
-        (Some(ClientCommand::Bench(bench)), _) => console::exit(load::put_load(&bench)),
+        (Some(ClientSubcommand::Bench(bench)), _) => console::exit(load::put_load(&bench)),
         (None, Some(id)) => {
             let options = arguments.cluster.options(NodeName::client(id)).map_err(FatalError::from);
             let (shown_messages, recording) = (arguments.debug.shown, arguments.record);

@@ -8,6 +8,8 @@ mod run;
 mod shared;
 mod test;
 
+use std::path::PathBuf;
+
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
 use splitbrain_sim::experiment::HELP_WIDTH;
@@ -27,25 +29,26 @@ pub use test::{Format, TestArguments};
 #[command(name = "master", version = VERSION, term_width = HELP_WIDTH)]
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
 #[command(after_help = "Examples:
-  master scripts/gossip/heal.txt        run a script and print its output
-  master -v scripts/gossip/heal.txt     print a timestamped transcript
-  master test                           compare scripts with their golden files
+  master SCRIPT       run a script and print its output
+  master -v SCRIPT    print a timestamped transcript
+  master test         compare scripts with their golden files
 
-`master help commands` lists the commands that a script can use.
+`master help commands` lists the commands that a script can use, and
+`master help manual` lists the pages of the manual.
 
 Exit codes:
   0    passed
   1    an `expect` command or a check failed, or a golden file did not match
   2    invalid script or command line; nothing was started
-  3    a node exited unexpectedly or violated the protocol in
-       docs/node-protocol.md
+  3    a node exited unexpectedly or violated the node protocol
+       (see `master help manual node-protocol`)
   4    system error: a file or process operation failed, or stdout was closed
   5    undecided: the run reached a limit such as --wall-limit, or --strict
        found an operation that got no response
   130  interrupted
 A failed run is saved in a temporary directory, and the last line of output says
 how to view that run. Use --out to save any run permanently
-(see docs/record.md).")]
+(see `master help manual record`).")]
 pub struct MasterArguments {
     #[command(subcommand)]
     pub command: Option<MasterCommand>,
@@ -81,11 +84,12 @@ pub enum MasterCommand {
     #[command(subcommand)]
     Maelstrom(MaelstromCommand),
     /// Explain the script language: `help commands` lists the script commands, `help commands NAME` explains one
-    /// command, and `help yaml` describes the YAML format.
+    /// command, and `help yaml` describes the YAML format. `help manual` lists the pages of the manual.
     Help {
-        /// Help topic: `commands`, `yaml` or a subcommand.
+        /// Help topic: `commands`, `yaml`, `manual` or a subcommand.
         topic: Option<String>,
-        /// Script command to explain when TOPIC is `commands`, as in `master help commands crash`.
+        /// Script command to explain when TOPIC is `commands`, as in `master help commands crash`. Page to print
+        /// when TOPIC is `manual`, as in `master help manual faults`.
         name: Vec<String>,
     },
     /// Print a shell completion script.
@@ -94,5 +98,13 @@ pub enum MasterCommand {
     Completions {
         /// Shell to generate completions for.
         shell: Shell,
+    },
+    /// Write man pages for master, server, client and the script commands.
+    #[command(after_help = "Example:
+  master man ~/.local/share/man/man1")]
+    Man {
+        /// Directory for the pages, which is created if necessary. Earlier pages are replaced, but no other file is.
+        #[arg(value_name = "DIR")]
+        directory: PathBuf,
     },
 }

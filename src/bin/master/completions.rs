@@ -7,6 +7,7 @@ use splitbrain_sim::experiment::TABLE;
 
 use crate::arguments::MasterArguments;
 use crate::common::{Failure, print};
+use crate::manual;
 
 /// Prints the completions of a shell.
 pub fn completions(shell: Shell) -> Result<Verdict, Failure> {
@@ -31,7 +32,9 @@ fn help<'a>(subcommands: impl Iterator<Item = &'a Command>) -> Command {
         .commands()
         .flat_map(|command| command.names().map(|name| described(name.to_owned(), Some(command.summary.to_owned()))));
     let commands = described("commands".to_owned(), Some("List the script commands".to_owned())).subcommands(commands);
-    Command::new("help").disable_help_subcommand(true).subcommands(topics).subcommand(commands)
+    let manual = described("manual".to_owned(), Some("List the pages of the manual".to_owned()));
+    let manual = manual.subcommands(manual::names().map(|name| described(name.to_owned(), None)));
+    Command::new("help").disable_help_subcommand(true).subcommands(topics).subcommands([commands, manual])
 }
 
 fn described(name: String, about: Option<String>) -> Command {

@@ -1,4 +1,4 @@
-//! `master help`: explains the program, its subcommands, and the commands of scripts.
+//! `master help`: explains the program, its subcommands and the commands of scripts, and prints the manual.
 
 use clap::CommandFactory as _;
 use splitbrain_core::base::Verdict;
@@ -7,14 +7,17 @@ use splitbrain_sim::experiment::{nearest_command, reference, reference_of, refer
 
 use crate::arguments::MasterArguments;
 use crate::common::{Failure, print, prose};
+use crate::manual;
 
-/// Explains a topic. With the topic `commands`, `name` is the command to explain; if it is empty, all commands are
-/// listed.
+/// Explains a topic. With the topic `commands`, `name` is the command to explain, and with `manual`, the page to
+/// print. If it is empty, all of them are listed.
 pub fn help(topic: Option<&str>, name: &str) -> Result<Verdict, Failure> {
     let text = match topic {
         None => Some(MasterArguments::command().render_help().to_string()),
         Some("commands") if name.is_empty() => Some(reference()),
         Some("commands") => reference_of(name),
+        Some("manual") if name.is_empty() => Some(manual::contents()),
+        Some("manual") => Some(manual::page(name)?),
         Some("yaml") => Some(reference_of_yaml()),
         Some(topic) => subcommand_help(topic).or_else(|| reference_of_topic(topic)).or_else(|| reference_of(topic)),
     };
@@ -26,7 +29,8 @@ pub fn help(topic: Option<&str>, name: &str) -> Result<Verdict, Failure> {
             Err(Failure::Mistake(text))
         }
         (None, topic) => Err(Failure::Mistake(format!(
-            "error: unknown help topic `{}`; try `master help`, `master help commands` or `master help yaml`",
+            "error: unknown help topic `{}`; try `master help`, `master help commands`, `master help yaml` or \
+             `master help manual`",
             topic.unwrap_or_default()
         ))),
     }

@@ -17,6 +17,8 @@ mod grade;
 mod help;
 mod history;
 mod maelstrom;
+mod man;
+mod manual;
 mod memory;
 mod merge;
 mod nemesis;
@@ -92,6 +94,7 @@ fn main() -> ExitCode {
         Some(MasterCommand::Maelstrom(MaelstromCommand::Test(arguments))) => maelstrom::maelstrom(&arguments),
         Some(MasterCommand::Help { topic, name }) => help::help(topic.as_deref(), &name.join(" ")),
         Some(MasterCommand::Completions { shell }) => completions::completions(shell),
+        Some(MasterCommand::Man { directory }) => man::man(&directory),
     };
     let verdict = result.unwrap_or_else(|failure| match failure {
         Failure::Mistake(text) => {

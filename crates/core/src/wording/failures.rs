@@ -18,7 +18,7 @@ two_texts! {
             )
             message(
                 "`stabilize` did not converge within {limit}: {why}\n  a server must report a `digest` of its state in \
-                 `Machine::take_changes`, including at startup (docs/library.md)"
+                 `Machine::take_changes`, including at startup"
             )
         BrokenChain(server: NodeName, flaw: String) =>
             frozen("the blockchain of {} is broken: {flaw}", server.in_words())

@@ -135,12 +135,12 @@ fn check_session(statement: &Statement, takes_requests: bool) -> Option<Diagnost
     let mistake = Diagnostic::new(message, asking.place).label("the servers in this script use TCP or UDP");
     let help = if asking.action.asks_by_requests() {
         "specify how requests reach your servers: on the `run` line, add either `gateway=` or both `read=` and \
-         `write=`; see docs/any-program.md"
+         `write=`; see `master help manual any-program`"
     } else if takes_requests {
         "send requests with `call` or `workload lin-kv`, or run your program's own client: exec c1 \"COMMAND\""
     } else {
-        "run your program's own client instead, with `exec c1 \"COMMAND\"`; docs/any-program.md explains how to check \
-         the client's output"
+        "run your program's own client instead, with `exec c1 \"COMMAND\"`; `master help manual any-program` explains \
+         how to check the client's output"
     };
     Some(mistake.help(help))
 }

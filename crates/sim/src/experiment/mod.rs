@@ -46,7 +46,7 @@ pub use execution::WaitEnd;
 pub use output::{PlainOutput, SnapshotOutput, Warnings, shows_warnings_twice};
 pub use reference::{
     HELP_WIDTH, in_columns, nearest_command, overview, reference, reference_at_prompt, reference_of,
-    reference_of_topic, reference_of_yaml,
+    reference_of_topic, reference_of_yaml, reference_sections,
 };
 pub use run::{
     CommandProgress, OnFinding, OutputForm, RunOptions, Runner, ScriptOutcome, run_script, run_script_in_revision,

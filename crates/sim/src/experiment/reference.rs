@@ -30,19 +30,29 @@ pub fn reference_at_prompt() -> String {
 /// Returns the list of all commands, with notes on the syntax that they share. `explains` names the command that
 /// explains a single one, and `in_yaml` is the note on YAML.
 fn commands_with_notes(explains: &str, in_yaml: &str) -> String {
-    let mut text = paragraph(&format!("Script commands, one per line. Use {explains} for details."), "");
+    let mut text = paragraph(&format!("Script commands, one per line. Use {explains} for details."), "", HELP_WIDTH);
     for command in TABLE.commands() {
         text.push_str(&format!("\n{}\n", wrapped(&format!("  {}", command.usage()), HELP_WIDTH)));
-        text.push_str(&paragraph(command.summary, "      "));
+        text.push_str(&paragraph(command.summary, "      ", HELP_WIDTH));
         if !command.aliases.is_empty() {
-            text.push_str(&paragraph(&format!("also: {}", command.aliases.join(", ")), "      "));
+            text.push_str(&paragraph(&format!("also: {}", command.aliases.join(", ")), "      ", HELP_WIDTH));
         }
     }
-    text.push('\n');
-    text.push_str(&paragraph(format!("{SYNTAX} {in_yaml}").trim_end(), ""));
+    format!("{text}\n{}", syntax_notes(in_yaml, HELP_WIDTH))
+}
+
+/// Returns the notes on the syntax and the full help of each command, with their titles, in lines of this width.
+#[must_use]
+pub fn reference_sections(width: usize) -> Vec<(&'static str, String)> {
+    let syntax = ("SYNTAX", syntax_notes("For YAML, see `master help yaml`.", width));
+    std::iter::once(syntax).chain(TABLE.commands().map(|command| (command.name, describe(command, width)))).collect()
+}
+
+fn syntax_notes(in_yaml: &str, width: usize) -> String {
+    let mut text = paragraph(format!("{SYNTAX} {in_yaml}").trim_end(), "", width);
     text.push_str("\nTYPE is a message type:\n");
     for (who, types) in message_types() {
-        text.push_str(&wrapped_line(&format!("  {who}: {}", types.join(", ")), HELP_WIDTH, "      "));
+        text.push_str(&wrapped_line(&format!("  {who}: {}", types.join(", ")), width, "      "));
         text.push('\n');
     }
     text
@@ -58,8 +68,8 @@ const SYNTAX: &str = "\
     50ms, 2s, 1.5s, 10us or 1min.";
 
 /// Returns a text in lines that begin with `margin`, and end with a line break.
-fn paragraph(text: &str, margin: &str) -> String {
-    wrapped_line(&format!("{margin}{text}"), HELP_WIDTH, margin) + "\n"
+fn paragraph(text: &str, margin: &str, width: usize) -> String {
+    wrapped_line(&format!("{margin}{text}"), width, margin) + "\n"
 }
 
 /// Returns an overview of the prompt that fits one screen: the topics, each with the names of its commands.
@@ -135,7 +145,7 @@ Each step is one command:
 Scalars are read as literal strings. Quote `null` and any string that contains
 brackets, quotes, `: ` or ` #`. Keys and values may be any string.
 `master fmt --to yaml SCRIPT` converts line syntax to YAML, and `--to lines`
-converts it back. See docs/scripts.md.
+converts it back. See `master help manual scripts`.
 ";
 
 /// Returns the types of messages, grouped by their senders and recipients.
@@ -152,6 +162,7 @@ fn message_types() -> Vec<(String, Vec<&'static str>)> {
 /// word of a console's two-word names finds all commands that begin with it.
 #[must_use]
 pub fn reference_of(name: &str) -> Option<String> {
+    let describe = |command| describe(command, HELP_WIDTH);
     if let Some(command) = TABLE.find(name) {
         return Some(describe(command));
     }
@@ -174,24 +185,21 @@ pub fn nearest_command(name: &str) -> Option<&'static str> {
 }
 
 /// Returns the full help of a command.
-fn describe(command: &CommandInfo) -> String {
-    let mut text = format!("{}\n\n{}", command.usage(), paragraph(command.summary, ""));
+fn describe(command: &CommandInfo, width: usize) -> String {
+    let mut text = format!("{}\n\n{}", command.usage(), paragraph(command.summary, "", width));
     if !command.details.is_empty() {
-        text.push_str(&paragraph(command.details, ""));
+        text.push_str(&paragraph(command.details, "", width));
     }
-    let width = command.glossary.iter().map(|(word, _)| word.len()).max().unwrap_or(0);
+    let longest = command.glossary.iter().map(|(word, _)| word.len()).max().unwrap_or(0);
     for (word, meaning) in &command.glossary {
-        text.push_str(&format!("  {word:width$}  {meaning}\n"));
+        text.push_str(&format!("  {word:longest$}  {meaning}\n"));
     }
     if !command.aliases.is_empty() {
         text.push_str(&format!("\nalso:    {}", command.aliases.join(", ")));
     }
     text.push_str(&format!("\nexample: {}\n", command.example));
     let in_yaml = hint_in_yaml(command).replace("usage: ", "in YAML: ").replace("\nexample: ", "\n         ");
-    text.extend(in_yaml.lines().map(|line| wrapped_line(line, HELP_WIDTH, "           ") + "\n"));
-    for (script, label) in command.scripts.iter().zip(["see:    "].into_iter().chain(std::iter::repeat("        "))) {
-        text.push_str(&format!("{label} scripts/{script}.txt\n"));
-    }
+    text.extend(in_yaml.lines().map(|line| wrapped_line(line, width, "           ") + "\n"));
     text.push_str(match command.phase {
         Phase::Setting => "\nUse it at most once, before any command that starts a node.\n",
         Phase::ClusterSetup => "\nUse it at most once, before any node joins.\n",
@@ -205,7 +213,7 @@ fn describe(command: &CommandInfo) -> String {
         let own = if own.is_empty() { String::new() } else { format!(", {also} {}", own.join(", ")) };
         text.push_str(&format!("\nAt the console of a {}{own}: {}\n", console.of, console.example));
     }
-    wrapped(&text, HELP_WIDTH)
+    wrapped(&text, width)
 }
 
 #[cfg(test)]

@@ -24,9 +24,9 @@ use crate::arguments::shared::{ReportFormat, first_and_last, time_modes, workloa
   master explore --seeds 1..9999 --shard 2/3 --format json > results/2.json
   master explore merge results                merge the results of all shards
 
-docs/exploring.md explains how the search generates fault schedules (sequences
-of faults), and how it shrinks a failing schedule to a short script.
-docs/campaigns.md explains how to split a search across machines.
+`master help manual exploring` explains how the search generates fault schedules
+(sequences of faults), and how it shrinks a failing schedule to a short script.
+`master help manual campaigns` explains how to split a search across machines.
 
 Exit codes:
   0    no schedule failed a check
@@ -90,8 +90,8 @@ pub struct ExploreArguments {
     #[arg(long, hide = true)]
     pub guided: bool,
     /// Test every sequence of client operations and faults up to a given size, instead of random sequences. BOUNDS sets
-    /// the number of servers and the maximum numbers of operations and faults (see docs/scopes.md) [default:
-    /// servers=3,operations=2,faults=2].
+    /// the number of servers and the maximum numbers of operations and faults (see `master help manual scopes`)
+    /// [default: servers=3,operations=2,faults=2].
     #[arg(long, value_name = "BOUNDS", num_args = 0..=1, default_missing_value = "servers=3,operations=2,faults=2", conflicts_with_all = ["seeds", "shard", "run", "script", "guided", "findings", "faults", "servers", "workload", "gateway"])]
     pub scope: Option<splitbrain_explore::Scope>,
     /// Directory in which to save the scripts that reproduce the failures.

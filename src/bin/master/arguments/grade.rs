@@ -13,8 +13,8 @@ use crate::arguments::shared::first_and_last;
   master grade --scripts hw3 --seeds 1..3 --out grades submissions/*
   master grade --scripts hw3 --build make --program ./server --out grades ada
 
-See docs/grading.md for details. The exit code is 0 if every submission was graded, regardless of the scores. \
-The exit code is 4 after a system error.")]
+See `master help manual grading` for details. The exit code is 0 if every submission was graded, regardless of the \
+scores. The exit code is 4 after a system error.")]
 pub struct GradeArguments {
     /// Directories to grade, each containing one submission.
     #[arg(value_name = "SUBMISSION", required = true)]

@@ -83,7 +83,7 @@ pub struct MaelstromArguments {
     #[arg(long, value_name = "PART", value_parser = availability)]
     pub availability: Option<String>,
     /// Clock that the nodes use: `virtual` (simulated time) or `wall` (real time). `auto` uses virtual time if `master`
-    /// can control the clock of every node, and real time otherwise (see docs/virtual-time.md).
+    /// can control the clock of every node, and real time otherwise (see `master help manual virtual-time`).
     #[arg(long, value_name = "HOW", default_value = "auto", value_parser = time_modes())]
     pub time: TimeMode,
     /// Print each node's standard error after the run.

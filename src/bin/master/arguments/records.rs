@@ -14,11 +14,12 @@ use crate::arguments::shared::{ReportFormat, WallLimits, possible_model};
 
 #[derive(Args)]
 #[command(after_help = "Examples:
-  master compare scripts/consensus/chained.txt      use the default protocols
+  master compare SCRIPT                             use the default protocols
   master compare SCRIPT --protocols raft,gossip     compare Raft with gossip
   master compare SCRIPT --in-process --format json  print the metrics as JSON
 
-docs/comparing.md explains the metrics and the fields of --format json.")]
+`master help manual comparing` explains the metrics and the fields of
+--format json.")]
 pub struct CompareArguments {
     /// Script to run once per protocol. The script's own output is not shown. If SCRIPT is omitted or `-`, the script
     /// is read from standard input.
@@ -54,7 +55,7 @@ pub struct CompareArguments {
   5    undecided: RECORD is truncated or contains nothing to replay
   130  interrupted
 
-See docs/record.md for details.")]
+See `master help manual record` for details.")]
 pub struct ReplayArguments {
     /// What to replay: a directory saved by `master --out`, a trace.jsonl file, or a recording made with `server
     /// --record` or `client --record`.

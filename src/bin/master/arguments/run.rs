@@ -35,7 +35,7 @@ pub struct RunArguments {
     #[arg(long)]
     pub in_process: bool,
     /// Clock that the nodes use: `virtual` (simulated time) or `wall` (real time). `auto` uses virtual time if `master`
-    /// can control the clock of every node, and real time otherwise (see docs/virtual-time.md).
+    /// can control the clock of every node, and real time otherwise (see `master help manual virtual-time`).
     #[arg(long, value_name = "HOW", default_value = "auto", value_parser = time_modes(), conflicts_with = "in_process")]
     pub time: TimeMode,
     /// Save a record of the run (output, trace, history, logs) in this directory, which must be new or empty.

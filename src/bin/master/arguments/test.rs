@@ -13,12 +13,12 @@ use crate::arguments::shared::WallLimits;
 
 #[derive(Args)]
 #[command(after_help = "Examples:
-  master test                                   run all scripts
-  master test scripts/gossip --filter heal      run the scripts whose path
-                                                contains `heal`
-  master test scripts/gossip/heal.txt --accept  write this script's golden file
+  master test                      run all scripts
+  master test DIR --filter heal    run those in DIR whose path contains `heal`
+  master test SCRIPT --accept      write this script's golden file
 
-See docs/golden-tests.md for golden files and docs/ci.md for running in CI.")]
+See `master help manual golden-tests` for golden files, and
+`master help manual ci` for running in CI.")]
 pub struct TestArguments {
     /// Scripts, or directories of scripts, to run [default: every script in the --scripts directory].
     pub paths: Vec<PathBuf>,

@@ -46,7 +46,7 @@ impl Command for Disk {
                       protocol, a wiped server restarts as a learner: it copies committed log entries, but it never \
                       again votes, counts toward a quorum or becomes leader. `heal`: clear the `lie`, `torn`, `full` \
                       and `slow` faults. A `torn` fault applies only to the next crash. The `lie`, `full` and `slow` \
-                      faults persist across restarts until they are cleared. See docs/faults.md.",
+                      faults persist across restarts until they are cleared. See `master help manual faults`.",
             example: "disk 1 slow 50ms",
             scripts: &[
                 "disk/a-lie-loses-what-was-acknowledged",

@@ -187,7 +187,7 @@ impl Command for Crash {
                       before it sends that message. B may be `*` for any recipient. A crash with `after` or `when` is \
                       called a scheduled crash. If you schedule a crash for a dead server, the crash happens only \
                       after the server has restarted. `off` cancels a scheduled crash. A warning is printed if a \
-                      scheduled crash never happens. See docs/faults.md for how outputs are counted.",
+                      scheduled crash never happens. See `master help manual faults` for how outputs are counted.",
             example: "crash 1 after 3 outputs",
             scripts: &[
                 "process/a-kill-keeps-and-a-crash-keeps-what-was-synced",

@@ -167,33 +167,33 @@ impl Command for RunProgram {
             summary: "Run your own program on all servers started after this command.",
             details: "By default, the program exchanges JSON messages on standard input and output; this is called the \
                       node protocol. The program must support lockstep mode, in which splitbrain controls the \
-                      program's clock. See docs/node-protocol.md. COMMAND is split into words by shell rules, but no \
-                      shell is started. `{id}` and `{name}` expand to the server's number and name, such as `0` and \
-                      `s0`. The option `agreement consensus` declares that the program is a consensus system. A client \
-                      may then send its requests to any server, not only to the server that it joined. The client \
-                      tries the next server if the current server does not respond or returns error 11 (the error that \
-                      a non-leader returns). Instead of relying on the `agreement` option, the program can declare \
-                      `\"agreement\":\"consensus\"` in its `init_ok` message. With `network=ip`, the program uses TCP \
-                      or UDP instead of the node protocol. Each server and client then gets its own IP address and \
-                      hostname (such as s1), and `exec` can run commands on these hosts. `network=dual` adds IPv6 \
-                      addresses. The `port` option makes the `cluster` command wait until the servers listen on TCP \
-                      port PORT. It also implies `network=ip`. The `ready` option makes `cluster` wait until the \
-                      servers write TEXT to standard output or standard error. `folder` sets the working directory, \
-                      and `env` sets environment variables. In `folder`, `env` and COMMAND, `{address}` expands to the \
-                      server's address, and `{data}` expands to the server's persistent data directory. \
-                      `{servers:PATTERN}` expands to a comma-separated list with one copy of PATTERN per server. In \
-                      each copy, the words NAME, ADDRESS and ID are replaced with that server's name, address and \
-                      number. For example, with two servers, `{servers:NAME:2380}` expands to `s1:2380,s2:2380`. With \
-                      `network=ip`, nodes can reach each other, but can reach an external service only if the \
-                      `outside` option lists it. Nodes must address such a service by hostname. The `names` option \
-                      adds hostnames, such as `db`. Each of these hostnames resolves to the addresses of all servers \
-                      that run this program. The `gateway` option selects a built-in adapter that translates the \
-                      requests of `workload lin-kv` and `call` into the servers' own protocol. Instead of using a \
-                      gateway, you can supply two commands: one that reads a key (the `read` option) and one that \
-                      writes a key (the `write` option). In those commands, `{key}` and `{value}` expand to the \
-                      request's key and value. The `gateway` option accepts these values:",
+                      program's clock. See `master help manual node-protocol`. COMMAND is split into words by shell \
+                      rules, but no shell is started. `{id}` and `{name}` expand to the server's number and name, such \
+                      as `0` and `s0`. The option `agreement consensus` declares that the program is a consensus \
+                      system. A client may then send its requests to any server, not only to the server that it \
+                      joined. The client tries the next server if the current server does not respond or returns error \
+                      11 (the error that a non-leader returns). Instead of relying on the `agreement` option, the \
+                      program can declare `\"agreement\":\"consensus\"` in its `init_ok` message. With `network=ip`, \
+                      the program uses TCP or UDP instead of the node protocol. Each server and client then gets its \
+                      own IP address and hostname (such as s1), and `exec` can run commands on these hosts. \
+                      `network=dual` adds IPv6 addresses. The `port` option makes the `cluster` command wait until the \
+                      servers listen on TCP port PORT. It also implies `network=ip`. The `ready` option makes \
+                      `cluster` wait until the servers write TEXT to standard output or standard error. `folder` sets \
+                      the working directory, and `env` sets environment variables. In `folder`, `env` and COMMAND, \
+                      `{address}` expands to the server's address, and `{data}` expands to the server's persistent \
+                      data directory. `{servers:PATTERN}` expands to a comma-separated list with one copy of PATTERN \
+                      per server. In each copy, the words NAME, ADDRESS and ID are replaced with that server's name, \
+                      address and number. For example, with two servers, `{servers:NAME:2380}` expands to \
+                      `s1:2380,s2:2380`. With `network=ip`, nodes can reach each other, but can reach an external \
+                      service only if the `outside` option lists it. Nodes must address such a service by hostname. \
+                      The `names` option adds hostnames, such as `db`. Each of these hostnames resolves to the \
+                      addresses of all servers that run this program. The `gateway` option selects a built-in adapter \
+                      that translates the requests of `workload lin-kv` and `call` into the servers' own protocol. \
+                      Instead of using a gateway, you can supply two commands: one that reads a key (the `read` \
+                      option) and one that writes a key (the `write` option). In those commands, `{key}` and `{value}` \
+                      expand to the request's key and value. The `gateway` option accepts these values:",
             glossary: GATEWAYS.iter().map(|gateway| (gateway.name, gateway.summary)).collect(),
-            example: "run \"python3 examples/register.py\"",
+            example: "run \"python3 server.py\"",
             ..CommandInfo::default()
         }
     }

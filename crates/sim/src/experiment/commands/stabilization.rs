@@ -78,8 +78,8 @@ pub fn stabilize(experiment: &mut Experiment) -> Result<(), RunError> {
 /// Returns how a server reports its digest, as the end of a sentence.
 pub fn how_to_report_digest(experiment: &Experiment) -> &'static str {
     match experiment.settings.has_own_machine() {
-        true => "by reporting a `digest` in `Machine::take_changes`, including at startup (docs/library.md)",
-        false => "by including a `digest` in its `done` message (docs/node-protocol.md)",
+        true => "by reporting a `digest` in `Machine::take_changes`, including at startup",
+        false => "by including a `digest` in its `done` message (see `master help manual node-protocol`)",
     }
 }
 

@@ -14,17 +14,17 @@ use crate::standalone::console::{self, ClusterArguments, DebugArguments};
 ///
 /// You can start the client before or after the servers. In a command such as `put KEY VALUE`, each argument is a plain
 /// word (`blue`) or a Python literal (`{'phone': '111'}`). Type `help` at the client's interactive prompt to list the
-/// available commands. See docs/by-hand.md for a tutorial.
+/// available commands. See `master help manual by-hand` for a tutorial.
 ///
 /// If the ID argument is omitted, the client opens no interactive prompt. Instead, the client exchanges JSON messages
-/// with `master` (the test runner) on standard input and output (see docs/node-protocol.md).
+/// with `master` (the test runner) on standard input and output (see `master help manual node-protocol`).
 #[derive(Parser)]
 #[command(name = "client", version = VERSION, term_width = HELP_WIDTH, after_help = EXAMPLES)]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct ClientArguments {
     /// What to do instead of opening a console.
     #[command(subcommand)]
-    pub command: Option<ClientCommand>,
+    pub command: Option<ClientSubcommand>,
     /// Number that identifies this client. Clients that run at the same time must have different numbers
     #[arg(value_name = "ID", value_parser = console::client_number)]
     pub id: Option<u32>,
@@ -47,7 +47,7 @@ const LONGEST_TIMEOUT: u64 = 1_000_000;
 
 /// A subcommand of `client`.
 #[derive(Subcommand)]
-pub enum ClientCommand {
+pub enum ClientSubcommand {
     /// Measure the throughput and latency of a cluster
     #[command(after_help = bench::EXAMPLES)]
     Bench(BenchArguments),

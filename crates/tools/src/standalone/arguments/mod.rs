@@ -5,5 +5,5 @@ mod client;
 mod server;
 
 pub use bench::{BenchArguments, BenchFormat, refuse_foreign};
-pub use client::{ClientArguments, ClientCommand};
+pub use client::{ClientArguments, ClientSubcommand};
 pub use server::ServerArguments;

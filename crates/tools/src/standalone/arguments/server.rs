@@ -12,10 +12,11 @@ use crate::standalone::console::{self, ClusterArguments, DebugArguments};
 /// Run one server of a replicated key-value store, with an interactive console.
 ///
 /// To start a cluster, run `server 1`, `server 2`, `server 3` and `client 1` in separate terminals. Each program opens
-/// an interactive prompt, where `help` lists the available commands. See docs/by-hand.md for a tutorial.
+/// an interactive prompt, where `help` lists the available commands. See `master help manual by-hand` for a
+/// tutorial.
 ///
 /// If the ID argument is omitted, the server opens no interactive prompt. Instead, the server exchanges JSON messages
-/// with `master` (the test runner) on standard input and output (see docs/node-protocol.md).
+/// with `master` (the test runner) on standard input and output (see `master help manual node-protocol`).
 #[derive(Parser)]
 #[command(name = "server", version = VERSION, term_width = HELP_WIDTH, after_help = EXAMPLES)]
 pub struct ServerArguments {
