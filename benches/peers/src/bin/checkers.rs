@@ -11,8 +11,8 @@ use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant};
 
 use histories::Timed;
-use splitbrain::base::Verdict;
-use splitbrain::checker::{Budget, Question, judge};
+use splitbrain_checker::consistency::{Budget, Question, judge};
+use splitbrain_core::base::Verdict;
 use stateright::semantics::register::{Register, RegisterOp, RegisterRet};
 use stateright::semantics::{ConsistencyTester as _, LinearizabilityTester};
 

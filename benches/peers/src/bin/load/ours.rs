@@ -5,15 +5,15 @@
 
 use std::rc::Rc;
 
-use splitbrain::base::{NodeName, Span};
-use splitbrain::node::DEFAULT_CLUSTER;
-use splitbrain::protocol::Protocol;
-use splitbrain::realtime::client::{ClientHandle, run_here};
-use splitbrain::realtime::cluster::ClusterAddresses;
-use splitbrain::realtime::options::{NodeOptions, RemarkPrinter, ShownMessages};
-use splitbrain::store::{Operation, Value};
-use splitbrain::wire::control::InvokeOk;
-use splitbrain::wire::{Completion, ErrorCode};
+use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::wire::control::InvokeOk;
+use splitbrain_core::wire::{Completion, ErrorCode};
+use splitbrain_protocols::Protocol;
+use splitbrain_protocols::node::DEFAULT_CLUSTER;
+use splitbrain_realtime::client::{ClientHandle, run_here};
+use splitbrain_realtime::cluster::ClusterAddresses;
+use splitbrain_realtime::options::{NodeOptions, RemarkPrinter, ShownMessages};
 use tokio::task::spawn_local;
 
 use crate::system::{Connecting, Failure};
@@ -67,8 +67,15 @@ fn begin(node: NodeName, cluster: ClusterAddresses, protocol: &'static Protocol)
         1 => Rc::new(|text| eprintln!("load: client 1: {text}")),
         _ => Rc::new(|_| {}),
     };
-    let options =
-        NodeOptions { node, cluster, protocol, delay: Span(0), shown_messages: ShownMessages::None, recording: None, timeout: None };
+    let options = NodeOptions {
+        node,
+        cluster,
+        protocol,
+        delay: Span(0),
+        shown_messages: ShownMessages::None,
+        recording: None,
+        timeout: None,
+    };
     spawn_local(async move {
         if let Err(error) = run_here(options, remarks, commands).await {
             eprintln!("load: {}: {error}", node.in_words());
