@@ -168,6 +168,12 @@ fn speaks_in_another_name() {
 }
 
 #[test]
+fn reports_an_event_although_it_is_no_supervisor() {
+    let report = fails("reports_an_event");
+    assert!(report.contains("a message must be a JSON object"), "{report}");
+}
+
+#[test]
 fn sends_to_a_server_that_never_joined() {
     insta::assert_snapshot!(fails_with("sends_to", "s99"));
 }

@@ -1,5 +1,7 @@
 //! Commands of a script that run at nodes with a network of their own: `exec` and `expect exec`.
 
+use std::fs;
+
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
@@ -99,4 +101,25 @@ log c1
         let output = golden(&Run::start(&["--time", time], script).end());
         assert_eq!(output, "exit code: 0\nstdout:\nbegun\na write is lost\nit was mine\nstderr:\n", "--time {time}");
     }
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn supervisor_events_reach_no_trace_and_cannot_come_from_the_output_of_a_program() {
+    let folder = tempfile::tempdir().expect("a directory");
+    let event = r#"event {"program_exited":{"wait_status":0,"is_expected":true}}"#;
+    fs::write(folder.path().join("serve.sh"), format!("echo '{event}'\nexec sleep 60\n")).expect("a new file");
+    let script = r#"run "sh serve.sh" network=ip
+cluster servers=1 clients=1
+expect exec c1 "echo hello" == hello
+expect alive s1
+stop s1
+expect not alive s1
+"#;
+    let output = Run::start_in(folder.path(), &["--time", "virtual", "--out", "record"], script).end();
+    assert!(output.status.success(), "{}", golden(&output));
+    let read = |name| fs::read_to_string(folder.path().join("record").join(name)).expect("a file of the record");
+    assert!(read("nodes/s1/log").contains(event));
+    let trace = read("trace.jsonl");
+    assert!(trace.contains("hello") && !trace.contains("command_exited"), "{trace}");
 }

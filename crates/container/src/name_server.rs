@@ -7,7 +7,7 @@
 //! Deliberately missing: TCP, because every answer fits into a datagram, and all records but addresses and names.
 
 use std::fs;
-use std::net::{Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::Path;
 
 use smoltcp::phy::ChecksumCapabilities;
@@ -16,6 +16,7 @@ use smoltcp::wire::{
     UdpPacket, UdpRepr,
 };
 use splitbrain_core::addresses::ipv6_of;
+use splitbrain_core::ip::{self, IpPacket};
 
 /// The address of the name server. No node has it.
 const NAME_SERVER: Ipv4Addr = Ipv4Addr::new(10, 192, 0, 53);
@@ -38,16 +39,18 @@ const TIME_TO_LIVE: u32 = 60;
 /// Returns the packet that answers this one, if it is a question for the name server. The file `hosts` has the names.
 #[must_use]
 pub fn answer_packet(packet: &[u8], hosts: &Path) -> Option<Vec<u8>> {
-    let packet = Ipv4Packet::new_checked(packet).ok()?;
-    if packet.dst_addr() != NAME_SERVER || packet.next_header() != IpProtocol::Udp {
+    let IpPacket { source: IpAddr::V4(source), destination, protocol, transport } = IpPacket::parse(packet)? else {
+        return None;
+    };
+    if destination != NAME_SERVER || protocol != ip::IpProtocol::Udp {
         return None;
     }
-    let datagram = UdpPacket::new_checked(packet.payload()).ok().filter(|datagram| datagram.dst_port() == PORT)?;
+    let datagram = UdpPacket::new_checked(transport).ok().filter(|datagram| datagram.dst_port() == PORT)?;
     let text = answer(datagram.payload(), &fs::read_to_string(hosts).unwrap_or_default())?;
     let ports = UdpRepr { src_port: PORT, dst_port: datagram.src_port() };
     let header = Ipv4Repr {
         src_addr: NAME_SERVER,
-        dst_addr: packet.src_addr(),
+        dst_addr: source,
         next_header: IpProtocol::Udp,
         payload_len: UDP_HEADER_LEN + text.len(),
         hop_limit: HOP_LIMIT,

@@ -534,8 +534,8 @@ impl HostedProcess for NodePipes {
         &self.stderr
     }
 
-    fn last_log_lines(&self) -> Vec<String> {
-        self.last_stderr_lines(0)
+    fn last_log_lines(&self, offset: u64) -> Vec<String> {
+        self.last_stderr_lines(offset)
     }
 
     fn full_disk(&self) -> Option<SystemError> {

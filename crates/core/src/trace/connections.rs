@@ -13,7 +13,7 @@ use std::rc::Rc;
 
 use crate::base::{NodeName, SystemError, Time};
 use crate::ip::Segment;
-use crate::trace::packet::ip_packet;
+use crate::trace::packet::PacketFate;
 use crate::trace::{Event, EventHeader, Measure, Observer};
 
 /// Counts connections. Clones share the counts.
@@ -277,20 +277,13 @@ impl Observer for ConnectionCounts {
     }
 
     fn measure(&mut self, _at: Time, measure: &Measure<'_>) {
+        let Measure::Packet { bytes, fate } = *measure else { return };
         let mut connections = self.0.borrow_mut();
-        match measure {
-            Measure::Sent { message, body } => {
-                ip_packet(body).map(|packet| connections.note_sent((message.from, message.to), &packet));
-            }
-            Measure::Packet { body, loss: None } => {
-                ip_packet(body).map(|packet| connections.note_arrived(&packet));
-            }
-            Measure::Packet { loss: Some(_), .. }
-            | Measure::Arrived { .. }
-            | Measure::Leads { .. }
-            | Measure::WallClock
-            | Measure::Closed { .. } => {}
-        }
+        match fate {
+            PacketFate::Sent(link) => connections.note_sent(link, bytes),
+            PacketFate::Arrived => connections.note_arrived(bytes),
+            PacketFate::Lost(_) => None,
+        };
     }
 
     fn wants_measures(&self) -> bool {
@@ -301,13 +294,12 @@ impl Observer for ConnectionCounts {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::machine::{Packet, Payload};
-    use crate::trace::MessageName;
+    use crate::trace::LossReason;
 
     const SYN_ACK: u8 = Segment::SYN | Segment::ACK;
 
     /// Returns a segment between a port of a client and port 80 of a server.
-    fn segment((port, is_back): (u16, bool), flags: u8, number: u32, length: usize) -> Payload {
+    fn segment((port, is_back): (u16, bool), flags: u8, number: u32, length: usize) -> Vec<u8> {
         let (client, server) = (([10, 64, 0, 1], port), ([10, 0, 0, 1], 80));
         let (from, to) = if is_back { (server, client) } else { (client, server) };
         let mut bytes = vec![0x45, 0, 0, 0, 0, 0, 0, 0, 64, 6, 0, 0];
@@ -316,20 +308,16 @@ mod tests {
         bytes.extend([number, 0].map(u32::to_be_bytes).as_flattened());
         bytes.extend([5 << 4, flags, 0, 0, 0, 0, 0, 0]);
         bytes.extend(vec![0; length]);
-        let length = bytes.len();
-        // The description by the sender's device, which precedes the packet.
-        let bytes = [&[0; 10][..], &bytes].concat().into();
-        Payload::packet(Packet { kind: "tcp:80".into(), length, bytes })
+        bytes
     }
 
-    fn send(counts: &mut ConnectionCounts, body: &Payload, arrives: bool) {
-        let message = MessageName { number: 0, from: NodeName::client(1), to: NodeName::server(1), kind: "tcp:80" };
-        counts.measure(Time(0), &Measure::Sent { message, body });
-        let loss = (!arrives).then_some(crate::trace::LossReason::Cut);
-        counts.measure(Time(0), &Measure::Packet { body, loss });
+    fn send(counts: &mut ConnectionCounts, bytes: &[u8], arrives: bool) {
+        let end = if arrives { PacketFate::Arrived } else { PacketFate::Lost(LossReason::Cut) };
+        for fate in [PacketFate::Sent((NodeName::client(1), NodeName::server(1))), end] {
+            counts.measure(Time(0), &Measure::Packet { bytes, fate });
+        }
     }
 
-    /// The last data may be on its way when the second side ends its stream, and a FIN may be sent again.
     #[test]
     fn a_connection_is_closed_once_both_sides_have_ended_their_streams() {
         let mut connections = Connections::default();
@@ -344,7 +332,6 @@ mod tests {
             segment(back, fin, 8, 50),
             segment(back, fin, 8, 50),
         ] {
-            let packet = ip_packet(&packet).expect("a packet");
             events.extend(connections.note_sent(ends, &packet));
             events.extend(connections.note_arrived(&packet));
         }

@@ -6,7 +6,7 @@ use std::any::Any;
 
 use crate::base::{NodeName, SystemError, Time};
 use crate::machine::Payload;
-use crate::trace::{Event, FaultChange, LossReason, MessageName};
+use crate::trace::{Event, FaultChange, MessageName, PacketFate};
 
 /// The number and the time of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -108,12 +108,12 @@ pub enum Measure<'a> {
         /// Its body.
         body: &'a Payload,
     },
-    /// A packet of a program with a network of its own arrives, or is lost.
+    /// A packet of a program with its own network is sent, arrives, or is lost.
     Packet {
-        /// The packet.
-        body: &'a Payload,
-        /// Why it is lost, if it is.
-        loss: Option<LossReason>,
+        /// The packet, starting with its IP header.
+        bytes: &'a [u8],
+        /// What happens to it.
+        fate: PacketFate,
     },
     /// A message arrives at its recipient, or a copy of it does.
     Arrived {

@@ -1,13 +1,25 @@
-//! Finds the IP packets among messages.
+//! IP packets as messages.
 //!
-//! By the wall clock, packets come from network devices as [`Payload::Packet`]. In virtual time they come from
-//! supervisors, as messages whose body has the packet in hexadecimal digits.
-
-use std::borrow::Cow;
+//! In virtual time a supervisor sends a packet as a message whose body has it in hexadecimal, and traces keep that
+//! form. In real time packets come from network devices as [`Payload::Packet`](crate::machine::Payload::Packet).
+//!
+//! Deliberately missing: the headers of a packet, which [`crate::ip`] parses.
 
 use serde::Deserialize;
 
-use crate::machine::Payload;
+use crate::base::NodeName;
+use crate::trace::LossReason;
+
+/// What happens to a packet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PacketFate {
+    /// The first node sends it to the second. Neither a duplicate nor the release of a held packet counts again.
+    Sent((NodeName, NodeName)),
+    /// It arrives at its recipient.
+    Arrived,
+    /// It is lost.
+    Lost(LossReason),
+}
 
 /// The body of a message that is a packet in virtual time.
 #[derive(Deserialize)]
@@ -21,17 +33,7 @@ fn is_packet_type(message_type: &str) -> bool {
     matches!(protocol, "tcp" | "udp" | "icmp" | "ip")
 }
 
-/// Returns whether a message may be a packet. This is fast, because it reads only the type of the message.
-#[must_use]
-pub fn is_packet(payload: &Payload) -> bool {
-    match payload {
-        Payload::Packet(_) => true,
-        Payload::Text(body) => is_packet_type(&body.kind),
-        Payload::Request(_) | Payload::Response(_) | Payload::Peer(_) => false,
-    }
-}
-
-/// Returns the packet in the body of a message, or `None` if the message is none.
+/// Decodes the packet in the body of a message. Returns `None` if the message is not a packet.
 #[must_use]
 pub fn packet_in_body(message_type: &str, body: &str) -> Option<Vec<u8>> {
     if !is_packet_type(message_type) {
@@ -39,15 +41,4 @@ pub fn packet_in_body(message_type: &str, body: &str) -> Option<Vec<u8>> {
     }
     let PacketBody { packet } = serde_json::from_str(body).ok()?;
     const_hex::decode(packet).ok()
-}
-
-/// Returns the packet that a message is, from the header of IP on, or `None` if the message is none.
-#[must_use]
-pub fn ip_packet(payload: &Payload) -> Option<Cow<'_, [u8]>> {
-    match payload {
-        // The packet follows a description by the sender's device, which is no part of it.
-        Payload::Packet(packet) => Some(packet.bytes[packet.bytes.len() - packet.length..].into()),
-        Payload::Text(body) => packet_in_body(&body.kind, &body.json).map(Cow::Owned),
-        Payload::Request(_) | Payload::Response(_) | Payload::Peer(_) => None,
-    }
 }

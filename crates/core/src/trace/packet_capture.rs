@@ -4,8 +4,7 @@
 //! comment if the packet was lost.
 
 use crate::base::{SystemError, Time};
-use crate::trace::packet::ip_packet;
-use crate::trace::{Event, EventHeader, Measure, Observer, Sink};
+use crate::trace::{Event, EventHeader, Measure, Observer, PacketFate, Sink};
 
 /// The name by which the file calls the program that wrote it.
 pub const WRITTEN_BY: &str = "splitbrain";
@@ -14,7 +13,7 @@ pub const WRITTEN_BY: &str = "splitbrain";
 const FILE: u32 = 0x0A0D_0D0A;
 const INTERFACE: u32 = 1;
 const PACKET: u32 = 6;
-/// The link type of packets that begin with the header of IP.
+/// The link type of packets that begin with the IP header.
 const RAW_IP: u16 = 101;
 // The codes of options.
 const COMMENT: u16 = 1;
@@ -72,15 +71,16 @@ impl Observer for PacketCapture {
     }
 
     fn measure(&mut self, at: Time, measure: &Measure<'_>) {
-        let Measure::Packet { body, loss } = measure else { return };
-        let Some(bytes) = ip_packet(body) else { return };
+        let Measure::Packet { bytes, fate: fate @ (PacketFate::Arrived | PacketFate::Lost(_)) } = *measure else {
+            return;
+        };
         let length = u32::try_from(bytes.len()).expect("a packet is short");
         // The time is in two halves, and in microseconds, the unit that pcapng assumes.
         let (interface, high, low) = (0_u32, (at.0 >> 32) as u32, at.0 as u32);
         let mut body = [interface, high, low, length, length].map(u32::to_le_bytes).as_flattened().to_vec();
-        body.extend(&*bytes);
+        body.extend(bytes);
         pad(&mut body);
-        if let Some(reason) = loss {
+        if let PacketFate::Lost(reason) = fate {
             add_option(&mut body, COMMENT, &format!("lost ({reason})"));
         }
         // Keeps the first error until the next event reports it.

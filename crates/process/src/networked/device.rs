@@ -1,4 +1,4 @@
-//! The network device of a node, which the master gets from the node's guard; and packets that stand for many.
+//! The network device of a node, which the master gets from the node's guard; and the segmentation of its packets.
 
 use std::fs::{self, File};
 use std::io;
@@ -27,7 +27,7 @@ pub struct StartedNode {
 /// The network of a node.
 pub struct NodeNetwork {
     pub device: File,
-    /// The number of the first process in the namespaces of the node.
+    /// The pid of the first process in the namespaces of the node.
     pub first: i32,
 }
 
@@ -103,7 +103,7 @@ impl Rights {
     }
 }
 
-/// The setting by which AppArmor takes the rights in new namespaces from ordinary users.
+/// The setting by which AppArmor takes the capabilities in new namespaces from ordinary users.
 const RESTRICTION: &str = "kernel.apparmor_restrict_unprivileged_userns";
 
 /// Returns what the user can do where the kernel refuses a network.
@@ -122,15 +122,15 @@ fn advice(rights: &Rights) -> String {
     }
 }
 
-/// Cuts a packet into those that a real network would carry. The kernel joins successive packets of a connection into a
-/// single large one, and leaves it to the device to cut it.
-pub fn cut_packet(packet: &Packet) -> Vec<Packet> {
+/// Splits a packet into those that a real network would carry. With segmentation offload (GSO) the kernel passes the
+/// device one large packet for many, and leaves the split to it.
+pub fn segment_packet(packet: &Packet) -> Vec<Packet> {
     const MTU: usize = 1_500;
-    let cut = || {
+    let split = || {
         let header = VirtioNetHdr::decode(&packet.bytes).ok().filter(|header| header.gso_size > 0)?;
         let mut whole = packet.bytes[VIRTIO_NET_HDR_LEN..].to_vec();
         let count = whole.len().div_ceil(usize::from(header.gso_size)) + 1;
-        // Each part begins with a header for the device. Zeros mean that the part is a single packet.
+        // Each part begins with a virtio header. Zeros mean that the part is a single packet.
         let mut parts = vec![vec![0; VIRTIO_NET_HDR_LEN + MTU.max(usize::from(header.gso_size) + 120)]; count];
         let mut lengths = vec![0; count];
         let count = gso_split(&mut whole, header, &mut parts, &mut lengths, VIRTIO_NET_HDR_LEN, false).ok()?;
@@ -141,7 +141,7 @@ pub fn cut_packet(packet: &Packet) -> Vec<Packet> {
         };
         Some(parts.map(single).collect())
     };
-    cut().unwrap_or_else(|| vec![packet.clone()])
+    split().unwrap_or_else(|| vec![packet.clone()])
 }
 
 #[cfg(test)]

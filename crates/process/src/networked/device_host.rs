@@ -1,4 +1,4 @@
-//! The host of a program with a network device, which runs by the wall clock.
+//! The host of a program with a network device, which runs in real time.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
@@ -23,10 +23,10 @@ use splitbrain_sim::cluster::{
 };
 use tun_rs::VIRTIO_NET_HDR_LEN;
 
-use crate::networked::device::{NodeNetwork, cut_packet};
+use crate::networked::device::{NodeNetwork, segment_packet};
 use crate::pipes::NodePipes;
 
-/// The most bytes that the device returns at once: a packet with the header of the device.
+/// The most bytes that the device returns at once: a packet with its virtio header.
 const PACKET_BYTES: usize = 65_536 + VIRTIO_NET_HDR_LEN;
 
 /// A node with a network device.
@@ -40,8 +40,8 @@ pub struct NetworkedHost {
     hosts: PathBuf,
     /// The buffer for packets.
     packet: Box<[u8]>,
-    /// Whether the node has sent a packet since it was last found silent. Then it is alive, and a look at its pipe is
-    /// spared.
+    /// Whether the node has sent a packet since it was last found silent. Then it is alive, and its pipe need not
+    /// be polled.
     has_sent: bool,
     late_output: Vec<LateOutput>,
 }
@@ -64,20 +64,12 @@ impl NetworkedHost {
 
 impl NetworkDevice for NetworkedHost {
     fn take_packet(&mut self, packet: &[u8]) {
-        // An error is ignored: a device without room loses packets, as any device does.
+        // An error is ignored: a device with a full queue drops packets.
         let _ = self.network.device.write(packet);
     }
 
-    fn cut(&self, packet: &Packet) -> Vec<Packet> {
-        cut_packet(packet)
-    }
-
-    fn readiness(&mut self) -> Option<&mut ReadinessProbe> {
-        Some(&mut self.readiness).filter(|readiness| !readiness.is_ready())
-    }
-
-    fn log_since_start(&self) -> Vec<String> {
-        self.pipes.last_stderr_lines(self.readiness.log_start)
+    fn segment(&self, packet: &Packet) -> Vec<Packet> {
+        segment_packet(packet)
     }
 
     fn start_command(&self, words: &[String], errors: ErrorStream) -> Result<NodeCommand, SystemError> {
@@ -131,7 +123,7 @@ impl WallClockProgram for NetworkedHost {
                 Ok(length) => {
                     let bytes = &self.packet[..length];
                     let packet = bytes.get(VIRTIO_NET_HDR_LEN..).unwrap_or_default();
-                    // Any other packet for no node, such as a search for routers, is dropped.
+                    // Any other packet for no node, such as a router solicitation, is dropped.
                     if let Some(answer) = answer_packet(packet, &self.hosts) {
                         self.take_packet(&[&[0; VIRTIO_NET_HDR_LEN][..], &answer].concat());
                     } else if let Some((to, kind)) = recipient(packet) {
@@ -178,6 +170,10 @@ impl Host for NetworkedHost {
 
     fn is_ready(&self) -> bool {
         self.readiness.is_ready()
+    }
+
+    fn readiness_probe(&mut self) -> Option<&mut ReadinessProbe> {
+        Some(&mut self.readiness)
     }
 
     fn as_wall_clock_program(&mut self) -> Option<&mut dyn WallClockProgram> {

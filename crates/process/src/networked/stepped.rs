@@ -1,4 +1,5 @@
-//! A program with a network of its own in virtual time. Its supervisor speaks the node protocol, and packets are messages.
+//! The host of a program with its own network in virtual time. Its supervisor speaks the node protocol, sends
+//! packets as messages, and reports everything else as [`SupervisorEvent`]s.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -47,14 +48,6 @@ impl SteppedHost {
 }
 
 impl SteppedNetwork for SteppedHost {
-    fn readiness(&mut self) -> Option<&mut ReadinessProbe> {
-        Some(&mut self.readiness).filter(|readiness| !readiness.is_ready())
-    }
-
-    fn log_since_start(&self) -> Vec<String> {
-        self.host.pipes.last_stderr_lines(self.readiness.log_start)
-    }
-
     fn take_program_end(&mut self) -> Option<ProgramEnd> {
         self.program_end.take()
     }
@@ -87,6 +80,10 @@ impl Host for SteppedHost {
 
     fn is_ready(&self) -> bool {
         self.readiness.is_ready()
+    }
+
+    fn readiness_probe(&mut self) -> Option<&mut ReadinessProbe> {
+        Some(&mut self.readiness)
     }
 
     fn as_stepped_network(&mut self) -> Option<&mut dyn SteppedNetwork> {

@@ -11,6 +11,7 @@
 use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
+use std::rc::Rc;
 
 use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
 use splitbrain_core::machine::Payload;
@@ -70,9 +71,22 @@ pub struct MessageDue {
     pub hold_bypass: HoldBypass,
     /// The body of the message.
     pub payload: Payload,
+    /// The IP packet that the body has in hexadecimal, if any. It is decoded once, when the message is sent. The
+    /// pointer is thin because the queue moves every message, and few are packets.
+    pub decoded_packet: Option<Rc<Vec<u8>>>,
 }
 
 impl MessageDue {
+    /// Returns the IP packet that the message carries, in virtual or in real time.
+    #[must_use]
+    pub fn ip_packet(&self) -> Option<&[u8]> {
+        if let Payload::Packet(packet) = &self.payload {
+            // The device's virtio header precedes the packet.
+            return Some(&packet.bytes[packet.bytes.len() - packet.length..]);
+        }
+        self.decoded_packet.as_deref().map(Vec::as_slice)
+    }
+
     /// Returns the name of the message in the trace.
     #[must_use]
     pub fn name(&self) -> MessageName<'_> {
@@ -346,7 +360,7 @@ mod tests {
         let payload = Payload::text("write", "{}");
         let (from, to) = (NodeName::server(from), NodeName::server(9));
         let (incarnation, hold_bypass) = (Incarnation(0), HoldBypass::None);
-        MessageDue { number: 1, from, to, incarnation, epoch: 0, hold_bypass, payload }
+        MessageDue { number: 1, from, to, incarnation, epoch: 0, hold_bypass, payload, decoded_packet: None }
     }
 
     #[test]

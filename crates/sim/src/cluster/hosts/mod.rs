@@ -47,8 +47,8 @@ use crate::cluster::protocol_error::{ProtocolError, Transport};
 /// A node from its start to its end. `kill`, `close` and `wait` do nothing by default, because a node in memory ends
 /// when it is dropped.
 pub trait Host {
-    /// Carries out one step: gives the node an input, and collects everything that it puts out until it is done. Use
-    /// `take_step`, which also carries out the first one.
+    /// Runs one step: gives the node an input, and collects everything that it outputs until it is done. Use
+    /// `take_step`, which also runs the first one.
     ///
     /// # Errors
     /// The node broke the protocol, or died.
@@ -88,7 +88,7 @@ pub trait Host {
         true
     }
 
-    /// Returns whether the node has answered `init`, or given the signs for which the script waits.
+    /// Returns whether the node has answered `init`, or met its readiness conditions.
     fn is_ready(&self) -> bool {
         true
     }
@@ -98,12 +98,17 @@ pub trait Host {
         None
     }
 
-    /// Returns the program if it runs by the wall clock. Other nodes only work in steps.
+    /// Returns the program if it runs in real time. Other nodes only work in steps.
     fn as_wall_clock_program(&mut self) -> Option<&mut dyn WallClockProgram> {
         None
     }
 
-    /// Returns the node if it has a network of its own in virtual time.
+    /// Returns the readiness probe of a node with its own network, in virtual or in real time. No other node has one.
+    fn readiness_probe(&mut self) -> Option<&mut ReadinessProbe> {
+        None
+    }
+
+    /// Returns the node if it has its own network in virtual time.
     fn as_stepped_network(&mut self) -> Option<&mut dyn SteppedNetwork> {
         None
     }
@@ -111,7 +116,7 @@ pub trait Host {
     /// Ends the node at once. It is dead when this returns.
     fn kill(&mut self) {}
 
-    /// Ends the input of a program of the user's, so that the program can exit. Other nodes are killed.
+    /// Ends the input of a user's program, so that the program can exit. Other nodes are killed.
     fn close(&mut self) {
         self.kill();
     }
@@ -134,7 +139,7 @@ pub trait Host {
 
     /// Returns the last lines of the node's standard error, which messages to the user call its log.
     fn last_stderr_lines(&self) -> Vec<String> {
-        self.process().map(HostedProcess::last_log_lines).unwrap_or_default()
+        self.process().map(|process| process.last_log_lines(0)).unwrap_or_default()
     }
 
     /// Returns why the node refused a message of `from`, if the last line of its log says so. Clients exit after a message that
@@ -150,8 +155,8 @@ pub trait HostedProcess {
     /// Returns the file with its standard error.
     fn log(&self) -> &Path;
 
-    /// Returns the last lines of that file.
-    fn last_log_lines(&self) -> Vec<String>;
+    /// Returns the last lines of that file, ignoring its first `offset` bytes.
+    fn last_log_lines(&self, offset: u64) -> Vec<String>;
 
     /// Returns the error of this machine if its disk is too full for the node's files. No node can work then.
     fn full_disk(&self) -> Option<SystemError>;
@@ -162,14 +167,14 @@ pub trait HostedProcess {
     /// Returns whether this is a program under test that has got `init`, and has not answered it.
     fn owes_init_ok(&self) -> bool;
 
-    /// Stops a program of the user's until [`resume`](Self::resume).
+    /// Stops a user's program until [`resume`](Self::resume).
     fn pause(&self);
 
     /// Lets a stopped program continue.
     fn resume(&self);
 }
 
-/// Carries out a step of a node. The first step may replace the host: see [`Host::successor`].
+/// Runs a step of a node. The first step may replace the host: see [`Host::successor`].
 ///
 /// # Errors
 /// The node broke the protocol, or died.
@@ -188,7 +193,7 @@ pub fn take_step(
     result
 }
 
-/// A program that runs by the wall clock: it works whenever it wants to, and the master reads its output when there is
+/// A program that runs in real time: it works whenever it wants to, and the master reads its output when there is
 /// some.
 pub trait WallClockProgram: Host {
     /// Reads the next output of the program, if there is one.
@@ -197,11 +202,11 @@ pub trait WallClockProgram: Host {
     /// The program broke the protocol, or died.
     fn read_output(&mut self) -> Result<Option<ProgramOutput>, ProtocolError>;
 
-    /// Returns the file descriptors that are ready when the program has put something out, or can take more input that
+    /// Returns the file descriptors that are ready when the program has output, or can take more input that
     /// waits for it.
     fn poll_fds(&self) -> Vec<PollFd<'_>>;
 
-    /// Returns the program if it has a network of its own.
+    /// Returns the program if it has its own network.
     fn as_networked(&mut self) -> Option<&mut dyn NetworkDevice> {
         None
     }
@@ -228,7 +233,7 @@ pub trait WallClockProgram: Host {
     }
 }
 
-/// An output of a program that runs by the wall clock.
+/// An output of a program that runs in real time.
 #[derive(Debug)]
 pub enum ProgramOutput {
     /// The answer to `init`.
@@ -244,7 +249,7 @@ pub enum ProgramOutput {
 pub enum ServerProgram {
     /// One of the protocols that come with splitbrain.
     Protocol(&'static Protocol),
-    /// A program of the user's: its command line, and how its servers agree, if that is known.
+    /// A user's program: its command line, and how its servers agree, if that is known.
     Command(Vec<String>, Option<Consistency>),
     /// A program that talks TCP or UDP. Its clients have networks too, and run commands.
     Networked(NetworkedProgram),
@@ -291,7 +296,7 @@ impl ServerProgram {
 
 /// Starts nodes.
 pub trait Spawner {
-    /// Returns whether the run goes by the wall clock from the beginning.
+    /// Returns whether the run is in real time from the beginning.
     fn run_begins_by_wall_clock(&self) -> bool {
         false
     }
@@ -324,7 +329,7 @@ pub trait Spawner {
         Protocol::named(name)
     }
 
-    /// Returns the place of a node's files. It is asked for once, and stays the same when the node starts again.
+    /// Returns the location of a node's files. It is asked for once, and stays the same when the node starts again.
     fn files(&mut self, name: NodeName) -> NodeFiles;
 
     /// Returns the `{data}` directory that a node has if it runs a program with sockets.
@@ -357,19 +362,22 @@ pub struct NodeStart<'a> {
     pub name: NodeName,
     /// The program of the servers, which also decides what a client runs.
     pub program: &'a ServerProgram,
-    /// The place of the node's files: that of [`Spawner::files`].
+    /// The location of the node's files: that of [`Spawner::files`].
     pub files: &'a NodeFiles,
     /// Whether the lines of its steps are needed as text.
     pub lines: LineCapture,
+    /// What the program can observe before `init`.
     pub beginning: Beginning,
 }
 
 /// What a program can find out before it gets `init`.
 #[derive(Clone, Copy, Debug)]
 pub struct Beginning {
+    /// The virtual time at which the program starts.
     pub now: Time,
-    /// The seed of all that the program draws.
+    /// The seed of all randomness in the program.
     pub seed: u64,
+    /// How often the node was started before.
     pub incarnation: Incarnation,
 }
 

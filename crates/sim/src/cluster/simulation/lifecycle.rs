@@ -57,15 +57,15 @@ impl SimulatedCluster {
         Ok(disk.with_unreported_files(self.spawner.files_of_socket_program(name)))
     }
 
-    /// Returns the nodes that are not ready: they have not answered `init`, or have not given the signs for which the
-    /// script waits.
+    /// Returns the nodes that are not ready: they have not answered `init`, or have not met their readiness
+    /// conditions.
     #[must_use]
     pub fn unready_nodes(&self) -> Vec<NodeName> {
         let is_ready = |node: &SimulatedNode| node.host.as_ref().is_none_or(|host| host.is_ready());
         self.nodes.iter().filter(|(_, node)| !is_ready(node)).map(|(name, _)| name).collect()
     }
 
-    /// Returns the probe for the signs that a program with a network of its own has not given yet.
+    /// Returns the readiness probe of a program with its own network, if it is not ready yet.
     pub fn readiness(&mut self, name: NodeName) -> Option<&mut ReadinessProbe> {
         self.nodes.get_mut(name)?.readiness()
     }
@@ -73,11 +73,9 @@ impl SimulatedCluster {
     /// Returns the last lines that a program with a network of its own has written to its log since it was started.
     #[must_use]
     pub fn log_since_start(&mut self, name: NodeName) -> Vec<String> {
-        let node = self.node(name);
-        if let Some(network) = node.host.as_mut().and_then(|host| host.as_stepped_network()) {
-            return network.log_since_start();
-        }
-        node.as_networked().map(|program| program.log_since_start()).unwrap_or_default()
+        let Some(host) = &mut self.node(name).host else { return Vec::new() };
+        let start = host.readiness_probe().map(|probe| probe.log_start);
+        host.process().zip(start).map(|(process, start)| process.last_log_lines(start)).unwrap_or_default()
     }
 
     /// Returns how the servers agree, if a live one has said so in `init_ok`.
@@ -189,8 +187,7 @@ impl SimulatedCluster {
 
     /// Returns whether a live node has a network of its own, in which commands can run.
     pub fn has_network(&mut self, name: NodeName) -> bool {
-        let node = self.node(name);
-        node.as_networked().is_some() || node.host.as_mut().is_some_and(|host| host.as_stepped_network().is_some())
+        self.node(name).host.as_mut().is_some_and(|host| host.readiness_probe().is_some())
     }
 
     /// Starts a command in the network of a live node. Returns `None` if the node has no network of its own.
@@ -205,15 +202,14 @@ impl SimulatedCluster {
     ) -> Result<Option<NodeCommand>, RunError> {
         self.spawner.before_command(words);
         let number = self.numbers.control + 1;
-        let network = self.node(name).host.as_mut().and_then(|host| host.as_stepped_network());
-        if let Some(command) = network.map(|network| network.expect_command(number)) {
+        if let Some(command) = self.node(name).as_stepped_network().map(|network| network.expect_command(number)) {
             self.numbers.control = number;
             let errors_apart = errors == ErrorStream::Apart;
             let order = json!({"type": "execute", "number": number, "words": words, "errors_apart": errors_apart});
             self.order(name, &order)?;
             return Ok(Some(command));
         }
-        // Nobody sees by the wall clock who sends a signal.
+        // In real time the master cannot see who sends a signal.
         let node = self.node(name);
         node.end_is_expected |= words.iter().any(|word| word.contains("kill"));
         let program = node.as_networked();
@@ -245,7 +241,7 @@ impl SimulatedCluster {
         Ok(result)
     }
 
-    /// Gives the supervisor of a program with a network an order. The program does not get it.
+    /// Gives the supervisor of a program with a network a control message. The program does not get it.
     pub(super) fn order(&mut self, name: NodeName, order: &serde_json::Value) -> Result<(), RunError> {
         let payload = &Payload::text("order", &order.to_string());
         self.step(name, StepInput::Input(AnyInput::Message { from: name, payload }))

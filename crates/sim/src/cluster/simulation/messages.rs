@@ -8,12 +8,12 @@
 //! cut loses all held messages.
 
 use std::collections::BTreeMap;
+use std::rc::Rc;
 
 use splitbrain_core::base::{Incarnation, NodeKind, NodeName, Time};
 use splitbrain_core::machine::{AnyInput, Payload};
 use splitbrain_core::trace::{
-    Event, LossReason, Measure, MessageCounts, MessageEnd, MessageEvent, MessageName, ip_packet, is_heartbeat,
-    is_packet,
+    Event, LossReason, Measure, MessageCounts, MessageEvent, MessageName, PacketFate, is_heartbeat, packet_in_body,
 };
 use splitbrain_protocols::node::StepInput;
 
@@ -32,14 +32,25 @@ impl SimulatedCluster {
         let recipient = recipient.or_else(|| self.endpoints.contains(to).then_some((Incarnation(0), true)));
         // A member that was never started counts as dead, and so the message to it is lost.
         let (incarnation, is_alive) = recipient.unwrap_or_default();
-        let message = MessageDue { number, from, to, incarnation, epoch: 0, hold_bypass: HoldBypass::None, payload };
+        let decoded_packet =
+            if let Payload::Text(body) = &payload { packet_in_body(&body.kind, &body.json).map(Rc::new) } else { None };
+        let message = MessageDue {
+            number,
+            from,
+            to,
+            incarnation,
+            epoch: 0,
+            hold_bypass: HoldBypass::None,
+            payload,
+            decoded_packet,
+        };
         self.count(&message, |counts| &mut counts.sent);
         self.endpoints.server_messages += u64::from([from, to].iter().all(|end| end.kind != NodeKind::Client));
         if self.trace.wants_measures() {
             let measure = Measure::Sent { message: message.name(), body: &message.payload };
             self.trace.measure(self.now, measure);
         }
-        self.follow_connection(&message, MessageEnd::Departure)?;
+        self.note_packet(&message, PacketFate::Sent((from, to)))?;
         if recipient.is_some() {
             self.operations.note_send(from, to, message.payload.kind());
             self.watches.note_send(from, to, message.payload.kind());
@@ -93,23 +104,20 @@ impl SimulatedCluster {
         }
     }
 
-    /// Measures a packet that arrives, or is lost for this reason.
-    fn measure_packet(&mut self, body: &Payload, loss: Option<LossReason>) {
-        if is_packet(body) && self.trace.wants_measures() {
-            self.trace.measure(self.now, Measure::Packet { body, loss });
+    /// If the message is a packet, shows it to the observers, and records what it changes in its TCP connection.
+    fn note_packet(&mut self, message: &MessageDue, fate: PacketFate) -> Result<(), RunError> {
+        let Some(bytes) = message.ip_packet() else { return Ok(()) };
+        if self.trace.wants_measures() {
+            self.trace.measure(self.now, Measure::Packet { bytes, fate });
         }
-    }
-
-    /// Records what a packet changes in its connection. The trace has no packets by the wall clock, and so no connections
-    /// either.
-    fn follow_connection(&mut self, message: &MessageDue, end: MessageEnd) -> Result<(), RunError> {
+        // In real time the trace has no packets, and so no connections either.
         if matches!(message.payload, Payload::Packet(_)) {
             return Ok(());
         }
-        let Some(packet) = ip_packet(&message.payload) else { return Ok(()) };
-        let change = match end {
-            MessageEnd::Departure => self.connections.note_sent(message.link(), &packet),
-            MessageEnd::Arrival => self.connections.note_arrived(&packet),
+        let change = match fate {
+            PacketFate::Sent(link) => self.connections.note_sent(link, bytes),
+            PacketFate::Arrived => self.connections.note_arrived(bytes),
+            PacketFate::Lost(_) => None,
         };
         change.map_or(Ok(()), |(connection, event)| self.record(Event::Connection(connection, event)))
     }
@@ -142,7 +150,7 @@ impl SimulatedCluster {
         let MessageDue { number, from, to, ref payload, .. } = message;
         if let Payload::Packet(packet) = payload {
             self.count_step()?;
-            self.measure_packet(payload, None);
+            self.note_packet(&message, PacketFate::Arrived)?;
             self.node(to).as_networked().into_iter().for_each(|program| program.take_packet(&packet.bytes));
             return Ok(());
         }
@@ -155,8 +163,7 @@ impl SimulatedCluster {
         if self.endpoints.contains(to) {
             return self.arrive_at_endpoint(name, payload);
         }
-        self.measure_packet(payload, None);
-        self.follow_connection(&message, MessageEnd::Arrival)?;
+        self.note_packet(&message, PacketFate::Arrived)?;
         self.conduct.note_received((speaker, to), payload.kind());
         self.step_at(to, Some(number), StepInput::Input(AnyInput::Message { from: speaker, payload }))?;
         self.operations.note_taken(from, to);
@@ -178,7 +185,7 @@ impl SimulatedCluster {
 
     pub(super) fn lose(&mut self, message: &MessageDue, reason: LossReason) -> Result<(), RunError> {
         self.count(message, |counts| &mut counts.lost);
-        self.measure_packet(&message.payload, Some(reason));
+        self.note_packet(message, PacketFate::Lost(reason))?;
         self.record_message(message, MessageEvent::Lost(reason))
     }
 

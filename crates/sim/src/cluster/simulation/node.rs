@@ -15,7 +15,7 @@ use splitbrain_protocols::replicated::ReportedStatus;
 use crate::cluster::clock::NodeClock;
 use crate::cluster::crash::PendingCrash;
 use crate::cluster::disk::{FaultSource, NodeDisk};
-use crate::cluster::hosts::{Host, NetworkDevice, ReadinessProbe, ServerProgram, WallClockProgram};
+use crate::cluster::hosts::{Host, NetworkDevice, ReadinessProbe, ServerProgram, SteppedNetwork, WallClockProgram};
 use crate::cluster::queue::EventKey;
 
 /// A node that was started at least once. Its clock, disk and pending crash stay when it dies.
@@ -126,18 +126,19 @@ impl SimulatedNode {
         self.host.as_mut().and_then(|host| host.as_wall_clock_program())
     }
 
-    /// Returns the program if it is alive and has a network of its own.
+    /// Returns the program if it is alive and has its own network in real time.
     pub fn as_networked(&mut self) -> Option<&mut dyn NetworkDevice> {
         self.as_wall_clock_program().and_then(|program| program.as_networked())
     }
 
-    /// Returns the probe for the signs that the program has not given yet, if the script waits for any.
+    /// Returns the program if it is alive and has its own network in virtual time.
+    pub fn as_stepped_network(&mut self) -> Option<&mut dyn SteppedNetwork> {
+        self.host.as_mut()?.as_stepped_network()
+    }
+
+    /// Returns the readiness probe, if the program has conditions that are not met yet.
     pub fn readiness(&mut self) -> Option<&mut ReadinessProbe> {
-        let host = self.host.as_mut()?;
-        if host.as_stepped_network().is_some() {
-            return host.as_stepped_network()?.readiness();
-        }
-        host.as_wall_clock_program()?.as_networked()?.readiness()
+        self.host.as_mut()?.readiness_probe().filter(|probe| !probe.is_ready())
     }
 
     /// Returns whether the node is dead, or may die in its next step.

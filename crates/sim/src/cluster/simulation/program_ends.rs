@@ -28,7 +28,7 @@ impl SimulatedCluster {
     pub fn signal_program(&mut self, name: NodeName, signal: Signal) -> Result<bool, RunError> {
         let node = self.node(name);
         node.end_is_expected = true;
-        if node.host.as_mut().is_some_and(|host| host.as_stepped_network().is_some()) {
+        if node.as_stepped_network().is_some() {
             self.order(name, &json!({"type": "signal", "number": signal as i32}))?;
             return Ok(true);
         }
@@ -37,15 +37,14 @@ impl SimulatedCluster {
 
     /// Returns whether no process of a program is left that was asked to end.
     pub fn has_stopped(&mut self, name: NodeName) -> bool {
-        // In virtual time the supervisor tells the end of the program only then.
+        // In virtual time the supervisor reports the end of the program only then.
         !self.runs_program(name)
             && self.node(name).as_networked().is_none_or(|program| program.processes_of_program().is_empty())
     }
 
     /// Takes note of the end of a program, if it has ended in the last step.
     pub(super) fn find_program_end(&mut self, name: NodeName) -> Result<(), RunError> {
-        let network = self.node(name).host.as_mut().and_then(|host| host.as_stepped_network());
-        match network.and_then(|network| network.take_program_end()) {
+        match self.node(name).as_stepped_network().and_then(|network| network.take_program_end()) {
             Some(end) => self.note_program_end(name, &end),
             None => Ok(()),
         }

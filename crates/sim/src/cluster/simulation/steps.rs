@@ -230,8 +230,7 @@ impl SimulatedCluster {
         output: &mut StepOutput,
     ) -> Result<(), RunError> {
         let mut effects = std::mem::take(&mut output.effects);
-        let host = self.node(name).host.as_mut();
-        let has_network = host.is_some_and(|host| host.as_stepped_network().is_some());
+        let has_network = self.node(name).as_stepped_network().is_some();
         let form = if has_network { StepForm::Packets } else { StepForm::Whole };
         // The numbers are assigned before the crash is decided. So they do not depend on it, and the trace can name
         // messages that were never sent.

@@ -62,12 +62,12 @@ impl SimulatedCluster {
         Ok(false)
     }
 
-    /// Sends a packet. A packet that stands for many is cut into these where a fault of the link picks single ones.
+    /// Sends a packet. One with segmentation offload is split first if a fault of the link picks single packets.
     fn send_packet(&mut self, link: LinkEnds, payload: Payload) -> Result<(), RunError> {
         match &payload {
             Payload::Packet(packet) if self.switch.picks_messages(link) => {
                 let device = self.node(link.0).as_networked();
-                let parts = device.map_or_else(|| vec![Packet::clone(packet)], |device| device.cut(packet));
+                let parts = device.map_or_else(|| vec![Packet::clone(packet)], |device| device.segment(packet));
                 parts.into_iter().try_for_each(|part| self.send(link, 0, Payload::packet(part)))
             }
             _ => self.send(link, 0, payload),

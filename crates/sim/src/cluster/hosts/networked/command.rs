@@ -37,22 +37,22 @@ pub type ExitSlot = Rc<OnceCell<CommandExit>>;
 pub struct CommandResult {
     /// The exit code, or `None` if the command has not ended in time.
     pub code: Option<i32>,
-    /// The beginning of its standard output, with its standard error unless that is apart.
+    /// The beginning of its standard output, with its standard error unless that is separate.
     pub output: String,
-    /// The beginning of its standard error, if that is apart.
+    /// The beginning of its standard error, if that is separate.
     pub errors: String,
 }
 
 /// Where a command writes its standard error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorStream {
-    /// Between the lines of its standard output, as at a terminal.
+    /// Interleaved with its standard output, as at a terminal.
     Joined,
-    /// Apart from its standard output.
+    /// To a separate file.
     Apart,
 }
 
-/// The most bytes that are read of the output of a command.
+/// The maximum number of bytes read from a command's output.
 const OUTPUT_BYTES: u64 = 1 << 20;
 
 impl NodeCommand {
@@ -119,7 +119,7 @@ impl NodeCommand {
         let [output, errors] = [(); 2].map(|()| texts.next().unwrap_or_else(|| Ok(String::new())));
         let result = CommandResult { code, output: output?, errors: errors? };
         drop(texts);
-        // The signal 0 only finds out whether there is anybody.
+        // Signal 0 only checks whether the group still has a process.
         let has_left_some = group.is_some_and(|group| killpg(group, None).is_ok());
         Ok((result, has_left_some.then(|| LateOutput::after(files))))
     }

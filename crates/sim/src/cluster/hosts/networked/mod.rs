@@ -19,7 +19,7 @@ use splitbrain_core::gateway::Access;
 use splitbrain_core::late_output::LateOutput;
 use splitbrain_core::machine::Packet;
 
-/// A program with a network of its own, as a script describes it.
+/// A program with its own network, as a script describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NetworkedProgram {
     /// The program and its arguments.
@@ -28,31 +28,25 @@ pub struct NetworkedProgram {
     pub environment: Vec<(String, String)>,
     /// The working directory at the start. `None` is that of the master.
     pub folder: Option<String>,
-    /// The signs by which the script sees that the program is ready.
+    /// The conditions under which the program counts as ready.
     pub signs: ReadinessSigns,
-    /// The services outside of the run that the program may use.
+    /// The external services that the program may use.
     pub outside: Vec<OutsideService>,
     /// How requests of workloads reach the program, if they do.
     pub access: Option<Access>,
     /// The names by which other nodes find its servers, beside `s1` and so on.
     pub names: Vec<String>,
-    /// Whether the names of nodes stand for addresses of IPv6, too.
+    /// Whether the names of nodes resolve to IPv6 addresses, too.
     pub is_dual: bool,
 }
 
-/// A node with a network device, by the wall clock.
+/// What only a node with a network device can do. It runs in real time.
 pub trait NetworkDevice {
     /// Gives the node a packet.
     fn take_packet(&mut self, packet: &[u8]);
 
-    /// Cuts a packet of the node into those that a real network would carry.
-    fn cut(&self, packet: &Packet) -> Vec<Packet>;
-
-    /// Returns the probe for the signs that the node has not given yet, or `None` if the node is ready.
-    fn readiness(&mut self) -> Option<&mut ReadinessProbe>;
-
-    /// Returns the last lines that the program has written to its log since this start.
-    fn log_since_start(&self) -> Vec<String>;
+    /// Splits a packet of the node into those that a real network would carry.
+    fn segment(&self, packet: &Packet) -> Vec<Packet>;
 
     /// Starts a command in the node.
     ///
@@ -73,14 +67,8 @@ pub trait NetworkDevice {
     fn log_late_output(&mut self);
 }
 
-/// A node with a network of its own in virtual time.
+/// What only a supervised node with its own network can do. It runs in virtual time.
 pub trait SteppedNetwork {
-    /// Returns the probe for the signs that the node has not given yet, or `None` if the node is ready.
-    fn readiness(&mut self) -> Option<&mut ReadinessProbe>;
-
-    /// Returns the last lines that the program has written to its log since this start.
-    fn log_since_start(&self) -> Vec<String>;
-
     /// Returns how the program has ended, if its supervisor has reported that since the last call.
     fn take_program_end(&mut self) -> Option<ProgramEnd>;
 

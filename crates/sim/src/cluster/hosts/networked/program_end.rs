@@ -1,4 +1,4 @@
-//! How a program with a network of its own has ended, on a machine that lives on.
+//! How a program with its own network has ended, on a machine that lives on.
 
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;

@@ -1,4 +1,4 @@
-//! Finds out when a program with a network of its own is ready: it listens at a port, its log contains a text, or both.
+//! Finds out when a program with its own network is ready: it listens on a port, its log contains a text, or both.
 
 use std::fmt;
 use std::fs::{self, File};
@@ -9,16 +9,16 @@ use std::path::Path;
 use memchr::memmem;
 use splitbrain_core::addresses::is_relay;
 
-/// The signs of a program that is ready. A program without signs is ready when it runs.
+/// The readiness conditions of a program. A program without any is ready when it runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReadinessSigns {
-    /// The TCP port at which the program listens.
+    /// The TCP port on which the program listens.
     pub port: Option<u16>,
     /// The text that the program writes to its standard output or error.
     pub text: Option<String>,
 }
 
-/// Says which signs are missing. This text is frozen.
+/// Says which conditions are not met. This text is frozen.
 impl fmt::Display for ReadinessSigns {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let port = self.port.map(|port| format!("does not listen at TCP port {port} of its address"));
@@ -36,7 +36,7 @@ pub enum Ports {
 }
 
 impl Ports {
-    /// Returns the addresses, without those of relays to services outside.
+    /// Returns the addresses, without those of relays to external services.
     fn addresses(&self) -> Vec<SocketAddr> {
         let mut addresses = match self {
             Self::OfProcess(process) => addresses_of(*process),
@@ -48,15 +48,15 @@ impl Ports {
     }
 }
 
-/// Looks for the signs of a program.
+/// Checks the readiness conditions of a program.
 pub struct ReadinessProbe {
-    /// The signs that were not seen yet.
+    /// The conditions that are not met yet.
     pub awaited: ReadinessSigns,
     /// The source of the listening addresses.
     pub ports: Ports,
-    /// Where the program listened when that was last looked at.
+    /// Where the program listened at the last check.
     addresses: Vec<SocketAddr>,
-    /// The length of the log when the program started. Text before that is from an earlier life.
+    /// The length of the log when the program started. Text before that is from an earlier incarnation.
     pub log_start: u64,
     /// The open log, after the part that was searched.
     log: Option<File>,
@@ -65,19 +65,19 @@ pub struct ReadinessProbe {
 }
 
 impl ReadinessProbe {
-    /// Starts looking for the signs, in the log from byte `log_start` on.
+    /// Creates a probe that searches the log from byte `log_start` on.
     pub fn new(awaited: ReadinessSigns, ports: Ports, log: &Path, log_start: u64) -> Self {
         let opened = awaited.text.as_ref().and_then(|_| File::open(log).ok());
         let log = opened.and_then(|mut log| log.seek(SeekFrom::Start(log_start)).ok().map(|_| log));
         Self { awaited, ports, addresses: Vec::new(), log_start, log, read: Vec::new() }
     }
 
-    /// Returns whether all signs were seen.
+    /// Returns whether all conditions are met.
     pub fn is_ready(&self) -> bool {
         self.awaited == ReadinessSigns::default()
     }
 
-    /// Looks for the missing signs once. For a port this takes up to 10 ms, because the kernel searches a table that
+    /// Checks the unmet conditions once. For a port this takes up to 10 ms, because the kernel searches a table that
     /// has room for all connections of this machine.
     pub fn check(&mut self) {
         if let Some(port) = self.awaited.port {
@@ -92,12 +92,12 @@ impl ReadinessProbe {
         }
     }
 
-    /// Returns whether the program listens at the port, but only for itself.
+    /// Returns whether the program listens on the port, but only on a loopback address.
     pub fn listens_for_itself(&self) -> bool {
         self.awaited.port.is_some_and(|port| self.addresses.iter().any(|address| address.port() == port))
     }
 
-    /// Returns what is probably wrong with a program whose signs are missing. This text is frozen.
+    /// Returns what is probably wrong with a program that is not ready. This text is frozen.
     pub fn advice(&self) -> String {
         match self.awaited.port {
             None => "is its standard output flushed?".to_owned(),
@@ -110,7 +110,7 @@ impl ReadinessProbe {
         }
     }
 
-    /// Returns the message for people: the missing signs, and the probable cause. `late` is empty, or ` within TIME`.
+    /// Returns the error message: the unmet conditions, and the probable cause. `late` is empty, or ` within TIME`.
     pub fn problem(&self, late: &str) -> String {
         let print = self.awaited.text.as_ref().map(|text| format!("print `{text}`"));
         let Some(port) = self.awaited.port else {
@@ -134,19 +134,19 @@ impl ReadinessProbe {
     }
 
     fn log_says(&mut self, text: &[u8]) -> bool {
-        /// The most bytes that one check reads. The next check reads on.
-        const LOOK_BYTES: u64 = 1 << 20;
+        /// The maximum that one check reads. The next check continues there.
+        const MAX_READ_BYTES: u64 = 1 << 20;
         let Some(log) = &self.log else { return false };
-        // An error is ignored: the sign then stays missing, which the user is told.
-        let _ = log.take(LOOK_BYTES).read_to_end(&mut self.read);
+        // An error is ignored: the condition then stays unmet, which the user is told.
+        let _ = log.take(MAX_READ_BYTES).read_to_end(&mut self.read);
         let is_there = memmem::find(&self.read, text).is_some();
         self.read.drain(..self.read.len().saturating_sub(text.len() - 1));
         is_there
     }
 }
 
-/// Returns the addresses at which sockets listen in the network of this process. The kernel lists each socket with its
-/// address, port and state in hexadecimal.
+/// Returns the addresses on which sockets listen in the network namespace of this process. The kernel lists
+/// each socket with its address, port and state in hexadecimal.
 fn addresses_of(process: i32) -> Vec<SocketAddr> {
     const LISTENS: &str = "0A";
     let tables = ["tcp", "tcp6"].map(|table| fs::read_to_string(format!("/proc/{process}/net/{table}")));
