@@ -18,13 +18,14 @@ SIGNATURES = [
     r'<pre class="rust item-decl"><code>pub (?:const fn|fn|const|static|type) \w+(.*?)</code>',
 ]
 
-source = Path(__file__).parent.parent / "src"
-ours = {name for file in source.rglob("*.rs") for name in DECLARATION.findall(file.read_text())}
+root = Path(__file__).parent.parent
+sources = [*root.glob("src/**/*.rs"), *root.glob("crates/*/src/**/*.rs")]
+ours = {name for file in sources for name in DECLARATION.findall(file.read_text())}
 folder = Path(sys.argv[1])
 signatures, missing = 0, set()
 for page in folder.rglob("*.html"):
-    # What follows is about traits of other crates.
-    html = page.read_text().split('id="synthetic-implementations"')[0]
+    # What follows is about traits of other crates, or lists the implementors of a trait, which include internal types.
+    html = re.split('id="(?:synthetic-implementations|foreign-impls|implementors)"', page.read_text())[0]
     for signature in (found for pattern in SIGNATURES for found in re.findall(pattern, html, re.DOTALL)):
         signatures += 1
         unlinked = re.sub(r"<a .*?</a>|<[^>]*>", " ", signature)
