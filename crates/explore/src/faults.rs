@@ -1,22 +1,31 @@
-//! The faults that a nemesis draws. Each is one command, or a few, and aims at what is happening when it is drawn.
+//! The faults that a nemesis draws. Each is one action, or a few, and aims at what is happening when it is drawn.
 //!
-//! No fault knows a protocol: types of messages come from the run. To add a fault, add a row to [`FAULTS`]. The end
-//! of a schedule must heal it: see `heal_all` in `schedule.rs`, and `recovery_commands` in `program.rs`.
+//! No fault knows a protocol: message types come from the run.
+//!
+//! To add a fault:
+//! 1. Add a function here, and a row to [`FAULTS`]. Use [`Testbed::inject`] for a fault that lasts until it is healed.
+//! 2. If it needs a new command, add a variant to [`LinkAction`] or [`ServerAction`]. The compiler names each `match`
+//!    that must handle it: its text, its undo, its simplification, and the healing at the end of a schedule.
+//! 3. Add the new line to `action/parse.rs`, and to the generator in `action/tests.rs`. A test there fails if a random
+//!    schedule has a line that is not parsed.
 //!
 //! Deliberately missing: disks that lie, after which no check could blame the servers.
 
-use std::fmt;
-use std::rc::Rc;
+use std::sync::Arc;
 
-use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::base::{ClockRate, NodeName, Offset, Span};
+use splitbrain_core::fault::{ClockFault, DiskFault};
 use splitbrain_sim::cluster::SimulatedCluster;
 
+use crate::action::{
+    CrashTrigger, LinkAction, LinkSelector, MessageSelector, NodeSelector, ServerAction, ServerSelector,
+};
 use crate::live::RunEnd;
 use crate::plan::ScheduleFault::{
     self, Clocks, Crashes, Delays, Duplicates, FullDisks, Losses, Nominations, Partitions, Pauses, SlowDisks,
     TornWrites, WipedDisks,
 };
-use crate::testbed::{Feature, Testbed, listed};
+use crate::testbed::{Feature, Testbed};
 use crate::traffic::{MessageHeader, TypeIndex};
 
 /// A function that draws the details of a fault, and executes it.
@@ -46,23 +55,20 @@ pub const FAULTS: [(Feature, &[ScheduleFault], u64, Fault); 15] = [
 /// them. Timeouts are fixed when nodes start, before the nemesis has chosen its faults.
 const LONGEST_DELAY: Span = Span::milliseconds(20);
 
+const SLOW_CLOCK: ClockFault = ClockFault::Rate { rate: ClockRate(ClockRate::TRUE.0 / 10) };
+pub const FAST_CLOCK: ClockFault = ClockFault::Rate { rate: ClockRate(ClockRate::TRUE.0 * 4) };
+
 /// Messages that will probably be sent soon. `None` stands for any.
 struct Aim {
-    kind: Option<Rc<str>>,
+    kind: Option<Arc<str>>,
     from: Option<NodeName>,
     to: Option<NodeName>,
 }
 
-/// Writes the messages as commands select them: `vote s1 -> *`.
-impl fmt::Display for Aim {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.kind.iter().try_for_each(|kind| write!(f, "{kind} "))?;
-        write!(f, "{} -> {}", end(self.from), end(self.to))
+impl From<Aim> for MessageSelector {
+    fn from(Aim { kind, from, to }: Aim) -> Self {
+        Self { kind, links: LinkSelector::one_way(from, to) }
     }
-}
-
-fn end(node: Option<NodeName>) -> String {
-    node.map_or_else(|| "*".to_owned(), |node| node.to_string())
 }
 
 /// Draws the messages that a fault aims at.
@@ -110,18 +116,16 @@ fn answers(testbed: &mut Testbed<'_>) -> Aim {
 }
 
 fn drop_messages(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
-    let aim = aim(testbed);
-    if testbed.dice.one_in(2) {
-        testbed.execute(&format!("drop next 1 {aim}"))
-    } else {
-        testbed.inject(&format!("drop {aim}"), format!("deliver {aim}"))
-    }
+    let messages = aim(testbed).into();
+    let fault = if testbed.dice.one_in(2) { LinkAction::DropNext(messages) } else { LinkAction::Drop(messages) };
+    testbed.inject(fault)
 }
 
 /// A single message that is held stays so until the nemesis releases it, at another moment.
 fn hold_messages(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
-    let aim = aim(testbed);
-    if testbed.dice.one_in(2) { testbed.execute(&format!("hold next 1 {aim}")) } else { testbed.hold(&aim) }
+    let messages = aim(testbed).into();
+    let fault = if testbed.dice.one_in(2) { LinkAction::HoldNext(messages) } else { LinkAction::Hold(messages) };
+    testbed.inject(fault)
 }
 
 /// The copy arrives within the round of its message, some rounds later, or after timeouts.
@@ -129,7 +133,7 @@ fn duplicate_message(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let (aim, timeout) = (aim(testbed), testbed.target.timeout);
     let longest = testbed.dice.one_of(&[4, 30, 3 * timeout.0 / 1_000]);
     let lag = Span::milliseconds(1 + testbed.dice.below(longest));
-    testbed.execute(&format!("duplicate next 1 {aim} 100% after {lag}"))
+    testbed.perform(LinkAction::DuplicateNext { messages: aim.into(), lag: Some(lag) })
 }
 
 /// Separates a server, or up to half of them, from all or some others, in both directions or in one.
@@ -143,8 +147,8 @@ fn partition(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 }
 
 fn heal_active_faults(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
-    let earlier = std::mem::take(&mut testbed.heal_commands);
-    earlier.iter().try_for_each(|heal_command| testbed.execute(heal_command))
+    let heals = std::mem::take(&mut testbed.pending_heals);
+    testbed.run.perform_all(heals)
 }
 
 fn partition_around(testbed: &mut Testbed<'_>, first: NodeName) -> Result<(), RunEnd> {
@@ -157,16 +161,15 @@ fn partition_around(testbed: &mut Testbed<'_>, first: NodeName) -> Result<(), Ru
     if testbed.dice.one_in(5) {
         rest = vec![testbed.dice.one_of(&rest)];
     }
-    let (side, rest) = (listed(&side), listed(&rest));
-    let (from, arrow, to) =
-        testbed.dice.weighted(&[(4, (&side, " ", &rest)), (1, (&side, " -> ", &rest)), (1, (&rest, " -> ", &side))]);
-    let links = format!("{from}{arrow}{to}");
+    let (from, to, is_one_way) =
+        testbed.dice.weighted(&[(4, (&side, &rest, false)), (1, (&side, &rest, true)), (1, (&rest, &side, true))]);
+    let links = LinkSelector { from: from.clone().into(), to: to.clone().into(), is_one_way };
     // A cut loses what is in flight, and a hold keeps it for later, as a connection of TCP does.
     let has_late_messages = testbed.cluster().held_messages().any(|message| message.to == first);
     if may_hold(testbed) && (testbed.dice.one_in(3) || has_late_messages && !testbed.dice.one_in(4)) {
-        testbed.hold(&links)
+        testbed.inject(LinkAction::Hold(links.into()))
     } else {
-        testbed.cut(&links)
+        testbed.inject(LinkAction::Cut(links))
     }
 }
 
@@ -178,88 +181,98 @@ fn may_hold(testbed: &Testbed<'_>) -> bool {
 fn disturb_links(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let server = testbed.draw_target_server();
     let kinds = if testbed.has(Feature::TypedMessages) { 4 } else { 2 };
-    let (kind, fault, heal_command) = match testbed.dice.below(kinds) {
-        0 => (Losses, format!("loss * * {}%", testbed.dice.one_of(&[5, 30])), "loss * * 0%".to_owned()),
+    let (kind, fault) = match testbed.dice.below(kinds) {
+        0 => (Losses, LinkAction::Loss { percent: testbed.dice.one_of(&[5, 30]) }),
         1 => {
             // Programs that talk TCP are told of no timeouts.
             let delay = if testbed.has(Feature::TypedMessages) { LONGEST_DELAY } else { Span::milliseconds(300) };
             let delay = testbed.dice.one_of(&[Span::milliseconds(5), delay]);
-            (Delays, format!("delay {server} * {delay}"), format!("delay {server} * 1ms"))
+            (Delays, LinkAction::Delay { nodes: server.into(), delay, jitter: None })
         }
-        2 => (Delays, "delay * * 5ms jitter 4ms order any".to_owned(), "delay * * 1ms".to_owned()),
-        _ => (
-            Duplicates,
-            format!("duplicate * * 30% after {}ms", testbed.dice.one_of(&[3, 50])),
-            "duplicate * * 0%".to_owned(),
-        ),
+        2 => {
+            let (delay, jitter) = (Span::milliseconds(5), Some(Span::milliseconds(4)));
+            (Delays, LinkAction::Delay { nodes: NodeSelector::Any, delay, jitter })
+        }
+        _ => {
+            let lag = Span::milliseconds(testbed.dice.one_of(&[3, 50]));
+            (Duplicates, LinkAction::Duplicate { percent: 30, lag: Some(lag) })
+        }
     };
-    if testbed.draws(kind) { testbed.inject(&fault, heal_command) } else { Ok(()) }
+    if testbed.draws(kind) { testbed.inject(fault) } else { Ok(()) }
 }
 
-/// Returns the command that ends servers at once. Only the disks of state machines know what a crash loses.
-fn draw_crash_command(testbed: &mut Testbed<'_>) -> &'static str {
-    if testbed.has(Feature::Machines) && !testbed.dice.one_in(8) { "crash" } else { "kill" }
+/// Draws the action that ends servers at once. Only the disks of state machines know what a crash loses.
+fn draw_crash_or_kill(testbed: &mut Testbed<'_>) -> fn(ServerSelector) -> ServerAction {
+    if testbed.has(Feature::Machines) && !testbed.dice.one_in(8) { ServerAction::Crash } else { ServerAction::Kill }
 }
 
+/// The crash is not [injected](Testbed::inject): the nemesis finds dead servers in the cluster, however they died.
 fn crash_server(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
-    let (crash, server) = (draw_crash_command(testbed), testbed.draw_target_server());
+    let (crash, server) = (draw_crash_or_kill(testbed), testbed.draw_target_server());
     if testbed.cluster().is_alive(server) {
-        testbed.execute(&format!("{crash} {server}"))?;
+        testbed.perform(crash(server.into()))?;
     }
-    if testbed.dice.one_in(2) { testbed.execute(&format!("restart {server}")) } else { Ok(()) }
+    if testbed.dice.one_in(2) { testbed.perform(ServerAction::Restart(server.into())) } else { Ok(()) }
 }
 
 /// Crashes all servers at once. One of them may stay down, so that the others go on without what it knows.
 fn crash_all_servers(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
-    let (crash, last) = (draw_crash_command(testbed), testbed.draw_target_server());
+    let (crash, last) = (draw_crash_or_kill(testbed), testbed.draw_target_server());
     let others = testbed.servers_with(|_, server| server != last);
-    let restarted = if others.is_empty() || testbed.dice.one_in(2) { "all".to_owned() } else { listed(&others) };
-    testbed.execute(&format!("{crash} all\nrestart {restarted}"))
+    let restarted =
+        if others.is_empty() || testbed.dice.one_in(2) { ServerSelector::All } else { ServerSelector::Only(others) };
+    testbed.run.perform_all([crash(ServerSelector::All), ServerAction::Restart(restarted)])
 }
 
 fn pause(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let server = testbed.draw_target_server();
-    testbed.inject(&format!("pause {server}"), format!("resume {server}"))
+    testbed.inject(ServerAction::Pause(server.into()))
 }
 
 /// Lets a server lose its power between two outputs: at a message, or between a write and its sync.
 fn crash_within_step(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let Aim { kind, from, to } = aim(testbed);
     let server = from.filter(|from| from.is_server()).unwrap_or_else(|| testbed.draw_target_server());
-    let point = match kind.filter(|_| !testbed.dice.one_in(3)) {
+    let trigger = match kind.filter(|_| !testbed.dice.one_in(3)) {
         Some(kind) => {
-            let side = if testbed.dice.one_in(4) { " before" } else { "" };
-            format!("when sends {kind} to {}{side}", end(to.filter(|to| *to != server)))
+            CrashTrigger::Sends { kind, to: to.filter(|to| *to != server).into(), is_before: testbed.dice.one_in(4) }
         }
-        None => format!("after {} outputs", 1 + testbed.dice.below(4)),
+        None => CrashTrigger::AfterOutputs(1 + testbed.dice.below(4)),
     };
-    testbed.execute(&format!("crash {server} {point}"))
+    testbed.perform(ServerAction::CrashAt(server, trigger))
 }
 
 fn change_clock(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let server = testbed.draw_target_server();
-    match testbed.dice.one_of(&["jump +1s", "jump +1s", "jump -5s", "rate 0.1", "rate 0.1", "rate 0.1", "rate 4"]) {
-        "jump +1s" => testbed.execute(&format!("clock {server} jump +1s")),
-        "jump -5s" if testbed.cluster().has_shifted_timers(server) => Ok(()),
-        "jump -5s" => testbed.inject(&format!("clock {server} jump -5s"), format!("clock {server} jump +5s")),
-        rate => testbed.inject(&format!("clock {server} {rate}"), format!("clock {server} rate 1")),
+    let ahead = ClockFault::Jump { offset: Offset::Ahead(Span::seconds(1)) };
+    let back = ClockFault::Jump { offset: Offset::Back(Span::seconds(5)) };
+    let fault = testbed.dice.one_of(&[ahead, ahead, back, SLOW_CLOCK, SLOW_CLOCK, SLOW_CLOCK, FAST_CLOCK]);
+    let action = ServerAction::Clock(server, fault);
+    match fault {
+        ClockFault::Jump { offset: Offset::Ahead(_) } => testbed.perform(action),
+        ClockFault::Jump { offset: Offset::Back(_) } if testbed.cluster().has_shifted_timers(server) => Ok(()),
+        ClockFault::Jump { offset: Offset::Back(_) } | ClockFault::Rate { .. } => testbed.inject(action),
     }
 }
 
 /// Messages that leave early are then ahead of the disk for some rounds, and a crash loses what they have reported.
 fn slow_down_disk(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let server = testbed.draw_target_server();
-    testbed.execute(&format!("disk {server} slow {LONGEST_DELAY}"))
+    testbed.perform(ServerAction::Disk(server.into(), DiskFault::Slow { by: LONGEST_DELAY }))
 }
 
 fn break_disk(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let server = testbed.draw_target_server();
-    match if testbed.dice.one_in(3) { FullDisks } else { TornWrites } {
-        kind if !testbed.draws(kind) => Ok(()),
-        FullDisks => testbed.inject(&format!("disk {server} full"), format!("disk {server} heal")),
-        // Only an append that was not synced can be torn, and an append is the first output of its step.
-        _ => testbed.execute(&format!("disk {server} torn\ncrash {server} after 1 output")),
+    let is_full = testbed.dice.one_in(3);
+    if !testbed.draws(if is_full { FullDisks } else { TornWrites }) {
+        return Ok(());
     }
+    if is_full {
+        return testbed.inject(ServerAction::Disk(server.into(), DiskFault::Full));
+    }
+    // Only an append that was not synced can be torn, and an append is the first output of its step.
+    testbed.perform(ServerAction::Disk(server.into(), DiskFault::Torn))?;
+    testbed.perform(ServerAction::CrashAt(server, CrashTrigger::AfterFirstOutput))
 }
 
 /// Only one server ever loses its disk, because a majority has to keep theirs.
@@ -269,7 +282,11 @@ fn wipe_disk(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     }
     let lost = testbed.servers_with(SimulatedCluster::has_damaged_disk);
     let server = lost.first().copied().unwrap_or_else(|| testbed.draw_target_server());
-    testbed.execute(&format!("crash {server}\ndisk {server} wipe\nrestart {server}"))
+    testbed.run.perform_all([
+        ServerAction::Crash(server.into()),
+        ServerAction::Disk(server.into(), DiskFault::Wipe),
+        ServerAction::Restart(server.into()),
+    ])
 }
 
 fn nominate(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
@@ -278,9 +295,9 @@ fn nominate(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let Some(server) = testbed.dice.any_of(&others) else { return Ok(()) };
     // A server that has just started knows no leader, and need not wait until it misses one.
     if testbed.dice.one_in(3) && testbed.draws(Crashes) {
-        testbed.execute(&format!("crash {server}\nrestart {server}"))?;
+        testbed.run.perform_all([ServerAction::Crash(server.into()), ServerAction::Restart(server.into())])?;
     }
-    testbed.execute(&format!("nominate {server}"))
+    testbed.perform(ServerAction::Nominate(server))
 }
 
 /// Separates the leader from others, in place of earlier faults, and nominates another server. A round that the leader
@@ -298,8 +315,8 @@ fn depose(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 
 /// Holds what other servers send to this one, until there is some of it. These messages are old when they arrive.
 fn withhold_answers(testbed: &mut Testbed<'_>, server: NodeName) -> Result<(), RunEnd> {
-    let links = format!("{} -> {server}", listed(&testbed.servers_with(|_, other| other != server)));
-    testbed.hold(&links)?;
+    let links = LinkSelector::one_way(testbed.servers_with(|_, other| other != server), server);
+    testbed.inject(LinkAction::Hold(links.into()))?;
     let mut has_any = |cluster: &SimulatedCluster| cluster.held_messages().any(|message| message.to == server);
     testbed.run.wait_until(testbed.target.timeout, &mut has_any)
 }

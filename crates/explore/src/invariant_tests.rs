@@ -24,6 +24,7 @@ use splitbrain_protocols::{BuggyServer, Protocol};
 use splitbrain_sim::cluster::Interruption;
 use test_series::one_of;
 
+use crate::action::SetupAction;
 use crate::planted::{BUGS, COUNTS_LEARNERS};
 use crate::run::{FirstFlaw, Flaw, ScheduleOutcome, ServersUnderTest, draw_schedule, run_watched_schedule};
 use crate::schedule::DrawnCluster;
@@ -312,7 +313,7 @@ fn draw_checked<S: ProtocolUnderTest>(
     servers: ServersUnderTest,
     counts: &Rc<RefCell<RunCounts>>,
 ) -> ScheduleOutcome {
-    let head = DrawnCluster::draw(servers.protocol, seed).line;
+    let head = SetupAction::Cluster(DrawnCluster::draw(servers.protocol, seed).setup).to_string();
     draw_schedule(seed, servers, &Interruption::default(), &|found| checker::<S>(&head, found, counts))
 }
 

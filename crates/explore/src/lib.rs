@@ -22,6 +22,7 @@
 //!
 //! Deliberately missing: guidance by coverage. Schedules that continued earlier ones found mistakes no sooner.
 
+mod action;
 mod coverage;
 mod faults;
 mod headline;

@@ -11,6 +11,8 @@ use splitbrain_script::{LineParser, Source};
 use splitbrain_sim::cluster::{RunError, SimulatedCluster};
 use splitbrain_sim::experiment::{Command, Runner, Script, Statement, TABLE, WaitEnd, check, parse_checked};
 
+use crate::action::{Action, CheckAction, script_of};
+
 /// The name of a schedule in messages.
 pub(super) const SCRIPT_NAME: &str = "schedule";
 
@@ -41,19 +43,19 @@ pub struct LiveRun {
     /// The protocol of the servers, if the script does not name it.
     protocol: Option<&'static Protocol>,
     parser: Parser,
-    lines: Vec<String>,
+    actions: Vec<Action>,
     /// How many of the passed checks say nothing about the faults.
     early_judgments: u64,
 }
 
 impl LiveRun {
     pub(super) fn new(runner: Runner, protocol: Option<&'static Protocol>) -> Self {
-        Self { runner, protocol, parser: LineParser::new(&TABLE), lines: Vec::new(), early_judgments: 0 }
+        Self { runner, protocol, parser: LineParser::new(&TABLE), actions: Vec::new(), early_judgments: 0 }
     }
 
     /// Returns the runner, and the script.
     pub(super) fn finish(self) -> (Runner, String) {
-        (self.runner, self.lines.join("\n") + "\n")
+        (self.runner, script_of(&self.actions))
     }
 
     /// Marks the start of the faults. Checks that have passed so far say nothing about them.
@@ -78,19 +80,15 @@ impl LiveRun {
         &self.runner
     }
 
-    /// Returns the lines that were executed.
-    #[must_use]
-    pub fn lines(&self) -> &[String] {
-        &self.lines
+    /// Returns the actions that were executed.
+    pub(super) fn actions(&self) -> &[Action] {
+        &self.actions
     }
 
-    /// Tells the run, before its first line, of a script with lines that will be executed. A `verify` must be among
-    /// them if there will be one.
-    ///
-    /// # Errors
-    /// If the script has a mistake.
-    pub fn announce(&mut self, script: &str) -> Result<(), RunEnd> {
-        let script = parse_schedule(script, self.protocol).map_err(RunEnd::Mistake)?;
+    /// Tells the run, before its first action, of actions that will be executed. A `verify` must be among them if there
+    /// will be one.
+    pub(super) fn announce<'a>(&mut self, actions: impl IntoIterator<Item = &'a Action>) -> Result<(), RunEnd> {
+        let script = parse_schedule(&script_of(actions), self.protocol).map_err(RunEnd::Mistake)?;
         self.runner.prepare(&script.statements);
         Ok(())
     }
@@ -100,37 +98,43 @@ impl LiveRun {
     /// # Errors
     /// If the run takes no further lines.
     pub fn execute(&mut self, text: &str) -> Result<(), RunEnd> {
-        for line in text.lines() {
-            self.lines.push(line.to_owned());
-            let statement = parse(&mut self.parser, self.lines.len(), line)?;
-            self.runner.prepare(std::slice::from_ref(&statement));
-            self.runner.run(&statement)?;
-            self.stop_on_finding()?;
-        }
-        Ok(())
+        self.perform_all(text.lines().map(|line| Action::Opaque(line.to_owned())))
+    }
+
+    /// Executes an action, and adds it to the script. It is parsed from its line, so the script repeats the run.
+    pub(super) fn perform(&mut self, action: impl Into<Action>) -> Result<(), RunEnd> {
+        let action = action.into();
+        let line = action.to_string();
+        self.actions.push(action);
+        let statement = parse(&mut self.parser, self.actions.len(), &line)?;
+        self.runner.prepare(std::slice::from_ref(&statement));
+        self.runner.run(&statement)?;
+        self.stop_on_finding()
+    }
+
+    /// Executes actions in order, until one ends the run.
+    pub(super) fn perform_all(&mut self, actions: impl IntoIterator<Item: Into<Action>>) -> Result<(), RunEnd> {
+        actions.into_iter().try_for_each(|action| self.perform(action))
     }
 
     /// Executes a check that servers pass even if they do no work, so that a schedule needs another one to be judged.
-    pub(super) fn execute_without_judgment(&mut self, check: &str) -> Result<(), RunEnd> {
+    pub(super) fn perform_without_judgment(&mut self, check: CheckAction) -> Result<(), RunEnd> {
         let before = self.runner.judgments();
-        self.execute(check)?;
+        self.perform(check)?;
         self.early_judgments += self.runner.judgments() - before;
         Ok(())
     }
 
-    /// Returns whether a line would be a command without a mistake.
-    #[must_use]
-    pub fn accepts(&self, line: &str) -> bool {
-        parse(&mut self.parser.clone(), 0, line).is_ok_and(|statement| self.runner.check(&statement).is_none())
+    /// Returns whether the line of an action would be a valid command.
+    pub(super) fn accepts(&self, action: &Action) -> bool {
+        let statement = parse(&mut self.parser.clone(), 0, &action.to_string());
+        statement.is_ok_and(|statement| self.runner.check(&statement).is_none())
     }
 
     /// Executes a check that takes no time and changes nothing. The script gets its line only if it fails.
-    ///
-    /// # Errors
-    /// If the run takes no further lines.
-    pub fn probe(&mut self, check: &str) -> Result<(), RunEnd> {
-        self.execute(check)?;
-        self.lines.pop();
+    pub(super) fn probe(&mut self, check: CheckAction) -> Result<(), RunEnd> {
+        self.perform(check)?;
+        self.actions.pop();
         Ok(())
     }
 
@@ -151,10 +155,10 @@ impl LiveRun {
     pub fn wait_until(&mut self, longest: Span, is_reached: &mut WaitEnd<'_>) -> Result<(), RunEnd> {
         let begin = self.cluster().now();
         // If a server fails or panics meanwhile, the script has to get as far as that.
-        self.lines.push(format!("wait {longest}"));
+        self.actions.push(Action::Wait(longest));
         self.runner.wait_until(longest, is_reached)?;
-        self.lines.pop();
-        self.lines.push(format!("wait {}", self.cluster().now() - begin));
+        self.actions.pop();
+        self.actions.push(Action::Wait(self.cluster().now() - begin));
         self.stop_on_finding()
     }
 

@@ -12,11 +12,12 @@
 use splitbrain_core::base::{NodeName, Span};
 use splitbrain_sim::cluster::SimulatedCluster;
 
+use crate::action::{LinkAction, LinkSelector, MessageSelector, ServerAction};
 use crate::faults::{FAULTS, Fault};
 use crate::live::RunEnd;
 use crate::operations::OperationWriter;
 use crate::plan::ScheduleFault;
-use crate::testbed::{Testbed, listed};
+use crate::testbed::Testbed;
 use crate::traffic::{Cue, MessageHeader, TypeIndex};
 
 /// The most commands that are drawn for one turn.
@@ -54,7 +55,7 @@ enum WaitKind {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Action {
+enum Choice {
     Operation,
     Fault,
     Heal,
@@ -144,28 +145,28 @@ impl<'r> Nemesis<'r> {
         let (testbed, profile) = (&mut self.testbed, &self.profile);
         let dead = testbed.servers_with(|cluster, server| !cluster.runs_program(server));
         let held = testbed.targetable(testbed.cluster().held_messages());
-        let in_force = testbed.heal_commands.len() + dead.len();
+        let in_force = testbed.pending_heals.len() + dead.len();
         let may_disturb = in_force < profile.most_in_force && !profile.faults.is_empty();
-        let actions = [
-            (profile.operation, Action::Operation),
-            (profile.fault * u64::from(may_disturb), Action::Fault),
-            (profile.heal * in_force as u64, Action::Heal),
-            (profile.heal * u64::from(!held.is_empty()), Action::Release),
+        let choices = [
+            (profile.operation, Choice::Operation),
+            (profile.fault * u64::from(may_disturb), Choice::Fault),
+            (profile.heal * in_force as u64, Choice::Heal),
+            (profile.heal * u64::from(!held.is_empty()), Choice::Release),
         ];
-        match testbed.dice.weighted(&actions) {
+        match testbed.dice.weighted(&choices) {
             // A workload makes operations by itself, and needs the time for them.
-            Action::Operation if testbed.target.clients.is_empty() => Ok(()),
-            Action::Operation => self.operations.execute_next(testbed),
-            Action::Fault => testbed.dice.weighted(&profile.faults)(testbed),
-            Action::Heal => {
+            Choice::Operation if testbed.target.clients.is_empty() => Ok(()),
+            Choice::Operation => self.operations.execute_next(testbed),
+            Choice::Fault => testbed.dice.weighted(&profile.faults)(testbed),
+            Choice::Heal => {
                 let drawn = testbed.dice.index(in_force);
                 let heal = match dead.get(drawn) {
-                    Some(server) => format!("restart {server}"),
-                    None => testbed.heal_commands.remove(drawn - dead.len()),
+                    Some(server) => ServerAction::Restart((*server).into()).into(),
+                    None => testbed.pending_heals.remove(drawn - dead.len()),
                 };
-                testbed.execute(&heal)
+                testbed.perform(heal)
             }
-            Action::Release => {
+            Choice::Release => {
                 let message = testbed.dice.one_of(&held);
                 self.release(message)
             }
@@ -176,7 +177,7 @@ impl<'r> Nemesis<'r> {
     fn restart_at_once(&mut self) -> Result<(), RunEnd> {
         for server in std::mem::take(&mut self.alive) {
             if !self.testbed.cluster().is_alive(server) && self.testbed.dice.one_in(2) {
-                self.testbed.execute(&format!("restart {server}"))?;
+                self.testbed.perform(ServerAction::Restart(server.into()))?;
             }
         }
         Ok(())
@@ -184,8 +185,8 @@ impl<'r> Nemesis<'r> {
 
     /// Lets one held message go on, and leaves the others of its link held.
     fn release(&mut self, MessageHeader { from, to, kind }: MessageHeader) -> Result<(), RunEnd> {
-        let kind = self.testbed.type_name(kind).map(|kind| format!("{kind} ")).unwrap_or_default();
-        self.testbed.execute(&format!("deliver next 1 {kind}{from} -> {to}"))
+        let messages = MessageSelector { kind: self.testbed.type_name(kind), links: LinkSelector::one_way(from, to) };
+        self.testbed.perform(LinkAction::DeliverNext { count: 1, messages })
     }
 
     /// Returns the held messages that are answers, each with a type that it has answered.
@@ -213,8 +214,7 @@ impl<'r> Nemesis<'r> {
         };
         let others = testbed.servers_with(|_, server| server != answer.to);
         if testbed.dice.one_in(2) && !others.is_empty() && testbed.draws(ScheduleFault::Partitions) {
-            let links = format!("{} -> {}", answer.to, listed(&others));
-            testbed.cut(&links)?;
+            testbed.inject(LinkAction::Cut(LinkSelector::one_way(answer.to, others)))?;
         }
         self.release(answer)
     }

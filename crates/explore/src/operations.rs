@@ -3,12 +3,13 @@
 use splitbrain_core::base::NodeName;
 use splitbrain_sim::cluster::SimulatedCluster;
 
+use crate::action::{Action, CheckAction, ClientAction, KeyOperation, KeyRequest, LinkAction};
 use crate::live::RunEnd;
 use crate::plan::ScheduleCheck;
 use crate::testbed::{Feature, Testbed};
 
 /// The keys of operations.
-const KEYS: [&str; 6] = ["x", "y", "z", "u", "v", "w"];
+const KEYS: [char; 6] = ['x', 'y', 'z', 'u', 'v', 'w'];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum OperationKind {
@@ -66,15 +67,15 @@ impl OperationWriter {
         self.begun += 1;
         let key = testbed.dice.one_of(&KEYS[..self.keys]);
         let value = if self.begun > self.values { 1 + testbed.dice.below(self.values) } else { self.begun };
-        let operation = match kind {
-            OperationKind::Get => format!("get {client} {key}"),
-            OperationKind::Put => format!("put {client} {key} v{value}"),
-            OperationKind::Cas => format!("cas {client} {key} v{} v{value}", self.last_value),
+        let request = match kind {
+            OperationKind::Get => KeyRequest::Get,
+            OperationKind::Put => KeyRequest::Put(value),
+            OperationKind::Cas => KeyRequest::Cas { from: self.last_value, to: value },
         };
         if kind != OperationKind::Get {
             self.last_value = value;
         }
-        testbed.execute(&format!("async o{} = {operation}", self.begun))
+        testbed.perform(ClientAction::Async { number: self.begun, operation: KeyOperation { client, key, request } })
     }
 
     /// Draws the server for an operation. `None` if the client stays where it is.
@@ -92,15 +93,16 @@ impl OperationWriter {
 /// Without consensus a client may also get a further server, and then chooses among its servers by itself.
 fn move_client(testbed: &mut Testbed<'_>, client: NodeName, server: NodeName) -> Result<(), RunEnd> {
     let is_further = !testbed.has(Feature::Consensus) && testbed.dice.one_in(4);
-    let command = if is_further { "createConnection" } else { "joinClient" };
-    if testbed.cluster().is_alive(server) { testbed.execute(&format!("{command} {client} {server}")) } else { Ok(()) }
+    let action =
+        if is_further { ClientAction::Connect { client, server } } else { ClientAction::Join { client, server } };
+    if testbed.cluster().is_alive(server) { testbed.perform(action) } else { Ok(()) }
 }
 
 /// Lets servers without consensus exchange their stores, unless a fault in force would make that fail.
 fn stabilize(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let has_digest = |cluster: &SimulatedCluster, server| cluster.digest(server).is_some();
-    let has_only_cuts = testbed.heal_commands.iter().all(|heal_command| heal_command.starts_with("mend "));
+    let has_only_cuts = testbed.pending_heals.iter().all(|heal| matches!(heal, Action::Link(LinkAction::Mend(_))));
     let must_agree =
         testbed.target.plan.allows(ScheduleCheck::Converged) && !testbed.servers_with(has_digest).is_empty();
-    if has_only_cuts && must_agree { testbed.run.execute_without_judgment("stabilize") } else { Ok(()) }
+    if has_only_cuts && must_agree { testbed.run.perform_without_judgment(CheckAction::Stabilize) } else { Ok(()) }
 }

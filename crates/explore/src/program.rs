@@ -7,10 +7,10 @@ use splitbrain_core::base::{Dice, Draw, NodeName, Span};
 use splitbrain_script::{Nested, Source};
 use splitbrain_sim::experiment::{Statement, joined_servers, networked_program};
 
+use crate::action::{Action, ClusterSetup, ServerAction, ServerSelector, SetupAction, WorkloadSetup, script_of};
 use crate::live::{LiveRun, RunEnd, parse_source};
 use crate::nemesis::Nemesis;
 use crate::plan::SchedulePlan;
-use crate::simplification::{command_of, time_of};
 use crate::testbed::{ClusterShape, Feature, Testbed};
 use crate::traffic::TrafficObserver;
 
@@ -27,8 +27,6 @@ pub(super) const TAILS: [Span; 3] = [Span::milliseconds(500), Span::seconds(2), 
 const WHOLE_EVERY: u64 = 5;
 /// The lines before the first fault if the user has no script: `seed`, `run`, the servers and the workload.
 const GENERATED_LINES: usize = 4;
-/// The first line after the faults of a schedule.
-const RESET: &str = "network reset";
 
 /// A program to explore.
 #[derive(Clone, Copy, Debug)]
@@ -47,16 +45,16 @@ pub struct ProgramUnderTest<'a> {
 #[derive(Clone, Debug)]
 pub struct ProgramSchedule {
     /// The lines up to the one that starts the servers.
-    start: Vec<String>,
+    start: Vec<Action>,
     /// The lines from there to the first fault.
-    before: Vec<String>,
+    before: Vec<Action>,
     /// The name of the workload, which is started with a drawn rate. `None` if the user's own script says what judges
     /// the servers.
     workload: Option<String>,
     /// How long there are faults.
     time: Span,
     /// The lines behind the last fault.
-    after: Vec<String>,
+    after: Vec<Action>,
     servers: Vec<NodeName>,
     /// Whether the servers talk TCP, so that their messages are packets.
     has_packets: bool,
@@ -70,13 +68,19 @@ impl ProgramSchedule {
     #[must_use]
     pub fn of_program(program: ProgramUnderTest<'_>) -> Self {
         let ProgramUnderTest { command, servers, workload, has_gateway } = program;
-        let (start, servers) = if has_gateway {
-            (format!("cluster servers={servers}"), (1..=servers as u32).map(NodeName::server).collect())
+        let count = servers as u32;
+        let servers = if has_gateway {
+            (1..=count).map(NodeName::server).collect()
         } else {
-            (format!("nodes {servers}"), (0..servers as u32).map(NodeName::node).collect())
+            (0..count).map(NodeName::node).collect()
+        };
+        let start = if has_gateway {
+            SetupAction::Cluster(ClusterSetup::with_servers(count))
+        } else {
+            SetupAction::Nodes(count)
         };
         Self {
-            start: vec![command.to_owned(), start],
+            start: vec![Action::Opaque(command.to_owned()), start.into()],
             before: Vec::new(),
             workload: Some(workload.to_owned()),
             time: FAULTS_TIME,
@@ -102,7 +106,7 @@ impl ProgramSchedule {
         let servers = joined_servers(&script.statements);
         // Each schedule has a seed of its own.
         let statements = script.statements.iter().filter(|statement| statement.command.name != "seed");
-        let lines: Vec<_> = statements.clone().map(|statement| without_seed(statement.canonical())).collect();
+        let lines: Vec<_> = statements.clone().map(|statement| without_seed(statement)).collect();
         let statements: Vec<_> = statements.collect();
         let starts = |one: &&Statement| ["cluster", "nodes", "joinServer"].contains(&one.command.name);
         let Some(started) = statements.iter().rposition(starts) else {
@@ -116,12 +120,13 @@ impl ProgramSchedule {
         let workload = before.last().filter(|line| line.starts_with("workload "));
         let time = workload.and_then(|line| line.split(" time=").nth(1)?.split(' ').next()?.parse().ok());
         let time: Span = time.unwrap_or(FAULTS_TIME);
+        let opaque = |lines: &[String]| lines.iter().cloned().map(Action::Opaque).collect();
         Ok(Self {
-            start: start.to_vec(),
-            before: before.to_vec(),
+            start: opaque(start),
+            before: opaque(before),
             workload: None,
             time: Span(time.0.saturating_sub(RECOVERY.0).max(time.0 / 4)),
-            after: after.to_vec(),
+            after: opaque(after),
             servers,
             has_check: script.statements.iter().flat_map(Statement::and_nested).any(is_check),
             has_packets: networked_program(&script.statements).is_some(),
@@ -140,9 +145,10 @@ impl ProgramSchedule {
     #[must_use]
     pub fn with_one_server(&self) -> Option<Self> {
         let name = self.servers[0];
-        let start = if self.has_packets { "cluster servers=1" } else { "nodes 1" };
+        let start =
+            if self.has_packets { SetupAction::Cluster(ClusterSetup::with_servers(1)) } else { SetupAction::Nodes(1) };
         self.workload.as_ref()?;
-        Some(Self { start: vec![self.start[0].clone(), start.to_owned()], servers: vec![name], ..self.clone() })
+        Some(Self { start: vec![self.start[0].clone(), start.into()], servers: vec![name], ..self.clone() })
     }
 
     /// Returns a word that names the files of findings.
@@ -154,7 +160,7 @@ impl ProgramSchedule {
     /// Returns a script that only starts the servers.
     #[must_use]
     pub fn start_script(&self) -> String {
-        self.start.join("\n") + "\n"
+        script_of(&self.start)
     }
 
     /// Returns whether the script of a run ends with the line that starts the servers.
@@ -176,20 +182,21 @@ impl ProgramSchedule {
         let is_about_order = self.workload.as_deref().is_some_and(|name| name == "lin-kv" || name.starts_with("txn-"));
         let rate = dice.one_of(if is_about_order { &[20, 50] } else { &[2, 10] });
         // A client waits long for a server that is dead or cut off, and must not be the only one of that server.
-        let clients = self.servers.len() as u64 * dice.one_of(&[3, 8]);
-        let workload = |name| format!("workload {name} rate={rate} time={} clients={clients}", self.time + RECOVERY);
-        let lines = self.start.iter().chain(&self.before).cloned().chain(self.workload.iter().map(workload));
-        let head = lines.fold(format!("seed {seed}"), |head, line| head + "\n" + &line);
-        run.announce(&format!("{head}\n{}", self.after.join("\n")))?;
-        run.execute(&head)?;
+        let clients = self.servers.len() as u32 * dice.one_of(&[3, 8]);
+        let time = self.time + RECOVERY;
+        let workload = self.workload.clone().map(|name| WorkloadSetup { name, rate, time, clients: Some(clients) });
+        let mut head = [&[SetupAction::Seed(seed).into()], &self.start[..], &self.before].concat();
+        head.extend(workload.map(|workload| SetupAction::Workload(workload).into()));
+        run.announce(head.iter().chain(&self.after))?;
+        run.perform_all(head)?;
         run.begin_faults();
         // The end of a workload takes most of the time, and adds little to the answers that it has judged already.
         let ends_early =
             self.after.is_empty() && run.runner().judges_workload_so_far() && !seed.is_multiple_of(WHOLE_EVERY);
-        let (first_fault, target) = (run.lines().len(), self.target(&mut dice));
+        let (first_fault, target) = (run.actions().len(), self.target(&mut dice));
         self.take_turns(Nemesis::new(Testbed::new(run, target, traffic, dice)))?;
-        let ending = [RESET].into_iter().chain(recovery_commands(&run.lines()[first_fault..]));
-        run.execute(&ending.chain(self.after.iter().map(String::as_str)).collect::<Vec<_>>().join("\n"))?;
+        let recovery = recovery_actions(&run.actions()[first_fault..]);
+        run.perform_all([Action::RESET_NETWORK].into_iter().chain(recovery).chain(self.after.iter().cloned()))?;
         if ends_early { judge_tail(run, TAILS[1]) } else { Ok(()) }
     }
 
@@ -229,21 +236,21 @@ impl ProgramSchedule {
         }
     }
 
-    /// Splits the script of a schedule, which may have ended early, into the lines that may be changed: those that the
-    /// search has written before the first fault, and the faults.
-    pub(super) fn changeable(&self, script: &str) -> [Vec<String>; 2] {
-        let lines: Vec<_> = script.lines().map(str::to_owned).collect();
+    /// Splits a schedule, which may have ended early, into the actions that may be changed: those that the search has
+    /// generated before the first fault, and the faults.
+    pub(super) fn changeable(&self, actions: &[Action]) -> [Vec<Action>; 2] {
         // The seed and the program never change.
-        let (own, first_fault) = match self.workload {
-            Some(_) => (lines.iter().take(GENERATED_LINES).skip(2).cloned().collect(), GENERATED_LINES),
+        let (setup, first_fault) = match self.workload {
+            Some(_) => (actions.iter().take(GENERATED_LINES).skip(2).cloned().collect(), GENERATED_LINES),
             None => (Vec::new(), 1 + self.start.len() + self.before.len()),
         };
-        [own, lines.into_iter().skip(first_fault).take_while(|line| line != RESET).collect()]
+        let faults = actions.iter().skip(first_fault).take_while(|action| **action != Action::RESET_NETWORK);
+        [setup, faults.cloned().collect()]
     }
 
-    /// Returns the script with these [changeable](Self::changeable) lines. Its end lifts the faults, and its workload
-    /// goes on after them, so that a right program passes.
-    pub(super) fn script(&self, seed_line: &str, changeable: &[String]) -> String {
+    /// Returns the script with these [changeable](Self::changeable) actions. Its end heals the faults, and its workload
+    /// continues after them, so that a correct program passes.
+    pub(super) fn script(&self, seed: &Action, changeable: &[Action]) -> String {
         let (head, faults) = match (&self.workload, changeable) {
             (Some(_), [servers, workload, faults @ ..]) => {
                 (vec![self.start[0].clone(), servers.clone(), self.workload_with_duration(workload, faults)], faults)
@@ -251,73 +258,109 @@ impl ProgramSchedule {
             _ => ([&self.start[..], &self.before].concat(), changeable),
         };
         let faults = &with_joined_waits(faults);
-        let is_of_links = |line: &String| !["wait", "kill", "restart", "pause", "resume"].contains(&command_of(line));
-        // The user's own lines may have set faults of links too, which the schedule has lifted.
-        let resets = self.workload.is_none() || faults.iter().any(is_of_links);
-        let ending = resets.then_some(RESET).into_iter().chain(recovery_commands(faults));
-        let lines =
-            head.iter().chain(faults).map(String::as_str).chain(ending).chain(self.after.iter().map(String::as_str));
-        lines.fold(format!("{seed_line}\n"), |script, line| script + line + "\n")
+        // The user's own lines may have injected network faults too, which the schedule has healed.
+        let resets = self.workload.is_none() || faults.iter().any(may_change_network);
+        let ending: Vec<_> =
+            resets.then_some(Action::RESET_NETWORK).into_iter().chain(recovery_actions(faults)).collect();
+        script_of([seed].into_iter().chain(&head).chain(faults).chain(&ending).chain(&self.after))
     }
 
-    /// Returns the line of a workload that ends [`RECOVERY`] after these faults.
-    fn workload_with_duration(&self, workload: &str, faults: &[String]) -> String {
+    /// Returns the workload with a time that ends [`RECOVERY`] after these faults.
+    fn workload_with_duration(&self, workload: &Action, faults: &[Action]) -> Action {
+        let Action::Setup(SetupAction::Workload(setup)) = workload else { return workload.clone() };
         // A program that talks TCP takes time to start.
         let start = if self.has_packets { Span::seconds(1) } else { Span(0) };
-        let duration =
-            |line: &String| if command_of(line) == "restart" { start } else { time_of(line).unwrap_or_default() };
+        let duration = |action: &Action| {
+            let is_restart = matches!(action, Action::Server(ServerAction::Restart(_)));
+            if is_restart { start } else { action.wait_time().unwrap_or_default() }
+        };
         let time = faults.iter().map(duration).fold(Span(0), |sum, time| sum + time).min(self.time) + RECOVERY;
-        let time = format!("time={}s", time.0.div_ceil(Span::seconds(1).0));
-        workload
-            .split(' ')
-            .map(|word| if word.starts_with("time=") { &time } else { word })
-            .collect::<Vec<_>>()
-            .join(" ")
+        let time = Span::seconds(time.0.div_ceil(Span::seconds(1).0));
+        SetupAction::Workload(WorkloadSetup { time, ..setup.clone() }).into()
     }
 }
 
-fn with_joined_waits(lines: &[String]) -> Vec<String> {
-    let are_waits = |one: &String, other: &String| time_of(one).and(time_of(other)).is_some();
-    let joined = |run: &[String]| match run.iter().filter_map(|line| time_of(line)).reduce(|sum, time| sum + time) {
-        Some(time) => format!("wait {time}"),
-        None => run[0].clone(),
-    };
-    lines.chunk_by(are_waits).map(joined).collect()
+fn may_change_network(action: &Action) -> bool {
+    match action {
+        Action::Link(_) | Action::Opaque(_) => true,
+        Action::Setup(_) | Action::Wait(_) | Action::Client(_) | Action::Server(_) | Action::Check(_) => false,
+    }
 }
 
-/// Returns a line of a script without the option `seed` of `cluster`.
-fn without_seed(line: String) -> String {
-    if command_of(&line) != "cluster" {
+fn with_joined_waits(actions: &[Action]) -> Vec<Action> {
+    let are_waits = |one: &Action, other: &Action| one.wait_time().and(other.wait_time()).is_some();
+    let joined = |run: &[Action]| {
+        let time = run.iter().filter_map(Action::wait_time).reduce(|sum, time| sum + time);
+        time.map_or_else(|| run[0].clone(), Action::Wait)
+    };
+    actions.chunk_by(are_waits).map(joined).collect()
+}
+
+/// Returns the line of a statement, without the option `seed` of `cluster`.
+fn without_seed(statement: &Statement) -> String {
+    let line = statement.canonical();
+    if statement.command.name != "cluster" {
         return line;
     }
     line.split(' ').filter(|word| !word.starts_with("seed=")).collect::<Vec<_>>().join(" ")
 }
 
-/// Returns the commands that bring back the servers which these faults leave paused or dead.
-fn recovery_commands(faults: &[String]) -> Vec<&'static str> {
-    let is_left = |stop: &str, revive: &str| {
-        let mut stopped = BTreeSet::new();
-        for (command, servers) in faults.iter().filter_map(|line| line.split_once(' ')) {
-            match (command, servers) {
-                _ if command == stop => stopped.extend(servers.split(',')),
-                (_, "all") if command == revive => stopped.clear(),
-                _ if command == revive => stopped.retain(|server| !servers.split(',').any(|other| other == *server)),
-                _ => {}
-            }
+/// Returns the actions that bring back the servers which these faults leave paused or dead.
+fn recovery_actions(faults: &[Action]) -> Vec<Action> {
+    use ServerAction::{CancelCrash, Clock, Crash, CrashAt, Disk, Kill, Nominate, Pause, Restart, Resume};
+    let (mut paused, mut dead) = (StoppedServers::default(), StoppedServers::default());
+    for fault in faults {
+        let Action::Server(action) = fault else { continue };
+        match action {
+            Pause(servers) => paused.add(servers),
+            Resume(servers) => paused.remove(servers),
+            Kill(servers) => dead.add(servers),
+            Restart(servers) => dead.remove(servers),
+            // These are drawn only for state machines.
+            Crash(_) | CrashAt(..) | CancelCrash(_) | Nominate(_) | Clock(..) | Disk(..) => {}
         }
-        !stopped.is_empty()
-    };
-    let commands = [("pause", "resume", "resume all"), ("kill", "restart", "restart all")];
-    commands.into_iter().filter(|(stop, revive, _)| is_left(stop, revive)).map(|(.., all)| all).collect()
+    }
+    let heals = [(paused, Resume(ServerSelector::All)), (dead, Restart(ServerSelector::All))];
+    heals.into_iter().filter(|(stopped, _)| !stopped.is_empty()).map(|(_, heal)| heal.into()).collect()
+}
+
+/// The servers that one kind of fault may have left stopped.
+#[derive(Default)]
+struct StoppedServers {
+    /// Whether a fault hit `all`. Only a heal of `all` clears this, because shrinking changes the number of servers.
+    has_all: bool,
+    named: BTreeSet<NodeName>,
+}
+
+impl StoppedServers {
+    fn add(&mut self, servers: &ServerSelector) {
+        match servers {
+            ServerSelector::All => self.has_all = true,
+            ServerSelector::Only(servers) => self.named.extend(servers),
+        }
+    }
+
+    fn remove(&mut self, servers: &ServerSelector) {
+        match servers {
+            ServerSelector::All => *self = Self::default(),
+            ServerSelector::Only(servers) => self.named.retain(|server| !servers.contains(server)),
+        }
+    }
+
+    fn is_empty(&self) -> bool {
+        !self.has_all && self.named.is_empty()
+    }
 }
 
 /// Executes a script up to the first answer that is impossible, and at most until `tail` after its last line. The
 /// quiet seconds at the end of a workload, and its final requests, would take most of the time.
 pub fn replay_prefix(run: &mut LiveRun, script: &str, tail: Span) -> Result<(), RunEnd> {
-    run.announce(script)?;
-    for line in script.lines() {
-        run.execute(line)?;
-        if command_of(line) == "wait" {
+    let actions = Action::parse_script(script);
+    run.announce(&actions)?;
+    for action in actions {
+        let is_wait = action.wait_time().is_some();
+        run.perform(action)?;
+        if is_wait {
             run.probe_workload()?;
         }
     }

@@ -13,6 +13,7 @@ use splitbrain_sim::experiment::{
     OnFinding, OutputForm, RunOptions, Runner, ScriptOutcome, SnapshotOutput, run_script_with_promises,
 };
 
+use crate::action::{Action, LinkAction};
 use crate::headline::HeadlineRecorder;
 use crate::live::{LiveRun, RunEnd, SCRIPT_NAME, parse_schedule};
 use crate::panics::catch_quietly;
@@ -53,6 +54,7 @@ impl From<&'static PlantedBug> for ServersUnderTest {
 }
 
 impl ServersUnderTest {
+    /// Returns the options for one run on the nodes that `spawner` starts, with the planted bug if there is one.
     pub fn config<'i>(&self, spawner: impl Spawner + 'static, interruption: &'i Interruption) -> RunConfig<'i> {
         let right: Box<dyn Spawner> = Box::new(spawner);
         let spawner = match self.bug {
@@ -146,9 +148,13 @@ pub(super) const KIND_LIMIT_REACHED: &str = "the run has no end";
 pub struct RunConfig<'i> {
     /// The protocol of the servers, if the script does not name it.
     pub protocol: Option<&'static Protocol>,
+    /// The faults that schedules may have, and the checks of `verify all`.
     pub plan: SchedulePlan,
+    /// Whether the script continues after a failed check.
     pub on_finding: OnFinding,
+    /// Starts the nodes, in memory or as processes.
     pub spawner: Box<dyn Spawner>,
+    /// Ends the run early, at a signal or a time limit.
     pub interruption: &'i Interruption,
 }
 
@@ -249,9 +255,15 @@ pub struct Replay {
 fn judged(outcome: &ScriptOutcome, script: &str, interruption: &Interruption) -> Option<Flaw> {
     // If a time limit ended the run early, it has reached no limit of its own. Duplicates without an end may cause
     // ever more messages, which is not the servers' fault.
-    let has_duplicates = || script.lines().any(|line| line.starts_with("duplicate * "));
+    let has_duplicates = || Action::parse_script(script).iter().any(duplicates_on_all_links);
     let is_excused = outcome.verdict == Verdict::Undecided && (interruption.early_end().is_some() || has_duplicates());
     flaw_of(outcome).filter(|_| !is_excused)
+}
+
+fn duplicates_on_all_links(action: &Action) -> bool {
+    // A user's script may have the same fault with other options, and it excuses the servers too.
+    matches!(action, Action::Link(LinkAction::Duplicate { .. }))
+        || matches!(action, Action::Opaque(line) if line.starts_with("duplicate * "))
 }
 
 /// Calls `run`, and returns a panic as a flaw: in memory, a server that panics unwinds into this thread.

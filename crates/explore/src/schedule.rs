@@ -5,22 +5,25 @@
 //! instead demand answers while the leader receives no messages.
 
 use splitbrain_core::base::{Dice, Draw, NodeName, Span, limits};
+use splitbrain_core::fault::DiskFault;
 use splitbrain_protocols::{Consistency, Protocol};
 use splitbrain_sim::cluster::SimulatedCluster;
 
+use crate::action::{
+    Action, CheckAction, ClientAction, ClusterSetup, KeyOperation, KeyRequest, LinkAction, LinkSelector, NodeSelector,
+    ServerAction, ServerSelector, SetupAction,
+};
+use crate::faults::FAST_CLOCK;
 use crate::live::{LiveRun, RunEnd};
 use crate::nemesis::Nemesis;
 use crate::plan::{ScheduleCheck, ScheduleFault, SchedulePlan};
 use crate::testbed::{ClusterShape, Feature, Testbed};
 use crate::traffic::TrafficObserver;
 
-/// The last line of most schedules.
-pub(super) const VERIFY_ALL: &str = "verify all";
-
 /// The cluster of a schedule.
 pub(super) struct DrawnCluster {
-    /// The command that starts it.
-    pub line: String,
+    /// The line that starts it.
+    pub setup: ClusterSetup,
     target: ClusterShape,
     has_prevotes: bool,
 }
@@ -33,14 +36,8 @@ impl DrawnCluster {
         let servers = dice.weighted(&[(14, 3), (3, 5), (2, 4), (1, 2)]);
         let clients = dice.one_of(&[2, 3, 4]);
         let [reads_by_index, lacks_prevotes] = [2, 3].map(|one_in| has_consensus && dice.one_in(one_in));
-        // The protocol of a user of the library has no name in scripts.
-        let named = Protocol::named(protocol.name).map(|_| format!(" protocol={}", protocol.name));
-        let line = format!(
-            "cluster servers={servers} clients={clients}{}{}{}",
-            named.unwrap_or_default(),
-            if reads_by_index { " reads=index" } else { "" },
-            if lacks_prevotes { " prevote=off" } else { "" }
-        );
+        let protocol = Protocol::named(protocol.name).map(|named| named.name);
+        let setup = ClusterSetup { servers, clients: Some(clients), protocol, reads_by_index, lacks_prevotes };
         let mut features = vec![Feature::Links, Feature::TypedMessages, Feature::Processes, Feature::Machines];
         features.extend(has_consensus.then_some(Feature::Consensus));
         let target = ClusterShape {
@@ -50,7 +47,7 @@ impl DrawnCluster {
             plan: SchedulePlan::whole(),
             timeout: limits::election_after(Span(0)),
         };
-        Self { line, target, has_prevotes: has_consensus && !lacks_prevotes }
+        Self { setup, target, has_prevotes: has_consensus && !lacks_prevotes }
     }
 }
 
@@ -61,16 +58,18 @@ pub(super) fn drive(
     seed: u64,
     traffic: TrafficObserver,
 ) -> Result<(), RunEnd> {
-    let DrawnCluster { line, target, has_prevotes } = DrawnCluster::draw(protocol, seed);
+    let DrawnCluster { setup, target, has_prevotes } = DrawnCluster::draw(protocol, seed);
     let mut dice = Dice::new(Draw::of(seed).named("faults"));
     let has_consensus = protocol.consistency == Consistency::Consensus;
-    run.announce(&format!("{line}\n{VERIFY_ALL}"))?;
-    run.execute(&line)?;
+    let start = Action::from(SetupAction::Cluster(setup));
+    run.announce([&start, &Action::VERIFY_ALL])?;
+    run.perform(start)?;
     // Short schedules make short scripts, and long ones reach more.
     let turns = dice.one_of(&[10, 20, 40, 80]);
     if has_consensus && !dice.one_in(4) && plan.draws(ScheduleFault::Nominations) {
         // Who leads does not depend on the seed of the script then.
-        run.execute(&format!("nominate s1\nwait {}", Span::milliseconds(dice.one_of(&[1, 10, 10]))))?;
+        run.perform(ServerAction::Nominate(NodeName::server(1)))?;
+        run.perform(Action::Wait(Span::milliseconds(dice.one_of(&[1, 10, 10]))))?;
     }
     let mut nemesis = Nemesis::new(Testbed::new(run, ClusterShape { plan, ..target }, traffic, dice));
     (0..turns).try_for_each(|_| take_turn(&mut nemesis))?;
@@ -80,8 +79,11 @@ pub(super) fn drive(
     let cuts_off_leader = has_prevotes && plan.allows(ScheduleCheck::Available) && testbed.dice.one_in(16);
     match testbed.cluster().leader().filter(|_| cuts_off_leader) {
         Some(leader) => demand_availability(testbed, leader),
-        // A server of the user's may show a lost write in no other way than by a read.
-        None => testbed.execute(&format!("get c1 x\n{VERIFY_ALL}")),
+        None => {
+            // A user's server may show a lost write only in a read.
+            let get = KeyOperation { client: NodeName::client(1), key: 'x', request: KeyRequest::Get };
+            testbed.run.perform_all([ClientAction::Call(get).into(), Action::VERIFY_ALL])
+        }
     }
 }
 
@@ -103,28 +105,44 @@ fn take_turn(nemesis: &mut Nemesis<'_>) -> Result<(), RunEnd> {
 
 /// Lifts every fault, and waits until late messages have arrived.
 fn heal_all(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
-    // `network reset` and the commands after it heal every fault except those of clocks.
-    let clocks = std::mem::take(&mut testbed.heal_commands).into_iter().filter(|command| command.starts_with("clock "));
-    let mut lines: Vec<_> = clocks.chain(["network reset".to_owned()]).collect();
-    let faults: [(fn(&_, _) -> bool, _); 3] = [
-        (SimulatedCluster::has_pending_crash, "crash all off"),
-        (SimulatedCluster::has_disk_fault, "disk all heal"),
-        (SimulatedCluster::is_paused, "resume all"),
+    let mut heals = std::mem::take(&mut testbed.pending_heals);
+    heals.retain(is_needed_at_end);
+    heals.push(Action::RESET_NETWORK);
+    let for_all_servers: [(fn(&_, _) -> bool, _); 3] = [
+        (SimulatedCluster::has_pending_crash, ServerAction::CancelCrash(ServerSelector::All)),
+        (SimulatedCluster::has_disk_fault, ServerAction::Disk(ServerSelector::All, DiskFault::Heal)),
+        (SimulatedCluster::is_paused, ServerAction::Resume(ServerSelector::All)),
     ];
-    let needed = faults.into_iter().filter(|(has_fault, _)| !testbed.servers_with(has_fault).is_empty());
-    lines.extend(needed.map(|(_, lifting)| lifting.to_owned()));
-    testbed.execute(&lines.join("\n"))?;
+    let needed = for_all_servers.into_iter().filter(|(has_fault, _)| !testbed.servers_with(has_fault).is_empty());
+    heals.extend(needed.map(|(_, heal)| heal.into()));
+    testbed.run.perform_all(heals)?;
     if testbed.servers_with(SimulatedCluster::is_alive) != testbed.target.servers {
-        testbed.execute("restart all")?;
+        testbed.perform(ServerAction::Restart(ServerSelector::All))?;
     }
     for (client, server) in
         testbed.target.clients.clone().into_iter().zip(testbed.target.servers.clone().into_iter().cycle())
     {
         if !testbed.run.runner().has_server(client) {
-            testbed.execute(&format!("joinClient {client} {server}"))?;
+            testbed.perform(ClientAction::Join { client, server })?;
         }
     }
-    testbed.execute("wait 1s")
+    testbed.perform(Action::Wait(Span::seconds(1)))
+}
+
+/// Returns whether [`heal_all`] must execute a pending heal, because none of its actions for the whole cluster covers it.
+fn is_needed_at_end(heal: &Action) -> bool {
+    use ServerAction::{CancelCrash, Clock, Crash, CrashAt, Disk, Kill, Nominate, Pause, Restart, Resume};
+    match heal {
+        Action::Server(Clock(..)) => true,
+        Action::Link(_) | Action::Server(CancelCrash(_) | Disk(..) | Resume(_) | Restart(_)) => false,
+        // These heal nothing.
+        Action::Server(Crash(_) | CrashAt(..) | Kill(_) | Pause(_) | Nominate(_))
+        | Action::Setup(_)
+        | Action::Wait(_)
+        | Action::Client(_)
+        | Action::Check(_)
+        | Action::Opaque(_) => false,
+    }
 }
 
 /// Cuts off all messages to the leader, and lets its clock run fast. The leader still sends, and becomes a candidate
@@ -133,5 +151,7 @@ fn demand_availability(testbed: &mut Testbed<'_>, leader: NodeName) -> Result<()
     [ScheduleCheck::Linearizable, ScheduleCheck::Durable, ScheduleCheck::Chains]
         .into_iter()
         .try_for_each(|check| testbed.probe(check))?;
-    testbed.execute(&format!("clock {leader} rate 4\ncut * -> {leader}\nverify available"))
+    testbed.perform(ServerAction::Clock(leader, FAST_CLOCK))?;
+    testbed.perform(LinkAction::Cut(LinkSelector::one_way(NodeSelector::Any, leader)))?;
+    testbed.perform(CheckAction::Verify(ScheduleCheck::Available))
 }

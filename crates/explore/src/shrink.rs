@@ -11,12 +11,13 @@ use splitbrain_core::base::Span;
 use splitbrain_protocols::Protocol;
 use splitbrain_sim::cluster::Interruption;
 
+use crate::action::{Action, CheckAction, SetupAction, script_of};
+use crate::plan::ScheduleCheck;
 use crate::program::ProgramSchedule;
 use crate::run::{Flaw, KIND_LIMIT_REACHED, ServersUnderTest, run_schedule};
-use crate::schedule::VERIFY_ALL;
 use crate::search::FailingSchedule;
 use crate::simplification::{
-    numbered_anew, simpler_lines, single_faults, time_of, with_leader, without_beginning, without_commands,
+    renumbered, simpler_actions, single_faults, with_leader, without_beginning, without_commands,
 };
 
 /// How many shorter scripts are tried at most in memory.
@@ -32,8 +33,8 @@ const SEEDS: &[u64] = &[1, 2, 3, 4, 5];
 const SHORT_ENOUGH: usize = 12;
 /// How many seeds are tried for each shorter script then.
 const OTHER_SEEDS: usize = 8;
-/// The lines that are tried in place of several.
-const OTHER_WAITS: [&str; 5] = ["wait 1ms", "wait 10ms", "wait 100ms", "wait 500ms", "wait 1s"];
+/// The waits that are tried in place of several lines.
+const OTHER_WAITS_MS: [u64; 5] = [1, 10, 100, 500, 1_000];
 
 /// A function that executes a script, and returns its flaw.
 pub type Rerun<'r> = dyn Fn(&str) -> Option<Flaw> + 'r;
@@ -45,13 +46,14 @@ impl FailingSchedule {
     #[must_use]
     pub fn shortened(self, run: &Rerun<'_>) -> Self {
         // A check that ended the run early may have nothing to judge with right servers.
-        let mut lines: Vec<_> = self.script.lines().map(str::to_owned).collect();
-        if let Some(last) = lines.last_mut().filter(|last| last.starts_with("verify ") && *last != "verify available") {
-            VERIFY_ALL.clone_into(last);
+        let mut lines = Action::parse_script(&self.script);
+        let available = Action::Check(CheckAction::Verify(ScheduleCheck::Available));
+        if let Some(last) = lines.last_mut().filter(|last| last.is_verify() && **last != available) {
+            *last = Action::VERIFY_ALL;
         }
-        let Some(flaw) = run(&text_of(&lines)) else { return self };
+        let Some(flaw) = run(&script_of(&lines)) else { return self };
         let tries = if flaw.kind == KIND_LIMIT_REACHED { TRIES_WITHOUT_END } else { TRIES };
-        let found = Self { script: text_of(&lines), flaw, ..self };
+        let found = Self { script: script_of(&lines), flaw, ..self };
         found.shorten_memoized(run, &|kind, run| shrink_across_seeds(lines.clone(), kind, tries, run))
     }
 
@@ -100,16 +102,16 @@ impl FailingSchedule {
         if schedule.ends_at_start(&self.script) {
             return self;
         }
-        let [own, faults] = schedule.changeable(&self.script);
-        let seed_line = self.script.lines().next().unwrap_or_default().to_owned();
+        let actions = Action::parse_script(&self.script);
+        let [setup, faults] = schedule.changeable(&actions);
         self.shorten_memoized(run, &|kind, run| {
-            let script = |lines: &[String]| schedule.script(&seed_line, lines);
-            let fails = |lines: &[String]| run(&script(lines)).is_some_and(|flaw| flaw.kind == kind);
-            let lines = [&own[..], &faults].concat();
-            let mut shrinker = Shrinker { fails: &fails, kept: own.len(), left: tries, lines };
-            shrinker.take_first_failing(single_faults(&faults).iter().map(|single| [&own[..], single].concat()));
+            let script = |lines: &[Action]| schedule.script(&actions[0], lines);
+            let fails = |lines: &[Action]| run(&script(lines)).is_some_and(|flaw| flaw.kind == kind);
+            let lines = [&setup[..], &faults].concat();
+            let mut shrinker = Shrinker { fails: &fails, kept: setup.len(), left: tries, lines };
+            shrinker.take_first_failing(single_faults(&faults).iter().map(|single| [&setup[..], single].concat()));
             // With fewer servers and requests all further runs are faster.
-            (0..own.len()).rev().for_each(|at| shrinker.simplify_line(at));
+            (0..setup.len()).rev().for_each(|at| shrinker.simplify_line(at));
             script(&shrinker.shorten(&[Shrinker::drop_lines, Shrinker::simplify_lines]))
         })
     }
@@ -122,26 +124,26 @@ impl FailingSchedule {
             |script: &str| flaws.borrow_mut().entry(script.to_owned()).or_insert_with(|| run(script)).clone();
         let script = shorten(&self.flaw.kind, &remembering);
         let mut flaws = flaws.take();
-        let without_seed = script.strip_prefix(&format!("seed {}\n", SEEDS[0])).unwrap_or(&script);
+        let without_seed = script.strip_prefix(&script_with_seed(SEEDS[0], &[])).unwrap_or(&script);
         let flaw = flaws.remove(without_seed).flatten().or_else(|| flaws.remove(&script).flatten());
         Self { flaw: flaw.unwrap_or(self.flaw), script, ..self }
     }
 }
 
-fn text_of(lines: &[String]) -> String {
-    lines.join("\n") + "\n"
+fn script_with_seed(seed: u64, lines: &[Action]) -> String {
+    script_of([&Action::Setup(SetupAction::Seed(seed))].into_iter().chain(lines))
 }
 
 /// Shortens the script of state machines, and makes it fail with any seed if a choice of the leader does that.
-fn shrink_across_seeds(mut lines: Vec<String>, kind: &str, tries: usize, run: &Rerun<'_>) -> String {
-    let named: Option<u64> = lines[0].strip_prefix("seed ").and_then(|seed| seed.parse().ok());
+fn shrink_across_seeds(mut lines: Vec<Action>, kind: &str, tries: usize, run: &Rerun<'_>) -> String {
+    let named = if let Action::Setup(SetupAction::Seed(seed)) = lines[0] { Some(seed) } else { None };
     lines.drain(..usize::from(named.is_some()));
     let first_seed = named.unwrap_or(SEEDS[0]);
-    let fails_with = |seed: u64, lines: &[String]| {
-        let text = if seed == SEEDS[0] { text_of(lines) } else { format!("seed {seed}\n{}", text_of(lines)) };
+    let fails_with = |seed: u64, lines: &[Action]| {
+        let text = if seed == SEEDS[0] { script_of(lines) } else { script_with_seed(seed, lines) };
         run(&text).is_some_and(|flaw| flaw.kind == kind)
     };
-    let shortened = |lines, tries, fails: &dyn Fn(&[String]) -> bool| {
+    let shortened = |lines, tries, fails: &dyn Fn(&[Action]) -> bool| {
         Shrinker { fails, kept: 1, left: tries, lines }.shorten(&[
             Shrinker::drop_lines,
             Shrinker::join_waits,
@@ -153,36 +155,36 @@ fn shrink_across_seeds(mut lines: Vec<String>, kind: &str, tries: usize, run: &R
         ])
     };
     let shortest = shortened(lines, tries, &|lines| fails_with(first_seed, lines));
-    let fails_with_every_seed = |lines: &[String]| SEEDS.iter().all(|seed| fails_with(*seed, lines));
-    let certain = |lines: &[String]| {
+    let fails_with_every_seed = |lines: &[Action]| SEEDS.iter().all(|seed| fails_with(*seed, lines));
+    let certain = |lines: &[Action]| {
         std::iter::once(lines.to_vec()).chain(with_leader(lines)).take(tries).find(|lines| fails_with_every_seed(lines))
     };
     // Some lines only shift the random timeouts. Another seed may make those lines unnecessary.
     let first_failing_seed =
-        |lines: &[String]| named.into_iter().chain(SEEDS[0]..).take(OTHER_SEEDS).find(|seed| fails_with(*seed, lines));
+        |lines: &[Action]| named.into_iter().chain(SEEDS[0]..).take(OTHER_SEEDS).find(|seed| fails_with(*seed, lines));
     let shortest = match shortest.len() > SHORT_ENOUGH {
         true => shortened(shortest, tries / OTHER_SEEDS, &|lines| first_failing_seed(lines).is_some()),
         false => shortest,
     };
     match certain(&shortest) {
-        Some(certain) => text_of(&shortened(certain, tries, &fails_with_every_seed)),
-        None => format!("seed {}\n{}", first_failing_seed(&shortest).unwrap_or(first_seed), text_of(&shortest)),
+        Some(certain) => script_of(&shortened(certain, tries, &fails_with_every_seed)),
+        None => script_with_seed(first_failing_seed(&shortest).unwrap_or(first_seed), &shortest),
     }
 }
 
 /// Removes parts of a script while it still fails.
 struct Shrinker<'f> {
-    fails: &'f dyn Fn(&[String]) -> bool,
+    fails: &'f dyn Fn(&[Action]) -> bool,
     /// How many of the first lines are not removed.
     kept: usize,
     /// How many more scripts may be tried.
     left: usize,
-    lines: Vec<String>,
+    lines: Vec<Action>,
 }
 
 impl Shrinker<'_> {
     /// Takes a step only when those before it remove nothing more: the later ones try many more scripts.
-    fn shorten(mut self, steps: &[fn(&mut Self)]) -> Vec<String> {
+    fn shorten(mut self, steps: &[fn(&mut Self)]) -> Vec<Action> {
         let mut has_changed = true;
         while has_changed && self.left > 0 {
             has_changed = steps.iter().any(|step| {
@@ -191,13 +193,12 @@ impl Shrinker<'_> {
                 self.lines != before
             });
         }
-        let renumbered = numbered_anew(&self.lines);
-        self.take_if_failing(renumbered);
+        self.take_if_failing(renumbered(&self.lines));
         self.lines
     }
 
     /// Takes other lines in place of the present ones if they fail. Returns whether they were taken.
-    fn take_if_failing(&mut self, lines: Vec<String>) -> bool {
+    fn take_if_failing(&mut self, lines: Vec<Action>) -> bool {
         if self.left == 0 || lines == self.lines {
             return false;
         }
@@ -215,16 +216,15 @@ impl Shrinker<'_> {
         let mut size = (self.lines.len() - self.kept).div_ceil(2);
         while size > 0 {
             // A check at the end is needed as a rule, and would make every removal with it fail.
-            let ends_with_check = size > 1 && self.lines.last().is_some_and(|last| last.starts_with("verify "));
+            let ends_with_check = size > 1 && self.lines.last().is_some_and(Action::is_verify);
             let mut end = self.lines.len() - usize::from(ends_with_check);
             while end > self.kept {
                 let begin = end.saturating_sub(size).max(self.kept);
-                let time =
-                    self.lines[begin..end].iter().filter_map(|line| time_of(line)).reduce(|sum, time| sum + time);
+                let time = self.lines[begin..end].iter().filter_map(Action::wait_time).reduce(|sum, time| sum + time);
                 if !self.replace(begin..end, &[])
                     && let Some(time) = time.filter(|_| end - begin > 1)
                 {
-                    self.replace(begin..end, &[format!("wait {time}")]);
+                    self.replace(begin..end, &[Action::Wait(time)]);
                 }
                 end = begin;
             }
@@ -232,7 +232,7 @@ impl Shrinker<'_> {
         }
     }
 
-    fn take_first_failing(&mut self, candidates: impl IntoIterator<Item = Vec<String>>) {
+    fn take_first_failing(&mut self, candidates: impl IntoIterator<Item = Vec<Action>>) {
         for lines in candidates {
             if self.left == 0 || self.take_if_failing(lines) {
                 return;
@@ -240,14 +240,14 @@ impl Shrinker<'_> {
         }
     }
 
-    fn replace(&mut self, old: Range<usize>, new: &[String]) -> bool {
+    fn replace(&mut self, old: Range<usize>, new: &[Action]) -> bool {
         self.take_if_failing(spliced(&self.lines, old, new))
     }
 
     fn join_waits(&mut self) {
         for at in (1..self.lines.len()).rev() {
-            if let Some((one, other)) = time_of(&self.lines[at - 1]).zip(time_of(&self.lines[at])) {
-                self.replace(at - 1..at + 1, &[format!("wait {}", one + other)]);
+            if let Some((one, other)) = self.lines[at - 1].wait_time().zip(self.lines[at].wait_time()) {
+                self.replace(at - 1..at + 1, &[Action::Wait(one + other)]);
             }
         }
     }
@@ -258,7 +258,7 @@ impl Shrinker<'_> {
 
     fn simplify_line(&mut self, at: usize) {
         let lines = self.lines.clone();
-        self.take_first_failing(simpler_lines(&lines[at]).iter().map(|new| spliced(&lines, at..at + 1, new)));
+        self.take_first_failing(simpler_actions(&lines[at]).iter().map(|new| spliced(&lines, at..at + 1, new)));
     }
 
     fn drop_commands(&mut self) {
@@ -285,18 +285,19 @@ impl Shrinker<'_> {
         let Some(lines) = self.lines_if_few() else { return };
         let ranges =
             (self.kept..lines.len()).flat_map(|at| [at..at + 3, at..at + 2]).filter(|range| range.end <= lines.len());
-        let with_waits =
-            |range: Range<usize>| OTHER_WAITS.map(|wait| spliced(&lines, range.clone(), &[wait.to_owned()]));
+        let with_waits = |range: Range<usize>| {
+            OTHER_WAITS_MS.map(|time| spliced(&lines, range.clone(), &[Action::Wait(Span::milliseconds(time))]))
+        };
         self.take_first_failing(ranges.flat_map(with_waits));
     }
 
     /// Returns the lines, if enough tries are left for each pair of them.
-    fn lines_if_few(&self) -> Option<Vec<String>> {
+    fn lines_if_few(&self) -> Option<Vec<Action>> {
         (self.lines.len().pow(2) <= self.left).then(|| self.lines.clone())
     }
 }
 
-fn spliced(lines: &[String], old: Range<usize>, new: &[String]) -> Vec<String> {
+fn spliced(lines: &[Action], old: Range<usize>, new: &[Action]) -> Vec<Action> {
     [&lines[..old.start], new, &lines[old.end..]].concat()
 }
 
@@ -320,11 +321,12 @@ mod tests {
         let script: String = (1..=60).map(|number| format!("pause s{number}\nwait 1ms\n")).collect();
         let fails = |script: &str| {
             let between = script.split_once("pause s3\n").and_then(|(_, rest)| rest.split_once("pause s40\n"));
-            let waited = between.map_or(0, |(lines, _)| lines.lines().filter_map(time_of).map(|time| time.0).sum());
-            waited >= 7_000 && has(script, VERIFY_ALL)
+            let between = between.map_or_else(Vec::new, |(lines, _)| Action::parse_script(lines));
+            let waited: u64 = between.iter().filter_map(Action::wait_time).map(|time| time.0).sum();
+            waited >= 7_000 && has(script, "verify all")
         };
-        let shortest = shortened(&format!("cluster reads=index\n{script}verify durable\n"), fails);
-        assert_eq!(shortest, "cluster\npause s3\nwait 7ms\npause s40\nverify all\n");
+        let shortest = shortened(&format!("cluster servers=2 reads=index\n{script}verify durable\n"), fails);
+        assert_eq!(shortest, "cluster servers=1\npause s3\nwait 7ms\npause s40\nverify all\n");
     }
 
     #[test]

@@ -1,170 +1,343 @@
-//! Proposes simpler forms of the lines of a script. The [shrinker](crate::shrink) tries them.
+//! Proposes simpler forms of the actions of a schedule. The [shrinker](crate::shrink) tries them.
 //!
-//! Proposals remove text or reduce a number, so that shortening ends. There are two exceptions: [`with_leader`] adds
-//! lines, and `verify all` is expanded once.
+//! A proposal removes something or reduces a number, so that shrinking terminates. There are two exceptions:
+//! [`with_leader`] adds actions, and `verify all` is expanded once. The shrinker takes the first proposal that still
+//! fails, so their order is part of what a seed finds.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use splitbrain_core::base::Span;
+use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::fault::DiskFault;
+
+use crate::action::{
+    Action, CheckAction, ClientAction, ClusterSetup, CrashTrigger, KeyOperation, KeyRequest, LinkAction, LinkSelector,
+    MessageSelector, NodeSelector, ServerAction, ServerSelector, SetupAction, WorkloadSetup,
+};
 
 /// The numbers that are tried in place of greater ones, the simplest first.
-const SIMPLE: [u64; 4] = [1, 2, 3, 10];
-/// The times that are tried in place of longer ones, in milliseconds.
-const SIMPLE_TIMES: [u64; 6] = [1, 2, 10, 100, 500, 1_000];
-/// Words that a command has only if they matter.
-const OPTIONS: [&str; 3] = ["reads=index", "prevote=off", "before"];
-/// The commands that decide when messages arrive.
-const PACING: [&str; 4] = ["delay", "hold", "deliver", "release"];
+const SIMPLE_NUMBERS: [u32; 4] = [1, 2, 3, 10];
+/// The durations that are tried in place of longer ones.
+const SIMPLE_TIMES_MS: [u64; 6] = [1, 2, 10, 100, 500, 1_000];
 /// How many faults of a program's schedule are tried alone.
-const MOST_SINGLE_FAULTS: usize = 8;
+const MAX_SINGLE_FAULTS: usize = 8;
+/// A wait that is long enough for a few round trips, such as those of an election.
+const SHORT_WAIT: Action = Action::Wait(Span::milliseconds(10));
 
-/// Returns what may take the place of a line, the simplest first.
-pub fn simpler_lines(line: &str) -> Vec<Vec<String>> {
-    let words: Vec<_> = line.split(' ').collect();
-    let mut lines: Vec<String> = match words[..] {
-        // An operation that is awaited, and one without a condition.
-        ["async", name, "=", "cas", client, key, _, to] => {
-            vec![words[3..].join(" "), format!("async {name} = put {client} {key} {to}")]
+/// Returns what may replace an action, the simplest first.
+pub fn simpler_actions(action: &Action) -> Vec<Vec<Action>> {
+    fn each_alone(actions: impl IntoIterator<Item: Into<Action>>) -> Vec<Vec<Action>> {
+        actions.into_iter().map(|action| vec![action.into()]).collect()
+    }
+    match action {
+        Action::Setup(SetupAction::Cluster(cluster)) => {
+            each_alone(simpler_clusters(*cluster).map(SetupAction::Cluster))
         }
-        ["async", _, "=", ..] => vec![words[3..].join(" ")],
-        ["cas", client, key, _, to] => vec![format!("put {client} {key} {to}")],
-        ["crash", server, "when" | "after", ..] => vec![format!("crash {server}")],
-        ["duplicate", .., "after", _] => vec![words[..words.len() - 2].join(" ")],
-        _ => Vec::new(),
+        Action::Setup(SetupAction::Workload(workload)) => {
+            each_alone(simpler_workloads(workload).map(SetupAction::Workload))
+        }
+        Action::Wait(time) => each_alone(shorter(*time).map(Action::Wait)),
+        Action::Client(action) => each_alone(simpler_client_actions(*action)),
+        Action::Link(action) => each_alone(simpler_link_actions(action)),
+        Action::Server(action) => each_alone(simpler_server_actions(action)),
+        // `verify all` also heals faults and lets time pass. A script that needs no more than that should say so.
+        Action::Check(CheckAction::VerifyAll) => vec![vec![
+            Action::RESET_NETWORK,
+            ServerAction::Restart(ServerSelector::All).into(),
+            Action::Wait(Span::seconds(1)),
+        ]],
+        Action::Setup(SetupAction::Seed(_) | SetupAction::Nodes(_))
+        | Action::Check(CheckAction::Verify(_) | CheckAction::Stabilize)
+        | Action::Opaque(_) => Vec::new(),
+    }
+}
+
+fn simpler_clusters(cluster: ClusterSetup) -> impl Iterator<Item = ClusterSetup> {
+    let clients = cluster.clients.into_iter().flat_map(smaller);
+    smaller(cluster.servers)
+        .map(move |servers| ClusterSetup { servers, ..cluster })
+        .chain(clients.map(move |clients| ClusterSetup { clients: Some(clients), ..cluster }))
+        .chain(cluster.reads_by_index.then_some(ClusterSetup { reads_by_index: false, ..cluster }))
+        .chain(cluster.lacks_prevotes.then_some(ClusterSetup { lacks_prevotes: false, ..cluster }))
+}
+
+/// The time stays, because it is computed from the faults.
+fn simpler_workloads(workload: &WorkloadSetup) -> impl Iterator<Item = WorkloadSetup> {
+    let clients = absent_or(workload.clients, smaller);
+    smaller(workload.rate)
+        .map(|rate| WorkloadSetup { rate, ..workload.clone() })
+        .chain(clients.map(|clients| WorkloadSetup { clients, ..workload.clone() }))
+}
+
+/// Proposes an operation that is awaited, and a `put` in place of a `cas`.
+fn simpler_client_actions(action: ClientAction) -> Vec<ClientAction> {
+    let as_put = |operation: KeyOperation| match operation.request {
+        KeyRequest::Cas { to, .. } => Some(KeyOperation { request: KeyRequest::Put(to), ..operation }),
+        KeyRequest::Get | KeyRequest::Put(_) => None,
     };
-    for (at, word) in words.iter().enumerate() {
-        let with = |new: Option<String>| {
-            let mut words = words.clone();
-            words.splice(at..=at, new.as_deref());
-            words.join(" ")
-        };
-        let is_optional = OPTIONS.contains(word) || words[0] == "workload" && word.starts_with("clients=");
-        lines.extend(is_optional.then(|| with(None)));
-        lines.extend(simpler_words(word).into_iter().map(Some).map(with));
+    match action {
+        ClientAction::Call(operation) => Vec::from_iter(as_put(operation).map(ClientAction::Call)),
+        ClientAction::Async { number, operation } => {
+            let put = as_put(operation).map(|operation| ClientAction::Async { number, operation });
+            [ClientAction::Call(operation)].into_iter().chain(put).collect()
+        }
+        ClientAction::Join { .. } | ClientAction::Connect { .. } => Vec::new(),
     }
-    // `verify all` also lifts faults and lets time pass. A script that needs no more than that should say so.
-    let unjudged = ["network reset", "restart all", "wait 1s"].map(str::to_owned).to_vec();
-    lines.into_iter().map(|line| vec![line]).chain((line == "verify all").then_some(unjudged)).collect()
 }
 
-/// Returns smaller numbers, as in `300ms` and `servers=5`, and fewer nodes, as in `s1,s2`.
-fn simpler_words(word: &str) -> Vec<String> {
-    if let Ok(time) = word.parse::<Span>() {
-        let times = SIMPLE_TIMES.into_iter().map(Span::milliseconds);
-        return times.take_while(|simple| *simple < time).map(|simple| simple.to_string()).collect();
+fn simpler_link_actions(action: &LinkAction) -> Vec<LinkAction> {
+    use LinkAction::{
+        Cut, Delay, Deliver, DeliverNext, Drop, DropNext, Duplicate, DuplicateNext, Hold, HoldNext, Loss, Mend,
+        Release, Reset,
+    };
+    match action {
+        Cut(links) => fewer_links(links).map(Cut).collect(),
+        Mend(links) => fewer_links(links).map(Mend).collect(),
+        Drop(messages) => fewer_messages(messages).map(Drop).collect(),
+        Deliver(messages) => fewer_messages(messages).map(Deliver).collect(),
+        Hold(messages) => fewer_messages(messages).map(Hold).collect(),
+        Release(messages) => fewer_messages(messages).map(Release).collect(),
+        // Each of these names at most one node at either end.
+        DropNext(_) | HoldNext(_) | DeliverNext { .. } => Vec::new(),
+        DuplicateNext { messages, lag } => {
+            absent_or(*lag, shorter).map(|lag| DuplicateNext { messages: messages.clone(), lag }).collect()
+        }
+        Duplicate { percent, lag } => {
+            absent_or(*lag, shorter).map(|lag| Duplicate { percent: *percent, lag }).collect()
+        }
+        Delay { nodes, delay, jitter } => {
+            let with = |delay, jitter| Delay { nodes: nodes.clone(), delay, jitter };
+            let less_jitter = jitter.iter().copied().flat_map(shorter).map(|jitter| with(*delay, Some(jitter)));
+            shorter(*delay).map(|delay| with(delay, *jitter)).chain(less_jitter).collect()
+        }
+        Loss { .. } | Reset => Vec::new(),
     }
-    if let Some((key, number)) = word.split_once('=').and_then(|(key, number)| Some((key, number.parse::<u64>().ok()?)))
-    {
-        return SIMPLE
-            .into_iter()
-            .take_while(|simple| *simple < number)
-            .map(|simple| format!("{key}={simple}"))
-            .collect();
+}
+
+fn simpler_server_actions(action: &ServerAction) -> Vec<ServerAction> {
+    use ServerAction::{CancelCrash, Clock, Crash, CrashAt, Disk, Kill, Nominate, Pause, Restart, Resume};
+    match action {
+        Crash(servers) => fewer_servers(servers).map(Crash).collect(),
+        CancelCrash(servers) => fewer_servers(servers).map(CancelCrash).collect(),
+        Kill(servers) => fewer_servers(servers).map(Kill).collect(),
+        Restart(servers) => fewer_servers(servers).map(Restart).collect(),
+        Pause(servers) => fewer_servers(servers).map(Pause).collect(),
+        Resume(servers) => fewer_servers(servers).map(Resume).collect(),
+        CrashAt(server, trigger) => {
+            let mut simpler = vec![Crash((*server).into())];
+            if let CrashTrigger::Sends { kind, to, is_before: true } = trigger {
+                let after = CrashTrigger::Sends { kind: kind.clone(), to: to.clone(), is_before: false };
+                simpler.push(CrashAt(*server, after));
+            }
+            simpler
+        }
+        Disk(servers, fault) => match fault {
+            DiskFault::Slow { by } => shorter(*by).map(|by| Disk(servers.clone(), DiskFault::Slow { by })).collect(),
+            DiskFault::Lie
+            | DiskFault::Torn
+            | DiskFault::Flip { .. }
+            | DiskFault::Full
+            | DiskFault::Wipe
+            | DiskFault::Heal => Vec::new(),
+        },
+        Nominate(_) | Clock(..) => Vec::new(),
     }
-    let nodes: Vec<_> = word.split(',').collect();
-    let without =
-        |left_out: &&str| nodes.iter().filter(|node| *node != left_out).copied().collect::<Vec<_>>().join(",");
-    nodes.iter().filter(|_| nodes.len() > 1).map(without).collect()
 }
 
-/// Returns the lines that make each server lead. There are none if the first line starts no cluster.
-fn nominations(lines: &[String]) -> Vec<[String; 2]> {
-    let number = |line: &String| line.strip_prefix("cluster servers=")?.split(' ').next()?.parse::<u32>().ok();
-    let servers = 1..=lines.first().and_then(number).unwrap_or_default();
-    servers.map(|server| [format!("nominate s{server}"), "wait 10ms".to_owned()]).collect()
+fn smaller(number: u32) -> impl Iterator<Item = u32> {
+    SIMPLE_NUMBERS.into_iter().take_while(move |simple| *simple < number)
 }
 
-/// Returns the scripts in which a nomination takes the place of more than two of the first commands, the shortest first.
-pub fn without_beginning(lines: &[String]) -> Vec<Vec<String>> {
-    let nominations = nominations(lines);
-    let with_rest = |rest: usize| nominations.iter().map(move |new| [&lines[..1], new, &lines[rest..]].concat());
-    (4..lines.len()).rev().flat_map(with_rest).collect()
+fn shorter(time: Span) -> impl Iterator<Item = Span> {
+    SIMPLE_TIMES_MS.into_iter().map(Span::milliseconds).take_while(move |simple| *simple < time)
 }
 
-/// Returns the scripts without all lines of one command, or without all that set the pace of messages. Such lines often
-/// need each other, and a wait may have to take their place.
-pub fn without_commands(lines: &[String], kept: usize) -> Vec<Vec<String>> {
-    let (head, rest) = lines.split_at(kept);
-    let commands: BTreeSet<_> = rest.iter().map(|line| command_of(line)).collect();
-    let groups = std::iter::once(PACING.to_vec()).chain(commands.into_iter().map(|command| vec![command]));
-    let without = |group: Vec<&str>| {
-        let others = rest.iter().filter(|line| !group.contains(&command_of(line)));
-        let shorter: Vec<_> = head.iter().chain(others).cloned().collect();
+/// Returns the simpler forms of an option that is set: first its absence, then its simpler values.
+fn absent_or<T, I: Iterator<Item = T>>(option: Option<T>, simpler: fn(T) -> I) -> impl Iterator<Item = Option<T>> {
+    option.into_iter().flat_map(move |value| [None].into_iter().chain(simpler(value).map(Some)))
+}
+
+fn fewer_messages(messages: &MessageSelector) -> impl Iterator<Item = MessageSelector> {
+    fewer_links(&messages.links).map(|links| MessageSelector { kind: messages.kind.clone(), links })
+}
+
+fn fewer_links(links: &LinkSelector) -> impl Iterator<Item = LinkSelector> {
+    let fewer = |end: &NodeSelector| match end {
+        NodeSelector::Any => Vec::new(),
+        NodeSelector::Only(nodes) => without_each(nodes).map(NodeSelector::Only).collect(),
+    };
+    let senders = fewer(&links.from).into_iter().map(|from| LinkSelector { from, ..links.clone() });
+    senders.chain(fewer(&links.to).into_iter().map(|to| LinkSelector { to, ..links.clone() }))
+}
+
+fn fewer_servers(servers: &ServerSelector) -> impl Iterator<Item = ServerSelector> {
+    let listed: &[NodeName] = match servers {
+        ServerSelector::All => &[],
+        ServerSelector::Only(servers) => servers,
+    };
+    without_each(listed).map(ServerSelector::Only)
+}
+
+/// Returns the lists that lack one node each. A single node stays.
+fn without_each(nodes: &[NodeName]) -> impl Iterator<Item = Vec<NodeName>> {
+    (0..nodes.len()).filter(|_| nodes.len() > 1).map(|index| [&nodes[..index], &nodes[index + 1..]].concat())
+}
+
+/// Returns the actions that make each server the leader. There are none if the first action starts no cluster.
+fn nominations(actions: &[Action]) -> Vec<[Action; 2]> {
+    let Some(Action::Setup(SetupAction::Cluster(cluster))) = actions.first() else { return Vec::new() };
+    (1..=cluster.servers).map(|server| [ServerAction::Nominate(NodeName::server(server)).into(), SHORT_WAIT]).collect()
+}
+
+/// Returns the schedules in which a nomination replaces more than two of the first actions, the shortest first.
+pub fn without_beginning(actions: &[Action]) -> Vec<Vec<Action>> {
+    let nominations = nominations(actions);
+    let with_rest = |rest: usize| nominations.iter().map(move |new| [&actions[..1], new, &actions[rest..]].concat());
+    (4..actions.len()).rev().flat_map(with_rest).collect()
+}
+
+/// Returns the schedules without all actions that time the delivery of messages, or without all actions of one command.
+/// Such actions often need each other, and a wait may have to replace them.
+pub fn without_commands(actions: &[Action], kept: usize) -> Vec<Vec<Action>> {
+    let (head, rest) = actions.split_at(kept);
+    let without = |is_removed: &dyn Fn(&Action) -> bool| {
+        let shorter: Vec<_> = head.iter().chain(rest.iter().filter(|action| !is_removed(action))).cloned().collect();
         let mut with_wait = shorter.clone();
-        with_wait.insert(shorter.len().saturating_sub(1).max(kept), "wait 10ms".to_owned());
+        with_wait.insert(shorter.len().saturating_sub(1).max(kept), SHORT_WAIT);
         [shorter, with_wait]
     };
-    groups.flat_map(without).filter(|shorter| shorter.len() < lines.len()).collect()
+    let commands: BTreeSet<_> = rest.iter().map(Action::command).collect();
+    let without_one = commands.into_iter().flat_map(|command| without(&|action| action.command() == command));
+    without(&times_delivery).into_iter().chain(without_one).filter(|shorter| shorter.len() < actions.len()).collect()
 }
 
-/// Returns schedules of one fault each for a program, made of the last faults of a longer one. Many mistakes need no
-/// more, and such a script runs in a fraction of the time.
-pub fn single_faults(faults: &[String]) -> Vec<Vec<String>> {
-    const LIFTINGS: [&str; 6] = ["wait", "restart", "resume", "mend", "release", "deliver"];
-    let mut seen = BTreeSet::new();
-    let last = faults.iter().rev().filter(|line| !LIFTINGS.contains(&command_of(line)) && seen.insert(*line));
-    let alone = |fault: &String| {
-        let lasts = (command_of(fault) != "kill").then_some("wait 2s");
-        ["wait 1s", fault].into_iter().chain(lasts).map(str::to_owned).collect::<Vec<_>>()
+/// Returns whether an action decides when messages arrive.
+fn times_delivery(action: &Action) -> bool {
+    use LinkAction::{
+        Cut, Delay, Deliver, DeliverNext, Drop, DropNext, Duplicate, DuplicateNext, Hold, HoldNext, Loss, Mend,
+        Release, Reset,
     };
-    last.take(MOST_SINGLE_FAULTS).map(alone).filter(|single| single.len() < faults.len()).collect()
+    let Action::Link(action) = action else { return false };
+    match action {
+        Delay { .. } | Hold(_) | HoldNext(_) | Deliver(_) | DeliverNext { .. } | Release(_) => true,
+        Cut(_) | Mend(_) | Drop(_) | DropNext(_) | Loss { .. } | Duplicate { .. } | DuplicateNext { .. } | Reset => {
+            false
+        }
+    }
 }
 
-/// Returns the time of a `wait`.
-pub fn time_of(line: &str) -> Option<Span> {
-    line.strip_prefix("wait ")?.parse().ok()
+/// Returns schedules of one fault each for a program, made of the last faults of a longer one. Many bugs need no more,
+/// and such a script runs in a fraction of the time.
+pub fn single_faults(actions: &[Action]) -> Vec<Vec<Action>> {
+    let mut faults = Vec::new();
+    for action in actions.iter().rev().filter(|action| may_be_fault(action)) {
+        if faults.len() < MAX_SINGLE_FAULTS && !faults.contains(&action) {
+            faults.push(action);
+        }
+    }
+    let alone = |fault: &Action| {
+        let is_instant = matches!(fault, Action::Server(ServerAction::Kill(_)));
+        let duration = (!is_instant).then_some(Action::Wait(Span::seconds(2)));
+        [Action::Wait(Span::seconds(1)), fault.clone()].into_iter().chain(duration).collect::<Vec<_>>()
+    };
+    faults.into_iter().map(alone).filter(|single| single.len() < actions.len()).collect()
 }
 
-/// Returns the first word of a line.
-pub fn command_of(line: &str) -> &str {
-    line.split(' ').next().unwrap_or_default()
+/// Returns whether the command of an action can inject a fault. Its values are ignored, so `loss * * 0%` counts.
+fn may_be_fault(action: &Action) -> bool {
+    use LinkAction::{
+        Cut, Delay, Deliver, DeliverNext, Drop, DropNext, Duplicate, DuplicateNext, Hold, HoldNext, Loss, Mend,
+        Release, Reset,
+    };
+    use ServerAction::{CancelCrash, Clock, Crash, CrashAt, Disk, Kill, Nominate, Pause, Restart, Resume};
+    match action {
+        Action::Link(Cut(_) | Drop(_) | DropNext(_) | Hold(_) | HoldNext(_))
+        | Action::Link(Loss { .. } | Duplicate { .. } | DuplicateNext { .. } | Delay { .. })
+        | Action::Server(Crash(_) | CrashAt(..) | Kill(_) | Pause(_) | Nominate(_) | Clock(..) | Disk(..))
+        | Action::Opaque(_) => true,
+        Action::Link(Mend(_) | Deliver(_) | DeliverNext { .. } | Release(_) | Reset)
+        | Action::Server(CancelCrash(_) | Restart(_) | Resume(_))
+        | Action::Setup(_)
+        | Action::Wait(_)
+        | Action::Client(_)
+        | Action::Check(_) => false,
+    }
 }
 
-/// Returns the scripts with one more nomination, which may make them fail with any seed.
-pub fn with_leader(lines: &[String]) -> impl Iterator<Item = Vec<String>> {
-    let nominations = nominations(lines);
-    let places = [1, 2].into_iter().flat_map(|length| (1..lines.len()).map(move |at| (length, at)));
-    places.flat_map(move |(length, at)| {
-        nominations.iter().map(|new| [&lines[..at], &new[..length], &lines[at..]].concat()).collect::<Vec<_>>()
+/// Returns the schedules with one more nomination, which may make them fail with any seed.
+pub fn with_leader(actions: &[Action]) -> impl Iterator<Item = Vec<Action>> {
+    let nominations = nominations(actions);
+    let insertions = [1, 2].into_iter().flat_map(|length| (1..actions.len()).map(move |at| (length, at)));
+    insertions.flat_map(move |(length, at)| {
+        nominations.iter().map(|new| [&actions[..at], &new[..length], &actions[at..]].concat()).collect::<Vec<_>>()
     })
 }
 
 /// Numbers operations and values, `o7` and `v7`, from 1 in the order in which they occur.
-pub fn numbered_anew(lines: &[String]) -> Vec<String> {
-    let mut numbers: BTreeMap<char, Vec<&str>> = BTreeMap::new();
-    let mut renumbered = Vec::new();
-    for line in lines {
-        let words = line.split(' ').map(|word| match word.strip_prefix(['o', 'v']).map(str::parse::<u64>) {
-            Some(Ok(_)) => {
-                let letter = if word.starts_with('o') { 'o' } else { 'v' };
-                let known = numbers.entry(letter).or_default();
-                let index = known.iter().position(|known| *known == word).unwrap_or(known.len());
-                known.extend((index == known.len()).then_some(word));
-                format!("{letter}{}", index + 1)
+pub fn renumbered(actions: &[Action]) -> Vec<Action> {
+    let (mut actions, mut operations, mut values) = (actions.to_vec(), Vec::new(), Vec::new());
+    for action in &mut actions {
+        let Action::Client(action) = action else { continue };
+        let operation = match action {
+            ClientAction::Call(operation) => operation,
+            ClientAction::Async { number, operation } => {
+                renumber(number, &mut operations);
+                operation
             }
-            _ => word.to_owned(),
-        });
-        renumbered.push(words.collect::<Vec<_>>().join(" "));
+            ClientAction::Join { .. } | ClientAction::Connect { .. } => continue,
+        };
+        match &mut operation.request {
+            KeyRequest::Get => {}
+            KeyRequest::Put(value) => renumber(value, &mut values),
+            KeyRequest::Cas { from, to } => {
+                renumber(from, &mut values);
+                renumber(to, &mut values);
+            }
+        }
     }
-    renumbered
+    actions
+}
+
+/// Replaces a number by its position in `seen`, from 1. A new number is appended.
+fn renumber(number: &mut u64, seen: &mut Vec<u64>) {
+    let index = seen.iter().position(|old| old == number).unwrap_or(seen.len());
+    if index == seen.len() {
+        seen.push(*number);
+    }
+    *number = index as u64 + 1;
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::action::script_of;
+
+    fn simpler(line: &str) -> Vec<String> {
+        simpler_actions(&Action::parse(line)).concat().iter().map(ToString::to_string).collect()
+    }
 
     #[test]
     fn options_numbers_and_nodes_are_taken_away() {
-        let simpler = |line: &str| simpler_lines(line).concat();
         assert_eq!(simpler("cluster servers=2 prevote=off"), ["cluster servers=1 prevote=off", "cluster servers=2"]);
         assert_eq!(simpler("cut s1 -> s2,s3"), ["cut s1 -> s3", "cut s1 -> s2"]);
         assert_eq!(simpler("wait 4ms"), ["wait 1ms", "wait 2ms"]);
+        assert_eq!(simpler("duplicate * * 30% after 2ms"), ["duplicate * * 30%", "duplicate * * 30% after 1ms"]);
+        assert_eq!(simpler("crash s1 when sends a to * before"), ["crash s1", "crash s1 when sends a to *"]);
+        assert_eq!(simpler("async o2 = cas c1 x v1 v2"), ["cas c1 x v1 v2", "async o2 = put c1 x v2"]);
         assert_eq!(simpler("workload lin-kv rate=1 time=16s"), [""; 0], "the time follows the faults");
     }
 
     #[test]
+    fn a_line_that_a_user_wrote_is_not_simplified() {
+        assert_eq!(simpler("partition s1,s2 s3 for 5s"), [""; 0]);
+    }
+
+    #[test]
     fn operations_and_values_are_numbered_from_one() {
-        let lines = ["async o7 = put c1 x v7", "cas c2 x v7 v12", "async o13 = get c1 x"].map(str::to_owned);
-        assert_eq!(numbered_anew(&lines), ["async o1 = put c1 x v1", "cas c2 x v1 v2", "async o2 = get c1 x"]);
+        let actions =
+            Action::parse_script("async o7 = put c1 x v7\ncas c2 x v7 v12\nasync o13 = get c1 x\ndrop v9 * *\n");
+        assert_eq!(
+            script_of(&renumbered(&actions)),
+            "async o1 = put c1 x v1\ncas c2 x v1 v2\nasync o2 = get c1 x\ndrop v9 * *\n"
+        );
     }
 }

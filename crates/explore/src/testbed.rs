@@ -1,13 +1,13 @@
 //! What the nemesis knows when it chooses a command: the cluster, the messages in flight, and the faults in force.
 
-use std::fmt::Display;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use splitbrain_core::base::{Dice, NodeName, Span};
 use splitbrain_core::trace::MessageName;
 use splitbrain_core::wire::ServerRole;
 use splitbrain_sim::cluster::SimulatedCluster;
 
+use crate::action::{Action, CheckAction, LinkAction, LinkSelector, MessageSelector, NodeSelector};
 use crate::live::{LiveRun, RunEnd};
 use crate::plan::{ScheduleCheck, ScheduleFault, SchedulePlan};
 use crate::traffic::{MessageHeader, TrafficObserver, TypeIndex};
@@ -45,8 +45,8 @@ pub struct Testbed<'r> {
     pub target: ClusterShape,
     pub traffic: TrafficObserver,
     pub dice: Dice,
-    /// For each fault that lasts, the command that lifts it.
-    pub heal_commands: Vec<String>,
+    /// For each active fault, the action that heals it.
+    pub pending_heals: Vec<Action>,
     /// The message in flight that the next command is about.
     pub focus: Option<MessageHeader>,
     /// Whether a script can name each type of messages, by index.
@@ -55,7 +55,7 @@ pub struct Testbed<'r> {
 
 impl<'r> Testbed<'r> {
     pub fn new(run: &'r mut LiveRun, target: ClusterShape, traffic: TrafficObserver, dice: Dice) -> Self {
-        Self { run, target, traffic, dice, heal_commands: Vec::new(), focus: None, is_nameable: Vec::new() }
+        Self { run, target, traffic, dice, pending_heals: Vec::new(), focus: None, is_nameable: Vec::new() }
     }
 
     pub fn cluster(&self) -> &SimulatedCluster {
@@ -73,29 +73,19 @@ impl<'r> Testbed<'r> {
 
     /// Judges the run so far by a check that takes no time, unless it is switched off.
     pub fn probe(&mut self, check: ScheduleCheck) -> Result<(), RunEnd> {
-        if self.target.plan.allows(check) { self.run.probe(&format!("verify {}", check.name())) } else { Ok(()) }
+        if self.target.plan.allows(check) { self.run.probe(CheckAction::Verify(check)) } else { Ok(()) }
     }
 
-    pub fn execute(&mut self, text: &str) -> Result<(), RunEnd> {
-        self.run.execute(text)
+    pub fn perform(&mut self, action: impl Into<Action>) -> Result<(), RunEnd> {
+        self.run.perform(action)
     }
 
-    /// Executes a fault that lasts until `heal_command` is executed.
-    pub fn inject(&mut self, fault: &str, heal_command: String) -> Result<(), RunEnd> {
-        if !self.heal_commands.contains(&heal_command) {
-            self.heal_commands.push(heal_command);
-        }
-        self.execute(fault)
-    }
-
-    /// Cuts links, until the nemesis heals them.
-    pub fn cut(&mut self, links: &impl Display) -> Result<(), RunEnd> {
-        self.inject(&format!("cut {links}"), format!("mend {links}"))
-    }
-
-    /// Holds messages, until the nemesis releases them.
-    pub fn hold(&mut self, messages: &impl Display) -> Result<(), RunEnd> {
-        self.inject(&format!("hold {messages}"), format!("release {messages}"))
+    /// Executes a fault, which stays active until the nemesis executes its [undo](Action::undo).
+    pub fn inject(&mut self, fault: impl Into<Action>) -> Result<(), RunEnd> {
+        let fault = fault.into();
+        let heal = fault.undo().filter(|heal| !self.pending_heals.contains(heal));
+        self.pending_heals.extend(heal);
+        self.perform(fault)
     }
 
     /// Returns those of these messages that faults can aim at.
@@ -116,12 +106,15 @@ impl<'r> Testbed<'r> {
     }
 
     /// Returns the name of a type, unless a script cannot name it: programs choose their types freely.
-    pub fn type_name(&mut self, kind: TypeIndex) -> Option<Rc<str>> {
+    pub fn type_name(&mut self, kind: TypeIndex) -> Option<Arc<str>> {
         while self.is_nameable.len() <= kind {
             let name = self.traffic.name(self.is_nameable.len());
             let is_word = name.starts_with(|letter: char| letter.is_ascii_alphabetic())
                 && name.chars().all(|letter| letter.is_ascii_alphanumeric() || "_-.".contains(letter));
-            self.is_nameable.push(is_word && &*name != "next" && self.run.accepts(&format!("hold {name} * -> *")));
+            let is_name = is_word && &*name != "next";
+            let links = LinkSelector::one_way(NodeSelector::Any, NodeSelector::Any);
+            let hold = LinkAction::Hold(MessageSelector { kind: Some(name), links });
+            self.is_nameable.push(is_name && self.run.accepts(&hold.into()));
         }
         self.is_nameable[kind].then(|| self.traffic.name(kind))
     }
@@ -169,9 +162,4 @@ impl<'r> Testbed<'r> {
         let others = self.servers_with(|_, server| server != one);
         self.dice.any_of(&others).unwrap_or(one)
     }
-}
-
-/// Writes nodes as one end of links: `s1,s3`.
-pub fn listed(nodes: &[NodeName]) -> String {
-    nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }

@@ -6,6 +6,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use splitbrain_core::base::{NodeName, Span, SystemError, Time};
 use splitbrain_core::trace::{
@@ -83,7 +84,7 @@ struct TrafficNotes {
 
 #[derive(Debug)]
 struct KnownType {
-    name: Rc<str>,
+    name: Arc<str>,
     reactions: Vec<Reaction>,
     tally: TypeTally,
 }
@@ -116,8 +117,8 @@ impl TrafficObserver {
         self.0.borrow().types.len()
     }
 
-    pub(super) fn name(&self, kind: TypeIndex) -> Rc<str> {
-        Rc::clone(&self.0.borrow().types[kind].name)
+    pub(super) fn name(&self, kind: TypeIndex) -> Arc<str> {
+        Arc::clone(&self.0.borrow().types[kind].name)
     }
 
     /// Returns a message that was sent, unless there are too many types to know its own.

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
+use crate::action::CrashTrigger;
 use crate::scope::Scope;
 use crate::scope::script::{Activity, KeyAccess, NodeObservation, ScopeAction, ScopeSubject, Slot, Transition};
 
@@ -148,7 +149,7 @@ struct LocalEffect {
     next: u32,
     sent: Vec<ModelMessage>,
     /// The messages that leave before the sync, as in [`Transition::crash_after`].
-    early: Vec<Arc<str>>,
+    early: Vec<Arc<CrashTrigger>>,
 }
 
 impl ScopeModel {
@@ -203,7 +204,7 @@ impl ScopeModel {
     }
 
     /// Returns the messages after which a server can crash within a transition that the model knows.
-    pub fn crash_points(&self, state: &GlobalState, transition: &Transition) -> Vec<Arc<str>> {
+    pub fn crash_points(&self, state: &GlobalState, transition: &Transition) -> Vec<Arc<CrashTrigger>> {
         let reaction = self.reaction(state, transition.node(), &input(state, transition));
         reaction.filter(|_| !transition.has_crash()).map(|reaction| reaction.early.clone()).unwrap_or_default()
     }
@@ -315,12 +316,13 @@ fn input(state: &GlobalState, transition: &Transition) -> LocalInput {
 
 /// Returns the messages that left before the sync. `crash … when sends` finds the first of a type to a node, so later
 /// ones are left out.
-fn early_messages(activity: &Activity) -> Vec<Arc<str>> {
+fn early_messages(activity: &Activity) -> Vec<Arc<CrashTrigger>> {
     let mut early = Vec::new();
     for message in &activity.sent[..activity.before_sync] {
-        let text = Arc::from(format!("{} to {}", message.kind, message.to.name()));
-        if !early.contains(&text) {
-            early.push(text);
+        let (kind, to) = (message.kind.as_str().into(), message.to.name().into());
+        let trigger = Arc::new(CrashTrigger::Sends { kind, to, is_before: false });
+        if !early.contains(&trigger) {
+            early.push(trigger);
         }
     }
     early

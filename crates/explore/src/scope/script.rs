@@ -8,7 +8,8 @@ use std::hash::Hash as _;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use splitbrain_core::base::{NodeName, Span, SystemError, Time};
+use splitbrain_core::base::{NodeName, Offset, Span, SystemError, Time};
+use splitbrain_core::fault::ClockFault;
 use splitbrain_core::trace::{Event, EventHeader, Measure, NodeEvent, Observer, ServerActivity};
 use splitbrain_core::wire::ServerRole;
 use splitbrain_protocols::gossip::{GossipBug, GossipServer};
@@ -18,18 +19,24 @@ use splitbrain_protocols::{BuggyServer, Consistency, Protocol};
 use splitbrain_sim::cluster::Interruption;
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
+use crate::action::{
+    Action, ClientAction, ClusterSetup, CrashTrigger, KeyOperation, KeyRequest, LinkAction, LinkSelector, NodeSelector,
+    ServerAction, SetupAction,
+};
 use crate::live::{LiveRun, RunEnd};
 use crate::run::{FirstFlaw, Flaw, ServersUnderTest, drive_schedule, run_watched_schedule};
-use crate::schedule::VERIFY_ALL;
 use crate::scope::{MOST_OPERATIONS, MOST_SERVERS, Scope};
 use crate::server_invariant::ServerInvariant;
+
+/// The only key of a scope.
+const KEY: char = 'x';
 
 /// One step of a schedule.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Transition {
     pub action: ScopeAction,
-    /// The message after which the server crashes within the step, as in `append to s2`.
-    pub crash_after: Option<Arc<str>>,
+    /// The message after which the server crashes within the step.
+    pub crash_after: Option<Arc<CrashTrigger>>,
 }
 
 impl From<ScopeAction> for Transition {
@@ -210,7 +217,7 @@ impl ScopeSubject<'_> {
     pub(super) fn judge(&self, scope: Scope, path: &[Transition], epilogue: Epilogue) -> Result<bool, FailedScript> {
         let mut is_judged = false;
         let mut driver = |run: &mut LiveRun| {
-            run.announce(VERIFY_ALL)?;
+            run.announce([&Action::VERIFY_ALL])?;
             let mut writer = ScopeWriter::begin(run, self, scope)?;
             path.iter().try_for_each(|transition| writer.take(transition))?;
             match epilogue {
@@ -312,23 +319,29 @@ impl<'r> ScopeWriter<'r> {
         let Scope { servers, operations, .. } = scope;
         let (name, has_consensus) = (subject.servers.protocol.name, subject.has_consensus());
         // Scripts can name only the included protocols.
-        let protocol = Protocol::named(name).map(|_| format!(" protocol={name}")).unwrap_or_default();
-        run.execute(&format!("cluster servers={servers} clients={operations}{protocol}\ndelay * * 0ms"))?;
+        let protocol = Protocol::named(name).map(|named| named.name);
+        let cluster =
+            ClusterSetup { clients: Some(operations.into()), protocol, ..ClusterSetup::with_servers(servers.into()) };
+        run.perform(SetupAction::Cluster(cluster))?;
+        run.perform(LinkAction::Delay { nodes: NodeSelector::Any, delay: Span(0), jitter: None })?;
+        if has_consensus {
+            run.perform(ServerAction::Nominate(NodeName::server(1)))?;
+        }
         // The messages of the start are in flight with the usual delay.
-        run.execute(if has_consensus { "nominate s1\nwait 10ms" } else { "wait 10ms" })?;
+        run.perform(Action::Wait(Span::milliseconds(10)))?;
         if has_consensus && run.cluster().leader().is_none() {
             // A machine of the user's may ignore `nominate`, and elect by its timers.
             run.wait_until(Span::seconds(2), &mut |cluster| cluster.leader().is_some())?;
         }
-        run.execute("hold * *")?;
+        run.perform(LinkAction::Hold(LinkSelector::both_ways(NodeSelector::Any, NodeSelector::Any).into()))?;
         let joined = Slot::clients(operations).zip(Slot::servers(servers).cycle()).collect();
         Ok(Self { run, scope, has_consensus, joined, used: BTreeSet::new(), jumps: BTreeMap::new() })
     }
 
     fn take(&mut self, transition: &Transition) -> Result<(), RunEnd> {
         let node = transition.node().name();
-        if let Some(message) = &transition.crash_after {
-            self.run.execute(&format!("crash {node} when sends {message}"))?;
+        if let Some(trigger) = &transition.crash_after {
+            self.run.perform(ServerAction::CrashAt(node, CrashTrigger::clone(trigger)))?;
         }
         // The messages to a server that crashes are not listed once it is dead.
         let waiting: Vec<_> =
@@ -338,13 +351,14 @@ impl<'r> ScopeWriter<'r> {
                 self.begin_operation(client, server, number, access)
             }
             ScopeAction::Deliver { from, .. } if !waiting.contains(&from.name()) => Err(diverged()),
-            ScopeAction::Deliver { from, .. } => self.run.execute(&format!("deliver next 1 {} -> {node}", from.name())),
+            ScopeAction::Deliver { from, .. } => self.deliver(1, from.name(), node),
             ScopeAction::Lose { from, .. } => {
-                self.run.execute(&format!("cut {0} -> {node}\nmend {0} -> {node}", from.name()))
+                let link = LinkSelector::one_way(from.name(), node);
+                self.run.perform_all([LinkAction::Cut(link.clone()), LinkAction::Mend(link)])
             }
-            ScopeAction::Crash(_) => self.run.execute(&format!("crash {node}")),
+            ScopeAction::Crash(_) => self.run.perform(ServerAction::Crash(node.into())),
             ScopeAction::Timeout(slot) => self.jump_to_timer(slot),
-            ScopeAction::Nominate(_) => self.run.execute(&format!("nominate {node}")),
+            ScopeAction::Nominate(_) => self.run.perform(ServerAction::Nominate(node)),
         }?;
         if self.run.cluster().messages_in_flight().next().is_some() {
             return Err(RunEnd::Mistake(format!("{node} sent a message to itself, which a scope search cannot delay")));
@@ -359,24 +373,29 @@ impl<'r> ScopeWriter<'r> {
             self.join(client, Slot((server.0 + 1) % self.scope.servers))?;
         }
         self.join(client, server)?;
-        let client = client.name();
-        self.run.execute(&match access {
-            KeyAccess::Put => format!("async o{number} = put {client} x v{number}"),
-            KeyAccess::Get => format!("async o{number} = get {client} x"),
-        })
+        let request = match access {
+            KeyAccess::Put => KeyRequest::Put(number.into()),
+            KeyAccess::Get => KeyRequest::Get,
+        };
+        let operation = KeyOperation { client: client.name(), key: KEY, request };
+        self.run.perform(ClientAction::Async { number: number.into(), operation })
+    }
+
+    fn deliver(&mut self, count: usize, from: NodeName, to: NodeName) -> Result<(), RunEnd> {
+        self.run.perform(LinkAction::DeliverNext { count, messages: LinkSelector::one_way(from, to).into() })
     }
 
     fn join(&mut self, client: Slot, server: Slot) -> Result<(), RunEnd> {
         if self.joined.insert(client, server) == Some(server) {
             return Ok(());
         }
-        self.run.execute(&format!("joinClient {} {}", client.name(), server.name()))
+        self.run.perform(ClientAction::Join { client: client.name(), server: server.name() })
     }
 
     fn jump_to_timer(&mut self, node: Slot) -> Result<(), RunEnd> {
         let jump = self.run.cluster().time_to_timer(node.name()).ok_or_else(diverged)?;
         self.jumps.entry(node).or_insert(Span(0)).0 += jump.0;
-        self.run.execute(&format!("clock {} jump +{jump}", node.name()))
+        self.run.perform(ServerAction::Clock(node.name(), ClockFault::Jump { offset: Offset::Ahead(jump) }))
     }
 
     /// Restarts the server that has crashed in a transition. `waiting` has the sender of each message that was held for
@@ -391,29 +410,30 @@ impl<'r> ScopeWriter<'r> {
             let is_delivered = transition.action == ScopeAction::Deliver { from: Slot::of(senders[0]), to: server };
             let left = senders.len() - usize::from(is_delivered);
             if left > 0 {
-                self.run.execute(&format!("deliver next {left} {} -> {name}", senders[0]))?;
+                self.deliver(left, senders[0], name)?;
             }
         }
         if !self.has_consensus {
             self.joined.retain(|_, joined| *joined != server);
         }
-        self.run.execute(&format!("restart {name}"))
+        self.run.perform(ServerAction::Restart(name.into()))
     }
 
     /// Lifts all faults, and judges the run.
     fn end(mut self) -> Result<(), RunEnd> {
-        self.run.execute("network reset")?;
+        self.run.perform(Action::RESET_NETWORK)?;
         // `verify` demands no progress while a clock is wrong.
         for (node, jump) in &self.jumps {
-            self.run.execute(&format!("clock {} jump -{jump}", node.name()))?;
+            self.run.perform(ServerAction::Clock(node.name(), ClockFault::Jump { offset: Offset::Back(*jump) }))?;
         }
         for (client, server) in Slot::clients(self.scope.operations).zip(Slot::servers(self.scope.servers).cycle()) {
             if !self.joined.contains_key(&client) {
                 self.join(client, server)?;
             }
-            self.run.execute(&format!("get {} x", client.name()))?;
+            let get = KeyOperation { client: client.name(), key: KEY, request: KeyRequest::Get };
+            self.run.perform(ClientAction::Call(get))?;
         }
-        self.run.execute(VERIFY_ALL)
+        self.run.perform(Action::VERIFY_ALL)
     }
 }
 

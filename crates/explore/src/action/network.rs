@@ -1,0 +1,197 @@
+//! The actions that inject and heal network faults, and the links and messages that they select.
+
+use std::fmt::{self, Display, Formatter};
+use std::sync::Arc;
+
+use splitbrain_core::base::{NodeName, Span};
+
+/// The delay of a link without a fault.
+const DEFAULT_DELAY: Span = Span::milliseconds(1);
+
+/// A network fault, or the end of one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LinkAction {
+    /// `cut s1 s2,s3`
+    Cut(LinkSelector),
+    /// `mend s1 s2,s3`
+    Mend(LinkSelector),
+    /// `drop vote s1 -> *`
+    Drop(MessageSelector),
+    /// `deliver vote s1 -> *`
+    Deliver(MessageSelector),
+    /// `hold vote s1 -> *`
+    Hold(MessageSelector),
+    /// `release vote s1 -> *`
+    Release(MessageSelector),
+    /// `drop next 1 vote s1 -> *`
+    DropNext(MessageSelector),
+    /// `hold next 1 vote s1 -> *`
+    HoldNext(MessageSelector),
+    /// `deliver next 2 vote s1 -> s2`
+    DeliverNext { count: usize, messages: MessageSelector },
+    /// `duplicate next 1 vote s1 -> * 100% after 3ms`
+    DuplicateNext { messages: MessageSelector, lag: Option<Span> },
+    /// `loss * * 5%`
+    Loss { percent: u8 },
+    /// `duplicate * * 30% after 3ms`
+    Duplicate { percent: u8, lag: Option<Span> },
+    /// `delay s1 * 5ms`, or with jitter, which also reorders messages: `delay * * 5ms jitter 4ms order any`
+    Delay { nodes: NodeSelector, delay: Span, jitter: Option<Span> },
+    /// `network reset`
+    Reset,
+}
+
+impl LinkAction {
+    pub(super) fn undo(&self) -> Option<Self> {
+        match self {
+            Self::Cut(links) => Some(Self::Mend(links.clone())),
+            Self::Drop(messages) => Some(Self::Deliver(messages.clone())),
+            Self::Hold(messages) => Some(Self::Release(messages.clone())),
+            Self::Loss { percent } => (*percent > 0).then_some(Self::Loss { percent: 0 }),
+            Self::Duplicate { percent, .. } => (*percent > 0).then_some(Self::Duplicate { percent: 0, lag: None }),
+            Self::Delay { nodes, .. } => Some(Self::Delay { nodes: nodes.clone(), delay: DEFAULT_DELAY, jitter: None })
+                .filter(|undo| undo != self),
+            // These end with the message that they hit. The nemesis finds a held message in the cluster.
+            Self::DropNext(_) | Self::HoldNext(_) | Self::DuplicateNext { .. } => None,
+            Self::Mend(_) | Self::Deliver(_) | Self::Release(_) | Self::DeliverNext { .. } | Self::Reset => None,
+        }
+    }
+
+    pub(super) fn command(&self) -> &'static str {
+        match self {
+            Self::Cut(_) => "cut",
+            Self::Mend(_) => "mend",
+            Self::Drop(_) | Self::DropNext(_) => "drop",
+            Self::Deliver(_) | Self::DeliverNext { .. } => "deliver",
+            Self::Hold(_) | Self::HoldNext(_) => "hold",
+            Self::Release(_) => "release",
+            Self::Loss { .. } => "loss",
+            Self::Duplicate { .. } | Self::DuplicateNext { .. } => "duplicate",
+            Self::Delay { .. } => "delay",
+            Self::Reset => "network",
+        }
+    }
+}
+
+impl Display for LinkAction {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let write_lag = |f: &mut Formatter<'_>, lag: &Option<Span>| lag.map_or(Ok(()), |lag| write!(f, " after {lag}"));
+        f.write_str(self.command())?;
+        match self {
+            Self::Cut(links) | Self::Mend(links) => write!(f, " {links}"),
+            Self::Drop(messages) | Self::Deliver(messages) | Self::Hold(messages) | Self::Release(messages) => {
+                write!(f, " {messages}")
+            }
+            Self::DropNext(messages) | Self::HoldNext(messages) => write!(f, " next 1 {messages}"),
+            Self::DeliverNext { count, messages } => write!(f, " next {count} {messages}"),
+            Self::DuplicateNext { messages, lag } => {
+                write!(f, " next 1 {messages} 100%")?;
+                write_lag(f, lag)
+            }
+            Self::Loss { percent } => write!(f, " * * {percent}%"),
+            Self::Duplicate { percent, lag } => {
+                write!(f, " * * {percent}%")?;
+                write_lag(f, lag)
+            }
+            Self::Delay { nodes, delay, jitter } => {
+                // `Span` would write zero as `0s`.
+                if *delay == Span(0) { write!(f, " {nodes} * 0ms") } else { write!(f, " {nodes} * {delay}") }?;
+                jitter.map_or(Ok(()), |jitter| write!(f, " jitter {jitter} order any"))
+            }
+            Self::Reset => f.write_str(" reset"),
+        }
+    }
+}
+
+/// The messages on some links: `vote s1 -> *`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MessageSelector {
+    /// The message type. `None` selects all types.
+    pub kind: Option<Arc<str>>,
+    pub links: LinkSelector,
+}
+
+/// Selects all messages on the links.
+impl From<LinkSelector> for MessageSelector {
+    fn from(links: LinkSelector) -> Self {
+        Self { kind: None, links }
+    }
+}
+
+impl Display for MessageSelector {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        self.kind.iter().try_for_each(|kind| write!(f, "{kind} "))?;
+        self.links.fmt(f)
+    }
+}
+
+/// The links between two sets of nodes: `s1 s2,s3` in both directions, `s1 -> s2,s3` in one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LinkSelector {
+    pub from: NodeSelector,
+    pub to: NodeSelector,
+    pub is_one_way: bool,
+}
+
+impl LinkSelector {
+    pub fn one_way(from: impl Into<NodeSelector>, to: impl Into<NodeSelector>) -> Self {
+        Self { from: from.into(), to: to.into(), is_one_way: true }
+    }
+
+    pub fn both_ways(from: impl Into<NodeSelector>, to: impl Into<NodeSelector>) -> Self {
+        Self { from: from.into(), to: to.into(), is_one_way: false }
+    }
+}
+
+impl Display for LinkSelector {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}{}", self.from, if self.is_one_way { " -> " } else { " " }, self.to)
+    }
+}
+
+/// One end of some links.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum NodeSelector {
+    /// `*`
+    Any,
+    /// `s1,s3`
+    Only(Vec<NodeName>),
+}
+
+impl From<NodeName> for NodeSelector {
+    fn from(node: NodeName) -> Self {
+        Self::Only(vec![node])
+    }
+}
+
+impl From<Option<NodeName>> for NodeSelector {
+    fn from(node: Option<NodeName>) -> Self {
+        node.map_or(Self::Any, Self::from)
+    }
+}
+
+impl From<Vec<NodeName>> for NodeSelector {
+    fn from(nodes: Vec<NodeName>) -> Self {
+        Self::Only(nodes)
+    }
+}
+
+impl Display for NodeSelector {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Any => f.write_str("*"),
+            Self::Only(nodes) => write_nodes(f, nodes),
+        }
+    }
+}
+
+/// Writes a list of nodes: `s1,s3`.
+pub(super) fn write_nodes(f: &mut Formatter<'_>, nodes: &[NodeName]) -> fmt::Result {
+    for (index, node) in nodes.iter().enumerate() {
+        if index > 0 {
+            f.write_str(",")?;
+        }
+        node.fmt(f)?;
+    }
+    Ok(())
+}
