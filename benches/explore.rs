@@ -38,7 +38,7 @@ fn measure_speed(protocol: &'static Protocol, schedules: u64) {
     let mut steps = 0;
     for seed in 1..=schedules {
         let outcome = draw_schedule(seed, protocol, &interruption, &|_| None);
-        assert!(outcome.flaw.is_none(), "seed {seed} under {}: {:?}", protocol.name, outcome.flaw);
+        assert!(outcome.failure.is_none(), "seed {seed} under {}: {:?}", protocol.name, outcome.failure);
         steps += outcome.steps;
     }
     let seconds = begin.elapsed().as_secs_f64();
@@ -50,12 +50,12 @@ fn measure_search(bug: &'static PlantedBug) {
     let interruption = Interruption::default();
     let begin = Instant::now();
     let failing = |seed: u64| {
-        let ScheduleOutcome { script, flaw, .. } = draw_schedule(seed, bug, &interruption, &|_| None);
-        Some(FailingSchedule::new(seed, script, flaw?))
+        let ScheduleOutcome { script, failure, .. } = draw_schedule(seed, bug, &interruption, &|_| None);
+        Some(FailingSchedule::new(seed, script, failure?))
     };
     let Some(found) = (1..=SEEDS).find_map(failing) else { return println!("{}: not found", bug.name) };
-    let shortest = found.shortened_against_right_servers(bug.into(), &interruption, &|script| {
-        run_schedule(script, bug, &interruption).flaw
+    let shortest = found.shrunk_against_correct_servers(bug.into(), &interruption, &|script| {
+        run_schedule(script, bug, &interruption).failure
     });
     let (seconds, lines) = (begin.elapsed().as_secs_f64(), shortest.script.lines().count());
     println!("{}: seed {}, {seconds:.1} s, {lines} lines", bug.name, shortest.seed);

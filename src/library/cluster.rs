@@ -10,7 +10,7 @@ use std::thread::available_parallelism;
 use splitbrain_core::base::NodeName;
 use splitbrain_core::machine::{AnyMachine, Machine, Message as _, Setup};
 use splitbrain_explore::{
-    FailingSchedule, FirstFlaw, NOTHING_JUDGED, ScheduleCheck, ScheduleFault, SchedulePlan, Search, SeedRange,
+    FailingSchedule, FirstFailure, NOTHING_JUDGED, ScheduleCheck, ScheduleFault, SchedulePlan, Search, SeedRange,
     ServerInvariant, ServersUnderTest, StateView, draw_schedule, run_watched_schedule, search,
 };
 use splitbrain_protocols::{Consistency, MakeServer, Protocol};
@@ -219,7 +219,7 @@ impl Cluster {
             return Err("the range of seeds is empty");
         }
         let (interruption, has_judged) = (Interruption::default(), AtomicBool::new(false));
-        let watch = |found: &FirstFlaw| ServerInvariant::watch(&self.invariants, found);
+        let watch = |found: &FirstFailure| ServerInvariant::watch(&self.invariants, found);
         let (first, last) = seeds.into_inner();
         let (found, _) = search(&Search {
             seeds: SeedRange::all(first, last),
@@ -236,9 +236,9 @@ impl Cluster {
         let flaw_of = |script: &str| {
             // Shortening proposes nominations, and no other fault that the script did not have.
             let is_allowed = self.plan.draws(ScheduleFault::Nominations) || !script.contains("\nnominate ");
-            is_allowed.then(|| run_watched_schedule(script, self.servers(), &interruption, &watch).flaw)?
+            is_allowed.then(|| run_watched_schedule(script, self.servers(), &interruption, &watch).failure)?
         };
-        Ok(found.into_iter().next().map(|found| self.hand_over(found.shortened(&flaw_of))))
+        Ok(found.into_iter().next().map(|found| self.hand_over(found.shrunk(&flaw_of))))
     }
 
     /// Returns if [`Cluster::explore`] finds nothing.
@@ -266,7 +266,7 @@ impl Cluster {
         let run = self.script_run(&found.script, Options { name: "schedule".to_owned(), ..Options::default() });
         if found.flaw.is_panic() {
             // The search has printed no panic. Only the hook knows its place in the source, and its backtrace.
-            let _ = catch_unwind(AssertUnwindSafe(|| run.execute(&FirstFlaw::default(), None)));
+            let _ = catch_unwind(AssertUnwindSafe(|| run.execute(&FirstFailure::default(), None)));
         }
         FailingSchedule { source: run.into_source(|_| true), ..found }
     }

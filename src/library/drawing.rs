@@ -6,7 +6,7 @@ use splitbrain_core::base::{NodeName, SystemError, Verdict};
 use splitbrain_core::trace::{Memory, Sink, TraceLines};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_diagram::{Diagram, Drawing, DrawingSource, read_diagram, read_states};
-use splitbrain_explore::{FirstFlaw, catch_quietly};
+use splitbrain_explore::{FirstFailure, catch_quietly};
 use splitbrain_protocols::Protocol;
 use splitbrain_sim::cluster::{Host, InMemory, Interruption, NodeFiles, NodeStart, Spawner};
 
@@ -23,7 +23,7 @@ impl ScriptRun {
     }
 
     fn diagram(&self, is_same: &dyn Fn(&str) -> bool) -> Diagram {
-        let (trace, broken) = (Memory::default(), FirstFlaw::default());
+        let (trace, broken) = (Memory::default(), FirstFailure::default());
         let lines = TraceLines::new(Sink::new("memory", BoundedTrace(trace.clone()))).expect("memory takes everything");
         let outcome = catch_quietly(|| self.execute(&broken, Some(Box::new(lines))));
         let trace = trace.text();

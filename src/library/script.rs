@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use splitbrain_core::base::Verdict;
 use splitbrain_core::trace::{Memory, Observer, Sink, TakenSnapshots};
 use splitbrain_diagram::DrawingSource;
-use splitbrain_explore::{FirstFlaw, Flaw, SchedulePlan, ServerInvariant};
+use splitbrain_explore::{FirstFailure, Flaw, SchedulePlan, ServerInvariant};
 use splitbrain_protocols::Protocol;
 use splitbrain_script::{Diagnostic, DiagnosticReport, Source};
 use splitbrain_sim::cluster::{InMemory, Interruption};
@@ -65,7 +65,7 @@ pub(super) struct ScriptRun {
 impl ScriptRun {
     /// Executes the run, and returns an outcome that can draw it.
     pub fn outcome(self) -> Outcome {
-        let broken = FirstFlaw::default();
+        let broken = FirstFailure::default();
         let mut outcome = self.execute(&broken, None);
         if let Some(Flaw { text, .. }) = broken.take() {
             outcome.verdict = outcome.verdict.max(Verdict::Failed);
@@ -81,7 +81,7 @@ impl ScriptRun {
     }
 
     /// Executes the run. `broken` gets the first invariant that does not hold, of which the outcome says nothing.
-    pub fn execute(&self, broken: &FirstFlaw, observer: Option<Box<dyn Observer>>) -> Outcome {
+    pub fn execute(&self, broken: &FirstFailure, observer: Option<Box<dyn Observer>>) -> Outcome {
         let observers = ServerInvariant::watch(&self.invariants, broken).into_iter().chain(observer);
         match read(self.name(), &self.script, self.options.protocol) {
             Ok(script) => carried_out(&script, self, observers),

@@ -28,7 +28,7 @@ fn witnesses() -> Vec<(String, String)> {
 fn every_witness_fails_with_its_bug() {
     let is_missed = |(name, text): &(String, String)| {
         let bug = PlantedBug::named(name).unwrap_or_else(|| panic!("no bug is named {name}"));
-        run_schedule(text, bug, &Interruption::default()).flaw.is_none()
+        run_schedule(text, bug, &Interruption::default()).failure.is_none()
     };
     let missed: Vec<_> = witnesses().into_iter().filter(is_missed).map(|(name, _)| name).collect();
     assert!(missed.is_empty(), "these scripts pass with their bugs: {missed:?}");

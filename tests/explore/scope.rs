@@ -14,7 +14,7 @@ use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer};
 use splitbrain_core::wire::ServerRole;
 use splitbrain_explore::planted::PlantedBug;
 use splitbrain_explore::{
-    FirstFlaw, LiveRun, RunEnd, ScopeSearch, ScopeSubject, ServerInvariant, ServersUnderTest, StateView,
+    FirstFailure, LiveRun, RunEnd, ScopeSearch, ScopeSubject, ServerInvariant, ServersUnderTest, StateView,
     drive_schedule, run_schedule, search_scope,
 };
 use splitbrain_protocols::client::{ConsensusSession, EventualSession};
@@ -108,7 +108,7 @@ fn brute_force(protocol: &'static Protocol, scope: Scope) -> (BTreeSet<String>, 
             let (choices, loss) = (&mut choices, loss.clone());
             BruteRun { run, protocol, left: scope, begun: 0, clients: 0, choices, depth: 0, loss }.go(&mut ends)
         };
-        let watch = |_: &FirstFlaw| Some(Box::new(loss.clone()) as Box<dyn Observer>);
+        let watch = |_: &FirstFailure| Some(Box::new(loss.clone()) as Box<dyn Observer>);
         let (script, flaw) = drive_schedule(&mut driver, protocol, &Interruption::default(), &watch);
         assert_eq!(flaw, None, "{script}");
         while choices.pop_if(|(taken, count)| *taken + 1 == *count).is_some() {}
@@ -374,7 +374,8 @@ fn planted_bugs_are_found_with_scripts_that_fail_only_with_them() {
         let ScopeEnd::Fails(found) = searched(bug.into(), scope(3, 1, 1), &[]).0.end else {
             panic!("{name} is missed")
         };
-        let flaw_of = |servers: ServersUnderTest| run_schedule(&found.script, servers, &Interruption::default()).flaw;
+        let flaw_of =
+            |servers: ServersUnderTest| run_schedule(&found.script, servers, &Interruption::default()).failure;
         assert_eq!(flaw_of(bug.into()), Some(found.flaw.clone()), "{name}");
         assert_eq!(flaw_of(Protocol::named(bug.protocol.name).unwrap().into()), None, "{name}");
     }

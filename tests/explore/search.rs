@@ -11,8 +11,8 @@ use splitbrain_core::base::{NodeName, SystemError, Time, Verdict};
 use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer};
 use splitbrain_explore::planted::{BUGS, PlantedBug};
 use splitbrain_explore::{
-    FailingSchedule, FirstFlaw, ScheduleOutcome, Search, SeedRange, ServersUnderTest, Tally, TypeTally, draw_schedule,
-    run_schedule, run_watched_schedule, search,
+    FailingSchedule, FirstFailure, ScheduleOutcome, Search, SeedRange, ServersUnderTest, Tally, TypeTally,
+    draw_schedule, run_schedule, run_watched_schedule, search,
 };
 use splitbrain_process::Processes;
 use splitbrain_protocols::PROTOCOLS;
@@ -115,15 +115,15 @@ fn draw(servers: impl Into<ServersUnderTest>, seed: u64) -> ScheduleOutcome {
 fn finding(name: &str) -> (&'static PlantedBug, FailingSchedule) {
     let bug = PlantedBug::named(name).expect("there is one");
     let &(_, seed) = FOUND_BY.iter().find(|(found, _)| *found == name).expect("its seed is known");
-    let ScheduleOutcome { script, flaw, .. } = draw(bug, seed);
-    let flaw = flaw.unwrap_or_else(|| panic!("seed {seed} does not find {name}"));
+    let ScheduleOutcome { script, failure, .. } = draw(bug, seed);
+    let flaw = failure.unwrap_or_else(|| panic!("seed {seed} does not find {name}"));
     (bug, FailingSchedule::new(seed, script, flaw))
 }
 
 fn shortened_finding(name: &str) -> FailingSchedule {
     let ((bug, found), interruption) = (finding(name), Interruption::default());
-    let run = |script: &str| run_schedule(script, bug, &interruption).flaw;
-    let shortest = found.shortened_against_right_servers(bug.into(), &interruption, &run);
+    let run = |script: &str| run_schedule(script, bug, &interruption).failure;
+    let shortest = found.shrunk_against_correct_servers(bug.into(), &interruption, &run);
     assert_eq!(run(&shortest.script).as_ref(), Some(&shortest.flaw), "{name}");
     shortest
 }
@@ -207,7 +207,7 @@ fn only_a_clock_that_shifts_timers_excuses_servers_that_make_no_progress() {
     let bug = PlantedBug::named("raft-deaf-after-restart").expect("there is one");
     let is_blamed = |clock: &str| {
         let script = format!("cluster servers=3 clients=1\n{clock}\nput c1 x 1\ncrash all\nverify progress\n");
-        run_schedule(&script, bug, &Interruption::default()).flaw.is_some_and(|flaw| flaw.kind == "progress")
+        run_schedule(&script, bug, &Interruption::default()).failure.is_some_and(|flaw| flaw.kind == "progress")
     };
     let harmless = [
         "clock s1 jump +1s",
@@ -236,11 +236,11 @@ impl Observer for Steps {
 #[ignore = "slow"]
 fn the_script_of_a_schedule_repeats_its_steps() {
     let (steps, interruption) = (Steps::default(), Interruption::default());
-    let watch = |_: &FirstFlaw| Some(Box::new(steps.clone()) as Box<dyn Observer>);
+    let watch = |_: &FirstFailure| Some(Box::new(steps.clone()) as Box<dyn Observer>);
     for (protocol, seed) in PROTOCOLS.iter().flat_map(|protocol| (1..=200).map(move |seed| (protocol, seed))) {
         let script = draw_schedule(seed, protocol, &interruption, &watch).script;
         let drawn = steps.0.take();
-        assert_eq!(run_watched_schedule(&script, protocol, &interruption, &watch).flaw, None, "{script}");
+        assert_eq!(run_watched_schedule(&script, protocol, &interruption, &watch).failure, None, "{script}");
         assert!(drawn.len() > 10 && drawn == steps.0.take(), "seed {seed}:\n{script}");
     }
 }

@@ -1,6 +1,6 @@
 //! Counts the abstract states that a search has reached, and which seed reached each of them first.
 //!
-//! The count is exact, and does not depend on the number of processors or machines: the states of several searches are
+//! The count is exact, and does not depend on the number of CPUs or machines: the states of several searches are
 //! joined one by one.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,7 +34,7 @@ impl Coverage {
     }
 
     /// Removes the states that only seeds after `last` have reached.
-    pub fn cut_behind(&mut self, last: u64) {
+    pub fn truncate_after(&mut self, last: u64) {
         self.0.retain(|_, seed| *seed <= last);
     }
 
@@ -87,7 +87,7 @@ mod tests {
         assert_eq!(joined, of(&|_| true));
         let text = serde_json::to_string(&joined).unwrap();
         assert_eq!(serde_json::from_str::<Coverage>(&text).unwrap(), joined);
-        joined.cut_behind(4);
+        joined.truncate_after(4);
         assert_eq!(joined, of(&|seed| seed <= 4));
     }
 }

@@ -31,8 +31,8 @@ use crate::traffic::{MessageHeader, TypeIndex};
 /// A function that draws the details of a fault, and executes it.
 pub type Fault = fn(&mut Testbed<'_>) -> Result<(), RunEnd>;
 
-/// All faults, each with the feature that it needs, the kinds of which one must be switched on, and how often it is drawn
-/// compared with the others. A function that executes further kinds asks for these itself.
+/// All faults, each with the feature that it needs, the kinds of which one must be switched on, and how often it is
+/// drawn compared with the others. A function that executes further kinds asks for these itself.
 pub const FAULTS: [(Feature, &[ScheduleFault], u64, Fault); 15] = [
     (Feature::TypedMessages, &[Losses], 8, drop_messages),
     (Feature::TypedMessages, &[Delays], 12, hold_messages),
@@ -53,7 +53,7 @@ pub const FAULTS: [(Feature, &[ScheduleFault], u64, Fault); 15] = [
 
 /// The longest delay of a link, and of a disk. Together they stay below 50 ms, from where on timeouts would follow
 /// them. Timeouts are fixed when nodes start, before the nemesis has chosen its faults.
-const LONGEST_DELAY: Span = Span::milliseconds(20);
+const MAX_DELAY: Span = Span::milliseconds(20);
 
 const SLOW_CLOCK: ClockFault = ClockFault::Rate { rate: ClockRate(ClockRate::TRUE.0 / 10) };
 pub const FAST_CLOCK: ClockFault = ClockFault::Rate { rate: ClockRate(ClockRate::TRUE.0 * 4) };
@@ -177,7 +177,7 @@ fn may_hold(testbed: &Testbed<'_>) -> bool {
     testbed.has(Feature::TypedMessages) && testbed.draws(Delays)
 }
 
-/// Lets all links between servers lose, repeat or reorder messages by chance, or slows down some.
+/// Lets all links between servers lose, repeat or reorder messages at random, or slows down some.
 fn disturb_links(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let server = testbed.draw_target_server();
     let kinds = if testbed.has(Feature::TypedMessages) { 4 } else { 2 };
@@ -185,7 +185,7 @@ fn disturb_links(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
         0 => (Losses, LinkAction::Loss { percent: testbed.dice.one_of(&[5, 30]) }),
         1 => {
             // Programs that talk TCP are told of no timeouts.
-            let delay = if testbed.has(Feature::TypedMessages) { LONGEST_DELAY } else { Span::milliseconds(300) };
+            let delay = if testbed.has(Feature::TypedMessages) { MAX_DELAY } else { Span::milliseconds(300) };
             let delay = testbed.dice.one_of(&[Span::milliseconds(5), delay]);
             (Delays, LinkAction::Delay { nodes: server.into(), delay, jitter: None })
         }
@@ -258,7 +258,7 @@ fn change_clock(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 /// Messages that leave early are then ahead of the disk for some rounds, and a crash loses what they have reported.
 fn slow_down_disk(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let server = testbed.draw_target_server();
-    testbed.perform(ServerAction::Disk(server.into(), DiskFault::Slow { by: LONGEST_DELAY }))
+    testbed.perform(ServerAction::Disk(server.into(), DiskFault::Slow { by: MAX_DELAY }))
 }
 
 fn break_disk(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {

@@ -1,5 +1,5 @@
-//! Says in one line what a user would see of a flaw: an impossible answer with the write that contradicts it, a write
-//! that can be lost, a request without an answer. The line ends with who leads.
+//! Says in one line what a user would see of a failure: an impossible answer with the write that contradicts it, a
+//! write that can be lost, a request without an answer. The line ends with who leads.
 
 use std::cell::RefCell;
 use std::cmp::Reverse;

@@ -1,5 +1,5 @@
-//! Runs random schedules of faults with consensus, and checks all [invariants](splitbrain_protocols::invariants) after every
-//! step.
+//! Runs random schedules of faults with consensus, and checks all [invariants](splitbrain_protocols::invariants) after
+//! every step.
 //!
 //! `SPLITBRAIN_SCHEDULES=100000 cargo test --lib invariant_tests` runs that many schedules of each protocol.
 //! `SPLITBRAIN_FIRST_SCHEDULE` is the first seed.
@@ -26,7 +26,7 @@ use test_series::one_of;
 
 use crate::action::SetupAction;
 use crate::planted::{BUGS, COUNTS_LEARNERS};
-use crate::run::{FirstFlaw, Flaw, ScheduleOutcome, ServersUnderTest, draw_schedule, run_watched_schedule};
+use crate::run::{FirstFailure, Flaw, ScheduleOutcome, ServersUnderTest, draw_schedule, run_watched_schedule};
 use crate::schedule::DrawnCluster;
 use crate::search::FailingSchedule;
 
@@ -34,7 +34,8 @@ use crate::search::FailingSchedule;
 const SCHEDULES: u64 = 1_000;
 /// How many schedules are run with a bug at most, until it breaks its invariant.
 const SCHEDULES_WITH_A_BUG: u64 = 1_000;
-/// Bugs that break their invariant in few schedules, each with the first seed that does. Earlier seeds would only take time.
+/// Bugs that break their invariant in few schedules, each with the first seed that does. Earlier seeds would only take
+/// time.
 const FIRST_SEEDS: [(&str, u64); 1] = [("raft-truncates-always", 2_011)];
 
 /// Counts what happened in the runs. Invariants that hold because nothing happens prove nothing.
@@ -56,7 +57,7 @@ struct RunCounts {
 struct InvariantChecker<S: ProtocolUnderTest> {
     checker: Checker<S>,
     servers: Vec<CheckedServer<S>>,
-    found: FirstFlaw,
+    found: FirstFailure,
     has_stopped: bool,
     counts: Rc<RefCell<RunCounts>>,
 }
@@ -71,7 +72,7 @@ struct CheckedServer<S: ProtocolUnderTest> {
     lost_all_unsynced: bool,
     /// Whether the disk has records of an earlier incarnation that no sync has covered yet.
     has_unsynced_past: bool,
-    /// The state of the server when it last put out something.
+    /// The state of the server when it last produced output.
     flushed: Rc<ServerState<S>>,
     /// The states since then.
     held: Vec<Rc<ServerState<S>>>,
@@ -88,7 +89,7 @@ enum DelayedState<S: ProtocolUnderTest> {
 }
 
 impl<S: ProtocolUnderTest> InvariantChecker<S> {
-    fn new(servers: usize, reads: ReadMode, found: &FirstFlaw, counts: &Rc<RefCell<RunCounts>>) -> Self {
+    fn new(servers: usize, reads: ReadMode, found: &FirstFailure, counts: &Rc<RefCell<RunCounts>>) -> Self {
         let server = || CheckedServer {
             begins: None,
             is_disk_empty: true,
@@ -121,7 +122,7 @@ impl<S: ProtocolUnderTest> InvariantChecker<S> {
     /// Checks the state of a server after a step. `writes` is whether the step has written to the disk.
     fn step(&mut self, index: usize, machine: &dyn Any, writes: bool) -> Result<(), InvariantViolation> {
         let batching = machine.downcast_ref::<BatchingServer>();
-        let machine = batching.map_or(machine, |server| server.right.as_any().expect("a machine of ours"));
+        let machine = batching.map_or(machine, |server| server.correct.as_any().expect("a machine of ours"));
         let buggy = || machine.downcast_ref::<BuggyServer<S::Server, S::Bug>>().map(|buggy| &buggy.server);
         let server = machine.downcast_ref::<S::Server>().or_else(buggy).expect("a server of this protocol");
         let Self { checker, servers, .. } = self;
@@ -250,7 +251,7 @@ impl<S: ProtocolUnderTest> Observer for InvariantChecker<S> {
 /// A server that sometimes holds back the outputs of an input until the next one. In real time several inputs may come
 /// before one flush, and the simulator alone never does that.
 struct BatchingServer {
-    right: Box<dyn AnyMachine>,
+    correct: Box<dyn AnyMachine>,
     outputs: Outputs,
     dice: Dice,
     /// Whether the outputs of the last input may be held back.
@@ -261,35 +262,35 @@ struct BatchingServer {
 impl BatchingServer {
     fn new(protocol: &Protocol, setup: Setup) -> Self {
         let dice = Dice::new(Draw::of(setup.seed).named("batches").numbered(u64::from(setup.name.number)));
-        let right = (protocol.server)(setup);
-        Self { right, outputs: Outputs::default(), dice, may_hold: false, is_holding: false }
+        let correct = (protocol.server)(setup);
+        Self { correct, outputs: Outputs::default(), dice, may_hold: false, is_holding: false }
     }
 }
 
 impl AnyMachine for BatchingServer {
     fn step(&mut self, now: Time, input: AnyInput<'_>, _outputs: &mut Outputs) -> Result<(), InputError> {
         self.may_hold = matches!(input, AnyInput::Message { .. });
-        self.right.step(now, input, &mut self.outputs)
+        self.correct.step(now, input, &mut self.outputs)
     }
 
     fn flush(&mut self, outputs: &mut Outputs) {
         self.is_holding = self.may_hold && !self.is_holding && self.dice.below(8) == 0;
         if !self.is_holding {
-            self.right.flush(&mut self.outputs);
+            self.correct.flush(&mut self.outputs);
             self.outputs.drain().for_each(|output| outputs.put(output));
         }
     }
 
     fn take_changes(&mut self) -> StateChange {
-        self.right.take_changes()
+        self.correct.take_changes()
     }
 
     fn inspect(&self, question: &Inspect) -> Option<InspectOk> {
-        self.right.inspect(question)
+        self.correct.inspect(question)
     }
 
     fn decode_peer(&self, bytes: &[u8]) -> Result<Payload, DecodeError> {
-        self.right.decode_peer(bytes)
+        self.correct.decode_peer(bytes)
     }
 
     fn as_any(&self) -> Option<&dyn Any> {
@@ -300,7 +301,7 @@ impl AnyMachine for BatchingServer {
 /// Returns an observer that checks the invariants in a run of this script.
 fn checker<S: ProtocolUnderTest>(
     script: &str,
-    found: &FirstFlaw,
+    found: &FirstFailure,
     counts: &Rc<RefCell<RunCounts>>,
 ) -> Option<Box<dyn Observer>> {
     let size = script.split_once("servers=").and_then(|(_, rest)| rest.split([' ', '\n']).next()?.parse().ok());
@@ -321,18 +322,20 @@ fn number_from_environment(name: &str, usual: u64) -> u64 {
     std::env::var(name).map_or(usual, |text| text.parse().expect("a number"))
 }
 
-/// Runs schedules with correct servers, and panics with a shortened script if an invariant is broken.
+/// Runs schedules with correct servers, and panics with a shrunk script if an invariant is broken.
 fn assert_invariants_hold<S: ProtocolUnderTest>(protocol: &'static Protocol) {
     let first = number_from_environment("SPLITBRAIN_FIRST_SCHEDULE", 1);
     let schedules = number_from_environment("SPLITBRAIN_SCHEDULES", SCHEDULES / one_of(10) as u64);
     let counts = Rc::default();
     for seed in first..first + schedules {
-        if let ScheduleOutcome { script, flaw: Some(flaw), .. } = draw_checked::<S>(seed, protocol.into(), &counts) {
+        if let ScheduleOutcome { script, failure: Some(failure), .. } =
+            draw_checked::<S>(seed, protocol.into(), &counts)
+        {
             let run = |script: &str| {
-                let watch = |found: &FirstFlaw| checker::<S>(script, found, &counts);
-                run_watched_schedule(script, protocol, &Interruption::default(), &watch).flaw
+                let watch = |found: &FirstFailure| checker::<S>(script, found, &counts);
+                run_watched_schedule(script, protocol, &Interruption::default(), &watch).failure
             };
-            panic!("{}", FailingSchedule::new(seed, script, flaw).shortened(&run));
+            panic!("{}", FailingSchedule::new(seed, script, failure).shrunk(&run));
         }
     }
     let counts = *counts.borrow();
@@ -347,8 +350,8 @@ fn assert_invariants_hold<S: ProtocolUnderTest>(protocol: &'static Protocol) {
 
 /// Returns the protocol with servers that sometimes take several inputs before one flush.
 fn batching(protocol: Protocol) -> &'static Protocol {
-    let right: &'static Protocol = Box::leak(Box::new(protocol));
-    let server = Box::leak(Box::new(|setup| Box::new(BatchingServer::new(right, setup)) as Box<dyn AnyMachine>));
+    let correct: &'static Protocol = Box::leak(Box::new(protocol));
+    let server = Box::leak(Box::new(|setup| Box::new(BatchingServer::new(correct, setup)) as Box<dyn AnyMachine>));
     Box::leak(Box::new(Protocol { server, ..protocol }))
 }
 
@@ -373,7 +376,7 @@ fn assert_bugs_break_invariants<S: ProtocolUnderTest>(bugs_of: impl Fn(Invariant
         let bug = BUGS.iter().chain([&*COUNTS_LEARNERS]).find(|bug| bug.name == *name).expect("there is one");
         let breaks = |seed: u64| {
             let outcome = draw_checked::<S>(seed, bug.into(), &Rc::default());
-            outcome.flaw.is_some_and(|flaw| flaw.kind == format!("{invariant:?}"))
+            outcome.failure.is_some_and(|failure| failure.kind == format!("{invariant:?}"))
         };
         let first = FIRST_SEEDS.iter().find(|(rare, _)| rare == name).map_or(1, |(_, seed)| *seed);
         assert!((first..first + SCHEDULES_WITH_A_BUG).any(breaks), "{invariant:?} is never broken by {name}");

@@ -1,26 +1,27 @@
 //! Searches for fault schedules under which servers violate a guarantee, and shrinks those that it finds. It leaves out
 //! processes and reports, which are in the module `search` of splitbrain-tools.
 //!
-//! A *schedule* is the sequence of operations and faults of one seed, a *script* is its text, and a *run* is one execution.
-//! In virtual time a seed determines its schedule, whatever the number of threads.
+//! A *schedule* is the sequence of operations and faults of one seed, a *script* is its text, and a *run* is one
+//! execution. In virtual time a seed determines its schedule, whatever the number of threads.
 //!
-//! A schedule is written while it runs (`live.rs`). `nemesis.rs` chooses its moments, `operations.rs` its operations
-//! and `faults.rs` its faults, by what `testbed.rs` knows of the cluster and `traffic.rs` has learned of its messages. `schedule.rs` has the
-//! beginning and the end of a schedule for state machines, and `program.rs` those for a program or a script of the user's.
-//! `plan.rs` says which faults and checks are switched on.
+//! A schedule is a list of values of the enum in `action`, and is generated while it runs (`live.rs`). `nemesis.rs`
+//! chooses its moments, `operations.rs` its operations and `faults.rs` its faults, by what `testbed.rs` knows of the
+//! cluster and `traffic.rs` has learned of its messages. `schedule.rs` has the beginning and the end of a schedule for
+//! state machines, and `program.rs` those for a user's program or script. `plan.rs` says which faults and checks are
+//! on.
 //!
-//! `run.rs` executes one schedule or script, and `search.rs` many of them, on all
-//! processors, until one fails. `shrink.rs` removes what a script does not need to fail, with the proposals of
-//! `simplification.rs`. `repeat.rs` counts how often a script fails if that is not certain, and `headline.rs` says what a
-//! user would see of the failure. `panics.rs` keeps the panics of all these runs from being printed.
+//! `run.rs` executes one schedule or script, and `search.rs` many of them, on all CPUs, until one fails. `shrink.rs`
+//! removes what a script does not need to fail, with the proposals of `simplification.rs`. `repeat.rs` counts how often
+//! a script fails if that is not certain, and `headline.rs` says what a user would see of the failure. `panics.rs`
+//! keeps the panics of all these runs from being printed.
 //!
 //! `states.rs` collects the abstract states of a run, and `coverage.rs` adds up those of a search.
-//! `tally.rs` counts what was tried. `server_invariant.rs` has the invariants that users demand of their own servers. `planted` has clusters with
-//! known bugs, which a search must find.
+//! `tally.rs` counts what was tried. `server_invariant.rs` has the invariants that users demand of their own servers.
+//! `planted` has clusters with known bugs, which a search must find.
 //!
 //! `scope` is a bounded model checker: it checks every schedule of a small scope.
 //!
-//! Deliberately missing: guidance by coverage. Schedules that continued earlier ones found mistakes no sooner.
+//! Deliberately missing: guidance by coverage. Schedules that continued earlier ones found bugs no sooner.
 
 mod action;
 mod coverage;
@@ -55,8 +56,8 @@ pub use plan::{ScheduleCheck, ScheduleFault, SchedulePlan};
 pub use program::{ProgramSchedule, ProgramUnderTest, replay_prefix};
 pub use repeat::{FailureCount, WallRun};
 pub use run::{
-    Driver, FirstFlaw, Flaw, KIND_NODE_FAULT, KIND_PANIC, Replay, RunConfig, ScheduleOutcome, ServersUnderTest, Watch,
-    draw_schedule, drive_schedule, run_schedule, run_watched_schedule, script_of_seed,
+    Driver, FirstFailure, Flaw, KIND_NODE_FAULT, KIND_PANIC, Replay, RunConfig, ScheduleOutcome, ServersUnderTest,
+    Watch, draw_schedule, drive_schedule, run_schedule, run_watched_schedule, script_of_seed,
 };
 pub use scope::{Scope, ScopeEnd, ScopeOutcome, ScopeProgress, ScopeSearch, ScopeSubject, StateView, search_scope};
 pub use search::{FailingSchedule, FinishedSchedule, ScheduleRunner, Search, SeedRange, search};

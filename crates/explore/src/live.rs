@@ -27,8 +27,8 @@ pub enum RunEnd {
     Abandoned,
     /// A node has failed, or the run has reached a limit.
     Error(RunError),
-    /// A line has a mistake. The text says which.
-    Mistake(String),
+    /// A line is invalid, or the run cannot follow its schedule. The text says why.
+    Invalid(String),
 }
 
 impl From<RunError> for RunEnd {
@@ -88,7 +88,7 @@ impl LiveRun {
     /// Tells the run, before its first action, of actions that will be executed. A `verify` must be among them if there
     /// will be one.
     pub(super) fn announce<'a>(&mut self, actions: impl IntoIterator<Item = &'a Action>) -> Result<(), RunEnd> {
-        let script = parse_schedule(&script_of(actions), self.protocol).map_err(RunEnd::Mistake)?;
+        let script = parse_schedule(&script_of(actions), self.protocol).map_err(RunEnd::Invalid)?;
         self.runner.prepare(&script.statements);
         Ok(())
     }
@@ -167,21 +167,21 @@ impl LiveRun {
     }
 }
 
-/// Parses a whole script. An error has its mistakes as they are shown to users.
+/// Parses a whole script. Its errors are returned as they are shown to users.
 pub(super) fn parse_schedule(text: &str, protocol: Option<&'static Protocol>) -> Result<Script, String> {
-    let source = Source::from_bytes(SCRIPT_NAME, text.as_bytes().to_vec()).map_err(|mistakes| mistakes.to_string())?;
+    let source = Source::from_bytes(SCRIPT_NAME, text.as_bytes().to_vec()).map_err(|errors| errors.to_string())?;
     parse_source(&source, protocol)
 }
 
-/// Parses a script from a file. An error has its mistakes as they are shown to users.
+/// Parses a script from a file. Its errors are returned as they are shown to users.
 pub(super) fn parse_source(source: &Source, protocol: Option<&'static Protocol>) -> Result<Script, String> {
-    parse_checked(source, |statements| check(statements, protocol)).map_err(|mistakes| mistakes.to_string())
+    parse_checked(source, |statements| check(statements, protocol)).map_err(|errors| errors.to_string())
 }
 
 fn parse(parser: &mut Parser, number: usize, line: &str) -> Result<Statement, RunEnd> {
     match parser.parse_line(number, line) {
         Ok(Some(statement)) => Ok(statement),
-        Ok(None) => Err(RunEnd::Mistake(format!("`{line}` is not a command"))),
-        Err(mistakes) => Err(RunEnd::Mistake(format!("`{line}`: {}", mistakes[0].message))),
+        Ok(None) => Err(RunEnd::Invalid(format!("`{line}` is not a command"))),
+        Err(errors) => Err(RunEnd::Invalid(format!("`{line}`: {}", errors[0].message))),
     }
 }

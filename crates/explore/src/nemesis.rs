@@ -21,7 +21,7 @@ use crate::testbed::Testbed;
 use crate::traffic::{Cue, MessageHeader, TypeIndex};
 
 /// The most commands that are drawn for one turn.
-const MOST_ACTIONS: usize = 4;
+const MAX_ACTIONS: usize = 4;
 
 /// Chooses the commands of one schedule.
 pub struct Nemesis<'r> {
@@ -39,10 +39,10 @@ struct Profile {
     waits: [(u64, WaitKind); 5],
     operation: u64,
     fault: u64,
-    /// The weight of lifting a fault, for each that is in force; and of releasing a held message.
+    /// The weight of healing a fault, for each active one; and of releasing a held message.
     heal: u64,
-    /// How many faults may be in force at once. With more the servers would mostly do nothing.
-    most_in_force: usize,
+    /// How many faults may be active at once. With more the servers would mostly do nothing.
+    max_active: usize,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -85,7 +85,7 @@ impl Profile {
             operation: varied(8),
             fault: varied(8),
             heal: varied(2),
-            most_in_force: dice.one_of(&[2, 3, 4]),
+            max_active: dice.one_of(&[2, 3, 4]),
         }
     }
 }
@@ -105,7 +105,7 @@ impl<'r> Nemesis<'r> {
     pub fn act(&mut self) -> Result<(), RunEnd> {
         self.restart_at_once()?;
         self.deliver_stale_answer()?;
-        for _ in 0..MOST_ACTIONS {
+        for _ in 0..MAX_ACTIONS {
             self.testbed.choose_focus();
             let begun = self.operations.begun;
             self.take_action()?;
@@ -145,21 +145,21 @@ impl<'r> Nemesis<'r> {
         let (testbed, profile) = (&mut self.testbed, &self.profile);
         let dead = testbed.servers_with(|cluster, server| !cluster.runs_program(server));
         let held = testbed.targetable(testbed.cluster().held_messages());
-        let in_force = testbed.pending_heals.len() + dead.len();
-        let may_disturb = in_force < profile.most_in_force && !profile.faults.is_empty();
+        let active = testbed.pending_heals.len() + dead.len();
+        let may_disturb = active < profile.max_active && !profile.faults.is_empty();
         let choices = [
             (profile.operation, Choice::Operation),
             (profile.fault * u64::from(may_disturb), Choice::Fault),
-            (profile.heal * in_force as u64, Choice::Heal),
+            (profile.heal * active as u64, Choice::Heal),
             (profile.heal * u64::from(!held.is_empty()), Choice::Release),
         ];
         match testbed.dice.weighted(&choices) {
-            // A workload makes operations by itself, and needs the time for them.
+            // A workload makes its own operations, and needs the time for them.
             Choice::Operation if testbed.target.clients.is_empty() => Ok(()),
             Choice::Operation => self.operations.execute_next(testbed),
             Choice::Fault => testbed.dice.weighted(&profile.faults)(testbed),
             Choice::Heal => {
-                let drawn = testbed.dice.index(in_force);
+                let drawn = testbed.dice.index(active);
                 let heal = match dead.get(drawn) {
                     Some(server) => ServerAction::Restart((*server).into()).into(),
                     None => testbed.pending_heals.remove(drawn - dead.len()),

@@ -24,7 +24,7 @@ pub struct OperationWriter {
     kinds: [(u64, OperationKind); 3],
     /// One of so many operations goes to a server that is drawn for it.
     moves_one_in: u64,
-    /// How many different values are written. Unique values prove more, but some mistakes need equal ones.
+    /// How many different values are written. Unique values prove more, but some bugs need equal ones.
     values: u64,
     /// How many of [`KEYS`] are used. On one key operations meet; on many a lost write is not overwritten.
     keys: usize,
@@ -90,7 +90,7 @@ impl OperationWriter {
     }
 }
 
-/// Without consensus a client may also get a further server, and then chooses among its servers by itself.
+/// Without consensus a client may also get a further server, and then chooses among its servers.
 fn move_client(testbed: &mut Testbed<'_>, client: NodeName, server: NodeName) -> Result<(), RunEnd> {
     let is_further = !testbed.has(Feature::Consensus) && testbed.dice.one_in(4);
     let action =
@@ -98,7 +98,7 @@ fn move_client(testbed: &mut Testbed<'_>, client: NodeName, server: NodeName) ->
     if testbed.cluster().is_alive(server) { testbed.perform(action) } else { Ok(()) }
 }
 
-/// Lets servers without consensus exchange their stores, unless a fault in force would make that fail.
+/// Lets servers without consensus exchange their stores, unless an active fault would make that fail.
 fn stabilize(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let has_digest = |cluster: &SimulatedCluster, server| cluster.digest(server).is_some();
     let has_only_cuts = testbed.pending_heals.iter().all(|heal| matches!(heal, Action::Link(LinkAction::Mend(_))));

@@ -1,6 +1,6 @@
 //! Catches the panics of servers in memory, and keeps them from being printed.
 //!
-//! Shortening a script repeats its panic hundreds of times. The hook that prints panics belongs to the whole program,
+//! Shrinking a script repeats its panic hundreds of times. The hook that prints panics belongs to the whole program,
 //! whose other tests run in other threads. So it is wrapped once, and skipped only in a thread that is catching.
 
 use std::cell::Cell;

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 pub enum ScheduleFault {
     /// Single messages are lost, or all of a type, or a share of all: `drop`, `loss`.
     Losses,
-    /// Messages arrive late, also behind others of their link: `hold`, `delay`.
+    /// Messages arrive late, also out of order: `hold`, `delay`.
     Delays,
     /// Messages arrive twice: `duplicate`. Clients repeat their requests without this, too.
     Duplicates,
@@ -77,10 +77,10 @@ pub enum ScheduleCheck {
     /// Under consensus, in some schedules: a majority answers while the leader sends and hears nobody. Off by default,
     /// because Raft needs pre-votes for it, and a leader that steps down.
     Available,
-    /// If servers report digests: these become equal once the faults are lifted. Without consensus, schedules also
+    /// If servers report digests: these become equal once the faults are healed. Without consensus, schedules also
     /// have `stabilize` while links are cut: servers must converge over any path that remains, as gossip does.
     Converged,
-    /// Each client has a put and a get answered once the faults are lifted. On under consensus.
+    /// Each client has a put and a get answered once the faults are healed. On under consensus.
     Progress,
 }
 
@@ -99,7 +99,7 @@ impl ScheduleCheck {
         Self::Progress,
     ];
 
-    /// Returns the name of the check behind `verify`. It is also the [kind](crate::Flaw::kind) of its flaws.
+    /// Returns the name of the check in `verify NAME`. It is also the [kind](crate::Flaw::kind) of its failures.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -197,7 +197,7 @@ impl SchedulePlan {
     /// Returns the checks that `verify all` must have or leave out, by name.
     #[must_use]
     pub fn promises(&self) -> BTreeMap<&'static str, bool> {
-        // `available` has an end of schedules to itself, because it needs a fault in force.
+        // `available` has an end of schedules to itself, because it needs an active fault.
         let checks = ScheduleCheck::ALL.iter().filter(|check| **check != ScheduleCheck::Available);
         checks.filter_map(|check| Some((check.name(), self.checks[*check as usize]?))).collect()
     }

@@ -1,4 +1,4 @@
-//! Draws scripts of faults for a program of the user's: beside a workload, or within a script that the user has
+//! Draws scripts of faults for a user's program: beside a workload, or within a script that the user has
 //! written.
 
 use std::collections::BTreeSet;
@@ -16,8 +16,8 @@ use crate::traffic::TrafficObserver;
 
 /// How long there are faults, unless the user's script says how long its workload lasts.
 const FAULTS_TIME: Span = Span::seconds(10);
-/// How long a workload goes on after the faults. Clients wait five seconds for an answer that a fault has prevented, and
-/// a workload of which nothing has succeeded is a finding.
+/// How long a workload goes on after the faults. Clients wait five seconds for an answer that a fault has prevented,
+/// and a workload of which nothing has succeeded is a finding.
 const RECOVERY: Span = Span::seconds(6);
 /// How much time passes at most until the answers of a workload are judged again.
 const JUDGING_INTERVAL: Span = Span::milliseconds(500);
@@ -53,7 +53,7 @@ pub struct ProgramSchedule {
     workload: Option<String>,
     /// How long there are faults.
     time: Span,
-    /// The lines behind the last fault.
+    /// The lines after the last fault.
     after: Vec<Action>,
     servers: Vec<NodeName>,
     /// Whether the servers talk TCP, so that their messages are packets.
@@ -92,10 +92,10 @@ impl ProgramSchedule {
         }
     }
 
-    /// Returns the schedules that a script has with faults behind its `workload`, or at its end if it has none.
+    /// Returns the schedules that a script has with faults after its `workload`, or at its end if it has none.
     ///
     /// # Errors
-    /// The script has mistakes, or starts no servers.
+    /// The script has errors, or starts no servers.
     pub fn of_script(source: &Source) -> Result<Self, String> {
         let script = parse_source(source, None)?;
         // Without a workload the faults follow the script, and only a command that still runs at a node can see them.
@@ -113,7 +113,7 @@ impl ProgramSchedule {
             return Err("the script starts no servers; add a line such as `cluster servers=3`".to_owned());
         };
         let faults =
-            statements.iter().rposition(|one| one.action.begins_workload()).map_or(lines.len(), |place| place + 1);
+            statements.iter().rposition(|one| one.action.begins_workload()).map_or(lines.len(), |index| index + 1);
         let (start, rest) = lines.split_at(started + 1);
         let (before, after) = rest.split_at(faults.saturating_sub(start.len()));
         // Without a time of its own, a workload lasts as long as a drawn one.

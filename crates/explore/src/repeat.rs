@@ -1,4 +1,4 @@
-//! Repeats findings that may not occur again. A program that keeps time by the wall clock does not do the same in every
+//! Repeats findings that may not occur again. A program that runs in real time does not do the same in every
 //! run. Its script is therefore run several times, and the report says how often it failed.
 
 use std::fmt::{self, Display, Formatter};
@@ -11,10 +11,10 @@ use crate::search::FailingSchedule;
 
 /// How many times the final script is run.
 const RUNS: usize = 10;
-/// How many runs are executed at the same time. They mostly wait, so this may exceed the number of processors.
+/// How many runs are executed at the same time. They mostly wait, so this may exceed the number of CPUs.
 const AT_ONCE: usize = 5;
 /// How many shorter scripts are tried. Each takes as long as its workload.
-const SHORTER: usize = 12;
+const MAX_TRIES: usize = 12;
 
 /// How often a script fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +31,7 @@ impl Display for FailureCount {
     }
 }
 
-/// A function that executes a script and returns the flaw of the run, if there is one. The outer `None` stands for a
+/// A function that executes a script and returns the failure of the run, if there is one. The outer `None` stands for a
 /// run that was ended early.
 pub type WallRun<'r> = dyn Fn(&str) -> Option<Option<Flaw>> + Sync + 'r;
 
@@ -41,10 +41,10 @@ impl FailingSchedule {
     #[must_use]
     pub fn repeated(self, schedule: &ProgramSchedule, run: &WallRun<'_>) -> (Self, FailureCount) {
         let fails = |script: &str| repeat(run, script, &self.flaw.kind, AT_ONCE).1;
-        let shorter = self.clone().shorten_faults(schedule, SHORTER, &fails);
-        let (count, flaw) = repeat(run, &shorter.script, &self.flaw.kind, RUNS);
-        if let Some(flaw) = flaw {
-            return (Self { flaw, ..shorter }, count);
+        let shorter = self.clone().shrink_faults(schedule, MAX_TRIES, &fails);
+        let (count, failure) = repeat(run, &shorter.script, &self.flaw.kind, RUNS);
+        if let Some(failure) = failure {
+            return (Self { flaw: failure, ..shorter }, count);
         }
         // The shorter script has failed only by chance, and not again. The original one counts, including its first
         // failure.
@@ -54,7 +54,8 @@ impl FailingSchedule {
     }
 }
 
-/// Executes a script `runs` times. Returns in how many runs it had a flaw of this kind, and the first of these flaws.
+/// Executes a script `runs` times. Returns in how many runs it had a failure of this kind, and the first of these
+/// failures.
 fn repeat(run: &WallRun<'_>, script: &str, kind: &str, runs: usize) -> (FailureCount, Option<Flaw>) {
     let mut outcomes = Vec::new();
     while outcomes.len() < runs {
@@ -70,9 +71,9 @@ fn repeat(run: &WallRun<'_>, script: &str, kind: &str, runs: usize) -> (FailureC
         }
     }
     let runs = outcomes.len();
-    let mut flaws = outcomes.into_iter().flatten().filter(|flaw| flaw.kind == kind);
-    let first = flaws.next();
-    (FailureCount { failed: usize::from(first.is_some()) + flaws.count(), runs }, first)
+    let mut failures = outcomes.into_iter().flatten().filter(|failure| failure.kind == kind);
+    let first = failures.next();
+    (FailureCount { failed: usize::from(first.is_some()) + failures.count(), runs }, first)
 }
 
 #[cfg(test)]
@@ -90,8 +91,8 @@ mod tests {
     }
 
     fn found(faults: &str) -> FailingSchedule {
-        let flaw = Flaw { kind: "stale".to_owned(), text: "first".to_owned() };
-        FailingSchedule { is_by_the_wall: true, ..FailingSchedule::new(7, HEAD.to_owned() + faults, flaw) }
+        let failure = Flaw { kind: "stale".to_owned(), text: "first".to_owned() };
+        FailingSchedule { uses_wall_clock: true, ..FailingSchedule::new(7, HEAD.to_owned() + faults, failure) }
     }
 
     /// Every third run fails as long as the script contains the cut.
@@ -100,8 +101,8 @@ mod tests {
         let begun = AtomicUsize::new(0);
         let run = |script: &str| {
             let is_third = begun.fetch_add(1, Ordering::Relaxed).is_multiple_of(3);
-            let flaw = Flaw { kind: "stale".to_owned(), text: "again".to_owned() };
-            Some(Some(flaw).filter(|_| is_third && script.contains("cut")))
+            let failure = Flaw { kind: "stale".to_owned(), text: "again".to_owned() };
+            Some(Some(failure).filter(|_| is_third && script.contains("cut")))
         };
         let (shorter, count) = found("wait 10ms\ncut\nloss\nheal\n").repeated(&schedule(), &run);
         assert!(shorter.script.contains("cut") && !shorter.script.contains("loss"), "{}", shorter.script);

@@ -56,10 +56,10 @@ impl From<&'static PlantedBug> for ServersUnderTest {
 impl ServersUnderTest {
     /// Returns the options for one run on the nodes that `spawner` starts, with the planted bug if there is one.
     pub fn config<'i>(&self, spawner: impl Spawner + 'static, interruption: &'i Interruption) -> RunConfig<'i> {
-        let right: Box<dyn Spawner> = Box::new(spawner);
+        let correct: Box<dyn Spawner> = Box::new(spawner);
         let spawner = match self.bug {
-            Some(bug) => (bug.wrap)(right),
-            None => right,
+            Some(bug) => (bug.wrap)(correct),
+            None => correct,
         };
         RunConfig {
             protocol: Some(self.protocol),
@@ -74,8 +74,9 @@ impl ServersUnderTest {
 /// What is wrong with a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Flaw {
-    /// What is broken: the name of a check or of an invariant, `a server fails`, `a server panics`, `the run has no end`,
-    /// or the first words of another finding. Two runs with flaws of the same kind probably fail for the same reason.
+    /// What is broken: the name of a check or of an invariant, `a server fails`, `a server panics`,
+    /// `the run has no end`, or the first words of another finding. Two runs with failures of the same kind probably
+    /// fail for the same reason.
     pub kind: String,
     /// The evidence. It may have several lines.
     pub text: String,
@@ -91,11 +92,11 @@ impl Flaw {
         }
     }
 
-    fn mistake(text: String) -> Self {
+    fn script_error(text: String) -> Self {
         Self { kind: Verdict::Mistake.name().to_owned(), text }
     }
 
-    /// Returns whether a program that talks TCP ended by itself. Its machine lives on, and the run went on.
+    /// Returns whether a program that talks TCP exited unexpectedly. Its node stays up, and the run continued.
     #[doc(hidden)]
     #[must_use]
     pub fn is_end_of_program(&self) -> bool {
@@ -114,34 +115,34 @@ pub struct ScheduleOutcome {
     /// The script that repeats the run.
     pub script: String,
     /// What is wrong with the run, if anything is.
-    pub flaw: Option<Flaw>,
+    pub failure: Option<Flaw>,
     /// How many steps the nodes took.
     pub steps: u64,
     /// The abstract states that the servers have reached.
     pub states: BTreeSet<StateCode>,
     /// What has happened in the run.
     pub tally: Tally,
-    /// Whether a program kept time by the wall clock, so that the run may not repeat.
-    pub is_by_the_wall: bool,
+    /// Whether a program ran in real time, so that the run may not repeat.
+    pub uses_wall_clock: bool,
 }
 
 /// The outcome if a file or process of this machine has failed.
 impl From<SystemError> for ScheduleOutcome {
     fn from(error: SystemError) -> Self {
-        let flaw = Flaw { kind: Verdict::Environment.name().to_owned(), text: error.to_string() };
-        Self { flaw: Some(flaw), ..Self::default() }
+        let failure = Flaw { kind: Verdict::Environment.name().to_owned(), text: error.to_string() };
+        Self { failure: Some(failure), ..Self::default() }
     }
 }
 
 // These kinds are frozen: users keep them in file names and JSON reports.
 
-/// The kind of a flaw if a server in memory panics.
+/// The kind of a failure if a server in memory panics.
 pub const KIND_PANIC: &str = "a server panics";
-/// The kind of a flaw if a server dies though the script did not end it, or breaks the node protocol.
+/// The kind of a failure if a server dies though the script did not end it, or breaks the node protocol.
 pub const KIND_NODE_FAULT: &str = "a server fails";
 /// The failure kind when a TCP program exits unexpectedly: the identifier of `s1 ended by itself`.
 const KIND_UNEXPECTED_EXIT: &str = "s ended by itself";
-/// The kind of a flaw if a run reaches a limit instead of its end.
+/// The kind of a failure if a run reaches a limit instead of its end.
 pub(super) const KIND_LIMIT_REACHED: &str = "the run has no end";
 
 /// The options for executing a script.
@@ -176,20 +177,20 @@ impl RunConfig<'_> {
         }
     }
 
-    /// Executes a script. A script with a mistake is a flaw too, because it would prove nothing.
+    /// Executes a script. A script with an error is a failure too, because it would prove nothing.
     pub fn run_script(self, text: &str, mut observers: Vec<Box<dyn Observer>>) -> Replay {
         let RunConfig { protocol, plan, interruption, .. } = self;
         let script = match parse_schedule(text, protocol) {
             Ok(script) => script,
-            Err(mistakes) => return Replay { flaw: Some(Flaw::mistake(mistakes)), has_passed: false },
+            Err(errors) => return Replay { failure: Some(Flaw::script_error(errors)), has_passed: false },
         };
         let (recorder, mut has_passed) = (HeadlineRecorder::attach(&mut observers), false);
-        let flaw = catching_panics(protocol, || {
+        let failure = catching_panics(protocol, || {
             let outcome = run_script_with_promises(&script, self.options(), observers, plan.promises());
             has_passed = outcome.verdict == Verdict::Passed;
-            judged(&outcome, text, interruption).map(|flaw| flaw.with_headline(&outcome, &recorder))
+            judged(&outcome, text, interruption).map(|failure| failure.with_headline(&outcome, &recorder))
         });
-        Replay { flaw, has_passed }
+        Replay { failure, has_passed }
     }
 
     /// Executes the lines that `driver` chooses.
@@ -215,18 +216,18 @@ impl RunConfig<'_> {
                 Err(RunEnd::Abandoned) if protocol.is_none() => runner.shut_down(),
                 Err(RunEnd::Finding | RunEnd::Abandoned) => Ok(()),
                 Err(RunEnd::Error(error)) => Err(error),
-                Err(RunEnd::Mistake(text)) => return Some(Flaw::mistake(text)),
+                Err(RunEnd::Invalid(text)) => return Some(Flaw::script_error(text)),
             };
             let outcome = runner.outcome(result);
-            let flaw = judged(&outcome, &script, interruption)?;
-            Some(recorder.iter().fold(flaw, |flaw, recorder| flaw.with_headline(&outcome, recorder)))
+            let failure = judged(&outcome, &script, interruption)?;
+            Some(recorder.iter().fold(failure, |failure, recorder| failure.with_headline(&outcome, recorder)))
         };
-        let flaw = panic.or_else(|| catching_panics(protocol, finish));
+        let failure = panic.or_else(|| catching_panics(protocol, finish));
         let checks = runner.passed_checks().map(|name| (name.to_owned(), 1)).collect();
-        let (steps, is_by_the_wall) = (runner.events(), runner.cluster().goes_by_wall_clock());
-        let unjudged = u64::from(flaw.is_none() && runner.judgments() == early_judgments);
+        let (steps, uses_wall_clock) = (runner.events(), runner.cluster().goes_by_wall_clock());
+        let unjudged = u64::from(failure.is_none() && runner.judgments() == early_judgments);
         let tally = Tally { checks, unjudged, ..Tally::default() };
-        ScheduleOutcome { script, flaw, steps, tally, is_by_the_wall, ..ScheduleOutcome::default() }
+        ScheduleOutcome { script, failure, steps, tally, uses_wall_clock, ..ScheduleOutcome::default() }
     }
 
     /// Executes a random schedule, whose lines `driver` chooses.
@@ -246,18 +247,18 @@ type RandomDriver<'d> = dyn Fn(&mut LiveRun, TrafficObserver) -> Result<(), RunE
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Replay {
     /// What is wrong with the run, if anything is.
-    pub flaw: Option<Flaw>,
-    /// Whether the run has passed. One without a flaw may be undecided.
+    pub failure: Option<Flaw>,
+    /// Whether the run has passed. One without a failure may be undecided.
     pub has_passed: bool,
 }
 
-/// Returns the flaw of a run of `script`, unless the servers are not to blame.
+/// Returns the failure of a run of `script`, unless the servers are not to blame.
 fn judged(outcome: &ScriptOutcome, script: &str, interruption: &Interruption) -> Option<Flaw> {
     // If a time limit ended the run early, it has reached no limit of its own. Duplicates without an end may cause
     // ever more messages, which is not the servers' fault.
     let has_duplicates = || Action::parse_script(script).iter().any(duplicates_on_all_links);
     let is_excused = outcome.verdict == Verdict::Undecided && (interruption.early_end().is_some() || has_duplicates());
-    flaw_of(outcome).filter(|_| !is_excused)
+    failure_of(outcome).filter(|_| !is_excused)
 }
 
 fn duplicates_on_all_links(action: &Action) -> bool {
@@ -266,7 +267,7 @@ fn duplicates_on_all_links(action: &Action) -> bool {
         || matches!(action, Action::Opaque(line) if line.starts_with("duplicate * "))
 }
 
-/// Calls `run`, and returns a panic as a flaw: in memory, a server that panics unwinds into this thread.
+/// Calls `run`, and returns a panic as a failure: in memory, a server that panics unwinds into this thread.
 fn catching_panics(protocol: Option<&Protocol>, run: impl FnOnce() -> Option<Flaw>) -> Option<Flaw> {
     catch_quietly(run).unwrap_or_else(|text| {
         let who = if protocol.is_some() { "a server" } else { "splitbrain" };
@@ -274,40 +275,40 @@ fn catching_panics(protocol: Option<&Protocol>, run: impl FnOnce() -> Option<Fla
     })
 }
 
-/// The first flaw that an observer of servers has found. Clones share it.
+/// The first failure that an observer of servers has found. Clones share it.
 #[derive(Clone, Debug, Default)]
-pub struct FirstFlaw(Rc<RefCell<Option<TimedFlaw>>>);
+pub struct FirstFailure(Rc<RefCell<Option<TimedFailure>>>);
 
-/// A flaw, and the time at which it was found if that is known.
-type TimedFlaw = (Flaw, Option<Time>);
+/// A failure, and the time at which it was found if that is known.
+type TimedFailure = (Flaw, Option<Time>);
 
-impl FirstFlaw {
-    /// Records a flaw, unless there was an earlier one.
-    pub fn note(&self, flaw: Flaw) {
-        self.0.borrow_mut().get_or_insert((flaw, None));
+impl FirstFailure {
+    /// Records a failure, unless there was an earlier one.
+    pub fn note(&self, failure: Flaw) {
+        self.0.borrow_mut().get_or_insert((failure, None));
     }
 
-    /// Records a flaw with its time, unless there was an earlier one.
-    pub fn note_at(&self, at: Time, flaw: Flaw) {
-        self.0.borrow_mut().get_or_insert((flaw, Some(at)));
+    /// Records a failure with its time, unless there was an earlier one.
+    pub fn note_at(&self, at: Time, failure: Flaw) {
+        self.0.borrow_mut().get_or_insert((failure, Some(at)));
     }
 
-    /// Returns the time of the flaw, if it was recorded with one.
+    /// Returns the time of the failure, if it was recorded with one.
     #[must_use]
     pub fn time(&self) -> Option<Time> {
         self.0.borrow().as_ref().and_then(|(_, at)| *at)
     }
 
-    /// Takes the flaw out, if one was found.
+    /// Takes the failure out, if one was found.
     #[must_use]
     pub fn take(&self) -> Option<Flaw> {
-        self.0.take().map(|(flaw, _)| flaw)
+        self.0.take().map(|(failure, _)| failure)
     }
 }
 
-/// A function that may return an observer of a run, which records the first flaw that it finds in the servers. Such an
-/// observer finds the cause, and the script only its consequences.
-pub type Watch<'w> = dyn Fn(&FirstFlaw) -> Option<Box<dyn Observer>> + 'w;
+/// A function that may return an observer of a run, which records the first failure that it finds in the servers. Such
+/// an observer finds the cause, and the script only its consequences.
+pub type Watch<'w> = dyn Fn(&FirstFailure) -> Option<Box<dyn Observer>> + 'w;
 
 /// Executes a script with servers in memory.
 #[must_use]
@@ -323,21 +324,22 @@ pub fn run_watched_schedule(
     interruption: &Interruption,
     watch: &Watch<'_>,
 ) -> Replay {
-    let seen = FirstFlaw::default();
+    let seen = FirstFailure::default();
     let replay = servers.into().config(InMemory, interruption).run_script(text, Vec::from_iter(watch(&seen)));
-    seen.take().map_or(replay, |flaw| Replay { flaw: Some(flaw), has_passed: false })
+    seen.take().map_or(replay, |failure| Replay { failure: Some(failure), has_passed: false })
 }
 
-/// Executes the lines that `driver` chooses with servers in memory. Returns these as a script, and the flaw of the run.
+/// Executes the lines that `driver` chooses with servers in memory. Returns these as a script, and the failure of the
+/// run.
 pub fn drive_schedule(
     driver: &mut Driver<'_>,
     servers: impl Into<ServersUnderTest>,
     interruption: &Interruption,
     watch: &Watch<'_>,
 ) -> (String, Option<Flaw>) {
-    let seen = FirstFlaw::default();
+    let seen = FirstFailure::default();
     let outcome = servers.into().config(InMemory, interruption).drive(driver, Vec::from_iter(watch(&seen)));
-    (outcome.script, seen.take().or(outcome.flaw))
+    (outcome.script, seen.take().or(outcome.failure))
 }
 
 /// Executes the random schedule of a seed with servers in memory.
@@ -348,10 +350,10 @@ pub fn draw_schedule(
     interruption: &Interruption,
     watch: &Watch<'_>,
 ) -> ScheduleOutcome {
-    let (servers, seen) = (servers.into(), FirstFlaw::default());
+    let (servers, seen) = (servers.into(), FirstFailure::default());
     let driver = |run: &mut LiveRun, traffic| schedule::drive(run, (servers.protocol, servers.plan), seed, traffic);
     let outcome = servers.config(InMemory, interruption).draw(&driver, watch(&seen));
-    ScheduleOutcome { flaw: seen.take().or(outcome.flaw), ..outcome }
+    ScheduleOutcome { failure: seen.take().or(outcome.failure), ..outcome }
 }
 
 /// Returns the script of the random schedule of a seed under a protocol.
@@ -361,7 +363,7 @@ pub fn script_of_seed(protocol: &'static Protocol, seed: u64) -> String {
 }
 
 /// Returns the reason why a run did not pass: what stopped it, or else its first finding.
-fn flaw_of(ScriptOutcome { verdict, findings, stopped, .. }: &ScriptOutcome) -> Option<Flaw> {
+fn failure_of(ScriptOutcome { verdict, findings, stopped, .. }: &ScriptOutcome) -> Option<Flaw> {
     let stopped = |kind: &str| stopped.as_ref().map(|reason| Flaw { kind: kind.to_owned(), text: reason.clone() });
     match verdict {
         Verdict::Failed => {

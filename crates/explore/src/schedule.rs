@@ -1,6 +1,6 @@
 //! A random schedule for state machines: ours, or those of a user of the library.
 //!
-//! The [nemesis](crate::nemesis) takes some turns. Then every fault is lifted, so that no check has a reason
+//! The [nemesis](crate::nemesis) takes some turns. Then every fault is healed, so that no check has a reason
 //! to excuse the servers, and `verify all` judges the run. If the plan has the check `available`, some schedules
 //! instead demand answers while the leader receives no messages.
 
@@ -32,7 +32,7 @@ impl DrawnCluster {
     pub fn draw(protocol: &Protocol, seed: u64) -> Self {
         let mut dice = Dice::new(Draw::of(seed).named("cluster"));
         let has_consensus = protocol.consistency == Consistency::Consensus;
-        // Three servers need the fewest faults to break a promise. Some mistakes need more, or an even number.
+        // Three servers need the fewest faults to break a promise. Some bugs need more, or an even number.
         let servers = dice.weighted(&[(14, 3), (3, 5), (2, 4), (1, 2)]);
         let clients = dice.one_of(&[2, 3, 4]);
         let [reads_by_index, lacks_prevotes] = [2, 3].map(|one_in| has_consensus && dice.one_in(one_in));
@@ -103,7 +103,7 @@ fn take_turn(nemesis: &mut Nemesis<'_>) -> Result<(), RunEnd> {
     }
 }
 
-/// Lifts every fault, and waits until late messages have arrived.
+/// Heals every fault, and waits until late messages have arrived.
 fn heal_all(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let mut heals = std::mem::take(&mut testbed.pending_heals);
     heals.retain(is_needed_at_end);
@@ -129,7 +129,8 @@ fn heal_all(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     testbed.perform(Action::Wait(Span::seconds(1)))
 }
 
-/// Returns whether [`heal_all`] must execute a pending heal, because none of its actions for the whole cluster covers it.
+/// Returns whether [`heal_all`] must execute a pending heal, because none of its actions for the whole cluster covers
+/// it.
 fn is_needed_at_end(heal: &Action) -> bool {
     use ServerAction::{CancelCrash, Clock, Crash, CrashAt, Disk, Kill, Nominate, Pause, Restart, Resume};
     match heal {

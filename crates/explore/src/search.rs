@@ -1,4 +1,4 @@
-//! Executes schedules in the order of their seeds, on all processors, until enough of them have failed.
+//! Executes schedules in the order of their seeds, on all CPUs, until enough of them have failed.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
@@ -9,7 +9,7 @@ use splitbrain_diagram::{Drawing, DrawingSource};
 
 use crate::run::{Flaw, ScheduleOutcome};
 
-/// A schedule that failed. Displayed, it is its seed, its flaw and its script.
+/// A schedule that failed. Displayed, it is its seed, its failure and its script.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FailingSchedule {
     /// The seed of the schedule.
@@ -18,9 +18,9 @@ pub struct FailingSchedule {
     pub script: String,
     /// What is wrong with its run.
     pub flaw: Flaw,
-    /// Whether a program kept time by the wall clock, so that the script may not fail again.
+    /// Whether a program ran in real time, so that the script may not fail again.
     #[doc(hidden)]
-    pub is_by_the_wall: bool,
+    pub uses_wall_clock: bool,
     #[doc(hidden)]
     pub source: DrawingSource,
 }
@@ -30,7 +30,7 @@ impl FailingSchedule {
     #[doc(hidden)]
     #[must_use]
     pub fn new(seed: u64, script: String, flaw: Flaw) -> Self {
-        Self { seed, script, flaw, is_by_the_wall: false, source: DrawingSource::default() }
+        Self { seed, script, flaw, uses_wall_clock: false, source: DrawingSource::default() }
     }
 
     /// Runs the script again, on the servers that it failed with, and draws the run.
@@ -75,9 +75,9 @@ impl SeedRange {
     /// Returns how many seeds the range has.
     #[must_use]
     pub fn count(self) -> u64 {
-        let behind =
+        let remaining =
             self.last.saturating_add(1).saturating_sub(self.first).saturating_sub(self.shard.index() as u64 - 1);
-        behind.div_ceil(self.shard.count() as u64)
+        remaining.div_ceil(self.shard.count() as u64)
     }
 }
 
@@ -113,13 +113,13 @@ pub struct Search<'s, R> {
 }
 
 /// How far a search may run ahead of the first unfinished schedule. This bounds the results that wait in memory.
-const AHEAD: u64 = 1_024;
+const MAX_AHEAD: u64 = 1_024;
 
 /// Executes schedules in the order of their seeds, until enough have failed, all were tried, or the time is over.
 ///
 /// Returns what [`Search::keep`] made of the failed schedules, sorted by seed, and how many schedules were tried. The
 /// tried schedules begin with the first seed and have no gap. If enough have failed, they end with the last of these.
-/// So the result does not depend on the number of processors. Only when the time is over, schedules that failed after a
+/// So the result does not depend on the number of CPUs. Only when the time is over, schedules that failed after a
 /// gap are returned too.
 #[must_use]
 pub fn search<R: Send>(search: &Search<'_, R>) -> (Vec<R>, u64) {
@@ -134,7 +134,7 @@ pub fn search<R: Send>(search: &Search<'_, R>) -> (Vec<R>, u64) {
         let mut runner = (search.runner)();
         while let Some((position, seed)) = progress.next(search) {
             let outcome = runner(seed);
-            if outcome.flaw.is_none() && (search.is_over)() {
+            if outcome.failure.is_none() && (search.is_over)() {
                 // The run may have been ended early. That it has found nothing proves nothing then.
                 return progress.end();
             }
@@ -145,8 +145,8 @@ pub fn search<R: Send>(search: &Search<'_, R>) -> (Vec<R>, u64) {
     let Progress { over, waiting, failed, .. } = progress.state.into_inner().expect("no thread panics with it");
     // When the time is over, schedules may have finished while one before them did not. A failure among them is worth
     // keeping.
-    let behind_gap = waiting.into_values().filter_map(FinishedSchedule::found);
-    behind_gap.take(search.findings - failed).for_each(&keep);
+    let after_gap = waiting.into_values().filter_map(FinishedSchedule::found);
+    after_gap.take(search.findings - failed).for_each(&keep);
     let mut kept = kept.into_inner().expect("no thread panics with it");
     kept.sort_by_key(|(seed, _)| *seed);
     (kept.into_iter().map(|(_, one)| one).collect(), over)
@@ -155,8 +155,8 @@ pub fn search<R: Send>(search: &Search<'_, R>) -> (Vec<R>, u64) {
 impl FinishedSchedule {
     /// Returns the schedule if it has failed.
     fn found(self) -> Option<FailingSchedule> {
-        let Self { seed, outcome: ScheduleOutcome { script, flaw, is_by_the_wall, .. } } = self;
-        flaw.map(|flaw| FailingSchedule { is_by_the_wall, ..FailingSchedule::new(seed, script, flaw) })
+        let Self { seed, outcome: ScheduleOutcome { script, failure, uses_wall_clock, .. } } = self;
+        failure.map(|failure| FailingSchedule { uses_wall_clock, ..FailingSchedule::new(seed, script, failure) })
     }
 }
 
@@ -174,7 +174,7 @@ struct Progress {
     next: u64,
     /// How many schedules are finished, counted from the first without a gap.
     over: u64,
-    /// Finished schedules after the first unfinished one, by position. Their number is bounded by [`AHEAD`].
+    /// Finished schedules after the first unfinished one, by position. Their number is bounded by [`MAX_AHEAD`].
     waiting: BTreeMap<u64, FinishedSchedule>,
     /// How many schedules have failed, of those that count.
     failed: usize,
@@ -186,7 +186,7 @@ impl SharedProgress {
     /// Waits until the next schedule may begin. Returns its position and its seed, or `None` if the search ends.
     fn next<R>(&self, search: &Search<'_, R>) -> Option<(u64, u64)> {
         let mut state = self.lock();
-        while !state.is_ended && state.next >= state.over + AHEAD {
+        while !state.is_ended && state.next >= state.over + MAX_AHEAD {
             state = self.has_changed.wait(state).expect("no thread panics with it");
         }
         if state.is_ended || (search.is_over)() {

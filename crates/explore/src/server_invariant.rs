@@ -7,7 +7,7 @@ use splitbrain_core::base::{NodeName, SystemError, Time};
 use splitbrain_core::machine::Machine;
 use splitbrain_core::trace::{Event, EventHeader, Observer, ServerActivity, ServerMachine};
 
-use crate::run::{FirstFlaw, Flaw};
+use crate::run::{FirstFailure, Flaw};
 
 /// A function that checks the servers, and returns what is wrong.
 type Check = dyn Fn(&[ServerMachine<'_>]) -> Result<(), String> + Send + Sync;
@@ -41,7 +41,7 @@ impl ServerInvariant {
     /// Returns an observer that checks these invariants, and records the first one that does not hold in `found`.
     /// Returns `None` if there are no invariants.
     #[must_use]
-    pub fn watch(invariants: &[Self], found: &FirstFlaw) -> Option<Box<dyn Observer>> {
+    pub fn watch(invariants: &[Self], found: &FirstFailure) -> Option<Box<dyn Observer>> {
         let observer = InvariantObserver { invariants: invariants.to_vec(), found: found.clone() };
         (!invariants.is_empty()).then(|| Box::new(observer) as Box<dyn Observer>)
     }
@@ -57,7 +57,7 @@ struct InvariantObserver {
     /// The invariants to check. Empty after one of them was broken, because later violations are mostly its
     /// consequences.
     invariants: Vec<ServerInvariant>,
-    found: FirstFlaw,
+    found: FirstFailure,
 }
 
 impl Observer for InvariantObserver {

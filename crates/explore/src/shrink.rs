@@ -1,7 +1,7 @@
-//! Shortens a script that fails, until no line, option or digit can be taken away.
+//! Shrinks a script that fails, until no line, option or digit can be taken away.
 //!
-//! A shorter script counts if it fails with a flaw of the same kind. It must still pass with right servers: so scripts of
-//! state machines keep `verify all`, which leaves out what it cannot judge, and scripts of programs lift their faults.
+//! A shorter script counts if it has a failure of the same kind. It must still pass with correct servers: so scripts of
+//! state machines keep `verify all`, which leaves out what it cannot judge, and scripts of programs heal their faults.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -21,63 +21,65 @@ use crate::simplification::{
 };
 
 /// How many shorter scripts are tried at most in memory.
-const TRIES: usize = 12_000;
+const MAX_TRIES: usize = 12_000;
 /// How many shorter scripts are tried at most with processes.
-const TRIES_WITH_PROCESSES: usize = 80;
+const MAX_TRIES_WITH_PROCESSES: usize = 80;
 /// How many shorter scripts are tried at most if each run lasts until it reaches a limit.
-const TRIES_WITHOUT_END: usize = 30;
-/// The seeds with which a shortened script should fail, so that it does not depend on luck. The first is the seed of a
+const MAX_TRIES_AT_LIMIT: usize = 30;
+/// The seeds with which a shrunk script should fail, so that it does not depend on luck. The first is the seed of a
 /// script that names none.
 const SEEDS: &[u64] = &[1, 2, 3, 4, 5];
-/// The number of lines above which a script is also shortened with other seeds.
+/// The number of lines above which a script is also shrunk with other seeds.
 const SHORT_ENOUGH: usize = 12;
 /// How many seeds are tried for each shorter script then.
 const OTHER_SEEDS: usize = 8;
 /// The waits that are tried in place of several lines.
 const OTHER_WAITS_MS: [u64; 5] = [1, 10, 100, 500, 1_000];
 
-/// A function that executes a script, and returns its flaw.
+/// A function that executes a script, and returns its failure.
 pub type Rerun<'r> = dyn Fn(&str) -> Option<Flaw> + 'r;
 
 #[doc(hidden)]
 impl FailingSchedule {
     /// Returns the schedule of state machines with the shortest script that was found to fail in the same way, and with
-    /// the flaw of that script.
+    /// the failure of that script.
     #[must_use]
-    pub fn shortened(self, run: &Rerun<'_>) -> Self {
-        // A check that ended the run early may have nothing to judge with right servers.
+    pub fn shrunk(self, run: &Rerun<'_>) -> Self {
+        // A check that ended the run early may have nothing to judge with correct servers.
         let mut lines = Action::parse_script(&self.script);
         let available = Action::Check(CheckAction::Verify(ScheduleCheck::Available));
         if let Some(last) = lines.last_mut().filter(|last| last.is_verify() && **last != available) {
             *last = Action::VERIFY_ALL;
         }
-        let Some(flaw) = run(&script_of(&lines)) else { return self };
-        let tries = if flaw.kind == KIND_LIMIT_REACHED { TRIES_WITHOUT_END } else { TRIES };
-        let found = Self { script: script_of(&lines), flaw, ..self };
-        found.shorten_memoized(run, &|kind, run| shrink_across_seeds(lines.clone(), kind, tries, run))
+        let Some(failure) = run(&script_of(&lines)) else { return self };
+        let tries = if failure.kind == KIND_LIMIT_REACHED { MAX_TRIES_AT_LIMIT } else { MAX_TRIES };
+        let found = Self { script: script_of(&lines), flaw: failure, ..self };
+        found.shrink_memoized(run, &|kind, run| shrink_across_seeds(lines.clone(), kind, tries, run))
     }
 
-    /// Shortens the script as [`Self::shortened`] does. If the servers have a planted bug, every shorter script must
+    /// Shrinks the script as [`Self::shrunk`] does. If the servers have a planted bug, every shorter script must
     /// pass without the bug.
     #[must_use]
-    pub fn shortened_against_right_servers(
+    pub fn shrunk_against_correct_servers(
         self,
         servers: ServersUnderTest,
         interruption: &Interruption,
         run: &Rerun<'_>,
     ) -> Self {
-        let right = servers.bug.and_then(|bug| Protocol::named(bug.protocol.name));
-        let passes = |script: &str| right.is_none_or(|right| run_schedule(script, right, interruption).has_passed);
-        // A schedule may leave right servers undecided, by faults that the bug has made it choose. Most of these go first.
-        let found = if passes(&self.script) { self } else { self.shortened(run) };
-        found.shortened(&|script| run(script).filter(|_| passes(script)))
+        let correct = servers.bug.and_then(|bug| Protocol::named(bug.protocol.name));
+        let passes =
+            |script: &str| correct.is_none_or(|correct| run_schedule(script, correct, interruption).has_passed);
+        // A schedule may leave correct servers undecided, by faults that the bug has made it choose. Most of these go
+        // first.
+        let found = if passes(&self.script) { self } else { self.shrunk(run) };
+        found.shrunk(&|script| run(script).filter(|_| passes(script)))
     }
 
     /// Returns the schedule of a program with the shortest script that was found to fail in the same way, and with the
-    /// flaw of that script. Returns `None` if the script does not fail again. `run` executes a script: whole, or
+    /// failure of that script. Returns `None` if the script does not fail again. `run` executes a script: whole, or
     /// until the given time after its last line.
     #[must_use]
-    pub fn shortened_for_program(
+    pub fn shrunk_for_program(
         &self,
         schedule: &ProgramSchedule,
         run: &dyn Fn(&str, Option<Span>) -> Option<Flaw>,
@@ -85,48 +87,49 @@ impl FailingSchedule {
         let script = self.clone().completed(schedule).script;
         // An impossible answer shows long before the run ends.
         let tails = crate::program::TAILS.into_iter().map(Some).chain([None]);
-        let (tail, flaw) = tails.into_iter().find_map(|tail| Some((tail, run(&script, tail)?)))?;
-        let tries = if flaw.kind == KIND_LIMIT_REACHED { TRIES_WITHOUT_END } else { TRIES_WITH_PROCESSES };
-        let shorter = Self { flaw, ..self.clone() }.shorten_faults(schedule, tries, &|script| run(script, tail));
+        let (tail, failure) = tails.into_iter().find_map(|tail| Some((tail, run(&script, tail)?)))?;
+        let tries = if failure.kind == KIND_LIMIT_REACHED { MAX_TRIES_AT_LIMIT } else { MAX_TRIES_WITH_PROCESSES };
+        let shorter =
+            Self { flaw: failure, ..self.clone() }.shrink_faults(schedule, tries, &|script| run(script, tail));
         Some(Self { flaw: run(&shorter.script, None).unwrap_or(shorter.flaw), ..shorter })
     }
 
-    /// Returns the schedule of a program with a whole script, though its run has ended at the flaw.
+    /// Returns the schedule of a program with a whole script, though its run has ended at the failure.
     #[must_use]
     pub fn completed(self, schedule: &ProgramSchedule) -> Self {
-        self.shorten_faults(schedule, 0, &|_| None)
+        self.shrink_faults(schedule, 0, &|_| None)
     }
 
     /// Tries at most `tries` shorter scripts for a program.
-    pub(super) fn shorten_faults(self, schedule: &ProgramSchedule, tries: usize, run: &Rerun<'_>) -> Self {
+    pub(super) fn shrink_faults(self, schedule: &ProgramSchedule, tries: usize, run: &Rerun<'_>) -> Self {
         if schedule.ends_at_start(&self.script) {
             return self;
         }
         let actions = Action::parse_script(&self.script);
         let [setup, faults] = schedule.changeable(&actions);
-        self.shorten_memoized(run, &|kind, run| {
+        self.shrink_memoized(run, &|kind, run| {
             let script = |lines: &[Action]| schedule.script(&actions[0], lines);
-            let fails = |lines: &[Action]| run(&script(lines)).is_some_and(|flaw| flaw.kind == kind);
+            let fails = |lines: &[Action]| run(&script(lines)).is_some_and(|failure| failure.kind == kind);
             let lines = [&setup[..], &faults].concat();
             let mut shrinker = Shrinker { fails: &fails, kept: setup.len(), left: tries, lines };
             shrinker.take_first_failing(single_faults(&faults).iter().map(|single| [&setup[..], single].concat()));
             // With fewer servers and requests all further runs are faster.
             (0..setup.len()).rev().for_each(|at| shrinker.simplify_line(at));
-            script(&shrinker.shorten(&[Shrinker::drop_lines, Shrinker::simplify_lines]))
+            script(&shrinker.shrink(&[Shrinker::drop_lines, Shrinker::simplify_lines]))
         })
     }
 
-    /// Takes the script that `shorten` returns, with its flaw. When the time is over, `run` executes nothing more: so
-    /// flaws are remembered. No script is executed twice.
-    fn shorten_memoized(self, run: &Rerun<'_>, shorten: &dyn Fn(&str, &Rerun<'_>) -> String) -> Self {
-        let flaws: RefCell<BTreeMap<String, Option<Flaw>>> = RefCell::default();
-        let remembering =
-            |script: &str| flaws.borrow_mut().entry(script.to_owned()).or_insert_with(|| run(script)).clone();
-        let script = shorten(&self.flaw.kind, &remembering);
-        let mut flaws = flaws.take();
+    /// Takes the script that `shrink` returns, with its failure. Results are cached: after the deadline no script can
+    /// be run again, and none is run twice.
+    fn shrink_memoized(self, run: &Rerun<'_>, shrink: &dyn Fn(&str, &Rerun<'_>) -> String) -> Self {
+        let failures: RefCell<BTreeMap<String, Option<Flaw>>> = RefCell::default();
+        let cached =
+            |script: &str| failures.borrow_mut().entry(script.to_owned()).or_insert_with(|| run(script)).clone();
+        let script = shrink(&self.flaw.kind, &cached);
+        let mut failures = failures.take();
         let without_seed = script.strip_prefix(&script_with_seed(SEEDS[0], &[])).unwrap_or(&script);
-        let flaw = flaws.remove(without_seed).flatten().or_else(|| flaws.remove(&script).flatten());
-        Self { flaw: flaw.unwrap_or(self.flaw), script, ..self }
+        let failure = failures.remove(without_seed).flatten().or_else(|| failures.remove(&script).flatten());
+        Self { flaw: failure.unwrap_or(self.flaw), script, ..self }
     }
 }
 
@@ -134,17 +137,17 @@ fn script_with_seed(seed: u64, lines: &[Action]) -> String {
     script_of([&Action::Setup(SetupAction::Seed(seed))].into_iter().chain(lines))
 }
 
-/// Shortens the script of state machines, and makes it fail with any seed if a choice of the leader does that.
+/// Shrinks the script of state machines, and makes it fail with any seed if a choice of the leader does that.
 fn shrink_across_seeds(mut lines: Vec<Action>, kind: &str, tries: usize, run: &Rerun<'_>) -> String {
     let named = if let Action::Setup(SetupAction::Seed(seed)) = lines[0] { Some(seed) } else { None };
     lines.drain(..usize::from(named.is_some()));
     let first_seed = named.unwrap_or(SEEDS[0]);
     let fails_with = |seed: u64, lines: &[Action]| {
         let text = if seed == SEEDS[0] { script_of(lines) } else { script_with_seed(seed, lines) };
-        run(&text).is_some_and(|flaw| flaw.kind == kind)
+        run(&text).is_some_and(|failure| failure.kind == kind)
     };
-    let shortened = |lines, tries, fails: &dyn Fn(&[Action]) -> bool| {
-        Shrinker { fails, kept: 1, left: tries, lines }.shorten(&[
+    let shrink = |lines, tries, fails: &dyn Fn(&[Action]) -> bool| {
+        Shrinker { fails, kept: 1, left: tries, lines }.shrink(&[
             Shrinker::drop_lines,
             Shrinker::join_waits,
             Shrinker::simplify_lines,
@@ -154,7 +157,7 @@ fn shrink_across_seeds(mut lines: Vec<Action>, kind: &str, tries: usize, run: &R
             Shrinker::wait_instead,
         ])
     };
-    let shortest = shortened(lines, tries, &|lines| fails_with(first_seed, lines));
+    let shortest = shrink(lines, tries, &|lines| fails_with(first_seed, lines));
     let fails_with_every_seed = |lines: &[Action]| SEEDS.iter().all(|seed| fails_with(*seed, lines));
     let certain = |lines: &[Action]| {
         std::iter::once(lines.to_vec()).chain(with_leader(lines)).take(tries).find(|lines| fails_with_every_seed(lines))
@@ -163,11 +166,11 @@ fn shrink_across_seeds(mut lines: Vec<Action>, kind: &str, tries: usize, run: &R
     let first_failing_seed =
         |lines: &[Action]| named.into_iter().chain(SEEDS[0]..).take(OTHER_SEEDS).find(|seed| fails_with(*seed, lines));
     let shortest = match shortest.len() > SHORT_ENOUGH {
-        true => shortened(shortest, tries / OTHER_SEEDS, &|lines| first_failing_seed(lines).is_some()),
+        true => shrink(shortest, tries / OTHER_SEEDS, &|lines| first_failing_seed(lines).is_some()),
         false => shortest,
     };
     match certain(&shortest) {
-        Some(certain) => script_of(&shortened(certain, tries, &fails_with_every_seed)),
+        Some(certain) => script_of(&shrink(certain, tries, &fails_with_every_seed)),
         None => script_with_seed(first_failing_seed(&shortest).unwrap_or(first_seed), &shortest),
     }
 }
@@ -184,7 +187,7 @@ struct Shrinker<'f> {
 
 impl Shrinker<'_> {
     /// Takes a step only when those before it remove nothing more: the later ones try many more scripts.
-    fn shorten(mut self, steps: &[fn(&mut Self)]) -> Vec<Action> {
+    fn shrink(mut self, steps: &[fn(&mut Self)]) -> Vec<Action> {
         let mut has_changed = true;
         while has_changed && self.left > 0 {
             has_changed = steps.iter().any(|step| {
@@ -270,7 +273,7 @@ impl Shrinker<'_> {
         self.take_first_failing(without_beginning(&self.lines));
     }
 
-    /// Removes two lines at once, such as a fault and the command that lifts it.
+    /// Removes two lines at once, such as a fault and the command that heals it.
     fn drop_pairs(&mut self) {
         let Some(lines) = self.lines_if_few() else { return };
         let pairs =
@@ -305,10 +308,10 @@ fn spliced(lines: &[Action], old: Range<usize>, new: &[Action]) -> Vec<Action> {
 mod tests {
     use super::*;
 
-    fn shortened(script: &str, fails: impl Fn(&str) -> bool) -> String {
-        let flaw = Flaw { kind: "all".to_owned(), text: String::new() };
-        let found = FailingSchedule::new(1, script.to_owned(), flaw.clone());
-        found.shortened(&|script| fails(script).then(|| flaw.clone())).script
+    fn shrunk(script: &str, fails: impl Fn(&str) -> bool) -> String {
+        let failure = Flaw { kind: "all".to_owned(), text: String::new() };
+        let found = FailingSchedule::new(1, script.to_owned(), failure.clone());
+        found.shrunk(&|script| fails(script).then(|| failure.clone())).script
     }
 
     fn has(script: &str, line: &str) -> bool {
@@ -325,32 +328,32 @@ mod tests {
             let waited: u64 = between.iter().filter_map(Action::wait_time).map(|time| time.0).sum();
             waited >= 7_000 && has(script, "verify all")
         };
-        let shortest = shortened(&format!("cluster servers=2 reads=index\n{script}verify durable\n"), fails);
+        let shortest = shrunk(&format!("cluster servers=2 reads=index\n{script}verify durable\n"), fails);
         assert_eq!(shortest, "cluster servers=1\npause s3\nwait 7ms\npause s40\nverify all\n");
     }
 
     #[test]
-    fn a_fault_goes_together_with_the_command_that_lifts_it() {
+    fn a_fault_goes_together_with_the_command_that_heals_it() {
         let fails = |script: &str| has(script, "cut s1 s2") == has(script, "mend s1 s2") && has(script, "kill s3");
-        assert_eq!(shortened("cluster\ncut s1 s2\nkill s3\nmend s1 s2\n", fails), "cluster\nkill s3\n");
+        assert_eq!(shrunk("cluster\ncut s1 s2\nkill s3\nmend s1 s2\n", fails), "cluster\nkill s3\n");
     }
 
     #[test]
-    fn what_is_wrong_is_told_of_the_shorter_script_also_where_the_time_is_over() {
+    fn the_failure_is_that_of_the_shorter_script_even_after_the_deadline() {
         let left = std::cell::Cell::new(3);
         let lines = |script: &str| script.lines().filter(|line| !line.starts_with("seed ")).count();
-        let flaw = |script: &str| Flaw { kind: "all".to_owned(), text: lines(script).to_string() };
+        let failure = |script: &str| Flaw { kind: "all".to_owned(), text: lines(script).to_string() };
         let run = |text: &str| {
             left.set(left.get() - 1);
-            (left.get() >= 0).then(|| flaw(text))
+            (left.get() >= 0).then(|| failure(text))
         };
         let script = "cluster\na\nb\nc\nd\ne\nf\ng\nverify all\n".to_owned();
-        let found = FailingSchedule::new(1, script.clone(), flaw(&script)).shortened(&run);
-        assert_eq!(found.flaw, flaw(&found.script));
+        let found = FailingSchedule::new(1, script.clone(), failure(&script)).shrunk(&run);
+        assert_eq!(found.flaw, failure(&found.script));
         assert!(lines(&found.script) < 9, "{found}");
     }
 
-    /// With the first seed s2 leads by itself.
+    /// With the first seed s2 leads without a nomination.
     #[test]
     fn a_script_needs_no_luck_unless_it_has_nothing_else() {
         let script = "cluster servers=3\nkill s1\n";
@@ -360,7 +363,7 @@ mod tests {
                 script.contains("servers=3") && has(script, "kill s1") && (is_lucky || has(script, leader))
             }
         };
-        assert_eq!(shortened(script, fails("nominate s2")), "cluster servers=3\nnominate s2\nkill s1\n");
-        assert_eq!(shortened(script, fails("nominate s9")), format!("seed 1\n{script}"));
+        assert_eq!(shrunk(script, fails("nominate s2")), "cluster servers=3\nnominate s2\nkill s1\n");
+        assert_eq!(shrunk(script, fails("nominate s9")), format!("seed 1\n{script}"));
     }
 }

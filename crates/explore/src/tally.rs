@@ -8,7 +8,7 @@ use std::fmt::{self, Display, Formatter};
 use serde::{Deserialize, Serialize};
 
 /// How many types of messages a tally lists at most. A program may invent any number of types.
-pub(super) const MOST_TYPES: usize = 64;
+pub(super) const MAX_TYPES: usize = 64;
 
 /// What a search says if all its schedules are [unjudged](Tally::unjudged).
 pub const NOTHING_JUDGED: &str =
@@ -60,7 +60,7 @@ impl Tally {
         }
         self.unjudged += other.unjudged;
         // The first names stay, so that the sum does not depend on the order of the schedules.
-        while self.messages.len() > MOST_TYPES {
+        while self.messages.len() > MAX_TYPES {
             self.messages.pop_last();
         }
         for (sums, counts) in [(&mut self.events, &other.events), (&mut self.checks, &other.checks)] {
@@ -91,8 +91,8 @@ impl Display for Tally {
 fn write_counts(f: &mut Formatter<'_>, title: &str, counts: &BTreeMap<String, u64>) -> fmt::Result {
     const COLUMNS: usize = 80;
     let mut line = title.to_owned();
-    for (place, (name, count)) in counts.iter().enumerate() {
-        let item = format!(" {name} {count}{}", if place + 1 < counts.len() { "," } else { "" });
+    for (index, (name, count)) in counts.iter().enumerate() {
+        let item = format!(" {name} {count}{}", if index + 1 < counts.len() { "," } else { "" });
         if line.len() + item.len() > COLUMNS {
             writeln!(f, "{}", std::mem::replace(&mut line, " ".to_owned()))?;
         }
@@ -119,7 +119,7 @@ mod tests {
             sum
         };
         assert_eq!(sum([0, 30, 60]), sum([60, 30, 0]));
-        assert_eq!(sum([0, 30, 60]).messages.len(), MOST_TYPES);
+        assert_eq!(sum([0, 30, 60]).messages.len(), MAX_TYPES);
         assert_eq!((sum([0, 30, 60]).messages["type035"].lost, sum([0, 30, 60]).events["restarts"]), (8, 6));
     }
 

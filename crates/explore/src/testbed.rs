@@ -1,4 +1,4 @@
-//! What the nemesis knows when it chooses a command: the cluster, the messages in flight, and the faults in force.
+//! What the nemesis knows when it chooses a command: the cluster, the messages in flight, and the active faults.
 
 use std::sync::Arc;
 
@@ -39,7 +39,7 @@ pub struct ClusterShape {
     pub timeout: Span,
 }
 
-/// A run, with the dice that choose its next commands.
+/// A run, with the RNG that chooses its next actions.
 pub struct Testbed<'r> {
     pub run: &'r mut LiveRun,
     pub target: ClusterShape,
@@ -109,8 +109,8 @@ impl<'r> Testbed<'r> {
     pub fn type_name(&mut self, kind: TypeIndex) -> Option<Arc<str>> {
         while self.is_nameable.len() <= kind {
             let name = self.traffic.name(self.is_nameable.len());
-            let is_word = name.starts_with(|letter: char| letter.is_ascii_alphabetic())
-                && name.chars().all(|letter| letter.is_ascii_alphanumeric() || "_-.".contains(letter));
+            let is_word = name.starts_with(|character: char| character.is_ascii_alphabetic())
+                && name.chars().all(|character| character.is_ascii_alphanumeric() || "_-.".contains(character));
             let is_name = is_word && &*name != "next";
             let links = LinkSelector::one_way(NodeSelector::Any, NodeSelector::Any);
             let hold = LinkAction::Hold(MessageSelector { kind: Some(name), links });

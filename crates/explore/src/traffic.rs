@@ -14,7 +14,7 @@ use splitbrain_core::trace::{
 };
 use splitbrain_core::wire::ServerRole;
 
-use crate::tally::{MOST_TYPES, Tally, TypeTally};
+use crate::tally::{MAX_TYPES, Tally, TypeTally};
 
 /// How long after a message the death of its sender or recipient counts as one at that message.
 const AT_A_MESSAGE: Span = Span::milliseconds(1);
@@ -48,7 +48,8 @@ pub enum Cue {
     #[default]
     Never,
     /// So many more instants have had a novel message. A message is novel if its type has not taken its link within
-    /// [`NOVELTY_WINDOW`], which excludes heartbeats. An operation, a death, or a change of role or term resets the window.
+    /// [`NOVELTY_WINDOW`], which excludes heartbeats. An operation, a death, or a change of role or term resets the
+    /// window.
     NovelRounds(u64),
     /// A server changes its role or its term.
     Change,
@@ -187,10 +188,10 @@ impl Observer for TrafficObserver {
 impl TrafficNotes {
     fn header(&mut self, MessageName { from, to, kind: name, .. }: MessageName<'_>) -> Option<MessageHeader> {
         let kind = self.types.iter().position(|known| &*known.name == name).unwrap_or(self.types.len());
-        if kind == self.types.len() && kind < MOST_TYPES {
+        if kind == self.types.len() && kind < MAX_TYPES {
             self.types.push(KnownType { name: name.into(), reactions: Vec::new(), tally: TypeTally::default() });
         }
-        (kind < MOST_TYPES).then_some(MessageHeader { from, to, kind })
+        (kind < MAX_TYPES).then_some(MessageHeader { from, to, kind })
     }
 
     fn count(&mut self, name: &'static str) {

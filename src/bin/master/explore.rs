@@ -180,7 +180,7 @@ impl Explored<'_> {
                 let Reached { coverage, tally } = &mut *reached.lock().expect("no thread panics with it");
                 coverage.add(*seed, &outcome.states);
                 tally.add(&outcome.tally);
-                progress.note_tried(outcome.flaw.is_some(), coverage.states());
+                progress.note_tried(outcome.failure.is_some(), coverage.states());
             },
             keep: &|found| self.keep(found, arguments, &progress, interruption),
             is_over: &|| interruption.early_end().is_some(),
@@ -236,9 +236,9 @@ impl Explored<'_> {
             Self::Protocol { servers, .. } => {
                 let run = |script: &str| {
                     progress.note_attempt();
-                    run_schedule(script, *servers, interruption).flaw
+                    run_schedule(script, *servers, interruption).failure
                 };
-                (found.shortened_against_right_servers(*servers, interruption, &run), None)
+                (found.shrunk_against_correct_servers(*servers, interruption, &run), None)
             }
             Self::Program { schedule, folder } => {
                 let runner = || program_runner(folder, interruption, &|new| new.with_time(arguments.time));
@@ -335,7 +335,7 @@ fn shorten_for_program(
     progress: &SearchProgress,
     interruption: &Interruption,
 ) -> Result<(FailingSchedule, Option<FailureCount>), SystemError> {
-    if found.is_by_the_wall {
+    if found.uses_wall_clock {
         let (found, count) = found.repeated(schedule, &|script| {
             progress.note_attempt();
             // The attempts run in parallel, so each needs a runner of its own.

@@ -1,7 +1,7 @@
 //! Reads actions back from the text of a script, which is how a failing schedule reaches the shrinker.
 //!
-//! This is not the parser of the script language. It knows only the spelling that `Display` produces, and any other line
-//! is opaque. So writing a script that was read gives the same text.
+//! This is not the parser of the script language. It knows only the spelling that `Display` produces, and any other
+//! line is opaque. So writing a script that was read gives the same text.
 
 use std::str::FromStr;
 

@@ -16,7 +16,7 @@ pub struct RenumbersRetries {
     /// The greatest request number that was sent.
     last: u64,
     /// The number that the correct client gave the present request.
-    right: u64,
+    correct: u64,
     /// The first number under which the present request was sent.
     first: u64,
 }
@@ -27,7 +27,7 @@ impl NodeBug for RenumbersRetries {
     fn change_message(&mut self, _from: &mut NodeName, message: &mut Payload) -> bool {
         if let Payload::Response(answer) = message {
             // No request has the number 0, so that the client ignores answers to earlier requests.
-            let number = if answer.response.in_reply_to() >= self.first { self.right } else { 0 };
+            let number = if answer.response.in_reply_to() >= self.first { self.correct } else { 0 };
             *message = with_number(answer, number);
         }
         true
@@ -38,8 +38,8 @@ impl NodeBug for RenumbersRetries {
             let number = number_of(request);
             self.last += 1;
             // The correct client repeats a request under its old number. A new number is a new request.
-            if *number != self.right {
-                (self.right, self.first) = (*number, self.last);
+            if *number != self.correct {
+                (self.correct, self.first) = (*number, self.last);
             }
             *number = self.last;
         }

@@ -16,7 +16,7 @@ impl NodeBug for SyncsLate {
     fn change_outputs(&mut self, outputs: &mut Vec<NodeOutput>) {
         let before = self.acknowledged.take();
         let is_sync = |output: &NodeOutput| matches!(output, NodeOutput::Disk(DiskOutput::Sync { .. }));
-        self.acknowledged = outputs.iter().position(is_sync).map(|place| outputs.remove(place));
+        self.acknowledged = outputs.iter().position(is_sync).map(|index| outputs.remove(index));
         outputs.splice(0..0, before);
     }
 }

@@ -57,10 +57,10 @@ impl PlantedBug {
     }
 
     /// Returns nodes that have the bug, whichever protocol they are started with. A trace names only the correct
-    /// protocol, so its replay needs such nodes. `right` must start nodes in the master's memory.
+    /// protocol, so its replay needs such nodes. `correct` must start nodes in the master's memory.
     #[must_use]
-    pub fn nodes(&'static self, right: Box<dyn Spawner>) -> Box<dyn Spawner> {
-        Box::new(PlantedNodes { program: ServerProgram::Protocol(&self.protocol), nodes: (self.wrap)(right) })
+    pub fn nodes(&'static self, correct: Box<dyn Spawner>) -> Box<dyn Spawner> {
+        Box::new(PlantedNodes { program: ServerProgram::Protocol(&self.protocol), nodes: (self.wrap)(correct) })
     }
 }
 

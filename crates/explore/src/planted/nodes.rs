@@ -29,14 +29,14 @@ pub trait NodeBug: Default + 'static {
     fn change_outputs(&mut self, _outputs: &mut Vec<NodeOutput>) {}
 }
 
-/// Returns a spawner that starts nodes as `right` does, and gives those of one kind the bug.
-pub fn with_bug<B: NodeBug>(right: Box<dyn Spawner>) -> Box<dyn Spawner> {
-    Box::new(BuggyNodes { right, bug: PhantomData::<B> })
+/// Returns a spawner that starts nodes as `correct` does, and gives those of one kind the bug.
+pub fn with_bug<B: NodeBug>(correct: Box<dyn Spawner>) -> Box<dyn Spawner> {
+    Box::new(BuggyNodes { correct, bug: PhantomData::<B> })
 }
 
-/// Starts nodes with a bug. Deliberately missing: programs of the user's, and time by the wall clock.
+/// Starts nodes with a bug. Deliberately missing: users' programs, and real time.
 struct BuggyNodes<B> {
-    right: Box<dyn Spawner>,
+    correct: Box<dyn Spawner>,
     bug: PhantomData<B>,
 }
 
@@ -62,20 +62,20 @@ impl<B: NodeBug> BuggyNodes<B> {
 
 impl<B: NodeBug> Spawner for BuggyNodes<B> {
     fn files(&mut self, name: NodeName) -> NodeFiles {
-        self.right.files(name)
+        self.correct.files(name)
     }
 
     fn spawn(&mut self, node: NodeStart<'_>) -> Result<Box<dyn Host>, SystemError> {
         if node.name.kind != B::KIND {
-            return self.right.spawn(node);
+            return self.correct.spawn(node);
         }
         Self::change_files(node.files)?;
-        Ok(Box::new(BuggyNode { right: self.right.spawn(node)?, bug: B::default() }))
+        Ok(Box::new(BuggyNode { correct: self.correct.spawn(node)?, bug: B::default() }))
     }
 }
 
 struct BuggyNode<B> {
-    right: Box<dyn Host>,
+    correct: Box<dyn Host>,
     bug: B,
 }
 
@@ -95,7 +95,7 @@ impl<B: NodeBug> Host for BuggyNode<B> {
             }
             input => input,
         };
-        self.right.step(header, input, output)?;
+        self.correct.step(header, input, output)?;
         // Processes send messages as text, but bugs need their fields.
         for effect in &mut output.effects {
             if let NodeOutput::Send { payload, .. } = effect
@@ -109,26 +109,26 @@ impl<B: NodeBug> Host for BuggyNode<B> {
     }
 
     fn inspect(&mut self, question: &Inspect) -> Result<Option<InspectOk>, ProtocolError> {
-        self.right.inspect(question)
+        self.correct.inspect(question)
     }
 
     fn machine(&self) -> Option<&dyn Any> {
-        self.right.machine()
+        self.correct.machine()
     }
 
     fn kill(&mut self) {
-        self.right.kill();
+        self.correct.kill();
     }
 
     fn close(&mut self) {
-        self.right.close();
+        self.correct.close();
     }
 
     fn wait(&mut self) -> Result<(), ProtocolError> {
-        self.right.wait()
+        self.correct.wait()
     }
 
     fn last_stderr_lines(&self) -> Vec<String> {
-        self.right.last_stderr_lines()
+        self.correct.last_stderr_lines()
     }
 }

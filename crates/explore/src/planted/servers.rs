@@ -1,6 +1,7 @@
 //! Bugs that any server may have. They change the inputs of a correct server, or what it writes and sends.
 //!
-//! Deliberately missing: bugs within a protocol. These are [`ServerBug`](splitbrain_protocols::ServerBug)s beside its servers.
+//! Deliberately missing: bugs within a protocol. These are [`ServerBug`](splitbrain_protocols::ServerBug)s beside its
+//! servers.
 
 use std::any::Any;
 
@@ -19,12 +20,12 @@ pub trait Bug {
     /// If the input makes the server exit.
     fn take(
         &mut self,
-        right: &mut dyn AnyMachine,
+        correct: &mut dyn AnyMachine,
         now: Time,
         input: AnyInput<'_>,
         outputs: &mut Outputs,
     ) -> Result<(), InputError> {
-        right.step(now, input, outputs)
+        correct.step(now, input, outputs)
     }
 
     /// Changes or removes an output of the correct server. Without a bug, the output stays as it is.
@@ -34,15 +35,15 @@ pub trait Bug {
 }
 
 struct Planted<B> {
-    right: Box<dyn AnyMachine>,
+    correct: Box<dyn AnyMachine>,
     bug: B,
 }
 
 impl<B: Bug> AnyMachine for Planted<B> {
     fn step(&mut self, now: Time, input: AnyInput<'_>, outputs: &mut Outputs) -> Result<(), InputError> {
         let mut of_step = Outputs::default();
-        self.bug.take(&mut *self.right, now, input, &mut of_step)?;
-        self.right.flush(&mut of_step);
+        self.bug.take(&mut *self.correct, now, input, &mut of_step)?;
+        self.correct.flush(&mut of_step);
         of_step.drain().filter_map(|output| self.bug.alter(output)).for_each(|output| outputs.put(output));
         Ok(())
     }
@@ -51,25 +52,25 @@ impl<B: Bug> AnyMachine for Planted<B> {
     fn flush(&mut self, _outputs: &mut Outputs) {}
 
     fn take_changes(&mut self) -> StateChange {
-        self.right.take_changes()
+        self.correct.take_changes()
     }
 
     fn inspect(&self, question: &Inspect) -> Option<InspectOk> {
-        self.right.inspect(question)
+        self.correct.inspect(question)
     }
 
     fn decode_peer(&self, bytes: &[u8]) -> Result<Payload, DecodeError> {
-        self.right.decode_peer(bytes)
+        self.correct.decode_peer(bytes)
     }
 
     fn as_any(&self) -> Option<&dyn Any> {
-        self.right.as_any()
+        self.correct.as_any()
     }
 }
 
 /// Returns the correct server with a bug around it.
-pub fn planted(bug: impl Bug + 'static, right: Box<dyn AnyMachine>) -> Box<dyn AnyMachine> {
-    Box::new(Planted { right, bug })
+pub fn planted(bug: impl Bug + 'static, correct: Box<dyn AnyMachine>) -> Box<dyn AnyMachine> {
+    Box::new(Planted { correct, bug })
 }
 
 /// Writes no records of this kind to the disk. In protocols with consensus the first byte of a record is its kind.
@@ -138,12 +139,12 @@ pub struct Deaf(pub fn(&AnyInput<'_>) -> bool);
 impl Bug for Deaf {
     fn take(
         &mut self,
-        right: &mut dyn AnyMachine,
+        correct: &mut dyn AnyMachine,
         now: Time,
         input: AnyInput<'_>,
         outputs: &mut Outputs,
     ) -> Result<(), InputError> {
-        if (self.0)(&input) { Ok(()) } else { right.step(now, input, outputs) }
+        if (self.0)(&input) { Ok(()) } else { correct.step(now, input, outputs) }
     }
 }
 
@@ -167,7 +168,7 @@ pub(super) struct ForgetsLostDisk;
 impl Bug for ForgetsLostDisk {
     fn take(
         &mut self,
-        right: &mut dyn AnyMachine,
+        correct: &mut dyn AnyMachine,
         now: Time,
         input: AnyInput<'_>,
         outputs: &mut Outputs,
@@ -175,8 +176,8 @@ impl Bug for ForgetsLostDisk {
         match input {
             // A server that restarts without any record knows that its disk was lost. This record only marks the
             // beginning of an incarnation, and hides the loss.
-            AnyInput::Start { records: [] } => right.step(now, AnyInput::Start { records: &[vec![0]] }, outputs),
-            input => right.step(now, input, outputs),
+            AnyInput::Start { records: [] } => correct.step(now, AnyInput::Start { records: &[vec![0]] }, outputs),
+            input => correct.step(now, input, outputs),
         }
     }
 }
@@ -188,16 +189,16 @@ pub(super) struct AnswersAnyway;
 impl Bug for AnswersAnyway {
     fn take(
         &mut self,
-        right: &mut dyn AnyMachine,
+        correct: &mut dyn AnyMachine,
         now: Time,
         input: AnyInput<'_>,
         outputs: &mut Outputs,
     ) -> Result<(), InputError> {
-        let AnyInput::Message { from, payload } = input else { return right.step(now, input, outputs) };
+        let AnyInput::Message { from, payload } = input else { return correct.step(now, input, outputs) };
         let decoded = payload.decoded();
-        let Payload::Request(request) = &*decoded else { return right.step(now, input, outputs) };
-        let Request::Read(read) = &**request else { return right.step(now, input, outputs) };
+        let Payload::Request(request) = &*decoded else { return correct.step(now, input, outputs) };
+        let Request::Read(read) = &**request else { return correct.step(now, input, outputs) };
         let payload = Payload::request(Request::Read(Read { after: None, ..read.clone() }));
-        right.step(now, AnyInput::Message { from, payload: &payload }, outputs)
+        correct.step(now, AnyInput::Message { from, payload: &payload }, outputs)
     }
 }

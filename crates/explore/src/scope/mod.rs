@@ -71,9 +71,9 @@ pub struct Scope {
 }
 
 /// The limits of a scope. Each further server, operation or fault multiplies the states by ten to a thousand.
-const MOST_SERVERS: u8 = 5;
-const MOST_OPERATIONS: u8 = 4;
-const MOST_FAULTS: u8 = 4;
+const MAX_SERVERS: u8 = 5;
+const MAX_OPERATIONS: u8 = 4;
+const MAX_FAULTS: u8 = 4;
 
 impl Default for Scope {
     fn default() -> Self {
@@ -85,9 +85,9 @@ impl Scope {
     /// Returns the bounds, each with its name and its limits.
     fn bounds(&mut self) -> [(&'static str, &mut u8, RangeInclusive<u8>); 3] {
         [
-            ("servers", &mut self.servers, 1..=MOST_SERVERS),
-            ("operations", &mut self.operations, 1..=MOST_OPERATIONS),
-            ("faults", &mut self.faults, 0..=MOST_FAULTS),
+            ("servers", &mut self.servers, 1..=MAX_SERVERS),
+            ("operations", &mut self.operations, 1..=MAX_OPERATIONS),
+            ("faults", &mut self.faults, 0..=MAX_FAULTS),
         ]
     }
 
@@ -159,7 +159,7 @@ pub struct ScopeProgress {
 pub enum ScopeEnd {
     /// All schedules hold.
     Holds,
-    /// This schedule fails, and none with fewer faults does. Its script is shortened.
+    /// This schedule fails, and none with fewer faults does. Its script is shrunk.
     Fails(FailingSchedule),
     /// Schedules were left out, or none had anything to judge. The text says which.
     Incomplete(String),

@@ -131,7 +131,7 @@ pub(super) struct ScopeModel {
 
 /// A state of one node.
 struct LocalState {
-    look: NodeObservation,
+    observation: NodeObservation,
     /// The terms in which the server has led. `verify leaders` remembers them, and a server need not.
     led: Vec<u64>,
     reactions: Vec<(LocalInput, LocalEffect)>,
@@ -154,13 +154,13 @@ struct LocalEffect {
 
 impl ScopeModel {
     /// Returns a model that knows only the first state of each node, and the first state of the cluster.
-    pub fn new(subject: &ScopeSubject<'_>, looks: &[(Slot, NodeObservation)]) -> (Self, GlobalState) {
+    pub fn new(subject: &ScopeSubject<'_>, observations: &[(Slot, NodeObservation)]) -> (Self, GlobalState) {
         let has_consensus = subject.has_consensus();
         let mut model = Self { has_consensus, locals: Vec::new(), indices: BTreeMap::new(), bodies: BTreeMap::new() };
         let mut state = GlobalState::default();
-        for &(node, look) in looks {
-            let led = Vec::from_iter(look.leads_in);
-            state.locals[node.index()] = model.intern(hash_of(&(node, look.state, &led)), look, led);
+        for &(node, observation) in observations {
+            let led = Vec::from_iter(observation.leads_in);
+            state.locals[node.index()] = model.intern(hash_of(&(node, observation.state, &led)), observation, led);
         }
         (model, state)
     }
@@ -181,7 +181,8 @@ impl ScopeModel {
             actions.extend(links.filter(|(from, _)| from.is_server()).map(|(from, to)| ScopeAction::Lose { from, to }));
             actions.extend(servers.clone().map(ScopeAction::Crash));
             actions.extend(servers.filter(|_| self.has_consensus).map(ScopeAction::Nominate));
-            actions.extend(nodes.filter(|node| self.local(state, *node).look.has_timer).map(ScopeAction::Timeout));
+            actions
+                .extend(nodes.filter(|node| self.local(state, *node).observation.has_timer).map(ScopeAction::Timeout));
         }
         actions
     }
@@ -191,7 +192,8 @@ impl ScopeModel {
         // A get before the first put can only find nothing. One that overlaps the put may begin after it.
         let accesses: &[_] = if number == 1 { &[KeyAccess::Put] } else { &[KeyAccess::Put, KeyAccess::Get] };
         // Clients that have done nothing are interchangeable, so only the first of them begins.
-        for client in Slot::clients(state.clients + 1).filter(|client| !self.local(state, *client).look.is_busy) {
+        for client in Slot::clients(state.clients + 1).filter(|client| !self.local(state, *client).observation.is_busy)
+        {
             for &access in accesses {
                 actions.extend(Slot::servers(scope.servers).map(|server| ScopeAction::Begin {
                     client,
@@ -244,7 +246,7 @@ impl ScopeModel {
 
     fn note_operation(&self, state: &mut GlobalState, client: Slot, server: Slot) {
         for other in Slot::clients(state.clients) {
-            state.overlaps = state.overlaps << 1 | u32::from(self.local(state, other).look.is_busy);
+            state.overlaps = state.overlaps << 1 | u32::from(self.local(state, other).observation.is_busy);
         }
         state.clients += u8::from(Slot::clients(state.clients).all(|other| other != client));
         state.operations += 1;
@@ -262,17 +264,17 @@ impl ScopeModel {
         &mut self,
         state: &GlobalState,
         transition: &Transition,
-        looks: &[(Slot, NodeObservation)],
+        observations: &[(Slot, NodeObservation)],
         activity: &Activity,
     ) {
         let input = input(state, transition);
-        for &(node, look) in looks {
+        for &(node, observation) in observations {
             if self.reaction(state, node, &input).is_some() {
                 continue;
             }
             let before = state.locals[node.index()];
             let is_changed = node == transition.node() || activity.stepped.contains(&node);
-            let next = if is_changed { self.successor((node, before), &input, look) } else { before };
+            let next = if is_changed { self.successor((node, before), &input, observation) } else { before };
             let sent = activity.sent.iter().filter(|message| message.from == node);
             let sent = sent.map(|message| ModelMessage {
                 link: (node, message.to),
@@ -284,17 +286,21 @@ impl ScopeModel {
     }
 
     /// Returns the state of a node that has had an input in the state `before`.
-    fn successor(&mut self, (node, before): (Slot, u32), input: &LocalInput, look: NodeObservation) -> u32 {
+    fn successor(&mut self, (node, before): (Slot, u32), input: &LocalInput, observation: NodeObservation) -> u32 {
         let mut led = self.locals[before as usize].led.clone();
-        led.extend(look.leads_in.filter(|term| !led.contains(term)));
-        let hash = if look.state.is_some() { hash_of(&(node, look.state, &led)) } else { hash_of(&(before, input)) };
-        self.intern(hash, look, led)
+        led.extend(observation.leads_in.filter(|term| !led.contains(term)));
+        let hash = if observation.state.is_some() {
+            hash_of(&(node, observation.state, &led))
+        } else {
+            hash_of(&(before, input))
+        };
+        self.intern(hash, observation, led)
     }
 
-    fn intern(&mut self, hash: u128, look: NodeObservation, led: Vec<u64>) -> u32 {
+    fn intern(&mut self, hash: u128, observation: NodeObservation, led: Vec<u64>) -> u32 {
         let index = number_of(&mut self.indices, hash);
         if index as usize == self.locals.len() {
-            self.locals.push(LocalState { look, led, reactions: Vec::new() });
+            self.locals.push(LocalState { observation, led, reactions: Vec::new() });
         }
         index
     }

@@ -24,8 +24,8 @@ use crate::action::{
     ServerAction, SetupAction,
 };
 use crate::live::{LiveRun, RunEnd};
-use crate::run::{FirstFlaw, Flaw, ServersUnderTest, drive_schedule, run_watched_schedule};
-use crate::scope::{MOST_OPERATIONS, MOST_SERVERS, Scope};
+use crate::run::{FirstFailure, Flaw, ServersUnderTest, drive_schedule, run_watched_schedule};
+use crate::scope::{MAX_OPERATIONS, MAX_SERVERS, Scope};
 use crate::server_invariant::ServerInvariant;
 
 /// The only key of a scope.
@@ -109,10 +109,10 @@ impl Transition {
 pub(super) struct Slot(pub u8);
 
 impl Slot {
-    pub const COUNT: usize = (MOST_SERVERS + MOST_OPERATIONS) as usize;
+    pub const COUNT: usize = (MAX_SERVERS + MAX_OPERATIONS) as usize;
 
     pub fn all() -> impl Iterator<Item = Self> {
-        (0..MOST_SERVERS + MOST_OPERATIONS).map(Self)
+        (0..MAX_SERVERS + MAX_OPERATIONS).map(Self)
     }
 
     pub fn servers(count: u8) -> impl Iterator<Item = Self> + Clone {
@@ -120,23 +120,23 @@ impl Slot {
     }
 
     pub fn clients(count: u8) -> impl Iterator<Item = Self> + Clone {
-        (MOST_SERVERS..MOST_SERVERS + count).map(Self)
+        (MAX_SERVERS..MAX_SERVERS + count).map(Self)
     }
 
     pub fn of(name: NodeName) -> Self {
         let index = u8::try_from(name.number - 1).expect("a scope has few nodes");
-        Self(if name.is_server() { index } else { MOST_SERVERS + index })
+        Self(if name.is_server() { index } else { MAX_SERVERS + index })
     }
 
     pub fn name(self) -> NodeName {
-        match self.0.checked_sub(MOST_SERVERS) {
+        match self.0.checked_sub(MAX_SERVERS) {
             Some(index) => NodeName::client(u32::from(index) + 1),
             None => NodeName::server(u32::from(self.0) + 1),
         }
     }
 
     pub fn is_server(self) -> bool {
-        self.0 < MOST_SERVERS
+        self.0 < MAX_SERVERS
     }
 
     pub fn index(self) -> usize {
@@ -205,7 +205,7 @@ pub(super) enum Epilogue {
     Nothing,
 }
 
-/// The script of a run that has failed, and its flaw.
+/// The script of a run that has failed, and its failure.
 pub(super) type FailedScript = (String, Flaw);
 
 impl ScopeSubject<'_> {
@@ -232,15 +232,15 @@ impl ScopeSubject<'_> {
                 Epilogue::Nothing => Err(RunEnd::Abandoned),
             }
         };
-        let watch = |found: &FirstFlaw| ServerInvariant::watch(self.invariants, found);
-        let (script, flaw) = drive_schedule(&mut driver, self.servers, self.interruption, &watch);
-        flaw.map_or(Ok(is_judged), |flaw| Err((script, flaw)))
+        let watch = |found: &FirstFailure| ServerInvariant::watch(self.invariants, found);
+        let (script, failure) = drive_schedule(&mut driver, self.servers, self.interruption, &watch);
+        failure.map_or(Ok(is_judged), |failure| Err((script, failure)))
     }
 
     /// Executes a script as a user would, with the invariants.
     pub(super) fn run(&self, script: &str) -> Option<Flaw> {
-        let watch = |found: &FirstFlaw| ServerInvariant::watch(self.invariants, found);
-        run_watched_schedule(script, self.servers, self.interruption, &watch).flaw
+        let watch = |found: &FirstFailure| ServerInvariant::watch(self.invariants, found);
+        run_watched_schedule(script, self.servers, self.interruption, &watch).failure
     }
 
     /// Executes transitions, and returns what `read` makes of the run and of the activity in the last transition.
@@ -263,9 +263,9 @@ impl ScopeSubject<'_> {
             result = Some(read(run, recorder.0.take().unwrap_or_default()));
             Err(RunEnd::Abandoned)
         };
-        let watch = |_: &FirstFlaw| Some(Box::new(recorder.clone()) as Box<dyn Observer>);
-        let (script, flaw) = drive_schedule(&mut driver, self.servers, self.interruption, &watch);
-        flaw.map_or(Ok(result), |flaw| Err((script, flaw)))
+        let watch = |_: &FirstFailure| Some(Box::new(recorder.clone()) as Box<dyn Observer>);
+        let (script, failure) = drive_schedule(&mut driver, self.servers, self.interruption, &watch);
+        failure.map_or(Ok(result), |failure| Err((script, failure)))
     }
 
     /// Returns what a node is like now.
@@ -330,7 +330,7 @@ impl<'r> ScopeWriter<'r> {
         // The messages of the start are in flight with the usual delay.
         run.perform(Action::Wait(Span::milliseconds(10)))?;
         if has_consensus && run.cluster().leader().is_none() {
-            // A machine of the user's may ignore `nominate`, and elect by its timers.
+            // A user's machine may ignore `nominate`, and elect by its timers.
             run.wait_until(Span::seconds(2), &mut |cluster| cluster.leader().is_some())?;
         }
         run.perform(LinkAction::Hold(LinkSelector::both_ways(NodeSelector::Any, NodeSelector::Any).into()))?;
@@ -361,7 +361,7 @@ impl<'r> ScopeWriter<'r> {
             ScopeAction::Nominate(_) => self.run.perform(ServerAction::Nominate(node)),
         }?;
         if self.run.cluster().messages_in_flight().next().is_some() {
-            return Err(RunEnd::Mistake(format!("{node} sent a message to itself, which a scope search cannot delay")));
+            return Err(RunEnd::Invalid(format!("{node} sent a message to itself, which a scope search cannot delay")));
         }
         if transition.has_crash() { self.restart(transition, &waiting) } else { Ok(()) }
     }
@@ -419,7 +419,7 @@ impl<'r> ScopeWriter<'r> {
         self.run.perform(ServerAction::Restart(name.into()))
     }
 
-    /// Lifts all faults, and judges the run.
+    /// Heals all faults, and judges the run.
     fn end(mut self) -> Result<(), RunEnd> {
         self.run.perform(Action::RESET_NETWORK)?;
         // `verify` demands no progress while a clock is wrong.
@@ -440,7 +440,7 @@ impl<'r> ScopeWriter<'r> {
 /// Returns the end of a run that does not do what earlier runs did.
 fn diverged() -> RunEnd {
     let text = "a server behaved differently in the same state: it is nondeterministic, or `Debug` omits a field";
-    RunEnd::Mistake(text.to_owned())
+    RunEnd::Invalid(text.to_owned())
 }
 
 /// What the nodes did in a transition.

@@ -17,9 +17,9 @@ use crate::search::FailingSchedule;
 use crate::tally::NOTHING_JUDGED;
 
 /// The most states of a search. Each takes about 100 bytes, with its share of the model.
-const MOST_STATES: u64 = 100_000_000;
+const MAX_STATES: u64 = 100_000_000;
 /// The most transitions of a schedule. More mean that servers answer each other without end.
-const MOST_TRANSITIONS: usize = 300;
+const MAX_TRANSITIONS: usize = 300;
 /// How many schedules are collected before they are executed.
 const BATCH: usize = 256;
 /// After how many states the progress is reported.
@@ -54,13 +54,15 @@ pub fn search_scope(search: &ScopeSearch<'_>) -> ScopeOutcome {
     let end = match result {
         Ok(()) => ScopeEnd::Holds,
         Err(Halt::Incomplete(reason)) => ScopeEnd::Incomplete(reason),
-        Err(Halt::Failed((_, flaw))) if flaw.kind == Verdict::Mistake.name() => ScopeEnd::Incomplete(flaw.text),
-        Err(Halt::Failed((script, flaw))) => {
-            let found = FailingSchedule::new(1, script, flaw);
+        Err(Halt::Failed((_, failure))) if failure.kind == Verdict::Mistake.name() => {
+            ScopeEnd::Incomplete(failure.text)
+        }
+        Err(Halt::Failed((script, failure))) => {
+            let found = FailingSchedule::new(1, script, failure);
             let subject = search.subject;
             let is_over = || subject.interruption.early_end().is_some();
             let run = |script: &str| if is_over() { None } else { subject.run(script) };
-            ScopeEnd::Fails(found.shortened_against_right_servers(subject.servers, subject.interruption, &run))
+            ScopeEnd::Fails(found.shrunk_against_correct_servers(subject.servers, subject.interruption, &run))
         }
     };
     ScopeOutcome { scope: search.scope, progress, end }
@@ -116,10 +118,10 @@ impl<'w> Walk<'w> {
         let ScopeSearch { scope, subject, .. } = *search;
         scope.check().map_err(Halt::Incomplete)?;
         let nodes = Slot::servers(scope.servers).chain(Slot::clients(scope.operations));
-        let look =
+        let observe =
             |run: &LiveRun, _| nodes.clone().map(|node| (node, subject.observe_node(run, node))).collect::<Vec<_>>();
-        let looks = subject.probe(scope, &[], look).map_err(Halt::Failed)?.ok_or_else(Halt::out_of_time)?;
-        let (model, first) = ScopeModel::new(&subject, &looks);
+        let observations = subject.probe(scope, &[], observe).map_err(Halt::Failed)?.ok_or_else(Halt::out_of_time)?;
+        let (model, first) = ScopeModel::new(&subject, &observations);
         let walk = Self {
             search,
             model,
@@ -201,8 +203,8 @@ impl<'w> Walk<'w> {
         if self.search.subject.interruption.early_end().is_some() {
             return Err(Halt::out_of_time());
         }
-        if self.progress.states == MOST_STATES {
-            return Err(Halt::Incomplete(format!("the scope has more than {} states", grouped(MOST_STATES))));
+        if self.progress.states == MAX_STATES {
+            return Err(Halt::Incomplete(format!("the scope has more than {} states", grouped(MAX_STATES))));
         }
         self.progress.states += 1;
         if self.progress.states.is_multiple_of(STATES_BETWEEN_REPORTS) {
@@ -232,7 +234,7 @@ impl<'w> Walk<'w> {
         transition: &Transition,
         work: impl FnOnce(&mut Self, &GlobalState) -> Result<T, Halt>,
     ) -> Result<T, Halt> {
-        if self.path.len() == MOST_TRANSITIONS {
+        if self.path.len() == MAX_TRANSITIONS {
             return self.give_up_endless_path();
         }
         self.path.push(transition.clone());
@@ -255,12 +257,13 @@ impl<'w> Walk<'w> {
     fn learn(&mut self, state: &GlobalState, transition: &Transition) -> Result<GlobalState, Halt> {
         let ScopeSearch { scope, subject, .. } = *self.search;
         let read = |run: &LiveRun, activity| {
-            let looks = self.model.affected(state, transition).map(|node| (node, subject.observe_node(run, node)));
-            (looks.collect::<Vec<_>>(), activity)
+            let observations =
+                self.model.affected(state, transition).map(|node| (node, subject.observe_node(run, node)));
+            (observations.collect::<Vec<_>>(), activity)
         };
         let probed = subject.probe(scope, &self.path, read).map_err(Halt::Failed)?;
-        let (looks, activity) = probed.ok_or_else(Halt::out_of_time)?;
-        self.model.learn(state, transition, &looks, &activity);
+        let (observations, activity) = probed.ok_or_else(Halt::out_of_time)?;
+        self.model.learn(state, transition, &observations, &activity);
         Ok(self.model.after(state, transition).expect("the model has just learned the transition"))
     }
 }

@@ -24,13 +24,13 @@ pub fn is_same_on_processes(
     let processes = processes.with_planted_bug(servers.bug.map(|bug| bug.name));
     let hashed = |run: RunConfig<'_>| {
         let hash = TraceHash::default();
-        (run.run_script(text, vec![Box::new(hash.clone())]).flaw, hash.text())
+        (run.run_script(text, vec![Box::new(hash.clone())]).failure, hash.text())
     };
     let in_memory = hashed(servers.config(InMemory, interruption));
     let on_processes = hashed(servers.config(processes, interruption));
     // The two texts differ if a server fails: one is a panic message, and the other is about a process that exited.
-    let fails = |(flaw, _): &(Option<Flaw>, _)| {
-        flaw.as_ref().is_some_and(|flaw| [KIND_PANIC, KIND_NODE_FAULT].contains(&&*flaw.kind))
+    let fails = |(failure, _): &(Option<Flaw>, _)| {
+        failure.as_ref().is_some_and(|failure| [KIND_PANIC, KIND_NODE_FAULT].contains(&&*failure.kind))
     };
     in_memory == on_processes || fails(&in_memory) && fails(&on_processes)
 }
@@ -55,9 +55,11 @@ impl ProgramRunner {
 
     /// Executes a script.
     pub fn run(&mut self, text: &str) -> Option<Flaw> {
-        let run =
-            |run: RunConfig<'_>| ScheduleOutcome { flaw: run.run_script(text, Vec::new()).flaw, ..Default::default() };
-        self.confirm_on_new_processes(&run).flaw
+        let run = |run: RunConfig<'_>| ScheduleOutcome {
+            failure: run.run_script(text, Vec::new()).failure,
+            ..Default::default()
+        };
+        self.confirm_on_new_processes(&run).failure
     }
 
     /// Shrinks a failing schedule, and calls `on_attempt` before each run. Returns `None` if it does not fail again.
@@ -68,7 +70,7 @@ impl ProgramRunner {
         on_attempt: &dyn Fn(),
     ) -> Option<FailingSchedule> {
         let runner = RefCell::new(self);
-        found.shortened_for_program(schedule, &|script, tail| {
+        found.shrunk_for_program(schedule, &|script, tail| {
             on_attempt();
             match tail {
                 Some(tail) => runner.borrow_mut().run_prefix(script, tail),
@@ -79,18 +81,18 @@ impl ProgramRunner {
 
     /// Executes a script up to the first answer that is impossible, and at most until `tail` after its last line.
     pub fn run_prefix(&mut self, text: &str, tail: Span) -> Option<Flaw> {
-        self.confirm_on_new_processes(&|run| run.drive(&mut |run| replay_prefix(run, text, tail), Vec::new())).flaw
+        self.confirm_on_new_processes(&|run| run.drive(&mut |run| replay_prefix(run, text, tail), Vec::new())).failure
     }
 
-    /// Calls `execute`. A flaw counts only if it also occurs with newly started processes.
+    /// Calls `execute`. A failure counts only if it also occurs with newly started processes.
     fn confirm_on_new_processes(&mut self, execute: &dyn Fn(RunConfig<'_>) -> ScheduleOutcome) -> ScheduleOutcome {
         if self.interruption.early_end().is_some() {
             return ScheduleOutcome::default();
         }
         let outcome = self.next_run().map_or_else(ScheduleOutcome::from, execute);
         // A program may say that it can begin anew, and then its processes are used for several runs. If it has kept
-        // something from an earlier run, the flaw would not be one of this schedule.
-        if outcome.flaw.is_some() && self.processes.forget_idle_nodes() {
+        // something from an earlier run, the failure would not be one of this schedule.
+        if outcome.failure.is_some() && self.processes.forget_idle_nodes() {
             return self.next_run().map_or_else(ScheduleOutcome::from, execute);
         }
         outcome

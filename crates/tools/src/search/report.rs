@@ -335,7 +335,7 @@ fn joined(shards: &[SearchReport]) -> SearchReport {
     let end = end.filter(|seed| shards.iter().all(|shard| shard.has_tried(*seed)));
     let (schedules, found_later) = match end {
         Some(end) => {
-            coverage.cut_behind(end);
+            coverage.truncate_after(end);
             (end - first + 1, found.split_off(findings))
         }
         None => (counts.iter().sum(), Vec::new()),
@@ -377,7 +377,7 @@ mod tests {
                     let flaw = Flaw { kind: "odd".to_owned(), text: format!("{seed} is odd") };
                     let states = [0, 1, 2].map(|part| u32::try_from(seed * part / 3).unwrap()).into();
                     ScheduleOutcome {
-                        flaw: Some(flaw).filter(|_| failing.contains(&seed)),
+                        failure: Some(flaw).filter(|_| failing.contains(&seed)),
                         states,
                         script: seed.to_string(),
                         ..ScheduleOutcome::default()
