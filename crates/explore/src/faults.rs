@@ -18,7 +18,7 @@ use splitbrain_core::fault::{ClockFault, DiskFault};
 use splitbrain_sim::cluster::SimulatedCluster;
 
 use crate::action::{
-    CrashTrigger, LinkAction, LinkSelector, MessageSelector, NodeSelector, ServerAction, ServerSelector,
+    CrashTrigger, LinkAction, SelectedLinks, SelectedMessages, SelectedNodes, SelectedServers, ServerAction,
 };
 use crate::live::RunEnd;
 use crate::plan::ScheduleFault::{
@@ -65,9 +65,9 @@ struct Aim {
     to: Option<NodeName>,
 }
 
-impl From<Aim> for MessageSelector {
+impl From<Aim> for SelectedMessages {
     fn from(Aim { kind, from, to }: Aim) -> Self {
-        Self { kind, links: LinkSelector::one_way(from, to) }
+        Self { kind, links: SelectedLinks::one_way(from, to) }
     }
 }
 
@@ -163,7 +163,7 @@ fn partition_around(testbed: &mut Testbed<'_>, first: NodeName) -> Result<(), Ru
     }
     let (from, to, is_one_way) =
         testbed.dice.weighted(&[(4, (&side, &rest, false)), (1, (&side, &rest, true)), (1, (&rest, &side, true))]);
-    let links = LinkSelector { from: from.clone().into(), to: to.clone().into(), is_one_way };
+    let links = SelectedLinks { from: from.clone().into(), to: to.clone().into(), is_one_way };
     // A cut loses what is in flight, and a hold keeps it for later, as a connection of TCP does.
     let has_late_messages = testbed.cluster().held_messages().any(|message| message.to == first);
     if may_hold(testbed) && (testbed.dice.one_in(3) || has_late_messages && !testbed.dice.one_in(4)) {
@@ -191,7 +191,7 @@ fn disturb_links(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
         }
         2 => {
             let (delay, jitter) = (Span::milliseconds(5), Some(Span::milliseconds(4)));
-            (Delays, LinkAction::Delay { nodes: NodeSelector::Any, delay, jitter })
+            (Delays, LinkAction::Delay { nodes: SelectedNodes::Any, delay, jitter })
         }
         _ => {
             let lag = Span::milliseconds(testbed.dice.one_of(&[3, 50]));
@@ -202,7 +202,7 @@ fn disturb_links(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 }
 
 /// Draws the action that ends servers at once. Only the disks of state machines know what a crash loses.
-fn draw_crash_or_kill(testbed: &mut Testbed<'_>) -> fn(ServerSelector) -> ServerAction {
+fn draw_crash_or_kill(testbed: &mut Testbed<'_>) -> fn(SelectedServers) -> ServerAction {
     if testbed.has(Feature::Machines) && !testbed.dice.one_in(8) { ServerAction::Crash } else { ServerAction::Kill }
 }
 
@@ -220,8 +220,8 @@ fn crash_all_servers(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let (crash, last) = (draw_crash_or_kill(testbed), testbed.draw_target_server());
     let others = testbed.servers_with(|_, server| server != last);
     let restarted =
-        if others.is_empty() || testbed.dice.one_in(2) { ServerSelector::All } else { ServerSelector::Only(others) };
-    testbed.run.perform_all([crash(ServerSelector::All), ServerAction::Restart(restarted)])
+        if others.is_empty() || testbed.dice.one_in(2) { SelectedServers::All } else { SelectedServers::Only(others) };
+    testbed.run.perform_all([crash(SelectedServers::All), ServerAction::Restart(restarted)])
 }
 
 fn pause(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
@@ -315,7 +315,7 @@ fn depose(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 
 /// Holds what other servers send to this one, until there is some of it. These messages are old when they arrive.
 fn withhold_answers(testbed: &mut Testbed<'_>, server: NodeName) -> Result<(), RunEnd> {
-    let links = LinkSelector::one_way(testbed.servers_with(|_, other| other != server), server);
+    let links = SelectedLinks::one_way(testbed.servers_with(|_, other| other != server), server);
     testbed.inject(LinkAction::Hold(links.into()))?;
     let mut has_any = |cluster: &SimulatedCluster| cluster.held_messages().any(|message| message.to == server);
     testbed.run.wait_until(testbed.target.timeout, &mut has_any)

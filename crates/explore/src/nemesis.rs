@@ -12,7 +12,7 @@
 use splitbrain_core::base::{NodeName, Span};
 use splitbrain_sim::cluster::SimulatedCluster;
 
-use crate::action::{LinkAction, LinkSelector, MessageSelector, ServerAction};
+use crate::action::{LinkAction, SelectedLinks, SelectedMessages, ServerAction};
 use crate::faults::{FAULTS, Fault};
 use crate::live::RunEnd;
 use crate::operations::OperationWriter;
@@ -185,7 +185,7 @@ impl<'r> Nemesis<'r> {
 
     /// Lets one held message go on, and leaves the others of its link held.
     fn release(&mut self, MessageHeader { from, to, kind }: MessageHeader) -> Result<(), RunEnd> {
-        let messages = MessageSelector { kind: self.testbed.type_name(kind), links: LinkSelector::one_way(from, to) };
+        let messages = SelectedMessages { kind: self.testbed.type_name(kind), links: SelectedLinks::one_way(from, to) };
         self.testbed.perform(LinkAction::DeliverNext { count: 1, messages })
     }
 
@@ -214,7 +214,7 @@ impl<'r> Nemesis<'r> {
         };
         let others = testbed.servers_with(|_, server| server != answer.to);
         if testbed.dice.one_in(2) && !others.is_empty() && testbed.draws(ScheduleFault::Partitions) {
-            testbed.inject(LinkAction::Cut(LinkSelector::one_way(answer.to, others)))?;
+            testbed.inject(LinkAction::Cut(SelectedLinks::one_way(answer.to, others)))?;
         }
         self.release(answer)
     }

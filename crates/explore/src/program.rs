@@ -7,7 +7,7 @@ use splitbrain_core::base::{Dice, Draw, NodeName, Span};
 use splitbrain_script::{Nested, Source};
 use splitbrain_sim::experiment::{Statement, joined_servers, networked_program};
 
-use crate::action::{Action, ClusterSetup, ServerAction, ServerSelector, SetupAction, WorkloadSetup, script_of};
+use crate::action::{Action, ClusterSetup, SelectedServers, ServerAction, SetupAction, WorkloadSetup, script_of};
 use crate::live::{LiveRun, RunEnd, parse_source};
 use crate::nemesis::Nemesis;
 use crate::plan::SchedulePlan;
@@ -320,7 +320,7 @@ fn recovery_actions(faults: &[Action]) -> Vec<Action> {
             Crash(_) | CrashAt(..) | CancelCrash(_) | Nominate(_) | Clock(..) | Disk(..) => {}
         }
     }
-    let heals = [(paused, Resume(ServerSelector::All)), (dead, Restart(ServerSelector::All))];
+    let heals = [(paused, Resume(SelectedServers::All)), (dead, Restart(SelectedServers::All))];
     heals.into_iter().filter(|(stopped, _)| !stopped.is_empty()).map(|(_, heal)| heal.into()).collect()
 }
 
@@ -333,17 +333,17 @@ struct StoppedServers {
 }
 
 impl StoppedServers {
-    fn add(&mut self, servers: &ServerSelector) {
+    fn add(&mut self, servers: &SelectedServers) {
         match servers {
-            ServerSelector::All => self.has_all = true,
-            ServerSelector::Only(servers) => self.named.extend(servers),
+            SelectedServers::All => self.has_all = true,
+            SelectedServers::Only(servers) => self.named.extend(servers),
         }
     }
 
-    fn remove(&mut self, servers: &ServerSelector) {
+    fn remove(&mut self, servers: &SelectedServers) {
         match servers {
-            ServerSelector::All => *self = Self::default(),
-            ServerSelector::Only(servers) => self.named.retain(|server| !servers.contains(server)),
+            SelectedServers::All => *self = Self::default(),
+            SelectedServers::Only(servers) => self.named.retain(|server| !servers.contains(server)),
         }
     }
 

@@ -10,8 +10,8 @@ use splitbrain_protocols::{Consistency, Protocol};
 use splitbrain_sim::cluster::SimulatedCluster;
 
 use crate::action::{
-    Action, CheckAction, ClientAction, ClusterSetup, KeyOperation, KeyRequest, LinkAction, LinkSelector, NodeSelector,
-    ServerAction, ServerSelector, SetupAction,
+    Action, CheckAction, ClientAction, ClusterSetup, KeyOperation, KeyRequest, LinkAction, SelectedLinks,
+    SelectedNodes, SelectedServers, ServerAction, SetupAction,
 };
 use crate::faults::FAST_CLOCK;
 use crate::live::{LiveRun, RunEnd};
@@ -109,15 +109,15 @@ fn heal_all(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     heals.retain(is_needed_at_end);
     heals.push(Action::RESET_NETWORK);
     let for_all_servers: [(fn(&_, _) -> bool, _); 3] = [
-        (SimulatedCluster::has_pending_crash, ServerAction::CancelCrash(ServerSelector::All)),
-        (SimulatedCluster::has_disk_fault, ServerAction::Disk(ServerSelector::All, DiskFault::Heal)),
-        (SimulatedCluster::is_paused, ServerAction::Resume(ServerSelector::All)),
+        (SimulatedCluster::has_pending_crash, ServerAction::CancelCrash(SelectedServers::All)),
+        (SimulatedCluster::has_disk_fault, ServerAction::Disk(SelectedServers::All, DiskFault::Heal)),
+        (SimulatedCluster::is_paused, ServerAction::Resume(SelectedServers::All)),
     ];
     let needed = for_all_servers.into_iter().filter(|(has_fault, _)| !testbed.servers_with(has_fault).is_empty());
     heals.extend(needed.map(|(_, heal)| heal.into()));
     testbed.run.perform_all(heals)?;
     if testbed.servers_with(SimulatedCluster::is_alive) != testbed.target.servers {
-        testbed.perform(ServerAction::Restart(ServerSelector::All))?;
+        testbed.perform(ServerAction::Restart(SelectedServers::All))?;
     }
     for (client, server) in
         testbed.target.clients.clone().into_iter().zip(testbed.target.servers.clone().into_iter().cycle())
@@ -153,6 +153,6 @@ fn demand_availability(testbed: &mut Testbed<'_>, leader: NodeName) -> Result<()
         .into_iter()
         .try_for_each(|check| testbed.probe(check))?;
     testbed.perform(ServerAction::Clock(leader, FAST_CLOCK))?;
-    testbed.perform(LinkAction::Cut(LinkSelector::one_way(NodeSelector::Any, leader)))?;
+    testbed.perform(LinkAction::Cut(SelectedLinks::one_way(SelectedNodes::Any, leader)))?;
     testbed.perform(CheckAction::Verify(ScheduleCheck::Available))
 }

@@ -10,8 +10,8 @@ use splitbrain_core::base::{NodeName, Span};
 use splitbrain_core::fault::DiskFault;
 
 use crate::action::{
-    Action, CheckAction, ClientAction, ClusterSetup, CrashTrigger, KeyOperation, KeyRequest, LinkAction, LinkSelector,
-    MessageSelector, NodeSelector, ServerAction, ServerSelector, SetupAction, WorkloadSetup,
+    Action, CheckAction, ClientAction, ClusterSetup, CrashTrigger, KeyOperation, KeyRequest, LinkAction, SelectedLinks,
+    SelectedMessages, SelectedNodes, SelectedServers, ServerAction, SetupAction, WorkloadSetup,
 };
 
 /// The numbers that are tried in place of greater ones, the simplest first.
@@ -42,7 +42,7 @@ pub fn simpler_actions(action: &Action) -> Vec<Vec<Action>> {
         // `verify all` also heals faults and lets time pass. A script that needs no more than that should say so.
         Action::Check(CheckAction::VerifyAll) => vec![vec![
             Action::RESET_NETWORK,
-            ServerAction::Restart(ServerSelector::All).into(),
+            ServerAction::Restart(SelectedServers::All).into(),
             Action::Wait(Span::seconds(1)),
         ]],
         Action::Setup(SetupAction::Seed(_) | SetupAction::Nodes(_))
@@ -156,25 +156,25 @@ fn absent_or<T, I: Iterator<Item = T>>(option: Option<T>, simpler: fn(T) -> I) -
     option.into_iter().flat_map(move |value| [None].into_iter().chain(simpler(value).map(Some)))
 }
 
-fn fewer_messages(messages: &MessageSelector) -> impl Iterator<Item = MessageSelector> {
-    fewer_links(&messages.links).map(|links| MessageSelector { kind: messages.kind.clone(), links })
+fn fewer_messages(messages: &SelectedMessages) -> impl Iterator<Item = SelectedMessages> {
+    fewer_links(&messages.links).map(|links| SelectedMessages { kind: messages.kind.clone(), links })
 }
 
-fn fewer_links(links: &LinkSelector) -> impl Iterator<Item = LinkSelector> {
-    let fewer = |end: &NodeSelector| match end {
-        NodeSelector::Any => Vec::new(),
-        NodeSelector::Only(nodes) => without_each(nodes).map(NodeSelector::Only).collect(),
+fn fewer_links(links: &SelectedLinks) -> impl Iterator<Item = SelectedLinks> {
+    let fewer = |end: &SelectedNodes| match end {
+        SelectedNodes::Any => Vec::new(),
+        SelectedNodes::Only(nodes) => without_each(nodes).map(SelectedNodes::Only).collect(),
     };
-    let senders = fewer(&links.from).into_iter().map(|from| LinkSelector { from, ..links.clone() });
-    senders.chain(fewer(&links.to).into_iter().map(|to| LinkSelector { to, ..links.clone() }))
+    let senders = fewer(&links.from).into_iter().map(|from| SelectedLinks { from, ..links.clone() });
+    senders.chain(fewer(&links.to).into_iter().map(|to| SelectedLinks { to, ..links.clone() }))
 }
 
-fn fewer_servers(servers: &ServerSelector) -> impl Iterator<Item = ServerSelector> {
+fn fewer_servers(servers: &SelectedServers) -> impl Iterator<Item = SelectedServers> {
     let listed: &[NodeName] = match servers {
-        ServerSelector::All => &[],
-        ServerSelector::Only(servers) => servers,
+        SelectedServers::All => &[],
+        SelectedServers::Only(servers) => servers,
     };
-    without_each(listed).map(ServerSelector::Only)
+    without_each(listed).map(SelectedServers::Only)
 }
 
 /// Returns the lists that lack one node each. A single node stays.

@@ -7,7 +7,7 @@ use splitbrain_core::trace::MessageName;
 use splitbrain_core::wire::ServerRole;
 use splitbrain_sim::cluster::SimulatedCluster;
 
-use crate::action::{Action, CheckAction, LinkAction, LinkSelector, MessageSelector, NodeSelector};
+use crate::action::{Action, CheckAction, LinkAction, SelectedLinks, SelectedMessages, SelectedNodes};
 use crate::live::{LiveRun, RunEnd};
 use crate::plan::{ScheduleCheck, ScheduleFault, SchedulePlan};
 use crate::traffic::{MessageHeader, TrafficObserver, TypeIndex};
@@ -112,8 +112,8 @@ impl<'r> Testbed<'r> {
             let is_word = name.starts_with(|character: char| character.is_ascii_alphabetic())
                 && name.chars().all(|character| character.is_ascii_alphanumeric() || "_-.".contains(character));
             let is_name = is_word && &*name != "next";
-            let links = LinkSelector::one_way(NodeSelector::Any, NodeSelector::Any);
-            let hold = LinkAction::Hold(MessageSelector { kind: Some(name), links });
+            let links = SelectedLinks::one_way(SelectedNodes::Any, SelectedNodes::Any);
+            let hold = LinkAction::Hold(SelectedMessages { kind: Some(name), links });
             self.is_nameable.push(is_name && self.run.accepts(&hold.into()));
         }
         self.is_nameable[kind].then(|| self.traffic.name(kind))

@@ -19,8 +19,8 @@ use splitbrain_core::base::{NodeName, Span};
 
 use crate::plan::ScheduleCheck;
 
-pub use network::{LinkAction, LinkSelector, MessageSelector, NodeSelector};
-pub use server::{CrashTrigger, ServerAction, ServerSelector};
+pub use network::{LinkAction, SelectedLinks, SelectedMessages, SelectedNodes};
+pub use server::{CrashTrigger, SelectedServers, ServerAction};
 
 /// One line of a schedule.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -12,31 +12,31 @@ const DEFAULT_DELAY: Span = Span::milliseconds(1);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LinkAction {
     /// `cut s1 s2,s3`
-    Cut(LinkSelector),
+    Cut(SelectedLinks),
     /// `mend s1 s2,s3`
-    Mend(LinkSelector),
+    Mend(SelectedLinks),
     /// `drop vote s1 -> *`
-    Drop(MessageSelector),
+    Drop(SelectedMessages),
     /// `deliver vote s1 -> *`
-    Deliver(MessageSelector),
+    Deliver(SelectedMessages),
     /// `hold vote s1 -> *`
-    Hold(MessageSelector),
+    Hold(SelectedMessages),
     /// `release vote s1 -> *`
-    Release(MessageSelector),
+    Release(SelectedMessages),
     /// `drop next 1 vote s1 -> *`
-    DropNext(MessageSelector),
+    DropNext(SelectedMessages),
     /// `hold next 1 vote s1 -> *`
-    HoldNext(MessageSelector),
+    HoldNext(SelectedMessages),
     /// `deliver next 2 vote s1 -> s2`
-    DeliverNext { count: usize, messages: MessageSelector },
+    DeliverNext { count: usize, messages: SelectedMessages },
     /// `duplicate next 1 vote s1 -> * 100% after 3ms`
-    DuplicateNext { messages: MessageSelector, lag: Option<Span> },
+    DuplicateNext { messages: SelectedMessages, lag: Option<Span> },
     /// `loss * * 5%`
     Loss { percent: u8 },
     /// `duplicate * * 30% after 3ms`
     Duplicate { percent: u8, lag: Option<Span> },
     /// `delay s1 * 5ms`, or with jitter, which also reorders messages: `delay * * 5ms jitter 4ms order any`
-    Delay { nodes: NodeSelector, delay: Span, jitter: Option<Span> },
+    Delay { nodes: SelectedNodes, delay: Span, jitter: Option<Span> },
     /// `network reset`
     Reset,
 }
@@ -105,20 +105,20 @@ impl Display for LinkAction {
 
 /// The messages on some links: `vote s1 -> *`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MessageSelector {
+pub struct SelectedMessages {
     /// The message type. `None` selects all types.
     pub kind: Option<Arc<str>>,
-    pub links: LinkSelector,
+    pub links: SelectedLinks,
 }
 
 /// Selects all messages on the links.
-impl From<LinkSelector> for MessageSelector {
-    fn from(links: LinkSelector) -> Self {
+impl From<SelectedLinks> for SelectedMessages {
+    fn from(links: SelectedLinks) -> Self {
         Self { kind: None, links }
     }
 }
 
-impl Display for MessageSelector {
+impl Display for SelectedMessages {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         self.kind.iter().try_for_each(|kind| write!(f, "{kind} "))?;
         self.links.fmt(f)
@@ -127,23 +127,23 @@ impl Display for MessageSelector {
 
 /// The links between two sets of nodes: `s1 s2,s3` in both directions, `s1 -> s2,s3` in one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LinkSelector {
-    pub from: NodeSelector,
-    pub to: NodeSelector,
+pub struct SelectedLinks {
+    pub from: SelectedNodes,
+    pub to: SelectedNodes,
     pub is_one_way: bool,
 }
 
-impl LinkSelector {
-    pub fn one_way(from: impl Into<NodeSelector>, to: impl Into<NodeSelector>) -> Self {
+impl SelectedLinks {
+    pub fn one_way(from: impl Into<SelectedNodes>, to: impl Into<SelectedNodes>) -> Self {
         Self { from: from.into(), to: to.into(), is_one_way: true }
     }
 
-    pub fn both_ways(from: impl Into<NodeSelector>, to: impl Into<NodeSelector>) -> Self {
+    pub fn both_ways(from: impl Into<SelectedNodes>, to: impl Into<SelectedNodes>) -> Self {
         Self { from: from.into(), to: to.into(), is_one_way: false }
     }
 }
 
-impl Display for LinkSelector {
+impl Display for SelectedLinks {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         write!(f, "{}{}{}", self.from, if self.is_one_way { " -> " } else { " " }, self.to)
     }
@@ -151,32 +151,32 @@ impl Display for LinkSelector {
 
 /// One end of some links.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum NodeSelector {
+pub enum SelectedNodes {
     /// `*`
     Any,
     /// `s1,s3`
     Only(Vec<NodeName>),
 }
 
-impl From<NodeName> for NodeSelector {
+impl From<NodeName> for SelectedNodes {
     fn from(node: NodeName) -> Self {
         Self::Only(vec![node])
     }
 }
 
-impl From<Option<NodeName>> for NodeSelector {
+impl From<Option<NodeName>> for SelectedNodes {
     fn from(node: Option<NodeName>) -> Self {
         node.map_or(Self::Any, Self::from)
     }
 }
 
-impl From<Vec<NodeName>> for NodeSelector {
+impl From<Vec<NodeName>> for SelectedNodes {
     fn from(nodes: Vec<NodeName>) -> Self {
         Self::Only(nodes)
     }
 }
 
-impl Display for NodeSelector {
+impl Display for SelectedNodes {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self {
             Self::Any => f.write_str("*"),

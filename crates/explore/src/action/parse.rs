@@ -10,8 +10,8 @@ use splitbrain_core::fault::{ClockFault, DiskFault};
 use splitbrain_protocols::Protocol;
 
 use crate::action::{
-    Action, CheckAction, ClientAction, ClusterSetup, CrashTrigger, KeyOperation, KeyRequest, LinkAction, LinkSelector,
-    MessageSelector, NodeSelector, ServerAction, ServerSelector, SetupAction, WorkloadSetup,
+    Action, CheckAction, ClientAction, ClusterSetup, CrashTrigger, KeyOperation, KeyRequest, LinkAction, SelectedLinks,
+    SelectedMessages, SelectedNodes, SelectedServers, ServerAction, SetupAction, WorkloadSetup,
 };
 use crate::plan::ScheduleCheck;
 
@@ -125,23 +125,23 @@ fn lag(words: &[&str]) -> Option<Span> {
     if let [.., "after", lag] = words { lag.parse().ok() } else { None }
 }
 
-fn messages(words: &[&str]) -> Option<MessageSelector> {
-    links(words).map(MessageSelector::from).or_else(|| {
+fn messages(words: &[&str]) -> Option<SelectedMessages> {
+    links(words).map(SelectedMessages::from).or_else(|| {
         let (kind, rest) = words.split_first()?;
-        Some(MessageSelector { kind: Some((*kind).into()), links: links(rest)? })
+        Some(SelectedMessages { kind: Some((*kind).into()), links: links(rest)? })
     })
 }
 
-fn links(words: &[&str]) -> Option<LinkSelector> {
+fn links(words: &[&str]) -> Option<SelectedLinks> {
     match *words {
-        [from, "->", to] => Some(LinkSelector::one_way(nodes(from)?, nodes(to)?)),
-        [from, to] => Some(LinkSelector::both_ways(nodes(from)?, nodes(to)?)),
+        [from, "->", to] => Some(SelectedLinks::one_way(nodes(from)?, nodes(to)?)),
+        [from, to] => Some(SelectedLinks::both_ways(nodes(from)?, nodes(to)?)),
         _ => None,
     }
 }
 
-fn nodes(word: &str) -> Option<NodeSelector> {
-    if word == "*" { Some(NodeSelector::Any) } else { node_list(word).map(NodeSelector::Only) }
+fn nodes(word: &str) -> Option<SelectedNodes> {
+    if word == "*" { Some(SelectedNodes::Any) } else { node_list(word).map(SelectedNodes::Only) }
 }
 
 fn node_list(word: &str) -> Option<Vec<NodeName>> {
@@ -151,7 +151,7 @@ fn node_list(word: &str) -> Option<Vec<NodeName>> {
 fn server(words: &[&str]) -> Option<ServerAction> {
     let [command, target, ref rest @ ..] = *words else { return None };
     let servers =
-        || if target == "all" { Some(ServerSelector::All) } else { node_list(target).map(ServerSelector::Only) };
+        || if target == "all" { Some(SelectedServers::All) } else { node_list(target).map(SelectedServers::Only) };
     let node = || target.parse::<NodeName>().ok();
     Some(match (command, rest) {
         ("crash", []) => ServerAction::Crash(servers()?),

@@ -6,31 +6,31 @@ use std::sync::Arc;
 use splitbrain_core::base::{ClockRate, NodeName, Offset};
 use splitbrain_core::fault::{ClockFault, DiskFault};
 
-use crate::action::network::{NodeSelector, write_nodes};
+use crate::action::network::{SelectedNodes, write_nodes};
 
 /// A fault of a server's process, clock or disk, or the end of one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ServerAction {
     /// `crash s1`: a power loss.
-    Crash(ServerSelector),
+    Crash(SelectedServers),
     /// `crash s1 after 2 outputs`: a power loss within a later step.
     CrashAt(NodeName, CrashTrigger),
     /// `crash s1 off`: cancels a [`Self::CrashAt`] that has not triggered yet.
-    CancelCrash(ServerSelector),
+    CancelCrash(SelectedServers),
     /// `kill s1`
-    Kill(ServerSelector),
+    Kill(SelectedServers),
     /// `restart s1`
-    Restart(ServerSelector),
+    Restart(SelectedServers),
     /// `pause s1`
-    Pause(ServerSelector),
+    Pause(SelectedServers),
     /// `resume s1`
-    Resume(ServerSelector),
+    Resume(SelectedServers),
     /// `nominate s1`
     Nominate(NodeName),
     /// `clock s1 jump +1s`. In a scope search the node may be a client.
     Clock(NodeName, ClockFault),
     /// `disk s1 full`
-    Disk(ServerSelector, DiskFault),
+    Disk(SelectedServers, DiskFault),
 }
 
 impl ServerAction {
@@ -99,7 +99,7 @@ pub enum CrashTrigger {
     /// `after 1 output`. It has the effect of `AfterOutputs(1)`, but the script of a seed must keep its spelling.
     AfterFirstOutput,
     /// `when sends vote to s2`, followed by `before` if the message does not leave.
-    Sends { kind: Arc<str>, to: NodeSelector, is_before: bool },
+    Sends { kind: Arc<str>, to: SelectedNodes, is_before: bool },
 }
 
 impl Display for CrashTrigger {
@@ -116,20 +116,20 @@ impl Display for CrashTrigger {
 
 /// The servers that an action applies to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ServerSelector {
+pub enum SelectedServers {
     /// `all`
     All,
     /// `s1,s3`
     Only(Vec<NodeName>),
 }
 
-impl From<NodeName> for ServerSelector {
+impl From<NodeName> for SelectedServers {
     fn from(server: NodeName) -> Self {
         Self::Only(vec![server])
     }
 }
 
-impl Display for ServerSelector {
+impl Display for SelectedServers {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self {
             Self::All => f.write_str("all"),

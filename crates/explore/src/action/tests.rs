@@ -22,12 +22,12 @@ fn node() -> impl Strategy<Value = NodeName> {
     (select(kinds), 0..12_u32).prop_map(|(name, number)| name(number))
 }
 
-fn nodes() -> impl Strategy<Value = NodeSelector> {
-    option::of(vec(node(), 1..4)).prop_map(|nodes| nodes.map_or(NodeSelector::Any, NodeSelector::Only))
+fn nodes() -> impl Strategy<Value = SelectedNodes> {
+    option::of(vec(node(), 1..4)).prop_map(|nodes| nodes.map_or(SelectedNodes::Any, SelectedNodes::Only))
 }
 
-fn servers() -> impl Strategy<Value = ServerSelector> {
-    option::of(vec(node(), 1..4)).prop_map(|nodes| nodes.map_or(ServerSelector::All, ServerSelector::Only))
+fn servers() -> impl Strategy<Value = SelectedServers> {
+    option::of(vec(node(), 1..4)).prop_map(|nodes| nodes.map_or(SelectedServers::All, SelectedServers::Only))
 }
 
 /// Programs choose their message types freely, so some look like other words of a line. The nemesis excludes `next`.
@@ -35,12 +35,12 @@ fn kind() -> impl Strategy<Value = Arc<str>> {
     select(&["vote", "append_ok", "a.b-c", "s1", "v1", "all", "after", "before", "to", "off"][..]).prop_map(Arc::from)
 }
 
-fn links() -> impl Strategy<Value = LinkSelector> {
-    (nodes(), nodes(), any::<bool>()).prop_map(|(from, to, is_one_way)| LinkSelector { from, to, is_one_way })
+fn links() -> impl Strategy<Value = SelectedLinks> {
+    (nodes(), nodes(), any::<bool>()).prop_map(|(from, to, is_one_way)| SelectedLinks { from, to, is_one_way })
 }
 
-fn messages() -> impl Strategy<Value = MessageSelector> {
-    (option::of(kind()), links()).prop_map(|(kind, links)| MessageSelector { kind, links })
+fn messages() -> impl Strategy<Value = SelectedMessages> {
+    (option::of(kind()), links()).prop_map(|(kind, links)| SelectedMessages { kind, links })
 }
 
 fn setup_action() -> impl Strategy<Value = SetupAction> {
@@ -88,7 +88,7 @@ fn client_action() -> impl Strategy<Value = ClientAction> {
 
 fn link_action() -> impl Strategy<Value = LinkAction> {
     use LinkAction::*;
-    let of_messages: Vec<fn(MessageSelector) -> LinkAction> = vec![Drop, Deliver, Hold, Release, DropNext, HoldNext];
+    let of_messages: Vec<fn(SelectedMessages) -> LinkAction> = vec![Drop, Deliver, Hold, Release, DropNext, HoldNext];
     prop_oneof![
         1 => links().prop_map(Cut),
         1 => links().prop_map(Mend),
@@ -104,7 +104,7 @@ fn link_action() -> impl Strategy<Value = LinkAction> {
 
 fn server_action() -> impl Strategy<Value = ServerAction> {
     use ServerAction::*;
-    let of_servers: Vec<fn(ServerSelector) -> ServerAction> = vec![Crash, CancelCrash, Kill, Restart, Pause, Resume];
+    let of_servers: Vec<fn(SelectedServers) -> ServerAction> = vec![Crash, CancelCrash, Kill, Restart, Pause, Resume];
     let trigger = prop_oneof![
         (1..5_u64).prop_map(CrashTrigger::AfterOutputs),
         Just(CrashTrigger::AfterFirstOutput),

@@ -20,8 +20,8 @@ use splitbrain_sim::cluster::Interruption;
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
 use crate::action::{
-    Action, ClientAction, ClusterSetup, CrashTrigger, KeyOperation, KeyRequest, LinkAction, LinkSelector, NodeSelector,
-    ServerAction, SetupAction,
+    Action, ClientAction, ClusterSetup, CrashTrigger, KeyOperation, KeyRequest, LinkAction, SelectedLinks,
+    SelectedNodes, ServerAction, SetupAction,
 };
 use crate::live::{LiveRun, RunEnd};
 use crate::run::{FirstFailure, Flaw, ServersUnderTest, drive_schedule, run_watched_schedule};
@@ -323,7 +323,7 @@ impl<'r> ScopeWriter<'r> {
         let cluster =
             ClusterSetup { clients: Some(operations.into()), protocol, ..ClusterSetup::with_servers(servers.into()) };
         run.perform(SetupAction::Cluster(cluster))?;
-        run.perform(LinkAction::Delay { nodes: NodeSelector::Any, delay: Span(0), jitter: None })?;
+        run.perform(LinkAction::Delay { nodes: SelectedNodes::Any, delay: Span(0), jitter: None })?;
         if has_consensus {
             run.perform(ServerAction::Nominate(NodeName::server(1)))?;
         }
@@ -333,7 +333,7 @@ impl<'r> ScopeWriter<'r> {
             // A user's machine may ignore `nominate`, and elect by its timers.
             run.wait_until(Span::seconds(2), &mut |cluster| cluster.leader().is_some())?;
         }
-        run.perform(LinkAction::Hold(LinkSelector::both_ways(NodeSelector::Any, NodeSelector::Any).into()))?;
+        run.perform(LinkAction::Hold(SelectedLinks::both_ways(SelectedNodes::Any, SelectedNodes::Any).into()))?;
         let joined = Slot::clients(operations).zip(Slot::servers(servers).cycle()).collect();
         Ok(Self { run, scope, has_consensus, joined, used: BTreeSet::new(), jumps: BTreeMap::new() })
     }
@@ -353,7 +353,7 @@ impl<'r> ScopeWriter<'r> {
             ScopeAction::Deliver { from, .. } if !waiting.contains(&from.name()) => Err(diverged()),
             ScopeAction::Deliver { from, .. } => self.deliver(1, from.name(), node),
             ScopeAction::Lose { from, .. } => {
-                let link = LinkSelector::one_way(from.name(), node);
+                let link = SelectedLinks::one_way(from.name(), node);
                 self.run.perform_all([LinkAction::Cut(link.clone()), LinkAction::Mend(link)])
             }
             ScopeAction::Crash(_) => self.run.perform(ServerAction::Crash(node.into())),
@@ -382,7 +382,7 @@ impl<'r> ScopeWriter<'r> {
     }
 
     fn deliver(&mut self, count: usize, from: NodeName, to: NodeName) -> Result<(), RunEnd> {
-        self.run.perform(LinkAction::DeliverNext { count, messages: LinkSelector::one_way(from, to).into() })
+        self.run.perform(LinkAction::DeliverNext { count, messages: SelectedLinks::one_way(from, to).into() })
     }
 
     fn join(&mut self, client: Slot, server: Slot) -> Result<(), RunEnd> {
