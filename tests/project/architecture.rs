@@ -17,7 +17,7 @@ const LAYERS: &[(&str, Layers)] = &[
         &[
             &["base"],
             &["wording", "store"],
-            &["fault", "ledger"],
+            &["fault", "ip", "ledger"],
             &["wire"],
             &["machine"],
             &["trace"],
