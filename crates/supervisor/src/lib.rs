@@ -28,35 +28,50 @@
 
 #![cfg(target_arch = "x86_64")]
 
+#[path = "syscalls/mod.rs"]
 mod calls;
+#[path = "syscalls/time.rs"]
 mod clock;
+#[path = "syscalls/date.rs"]
 mod date;
+#[path = "spin_backtrace.rs"]
 mod endless;
+#[path = "syscalls/futex.rs"]
 mod futexes;
+#[path = "random_device.rs"]
 mod libraries;
 mod lockstep;
 mod memory;
 mod network;
+#[path = "syscalls/pids.rs"]
 mod numbers;
 mod process;
+#[path = "syscalls/procfs.rs"]
 mod process_list;
+#[path = "spawn.rs"]
 mod program;
 mod program_end;
 mod registers;
 mod scheduler;
+#[path = "syscalls/signals.rs"]
 mod signals;
 mod state;
 mod stops;
 mod streams;
 mod symbols;
+#[path = "lifecycle.rs"]
 mod tasks;
 mod thread;
 mod time;
+#[path = "syscalls/timers.rs"]
 mod timers;
 mod tracing;
 mod vdso;
+#[path = "syscalls/blocking.rs"]
 mod waiting;
+#[path = "watchdog.rs"]
 mod watch;
+#[path = "syscalls/write.rs"]
 mod writing;
 
 pub use lockstep::{SupervisedNode, supervise, test_supervisor};

@@ -5,10 +5,14 @@
 //! `datagrams.rs` has what is different for UDP.
 //! Bytes go from there to the stack, which makes packets of them (`wire.rs`), and the master carries these like any message.
 
+#[path = "sockets.rs"]
 pub(super) mod calls;
+#[path = "udp.rs"]
 pub(super) mod datagrams;
+#[path = "control.rs"]
 mod orders;
 mod requests;
+#[path = "device.rs"]
 mod wire;
 
 use std::collections::{BTreeMap, VecDeque};
