@@ -70,6 +70,21 @@ fn a_program_finds_what_it_finds_on_linux() {
     assert_eq!(run(&program, &format!("nodes 1\n{calls}")), said);
 }
 
+/// The errno of each emulated syscall with each kind of bad pointer, compared with a native run.
+#[needs(cc, namespaces, ptrace)]
+#[test]
+fn a_bad_pointer_fails_as_on_linux() {
+    let folder = tempfile::tempdir().unwrap();
+    let program = build(folder.path(), &["cc", "-pthread", "tests/supervisor/bad_pointers.c"]);
+    let native = Command::new(&program).output().unwrap();
+    assert!(native.status.success(), "{}", golden(&native));
+    let native = String::from_utf8(native.stdout).unwrap();
+    assert!(native.contains("nanosleep req: EFAULT EFAULT EFAULT EFAULT EFAULT\n"), "{native}");
+    let script = format!("run \"sleep 600\" network=ip\ncluster servers=1\nexec s1 \"{program}\" within 60s\n");
+    let supervised = Run::start(&["--time", "virtual"], script).end();
+    assert_eq!(String::from_utf8_lossy(&supervised.stdout), native, "{}", golden(&supervised));
+}
+
 /// Such a timer expired each millisecond until the run ended, and each time the node took a step.
 #[needs(cc, ptrace)]
 #[test]

@@ -1,229 +1,159 @@
-//! The beginnings and ends of processes and threads.
+//! Tracks threads and processes from `clone` or `fork` to their exit.
 
-use std::{fs, io};
+use std::io;
 
 use nix::libc;
 use nix::sys::ptrace;
-use nix::unistd::Pid;
 
-use crate::memory::Memory;
+use crate::abi::{CloneArgs, NULL, Plain as _};
+use crate::ids::{Pid, Tid};
 use crate::network::Network;
-use crate::process::{Mapping, Process, SCRATCH_BYTES, SHOWN_TIME, is_go, mapping_at};
+use crate::process::Process;
 use crate::registers::Registers;
-use crate::state::{End, Supervisor, Target};
-use crate::thread::{AtEnd, Cause, Futex, Next, Task, Thread};
-use crate::time::Nanoseconds;
-use crate::tracing::{Signal, WaitStatus, wait_for};
-use crate::vdso::{ShownTime, replace_functions};
+use crate::state::{End, Supervisor};
+use crate::syscalls::futex::MATCH_ANY;
+use crate::thread::{Cause, OnExit, Resume, Thread};
+use crate::tracing::{WaitStatus, wait_for};
 
 impl Supervisor {
-    /// Takes note of a thread or process that a thread has made, and gives it a number that is equal in each run.
-    pub fn on_new_task(&mut self, id: i32, event: i32) -> io::Result<Option<Next>> {
-        const IS_THREAD: u64 = 0x1_0000;
-        const NUMBER_FOR_PARENT: u64 = 0x10_0000;
-        const WORD_IS_CLEARED: u64 = 0x20_0000;
-        const NUMBER_FOR_THREAD: u64 = 0x100_0000;
-        let thread = Pid::from_raw(id);
-        let new = i32::try_from(ptrace::getevent(thread)?).map_err(io::Error::other)?;
-        match self.stopped_early.iter().position(|stopped| *stopped == new) {
-            Some(position) => drop(self.stopped_early.remove(position)),
-            None => drop(wait_for(Some(Pid::from_raw(new)))?),
+    /// Registers the thread or process that `creator` has just created, and gives it a virtual pid.
+    pub fn on_clone(&mut self, creator: Tid, event: i32) -> io::Result<Option<Resume>> {
+        let tid = Tid::from_raw(i32::try_from(ptrace::getevent(creator.as_pid())?).map_err(io::Error::other)?);
+        if !self.tasks.take_early_stop(tid) {
+            wait_for(Some(tid))?;
         }
-        let call = Registers::of(thread)?;
-        let [first, _, for_parent, for_thread, ..] = call.arguments();
-        let memory = self.memory_of(id);
-        let (flags, for_parent, for_thread) = match call.call() {
-            libc::SYS_clone3 => (memory.number(first), memory.number(first + 24), memory.number(first + 16)),
-            libc::SYS_clone => (first, for_parent, for_thread),
-            // `fork` and `vfork` have no arguments.
-            _ => (0, 0, 0),
-        };
-        let process = self.threads[&id].process;
-        let number = self.next_number();
-        let own_process = if flags & IS_THREAD == 0 { new } else { process };
-        if own_process == new {
-            let Process { scratch, shown, is_go, has_signal_file, command, .. } = self.processes[&process];
-            let mut begun = Process::new(Pid::from_raw(new), number, process)?;
-            (begun.scratch, begun.shown, begun.is_go) = (scratch, shown, is_go);
-            (begun.has_signal_file, begun.command) = (has_signal_file, command);
-            self.processes.insert(new, begun);
+        let syscall = Registers::of(creator)?;
+        let args = self.clone_args(creator, &syscall);
+        let has_flag = |flag: i32| args.flags & flag as u64 != 0;
+        let (parent, virtual_tid) = (self.tasks[creator].pid, self.tasks.allocate_virtual_pid());
+        let pid = if has_flag(libc::CLONE_THREAD) { parent } else { tid.as_pid() };
+        if pid != parent {
+            let process = Process::new(pid, virtual_tid)?.forked_from(parent, &self.tasks[parent]);
+            self.tasks.add_process(pid, process);
         }
-        for (flag, process, address) in
-            [(NUMBER_FOR_PARENT, process, for_parent), (NUMBER_FOR_THREAD, own_process, for_thread)]
+        let clear_child_tid = if has_flag(libc::CLONE_CHILD_CLEARTID) { args.child_tid } else { NULL };
+        self.tasks.add_thread(tid, Thread { clear_child_tid, ..Thread::new(pid, virtual_tid) });
+        for (flag, owner, address) in
+            [(libc::CLONE_PARENT_SETTID, creator, args.parent_tid), (libc::CLONE_CHILD_SETTID, tid, args.child_tid)]
         {
-            if flags & flag != 0 {
-                self.processes[&process].memory.write(address, &number.to_le_bytes());
+            if has_flag(flag) {
+                // The kernel has stored the real tid there. It ignores a fault, too.
+                let _ = self.memory(owner).write(address, &virtual_tid.0);
             }
         }
-        let end_word = if flags & WORD_IS_CLEARED == 0 { 0 } else { for_thread };
-        self.threads.insert(new, Thread { end_word, ..Thread::new(own_process, number) });
-        self.make_ready(new, Next::Run);
-        let answer = AtEnd { call, task: Task::Answer(i64::from(number)) };
+        self.make_runnable(tid, Resume::Continue);
         if event == libc::PTRACE_EVENT_VFORK {
-            self.wait(id, call, Cause::SharedMemory { process: new }, None, 0);
+            self.block(creator, syscall, Cause::Vfork { child: pid });
             return Ok(None);
         }
-        Ok(Some(Next::EndCall(answer)))
+        Ok(Some(Resume::ToSyscallStop(syscall, OnExit::Return(virtual_tid.into()))))
     }
 
-    /// Takes note of a new program in a process, which has one thread and other memory.
-    pub fn on_new_program(&mut self, process: i32) -> io::Result<()> {
-        const END: u64 = 0;
-        const IGNORED: u64 = 1;
-        const RANDOM: u64 = 25;
-        const SHARED_FUNCTIONS: u64 = 33;
-        let id = Pid::from_raw(process);
-        for thread in self.threads_of(process) {
-            self.forget_thread(thread);
+    fn clone_args(&self, tid: Tid, syscall: &Registers) -> CloneArgs {
+        let [first, _, parent_tid, child_tid, ..] = syscall.args();
+        match syscall.number() {
+            libc::SYS_clone3 => self.memory(tid).read(first).unwrap_or_else(|_| CloneArgs::zeroed()),
+            libc::SYS_clone => CloneArgs { flags: first, pidfd: NULL, child_tid, parent_tid },
+            // `fork` and `vfork` have no arguments.
+            _ => CloneArgs::zeroed(),
         }
-        let memory = Memory::of(id)?;
-        let number = self.processes[&process].number;
-        self.threads.insert(process, Thread::new(process, number));
-        // Above the stack pointer stand the count of arguments, the arguments, the environment, and pairs that tell the
-        // program about the kernel. All of that moves down, and makes room between it and the texts to which it points.
-        let mut registers = Registers::of(id)?;
-        let begin = registers.0.rsp;
-        let mut address = begin + 8 * (memory.number(begin) + 2);
-        while memory.number(address) != 0 {
-            address += 8;
+    }
+
+    /// Wakes the thread that has created this process with `vfork`, if any.
+    pub fn release_vfork_parent(&mut self, pid: Pid) {
+        for tid in self.tasks.blocked_on(|cause| matches!(cause, Cause::Vfork { child } if *child == pid)) {
+            let syscall = self.tasks[tid].wait().expect("the thread is blocked").syscall;
+            self.make_runnable(tid, Resume::ToSyscallStop(syscall, OnExit::Return(self.tasks[pid].virtual_pid.into())));
         }
-        address += 8;
-        let mut vdso = None;
-        loop {
-            match memory.number(address) {
-                END => break,
-                RANDOM => memory.write(memory.number(address + 8), &self.random_bytes(16)),
-                SHARED_FUNCTIONS => vdso = Some(address),
-                _ => {}
+    }
+
+    /// Handles `exit`: lets a thread exit, and wakes the thread that joins it.
+    pub fn exit_thread(&mut self, tid: Tid) -> io::Result<()> {
+        self.release_robust_futexes(tid);
+        let Thread { pid, clear_child_tid, .. } = self.tasks[tid];
+        let is_cleared =
+            clear_child_tid != NULL && self.memory(tid).check_writable(clear_child_tid, size_of::<u32>()).is_ok();
+        let key = is_cleared.then(|| self.shared_futex_key(tid, clear_child_tid));
+        ptrace::cont(tid.as_pid(), None)?;
+        self.remove_thread(tid);
+        if self.tasks.threads_of(pid).is_empty() {
+            return self.await_exit(pid);
+        }
+        // The kernel reports the exit of the leader only after that of all other threads.
+        if tid != Tid::leader_of(pid) {
+            wait_for(Some(tid))?;
+        }
+        if let Some(key) = key {
+            // The joiner must find the word cleared, and nothing tells us when the kernel does that.
+            while self.tasks[pid].memory.peek::<u32>(clear_child_tid).is_some_and(|word| word != 0) {
+                std::thread::yield_now();
             }
-            address += 16;
-        }
-        let end = address + 16;
-        let scratch = end - SCRATCH_BYTES;
-        if let Some(pair) = vdso
-            && !replace_functions(&memory, memory.number(pair + 8), scratch + SHOWN_TIME)
-        {
-            // Without these functions the program asks for the time by calls.
-            memory.write_numbers(pair, &[IGNORED]);
-        }
-        let pairs = memory.read(begin, usize::try_from(end - begin).expect("it is small"));
-        memory.write(begin - SCRATCH_BYTES, &pairs);
-        registers.0.rsp -= SCRATCH_BYTES;
-        registers.store(id)?;
-        let is_go = is_go(format!("/proc/{process}/exe").as_ref());
-        if id == self.program {
-            // What the process did before it became the program must not matter.
-            (self.looks, self.rounds_of_looks, self.counter) = (0, 0, 0);
-        }
-        let input = fs::metadata(format!("/proc/{process}/fd/0"));
-        if input.is_ok_and(|input| self.streams.is_input(&input)) {
-            // Go does not have to ask first whether there is a line.
-            self.streams.input_may_block(!is_go)?;
-        }
-        let own = self.processes.get_mut(&process).expect("it runs");
-        own.reads_input = None;
-        (own.memory, own.scratch, own.is_go) = (memory, scratch, is_go);
-        // Another time than the present one, so that this one is shown.
-        own.shown = ShownTime { now: Nanoseconds::MAX, ..ShownTime::default() };
-        self.release_memory_of(process);
-        Ok(())
-    }
-
-    /// Lets the process go on whose memory this one has used.
-    fn release_memory_of(&mut self, process: i32) {
-        for id in self.waiting(|cause| matches!(cause, Cause::SharedMemory { process: user } if *user == process)) {
-            let call = self.threads[&id].wait().expect("it waits").call;
-            let answer = Task::Answer(i64::from(self.processes[&process].number));
-            self.make_ready(id, Next::EndCall(AtEnd { call, task: answer }));
-        }
-    }
-
-    /// Lets a thread end, and wakes those who wait for that.
-    pub fn end_thread(&mut self, id: i32) -> io::Result<()> {
-        let thread = Pid::from_raw(id);
-        self.free_robust_locks(id);
-        let process = self.threads[&id].process;
-        let end_word = self.threads[&id].end_word;
-        let futex = (end_word != 0).then(|| self.futex(id, end_word, false));
-        ptrace::cont(thread, None)?;
-        self.forget_thread(id);
-        if self.threads_of(process).is_empty() {
-            return self.await_end(process);
-        }
-        // The kernel keeps the first thread of a process until all others have ended.
-        if id != process {
-            wait_for(Some(thread))?;
-        }
-        // The kernel clears this word soon after.
-        while end_word != 0 && self.processes[&process].memory.word(end_word) != 0 {
-            std::thread::yield_now();
-        }
-        if let Some(futex) = futex {
-            self.wake(&futex, u32::MAX, 1);
+            self.wake_futex(&key, MATCH_ANY, 1);
         }
         Ok(())
     }
 
-    /// Waits until a process has ended that was told to, and tells its parent.
-    pub fn await_end(&mut self, process: i32) -> io::Result<()> {
-        if self.processes.get(&process).is_none_or(|process| process.has_ended) {
+    /// Handles `exit_group`.
+    pub fn exit_group(&mut self, tid: Tid, code: u8) -> io::Result<()> {
+        let pid = self.tasks[tid].pid;
+        if self.program.pid == Some(pid) && !self.outlives_program() {
+            self.end = Some(End::Exited(code));
             return Ok(());
         }
-        for thread in self.threads_of(process) {
-            if thread != process {
-                wait_for(Some(Pid::from_raw(thread)))?;
+        self.release_robust_futexes_of(pid);
+        ptrace::cont(tid.as_pid(), None)?;
+        self.await_exit(pid)
+    }
+
+    /// Handles a thread that has died with its process.
+    pub fn on_thread_death(&mut self, status: WaitStatus) {
+        let tid = status.tid();
+        let Some(&Thread { pid, .. }) = self.tasks.thread(tid) else { return };
+        self.remove_thread(tid);
+        if tid == Tid::leader_of(pid) {
+            self.on_process_exit(pid, End::of(status));
+        }
+    }
+
+    /// Waits in real time until a process that is exiting, or was killed, is gone.
+    pub fn await_exit(&mut self, pid: Pid) -> io::Result<()> {
+        if !self.tasks.is_alive(pid) {
+            return Ok(());
+        }
+        let leader = Tid::leader_of(pid);
+        for tid in self.tasks.threads_of(pid) {
+            if tid != leader {
+                wait_for(Some(tid))?;
             }
-            self.forget_thread(thread);
+            self.remove_thread(tid);
         }
         let status = loop {
-            let status = wait_for(Some(Pid::from_raw(process)))?;
-            // A signal may have stopped the process before it got the one that ends it.
+            let status = wait_for(Some(leader))?;
+            // Another signal may have stopped the process before the fatal one arrived.
             if matches!(status, WaitStatus::Exited(..) | WaitStatus::Signaled(..)) {
                 break status;
             }
         };
-        self.note_end(process, End::of(status));
+        self.on_process_exit(pid, End::of(status));
         Ok(())
     }
 
-    /// Takes note of the end of a process.
-    pub fn note_end(&mut self, process: i32, end: End) {
-        if process == self.program.as_raw() {
+    fn on_process_exit(&mut self, pid: Pid, end: End) {
+        if self.program.pid == Some(pid) {
             if !self.outlives_program() {
                 self.end = Some(end);
                 return;
             }
-            // The number of the process may belong to another one later.
-            self.program = Pid::from_raw(0);
-            self.program_end = Some(end.clone());
+            // The kernel may reuse the pid.
+            self.program.pid = None;
+            self.program.unreported_end = Some(end.clone());
         }
-        self.note_end_of_command(process, &end);
+        self.on_command_exit(pid, &end);
         self.network.iter_mut().for_each(Network::forget_closed_listeners);
-        self.events += 1;
-        self.release_memory_of(process);
-        self.timers.retain(|timer| !matches!(timer.target, Target::Signal(owner, ..) if owner == process));
-        let ended = self.processes.get_mut(&process).expect("it ran");
-        ended.has_ended = true;
-        let parent = ended.parent;
-        self.interrupt_process(parent, Signal::SIGCHLD);
-    }
-
-    /// Forgets a process when its parent knows how it ended. Returns its number.
-    pub fn forget_process(&mut self, process: i32) -> i32 {
-        let number = self.virtual_pid(process);
-        if self.processes.get(&process).is_some_and(|process| process.has_ended) {
-            self.processes.remove(&process);
-        }
-        number
-    }
-
-    /// Returns the futex at an address. Only private ones belong to one process by the promise of the program.
-    pub fn futex(&self, thread: i32, address: u64, is_private: bool) -> Futex {
-        let process = self.threads[&thread].process;
-        let mapping = if is_private { None } else { mapping_at(process, address) };
-        match mapping.filter(|mapping| mapping.is_shared) {
-            Some(Mapping { file, place, .. }) => Futex::Shared { file, place },
-            None => Futex::Private(process, address),
-        }
+        self.generation.advance();
+        self.release_vfork_parent(pid);
+        self.timers.disarm_all_of(pid);
+        self.tasks[pid].is_zombie = true;
+        self.notify_parent(pid);
     }
 }

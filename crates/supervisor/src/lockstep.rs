@@ -11,17 +11,19 @@ use splitbrain_core::base::{Draw, NodeName, beginning, limits};
 use splitbrain_core::wire::envelope::{CLOCK, GiveUp, MASTER};
 use splitbrain_core::wire::supervisor::SupervisorEvent;
 
-use crate::network::{Network, PlaceInNetwork};
-use crate::program::OUTPUT_AT_THE_BEGINNING;
+use crate::ids::Fd;
+use crate::network::{Network, NetworkConfig};
 use crate::state::{End, Supervisor};
-use crate::watch::processor_limit_ms;
+use crate::streams::MAX_STARTUP_OUTPUT_BYTES;
+use crate::time::MICROSECOND;
+use crate::watchdog::cpu_limit_ms;
 
-/// A line of the master.
+/// A line from the master.
 #[derive(Deserialize)]
 struct Line<'a> {
     src: &'a str,
     dest: &'a str,
-    /// The node's clock in microseconds, and the number of the step; absent from questions.
+    /// The node's clock in microseconds, and the number of the step; absent from queries.
     now: Option<u64>,
     step: Option<u64>,
     #[serde(borrow)]
@@ -31,117 +33,121 @@ struct Line<'a> {
 /// A node whose program does not speak the node protocol.
 #[derive(Clone, Debug)]
 pub struct SupervisedNode {
+    /// The node's name, such as `s1`.
     pub name: NodeName,
     /// When the program starts, in microseconds.
     pub now: u64,
+    /// The seed of the run.
     pub seed: u64,
+    /// How often the node has been restarted.
     pub incarnation: u64,
-    /// How long the program may compute without a call, in milliseconds of wall time.
+    /// How long the program may compute without a ptrace stop, in milliseconds of real time.
     pub step_limit: u64,
     /// The command line of the program.
-    pub words: Vec<String>,
-    /// Its network, if it talks TCP and not the protocol of Maelstrom.
-    pub network: Option<PlaceInNetwork>,
+    pub argv: Vec<String>,
+    /// Its network, if it uses sockets and not Maelstrom's protocol on stdin and stdout.
+    pub network: Option<NetworkConfig>,
 }
 
-/// Runs the program of a node, and answers the master's lines for it, until the program ends or there are no further
-/// lines.
+/// Runs the program of a node, and answers the master's lines for it, until the program exits or
+/// stdin ends.
 ///
 /// # Errors
-/// Standard output is closed, or the kernel refuses to control the program any further.
+/// Standard output is closed, or the kernel refuses a ptrace request.
 pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
     let SupervisedNode { name, now, seed, incarnation, network, .. } = node;
     let mut output = Output { node: name.to_string(), bytes: Vec::new(), timer: None };
-    let chance = Draw::of(*seed).named(&output.node).numbered(*incarnation);
+    let rng_seed = Draw::of(*seed).named(&output.node).numbered(*incarnation);
     if network.is_none() {
-        output.tell_clock(r#"{"type":"shim"}"#);
+        output.send_to_clock(r#"{"type":"shim"}"#);
     }
-    let mut supervisor = match start(node, chance) {
+    let mut supervisor = match start(node, rng_seed) {
         Ok(supervisor) => supervisor,
         Err(error) => return output.escape(&format!("the kernel does not let `master` control the program: {error}")),
     };
     // The program may work until it needs its first line.
-    supervisor.run_until_idle(now * 1_000)?;
-    let mut has_begun = false;
+    supervisor.run_until_idle(now * MICROSECOND)?;
+    let mut has_started = false;
     for line in io::stdin().lock().lines() {
         let line = line?;
         let Line { src, dest, now, step, body } = serde_json::from_str(&line)?;
         let Some(step) = step else {
-            output.refuse(body)?;
+            output.reject_query(body)?;
             continue;
         };
         if supervisor.network.is_some() {
-            supervisor.take_order(src, body, &mut output)?;
+            supervisor.on_control_message(src, body, &mut output)?;
         } else if src != CLOCK {
-            supervisor.give(&format!("{{\"src\":\"{src}\",\"dest\":\"{dest}\",\"body\":{body}}}\n"));
+            supervisor.feed_stdin(&format!("{{\"src\":\"{src}\",\"dest\":\"{dest}\",\"body\":{body}}}\n"));
         }
         let now = now.unwrap_or(0);
-        let deadline = supervisor.run_until_idle(now * 1_000)?;
-        output.bytes.append(&mut supervisor.streams.written()?);
+        let deadline = supervisor.run_until_idle(now * MICROSECOND)?;
+        output.bytes.append(&mut supervisor.streams.take_output()?);
         supervisor.log_late_output()?;
-        supervisor.tell_end_of_program();
+        supervisor.report_program_exit();
         if supervisor.end.is_some() {
-            // The machine lives on when a program ends, and sends what that has written.
+            // What the program wrote before it ended still has to be sent.
             supervisor.exchange_packets();
         }
         output.send_packets(&mut supervisor);
-        if !has_begun && output.bytes.len() >= OUTPUT_AT_THE_BEGINNING {
+        if !has_started && output.bytes.len() >= MAX_STARTUP_OUTPUT_BYTES {
             return output.escape("it writes without end, and virtual time never passes");
         }
         output.report_events(&mut supervisor);
-        let is_over = supervisor.end.is_none() && supervisor.busy_steps == 0;
-        if is_over && !output.bytes.ends_with(b"\n") && !output.bytes.is_empty() {
-            return output.refuse_half_line();
+        let is_idle = supervisor.end.is_none() && !supervisor.run_queue.is_busy();
+        if is_idle && !output.bytes.ends_with(b"\n") && !output.bytes.is_empty() {
+            return output.refuse_partial_line();
         }
         match supervisor.end.take() {
             None => {}
-            Some(End::GaveUp(what)) if !has_begun => {
+            Some(End::Unsupported(what)) if !has_started => {
                 return output.escape(&what);
             }
             Some(end) => return output.end(end),
         }
-        has_begun = true;
-        // The master ends a program that writes more than that in a step.
-        supervisor.output_limit = limits::BYTES_IN_A_STEP;
-        output.set_timer(deadline.map(|deadline| deadline / 1_000), now);
-        output.tell_clock(&format!(r#"{{"type":"done","step":{step}}}"#));
+        has_started = true;
+        // The master kills a program that writes more than this in a step.
+        supervisor.streams.set_output_limit(limits::BYTES_IN_A_STEP);
+        output.set_timer(deadline.map(|deadline| deadline / MICROSECOND), now);
+        output.send_to_clock(&format!(r#"{{"type":"done","step":{step}}}"#));
         output.send()?;
     }
     Ok(ExitCode::SUCCESS)
 }
 
-/// Finds out whether a supervisor can run programs here.
+/// Checks that a supervisor can run programs on this host.
 ///
 /// # Errors
-/// The kernel refuses to let processes trace others, or to copy their open files.
+/// The kernel denies `ptrace` or `pidfd_getfd`.
 pub fn test_supervisor() -> io::Result<()> {
     const LIMIT_MS: u64 = 1_000;
     let (mut supervisor, [input, output]) = Supervisor::new(0, 0, Draw::of(0), LIMIT_MS)?;
-    supervisor.start(&["true".to_owned()], [input.into(), output.into()])?;
-    let program = &supervisor.processes[&supervisor.program.as_raw()];
-    program.copy_of(0).map(drop).ok_or_else(|| {
+    supervisor.start_program(&["true".to_owned()], [input.into(), output.into()])?;
+    let program = &supervisor.tasks[supervisor.program.pid.expect("the program has been started")];
+    program.duplicate_fd(Fd::STDIN).map(drop).ok_or_else(|| {
         let advice = "in a container, allow it with `docker run --cap-add SYS_PTRACE`";
         io::Error::other(format!("not permitted to copy fds from other processes; {advice}"))
     })
 }
 
-/// Starts the program of a node. A client with a network has none, and is a place for commands.
-fn start(node: &SupervisedNode, chance: Draw) -> io::Result<Supervisor> {
-    let SupervisedNode { name, incarnation, step_limit, words, network, .. } = node;
-    let (mut supervisor, [input, output]) = Supervisor::new(u64::from(name.number), *incarnation, chance, *step_limit)?;
-    if let Some(place) = network {
-        supervisor.network = Some(Network::new(place.clone(), chance.below(u64::MAX))?);
-        if !words.is_empty() {
-            supervisor.start(words, [Stdio::null(), io::stderr().as_fd().try_clone_to_owned()?.into()])?;
+/// Starts the program of a node. A client with a network has none, and only runs commands.
+fn start(node: &SupervisedNode, rng_seed: Draw) -> io::Result<Supervisor> {
+    let SupervisedNode { name, incarnation, step_limit, argv, network, .. } = node;
+    let (mut supervisor, [input, output]) =
+        Supervisor::new(u64::from(name.number), *incarnation, rng_seed, *step_limit)?;
+    if let Some(config) = network {
+        supervisor.network = Some(Network::new(config.clone(), rng_seed.below(u64::MAX))?);
+        if !argv.is_empty() {
+            supervisor.start_program(argv, [Stdio::null(), io::stderr().as_fd().try_clone_to_owned()?.into()])?;
         }
     } else {
-        supervisor.start(words, [input.into(), output.into()])?;
+        supervisor.start_program(argv, [input.into(), output.into()])?;
     }
     Ok(supervisor)
 }
 
-/// The lines for the master that were not sent yet.
-pub(super) struct Output {
+/// The lines for the master that have not been sent yet.
+pub(crate) struct Output {
     /// The name of the node.
     node: String,
     bytes: Vec<u8>,
@@ -159,7 +165,7 @@ impl Output {
         event.write_line(&mut self.bytes);
     }
 
-    fn tell_clock(&mut self, body: &str) {
+    fn send_to_clock(&mut self, body: &str) {
         self.line(CLOCK, body);
     }
 
@@ -171,18 +177,18 @@ impl Output {
         match deadline {
             Some(deadline) => {
                 let after = deadline.saturating_sub(now);
-                self.tell_clock(&format!(r#"{{"type":"set_timer","id":"wake","after":{after}}}"#));
+                self.send_to_clock(&format!(r#"{{"type":"set_timer","id":"wake","after":{after}}}"#));
             }
-            None => self.tell_clock(r#"{"type":"cancel_timer","id":"wake"}"#),
+            None => self.send_to_clock(r#"{"type":"cancel_timer","id":"wake"}"#),
         }
     }
 
-    /// Answers a question of the master: the program does not know any.
-    fn refuse(&mut self, question: &RawValue) -> io::Result<()> {
+    /// Rejects a query from the master: an unmodified program supports none.
+    fn reject_query(&mut self, query: &RawValue) -> io::Result<()> {
         const NOT_SUPPORTED: u32 = 10;
-        let question: serde_json::Value = serde_json::from_str(question.get())?;
-        let number = &question["msg_id"];
-        self.line(MASTER, &format!(r#"{{"type":"error","in_reply_to":{number},"code":{NOT_SUPPORTED}}}"#));
+        let query: serde_json::Value = serde_json::from_str(query.get())?;
+        let msg_id = &query["msg_id"];
+        self.line(MASTER, &format!(r#"{{"type":"error","in_reply_to":{msg_id},"code":{NOT_SUPPORTED}}}"#));
         self.send()
     }
 
@@ -193,19 +199,19 @@ impl Output {
         out.flush()
     }
 
-    /// Ends like the program.
+    /// Exits as the program has.
     fn end(&mut self, end: End) -> io::Result<ExitCode> {
         match end {
-            End::GaveUp(what) => {
+            End::Unsupported(what) => {
                 self.send()?;
                 eprintln!("{what}");
                 Ok(ExitCode::FAILURE)
             }
-            End::Endless(reason) => {
+            End::Spinning(reason) => {
                 let advice = "in virtual time no other thread runs meanwhile, so a loop that spins on a variable needs --time \
                      wall";
-                // With a limit of processor time the result must not depend on the load, as a run by the wall clock does.
-                let may_run_otherwise = processor_limit_ms().is_none();
+                // A CPU limit asks for a result that does not depend on load, so real time is no fallback.
+                let may_run_otherwise = cpu_limit_ms().is_none();
                 self.give_up(&GiveUp { reason, advice: advice.to_owned(), may_run_otherwise })
             }
             End::Exited(code) => {
@@ -219,9 +225,9 @@ impl Output {
         }
     }
 
-    /// Ends a program that waits in the middle of a line, which nobody could read.
-    fn refuse_half_line(&mut self) -> io::Result<ExitCode> {
-        let line = beginning(&String::from_utf8_lossy(&self.take_half_line()), limits::QUOTED_BYTES);
+    /// Gives up on a program that blocks in the middle of a line, which the master cannot parse.
+    fn refuse_partial_line(&mut self) -> io::Result<ExitCode> {
+        let line = beginning(&String::from_utf8_lossy(&self.take_partial_line()), limits::QUOTED_BYTES);
         self.give_up(&GiveUp {
             reason: "blocked after writing a line without a trailing newline; end each message with a newline, and \
                 flush"
@@ -231,15 +237,15 @@ impl Output {
         })
     }
 
-    fn take_half_line(&mut self) -> Vec<u8> {
-        let begin = self.bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
-        self.bytes.split_off(begin)
+    fn take_partial_line(&mut self) -> Vec<u8> {
+        let start = self.bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
+        self.bytes.split_off(start)
     }
 
-    /// Tells the master why the program cannot go on.
+    /// Tells the master why the program cannot continue.
     fn give_up(&mut self, why: &GiveUp) -> io::Result<ExitCode> {
-        self.take_half_line();
-        self.tell_clock(&serde_json::to_string(why)?);
+        self.take_partial_line();
+        self.send_to_clock(&serde_json::to_string(why)?);
         self.send()?;
         Ok(ExitCode::FAILURE)
     }
@@ -248,8 +254,8 @@ impl Output {
     fn escape(&mut self, reason: &str) -> io::Result<ExitCode> {
         eprintln!("{reason}");
         self.bytes.clear();
-        self.tell_clock(r#"{"type":"shim"}"#);
-        self.tell_clock(r#"{"type":"escape"}"#);
+        self.send_to_clock(r#"{"type":"shim"}"#);
+        self.send_to_clock(r#"{"type":"escape"}"#);
         self.send()?;
         Ok(ExitCode::FAILURE)
     }

@@ -1,50 +1,156 @@
-//! Reads and writes the memory of the program.
+//! Typed access to the memory of a tracee.
+//!
+//! [`UserMemory`] is for pointers that the program passes to a syscall. Like the kernel's
+//! `copy_from_user` and `copy_to_user` it obeys page protections, and fails with `EFAULT`.
+//! [`AddressSpace`] is for the supervisor's own purposes. Like a debugger it ignores protections.
 
 use std::fs::File;
-use std::io;
+use std::io::{self, IoSlice, IoSliceMut};
 use std::os::unix::fs::FileExt as _;
 
-use nix::unistd::Pid;
+use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
+use rustix::io::Errno;
 
-/// The memory of a process that is stopped.
-#[derive(Debug)]
-pub(super) struct Memory(File);
+use crate::abi::{Address, Iovec, NULL, Plain};
+use crate::ids::{Pid, Tid};
 
-impl Memory {
-    pub fn of(process: Pid) -> io::Result<Self> {
-        File::options().read(true).write(true).open(format!("/proc/{process}/mem")).map(Self)
+/// The memory of a stopped thread, as its syscalls can access it.
+#[derive(Clone, Copy)]
+pub struct UserMemory<'a> {
+    tid: Tid,
+    space: &'a AddressSpace,
+}
+
+impl UserMemory<'_> {
+    pub fn read<T: Plain>(self, address: Address) -> Result<T, Errno> {
+        Ok(T::decode(&self.read_bytes(address, size_of::<T>())?))
     }
 
-    /// Reads up to `length` bytes, as far as there is memory.
-    pub fn read(&self, address: u64, length: usize) -> Vec<u8> {
-        let mut bytes = vec![0; length];
-        let read = self.0.read_at(&mut bytes, address).unwrap_or(0);
-        bytes.truncate(read);
+    /// Reads an argument that may be null.
+    pub fn read_optional<T: Plain>(self, address: Address) -> Result<Option<T>, Errno> {
+        (address != NULL).then(|| self.read(address)).transpose()
+    }
+
+    /// The caller has to bound `count`.
+    pub fn read_array<T: Plain>(self, address: Address, count: usize) -> Result<Vec<T>, Errno> {
+        Ok(self.read_bytes(address, count * size_of::<T>())?.chunks(size_of::<T>()).map(T::decode).collect())
+    }
+
+    /// Reads and checks an array of `iovec`s, as the kernel's `import_iovec` does.
+    pub fn read_iovecs(self, address: Address, count: u64) -> Result<Vec<Iovec>, Errno> {
+        const UIO_MAXIOV: u64 = 1_024;
+        if count > UIO_MAXIOV {
+            return Err(Errno::MSGSIZE);
+        }
+        let iovecs: Vec<Iovec> = self.read_array(address, count as usize)?;
+        iovecs.iter().try_for_each(|iovec| access_ok(iovec.iov_base))?;
+        Ok(iovecs)
+    }
+
+    pub fn read_bytes(self, address: Address, length: usize) -> Result<Vec<u8>, Errno> {
+        Some(self.read_prefix(address, length)).filter(|bytes| bytes.len() == length).ok_or(Errno::FAULT)
+    }
+
+    /// Reads a C string, without its NUL. One of `max_length` bytes or more is cut off there.
+    pub fn read_string(self, address: Address, max_length: usize) -> Result<Vec<u8>, Errno> {
+        let mut bytes = self.read_prefix(address, max_length);
+        match bytes.iter().position(|byte| *byte == 0) {
+            Some(length) => bytes.truncate(length),
+            None if bytes.len() < max_length => return Err(Errno::FAULT),
+            None => {}
+        }
+        Ok(bytes)
+    }
+
+    /// Reads up to `length` bytes, and stops at the first fault.
+    pub fn read_prefix(self, address: Address, length: usize) -> Vec<u8> {
+        let (mut bytes, remote) = (vec![0; length], [RemoteIoVec { base: address as usize, len: length }]);
+        let read = || process_vm_readv(self.tid.as_pid(), &mut [IoSliceMut::new(&mut bytes)], &remote);
+        let Some(count) = self.transfer(address, length, read) else { return self.space.peek_bytes(address, length) };
+        bytes.truncate(count);
         bytes
     }
 
-    /// Reads a number. Where there is no memory it is 0: the kernel refuses the call that names such an address.
-    pub fn number(&self, address: u64) -> u64 {
-        let mut bytes = [0; 8];
-        let _ = self.0.read_exact_at(&mut bytes, address);
-        u64::from_le_bytes(bytes)
+    pub fn write<T: Plain>(self, address: Address, value: &T) -> Result<(), Errno> {
+        self.write_bytes(address, &value.to_bytes())
     }
 
-    /// Reads the word of a futex.
-    pub fn word(&self, address: u64) -> u32 {
-        let mut bytes = [0; 4];
-        let _ = self.0.read_exact_at(&mut bytes, address);
-        u32::from_le_bytes(bytes)
+    /// Writes a result that the program may decline with a null pointer.
+    pub fn write_optional<T: Plain>(self, address: Address, value: &T) -> Result<(), Errno> {
+        if address == NULL { Ok(()) } else { self.write(address, value) }
     }
 
-    /// Writes bytes. An error is ignored: then the program has named an address without memory.
-    pub fn write(&self, address: u64, bytes: &[u8]) {
+    pub fn write_bytes(self, address: Address, bytes: &[u8]) -> Result<(), Errno> {
+        if self.write_prefix(address, bytes) == bytes.len() { Ok(()) } else { Err(Errno::FAULT) }
+    }
+
+    /// Writes up to the first fault. Returns how many bytes were written.
+    pub fn write_prefix(self, address: Address, bytes: &[u8]) -> usize {
+        let remote = [RemoteIoVec { base: address as usize, len: bytes.len() }];
+        let write = || process_vm_writev(self.tid.as_pid(), &[IoSlice::new(bytes)], &remote);
+        self.transfer(address, bytes.len(), write).unwrap_or_else(|| self.space.0.write_at(bytes, address).unwrap_or(0))
+    }
+
+    /// Checks that a buffer can be written, without changing it.
+    pub fn check_writable(self, address: Address, length: usize) -> Result<(), Errno> {
+        self.write_bytes(address, &self.read_bytes(address, length)?)
+    }
+
+    /// Runs `process_vm_readv` or `process_vm_writev`, and returns how many bytes it has copied.
+    ///
+    /// Returns `None` if the syscall is denied, as by a container's seccomp profile. The caller then
+    /// falls back on `/proc/PID/mem`, which faults only where nothing is mapped.
+    fn transfer(self, address: Address, length: usize, mut copy: impl FnMut() -> nix::Result<usize>) -> Option<usize> {
+        let mut attempt = || match copy() {
+            Err(nix::Error::EFAULT) => Some(0),
+            result => result.ok(),
+        };
+        let count = attempt()?;
+        // These syscalls do not grow the stack, but the tracee's own would, and so does a peek.
+        let is_mapped_now = count < length && self.space.peek::<u8>(address.wrapping_add(count as u64)).is_some();
+        if is_mapped_now { attempt() } else { Some(count) }
+    }
+}
+
+/// Rejects a kernel address. Linux checks that at once, also for a buffer that it fills later.
+pub fn access_ok(address: Address) -> Result<(), Errno> {
+    if address.cast_signed() < 0 { Err(Errno::FAULT) } else { Ok(()) }
+}
+
+/// The memory of a process, through `/proc/PID/mem`. It must be opened again after `execve`.
+#[derive(Debug)]
+pub struct AddressSpace(File);
+
+impl AddressSpace {
+    pub fn open(pid: Pid) -> io::Result<Self> {
+        File::options().read(true).write(true).open(format!("/proc/{pid}/mem")).map(Self)
+    }
+
+    /// Returns the view that the syscalls of one of the process's threads have.
+    pub fn as_user(&self, tid: Tid) -> UserMemory<'_> {
+        UserMemory { tid, space: self }
+    }
+
+    /// Returns `None` if nothing is mapped there.
+    pub fn peek<T: Plain>(&self, address: Address) -> Option<T> {
+        let bytes = self.peek_bytes(address, size_of::<T>());
+        (bytes.len() == size_of::<T>()).then(|| T::decode(&bytes))
+    }
+
+    /// Reads up to `length` bytes, as far as memory is mapped.
+    pub fn peek_bytes(&self, address: Address, length: usize) -> Vec<u8> {
+        let mut bytes = vec![0; length];
+        let count = self.0.read_at(&mut bytes, address).unwrap_or(0);
+        bytes.truncate(count);
+        bytes
+    }
+
+    pub fn poke<T: Plain>(&self, address: Address, value: &T) {
+        self.poke_bytes(address, &value.to_bytes());
+    }
+
+    /// Ignores errors: the process has exited or has unmapped the memory, so nothing will read it.
+    pub fn poke_bytes(&self, address: Address, bytes: &[u8]) {
         let _ = self.0.write_all_at(bytes, address);
-    }
-
-    /// Writes numbers of 64 bits, one after the other.
-    pub fn write_numbers(&self, address: u64, numbers: &[u64]) {
-        let bytes: Vec<_> = numbers.iter().flat_map(|number| number.to_le_bytes()).collect();
-        self.write(address, &bytes);
     }
 }

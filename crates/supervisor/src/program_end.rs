@@ -1,91 +1,76 @@
-//! The end of a program with a network, whose machine lives on: sends the signals of `stop`, and tells the master how
-//! the program has ended, and whether somebody had asked for that.
+//! The exit of a program with a network, whose node keeps running: sends the signals of `stop`, and
+//! tells the master how the program has exited, and whether that was requested.
 
 use std::io;
 
 use nix::libc;
 use nix::sys::signal::{self, kill};
-use nix::unistd::{Pid, getpgid};
 use splitbrain_container::WENT_INTO_BACKGROUND;
 use splitbrain_core::wire::supervisor::SupervisorEvent;
 
-use crate::state::{End, Supervisor};
+use crate::ids::Pid;
+use crate::state::{End, StopRequest, Supervisor};
 use crate::tracing::Signal;
 
-/// The signals that end a program. If a command of the script sends one, the end is expected; SIGABRT and SIGSEGV let
-/// the program seem to crash.
-const ENDING: [i32; 6] = [libc::SIGINT, libc::SIGQUIT, libc::SIGABRT, libc::SIGKILL, libc::SIGSEGV, libc::SIGTERM];
-
-/// Who has asked the program to end.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum EndRequest {
-    #[default]
-    None,
-    /// A command that runs beside the program.
-    OfCommand,
-    /// The master, who waits until no process of the program is left.
-    OfMaster,
-}
+/// If a command of the script sends one of these, the program's exit is expected. Scripts use
+/// `SIGABRT` and `SIGSEGV` to fake a crash.
+const TERMINATING_SIGNALS: [i32; 6] =
+    [libc::SIGINT, libc::SIGQUIT, libc::SIGABRT, libc::SIGKILL, libc::SIGSEGV, libc::SIGTERM];
 
 impl Supervisor {
-    /// Returns whether the machine lives on when the program ends. It does not if the program could not be started.
-    pub(super) fn outlives_program(&self) -> bool {
-        // A process has no scratch memory before its program has begun.
-        let has_begun = self.processes.get(&self.program.as_raw()).is_some_and(|program| program.scratch != 0);
-        self.network.is_some() && has_begun
+    /// Returns whether the node keeps running when the program exits. It does not if `execve` failed.
+    pub fn outlives_program(&self) -> bool {
+        let program = self.program.pid.and_then(|pid| self.tasks.process(pid));
+        self.network.is_some() && program.is_some_and(|program| program.has_execed())
     }
 
-    /// Sends a signal to all processes of the program's group.
-    pub(super) fn signal_program(&mut self, number: i32) -> io::Result<()> {
-        self.end_request = EndRequest::OfMaster;
-        let named = signal::Signal::try_from(number)?;
-        for process in self.processes_of_program() {
-            if named == signal::Signal::SIGKILL {
-                self.free_robust_locks_of(process);
+    /// Sends a signal to the program's process group, on behalf of the master.
+    pub fn signal_program(&mut self, signal: Signal) -> io::Result<()> {
+        self.program.stop_request = Some(StopRequest::Master);
+        let standard = signal::Signal::try_from(signal.0)?;
+        for pid in self.program_group() {
+            if signal == Signal::SIGKILL {
+                self.release_robust_futexes_of(pid);
             }
-            // An error is ignored: the process has ended already.
-            let _ = kill(Pid::from_raw(process), named);
-            if named == signal::Signal::SIGKILL {
-                self.await_end(process)?;
+            // This fails only if the process has exited.
+            let _ = kill(pid, standard);
+            if signal == Signal::SIGKILL {
+                self.await_exit(pid)?;
             } else {
-                self.interrupt_process(process, Signal(number));
+                self.interrupt_process(pid, signal);
             }
         }
         Ok(())
     }
 
-    fn processes_of_program(&self) -> Vec<i32> {
-        let group = self.group_of_program;
-        self.processes_where(|id| getpgid(Some(Pid::from_raw(id))).is_ok_and(|own| own == group))
+    fn program_group(&self) -> Vec<Pid> {
+        self.program.pgid.map(|pgid| self.tasks.process_group(pgid)).unwrap_or_default()
     }
 
-    /// Takes note that a process sends a signal to others. If a command of the script ends the program by it, that end
-    /// is expected.
-    pub(super) fn note_request(&mut self, from: i32, recipients: &[i32], signal: Signal) {
-        let is_of_command = |process: &i32| self.processes.get(process).is_some_and(|own| own.command.is_some());
-        let is_request = ENDING.contains(&signal.0) && is_of_command(&from) && !recipients.iter().all(is_of_command);
-        if is_request && self.end_request == EndRequest::None {
-            self.end_request = EndRequest::OfCommand;
+    /// Records a signal between processes, if a command of the script terminates the program by it.
+    pub fn note_stop_request(&mut self, sender: Pid, recipients: &[Pid], signal: Signal) {
+        let is_command = |pid: &Pid| self.tasks.process(*pid).is_some_and(|process| process.command.is_some());
+        if TERMINATING_SIGNALS.contains(&signal.0) && is_command(&sender) && !recipients.iter().all(is_command) {
+            self.program.stop_request.get_or_insert(StopRequest::Command);
         }
     }
 
-    /// Reports how the program has ended, if it has. After `stop` this waits until no process of the program is left.
-    pub(super) fn tell_end_of_program(&mut self) {
-        let Some(end) = &self.program_end else { return };
-        if self.end_request == EndRequest::OfMaster && !self.processes_of_program().is_empty() {
+    /// Reports the program's exit, if any. After `stop`, this waits until its process group is empty.
+    pub fn report_program_exit(&mut self) {
+        let Some(end) = &self.program.unreported_end else { return };
+        if self.program.stop_request == Some(StopRequest::Master) && !self.program_group().is_empty() {
             return;
         }
         let wait_status = match end {
-            End::Exited(code) => i32::from(*code) << 8,
-            End::Killed(signal) => signal.0,
-            End::GaveUp(_) | End::Endless(_) => 1 << 8,
+            End::Exited(code) => libc::W_EXITCODE(i32::from(*code), 0),
+            End::Killed(signal) => libc::W_EXITCODE(0, signal.0),
+            End::Unsupported(_) | End::Spinning(_) => libc::W_EXITCODE(1, 0),
         };
-        let is_expected = self.end_request != EndRequest::None;
-        if !is_expected && self.went_into_background(end) {
+        let is_expected = self.program.stop_request.is_some();
+        if !is_expected && self.has_daemonized(end) {
             eprintln!("{WENT_INTO_BACKGROUND}");
         }
-        let network = self.network.as_mut().expect("the machine lives on");
-        network.report(SupervisorEvent::ProgramExited { wait_status, is_expected });
-        self.program_end = None;
+        self.network_mut().report(SupervisorEvent::ProgramExited { wait_status, is_expected });
+        self.program.unreported_end = None;
     }
 }

@@ -1,22 +1,25 @@
-//! `std::random_device` of C++ draws numbers by an instruction of the processor, which no call shows. Its function is
-//! overwritten when a program maps the library.
+//! Makes `std::random_device` of C++ deterministic.
+//!
+//! It uses `rdseed` or `rdrand`, which cannot be trapped. So when a program maps libstdc++, the
+//! function is overwritten with one that calls `getrandom`.
 
 use std::fs;
 
 use nix::libc;
 
+use crate::ids::{Fd, Tid};
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::symbols::place_of;
-use crate::thread::Decision::{self, Make, MakeAs};
-use crate::thread::{AtEnd, Task};
+use crate::symbols::offset_of_function;
+use crate::thread::Action::{PassThrough, Rewrite};
+use crate::thread::{Handled, OnExit};
 
 const LIBRARY: &str = "/libstdc++.so.";
 /// `std::random_device::_M_getval()`.
 const FUNCTION: &str = "_ZNSt13random_device9_M_getvalEv";
 
 /// Returns four bytes from `getrandom`.
-const BY_CALL: &[u8] = &[
+const REPLACEMENT: &[u8] = &[
     0x48, 0x83, 0xec, 0x18, //       sub rsp, 24
     0x48, 0x89, 0xe7, //             mov rdi, rsp
     0xbe, 0x04, 0x00, 0x00, 0x00, // mov esi, 4
@@ -28,18 +31,18 @@ const BY_CALL: &[u8] = &[
     0xc3, //                         ret
 ];
 
-/// `mmap` of code.
-pub(super) fn mmap(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
-    let [.., flags, file, offset] = call.arguments();
+/// `mmap` with `PROT_EXEC`.
+pub fn mmap(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [.., flags, fd, mapped_offset] = syscall.args();
     if flags & libc::MAP_ANONYMOUS as u64 != 0 {
-        return Make;
+        return Ok(PassThrough);
     }
-    let process = supervisor.threads[&id].process;
-    let name = fs::read_link(format!("/proc/{process}/fd/{}", file as u32)).unwrap_or_default();
-    let name = name.to_string_lossy();
-    let place = if name.contains(LIBRARY) { place_of(&name, FUNCTION) } else { None };
-    match place.and_then(|place| place.checked_sub(offset)) {
-        Some(distance) => MakeAs(*call, AtEnd { call: *call, task: Task::WriteCode(distance, BY_CALL) }),
-        None => Make,
-    }
+    let path =
+        fs::read_link(format!("/proc/{}/fd/{}", supervisor.tasks[tid].pid, Fd::from_arg(fd))).unwrap_or_default();
+    let path = path.to_string_lossy();
+    let function = if path.contains(LIBRARY) { offset_of_function(&path, FUNCTION) } else { None };
+    Ok(match function.and_then(|function| function.checked_sub(mapped_offset)) {
+        Some(offset) => Rewrite(*syscall, OnExit::PatchCode { offset, code: REPLACEMENT }),
+        None => PassThrough,
+    })
 }

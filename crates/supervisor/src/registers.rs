@@ -1,99 +1,129 @@
-//! The registers of a stopped thread, as calls of x86-64 use them.
+//! The registers of a stopped thread, read by the syscall convention of x86-64.
 
 use nix::libc::{self, user_regs_struct};
 use nix::sys::ptrace;
-use nix::unistd::Pid;
+use rustix::io::Errno;
 
-/// The length of the instruction that makes a call.
-const CALL_BYTES: u64 = 2;
-/// The number of a call that the kernel leaves out.
-const NO_CALL: u64 = u64::MAX;
+use crate::ids::{Fd, Pid, Tid};
 
-/// How the kernel marks an interrupted call. It lets the call fail if a handler was called; with the first one, only if the
-/// handler was installed without `SA_RESTART`.
+/// The length of the `syscall` instruction.
+const SYSCALL_BYTES: u64 = 2;
+/// The syscall number that makes the kernel skip the syscall.
+const SKIP_SYSCALL: u64 = u64::MAX;
+
+// The kernel's internal results of an interrupted syscall, from `include/linux/errno.h`.
 const ERESTARTSYS: i64 = 512;
-const ERESTARTNOHAND: i64 = 514;
 const ERESTARTNOINTR: i64 = 513;
+const ERESTARTNOHAND: i64 = 514;
 const ERESTART_RESTARTBLOCK: i64 = 516;
 
-/// The registers of a thread.
+/// The general-purpose registers of a thread.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Registers(pub user_regs_struct);
+pub struct Registers(pub user_regs_struct);
+
+/// What becomes of an interrupted syscall after a signal handler has run.
+#[derive(Clone, Copy, Debug)]
+pub enum AfterHandler {
+    /// It is restarted if the handler has `SA_RESTART`.
+    MayRestart,
+    /// It fails with `EINTR`.
+    Fails,
+}
+
+/// Returns the result by which a syscall reports an error.
+pub const fn failure(errno: Errno) -> i64 {
+    -(errno.raw_os_error() as i64)
+}
 
 impl Registers {
-    pub fn of(thread: Pid) -> nix::Result<Self> {
-        ptrace::getregs(thread).map(Self)
+    pub fn of(tid: Tid) -> nix::Result<Self> {
+        ptrace::getregs(tid.as_pid()).map(Self)
     }
 
-    pub fn store(self, thread: Pid) -> nix::Result<()> {
-        ptrace::setregs(thread, self.0)
+    pub fn store(self, tid: Tid) -> nix::Result<()> {
+        ptrace::setregs(tid.as_pid(), self.0)
     }
 
-    /// Returns the number of the call that the thread makes.
-    pub fn call(&self) -> i64 {
+    /// Returns the syscall number; it is negative outside a syscall.
+    pub fn number(&self) -> i64 {
         self.0.orig_rax.cast_signed()
     }
 
-    pub fn arguments(&self) -> [u64; 6] {
+    pub fn args(&self) -> [u64; 6] {
         let user_regs_struct { rdi, rsi, rdx, r10, r8, r9, .. } = self.0;
         [rdi, rsi, rdx, r10, r8, r9]
     }
 
-    pub fn with_arguments(mut self, arguments: [u64; 6]) -> Self {
-        let own = &mut self.0;
-        [own.rdi, own.rsi, own.rdx, own.r10, own.r8, own.r9] = arguments;
+    /// Returns the first argument of a syscall that takes an fd there.
+    pub fn fd(&self) -> Fd {
+        Fd::from_arg(self.0.rdi)
+    }
+
+    pub fn with_args(mut self, args: [u64; 6]) -> Self {
+        let registers = &mut self.0;
+        [registers.rdi, registers.rsi, registers.rdx, registers.r10, registers.r8, registers.r9] = args;
         self
     }
 
-    /// Returns the registers with one argument changed, by its number from 0.
-    pub fn with(self, argument: usize, value: u64) -> Self {
-        let mut arguments = self.arguments();
-        arguments[argument] = value;
-        self.with_arguments(arguments)
+    /// Replaces one argument. `index` counts from 0.
+    pub fn with_arg(self, index: usize, value: u64) -> Self {
+        let mut args = self.args();
+        args[index] = value;
+        self.with_args(args)
     }
 
-    /// Returns the registers of another call, which the kernel carries out in place of this one.
-    pub fn instead(mut self, call: i64, arguments: [u64; 6]) -> Self {
-        self.0.orig_rax = call.cast_unsigned();
-        self.with_arguments(arguments)
+    /// Replaces one argument by a real pid, which is negative for a process group.
+    pub fn with_pid(self, index: usize, pid: Pid) -> Self {
+        self.with_arg(index, i64::from(pid.as_raw()).cast_unsigned())
     }
 
-    /// Returns what a call has returned; an error is negative.
+    /// Makes the kernel execute another syscall in place of this one.
+    pub fn replaced_by(mut self, number: i64, args: [u64; 6]) -> Self {
+        self.0.orig_rax = number.cast_unsigned();
+        self.with_args(args)
+    }
+
+    /// Returns the result at a syscall exit: a negative errno on failure.
     pub fn result(&self) -> i64 {
         self.0.rax.cast_signed()
     }
 
-    /// Returns the registers after the call, with this result. The kernel does not carry the call out.
-    pub fn answered(mut self, result: i64) -> Self {
-        (self.0.orig_rax, self.0.rax) = (NO_CALL, result.cast_unsigned());
+    /// Makes the syscall return `result`. At a syscall entry, the kernel then skips it.
+    pub fn returning(mut self, result: i64) -> Self {
+        (self.0.orig_rax, self.0.rax) = (SKIP_SYSCALL, result.cast_unsigned());
         self
     }
 
-    /// Returns the registers of a call that a signal has broken off, as the kernel leaves them. If a handler was called, the
-    /// kernel lets the call fail, unless it `is_made_again` and the handler allows that.
-    pub fn interrupted(mut self, is_made_again: bool) -> Self {
+    /// Returns the registers as the kernel leaves them when a signal interrupts the syscall.
+    pub fn interrupted(mut self, after_handler: AfterHandler) -> Self {
         if !self.was_interrupted() {
-            let error = if is_made_again { ERESTARTSYS } else { ERESTARTNOHAND };
-            self.0.rax = (-error).cast_unsigned();
+            let errno = match after_handler {
+                AfterHandler::MayRestart => ERESTARTSYS,
+                AfterHandler::Fails => ERESTARTNOHAND,
+            };
+            self.0.rax = (-errno).cast_unsigned();
         }
         self
     }
 
-    /// Returns whether a signal has broken off a call.
     pub fn was_interrupted(&self) -> bool {
-        let errors = [i64::from(libc::EINTR), ERESTARTSYS, ERESTARTNOINTR, ERESTARTNOHAND, ERESTART_RESTARTBLOCK];
-        self.call() >= 0 && errors.contains(&-self.result())
+        let errnos = [i64::from(libc::EINTR), ERESTARTSYS, ERESTARTNOINTR, ERESTARTNOHAND, ERESTART_RESTARTBLOCK];
+        self.number() >= 0 && errnos.contains(&self.result().wrapping_neg())
     }
 
-    /// Returns whether these are the registers of the same call, made from the same place.
-    pub fn is_same_call(&self, other: &Self) -> bool {
-        self.call() == other.call() && (self.0.rip, self.0.rsp) == (other.0.rip, other.0.rsp)
+    /// Returns whether both have the same instruction pointer and stack pointer.
+    pub fn is_at_same_frame(&self, other: &Self) -> bool {
+        (self.0.rip, self.0.rsp) == (other.0.rip, other.0.rsp)
     }
 
-    /// Returns the registers before the call, so that the thread makes it again.
-    pub fn before_call(mut self) -> Self {
-        (self.0.rax, self.0.orig_rax) = (self.0.orig_rax, NO_CALL);
-        self.0.rip -= CALL_BYTES;
+    pub fn is_same_syscall(&self, other: &Self) -> bool {
+        self.number() == other.number() && self.is_at_same_frame(other)
+    }
+
+    /// Moves back to the `syscall` instruction, so that the thread restarts the syscall.
+    pub fn rewound(mut self) -> Self {
+        (self.0.rax, self.0.orig_rax) = (self.0.orig_rax, SKIP_SYSCALL);
+        self.0.rip -= SYSCALL_BYTES;
         self
     }
 }

@@ -1,79 +1,74 @@
-//! Decides which thread of the program runs next, and when time moves.
+//! Decides which thread runs next, and when time advances.
 //!
-//! One thread runs until it waits. Then comes the next one that is ready, in the order in which they became ready; then
-//! one whose file is ready, who has waited longest first; then the one with the next deadline, if that is near. Else
-//! the step is over.
+//! One thread runs until it blocks. Next comes the head of the run queue; then the longest waiter
+//! whose fd may be ready; then the earliest deadline, if that is near. Otherwise the step ends.
 
 use std::io;
 
 use nix::libc;
 
+use crate::ids::{Pid, Tid};
 use crate::state::Supervisor;
-use crate::streams::is_readable;
-use crate::thread::{AtEnd, Cause, Next, State, Task, Thread, Wait};
-use crate::time::Nanoseconds;
-use crate::waiting::reads;
-use crate::writing::is_writable;
+use crate::streams::{is_readable, is_writable};
+use crate::syscalls::read::{is_accept, is_read};
+use crate::thread::{Cause, OnExit, Resume, State, Wait};
+use crate::time::{MICROSECOND, Nanoseconds};
 
-/// How far the program's clock may run ahead within a step: runtimes sleep for some microseconds to wait for each other.
-const AHEAD: Nanoseconds = 100_000;
+/// How far the clock may run ahead within a step. Runtimes sleep for microseconds to wait for
+/// their own threads, which is not worth a round trip to the master.
+const MAX_RUN_AHEAD: Nanoseconds = 100 * MICROSECOND;
+/// The default capacity of a pipe. With that much output, a writer may have been blocked.
+const PIPE_BYTES: usize = 1 << 16;
 
-/// How often threads may stop until the step is over, though some are ready. Time stands still within a step, so a program
-/// that works until a certain time would never get there. With each such step time passes faster.
-const STOPS_IN_A_STEP: u32 = 10_000;
-const MILLISECOND: Nanoseconds = 1_000_000;
-/// With this much output a pipe may have been full.
-const FULL_PIPE: usize = 1 << 16;
+/// What happens at a deadline. At equal deadlines, timers come first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Expiry {
+    Timer,
+    Timeout(Tid),
+}
 
 impl Supervisor {
-    /// Gives the program a line on its standard input.
-    pub fn give(&mut self, line: &str) {
+    /// Writes a line to the program's stdin.
+    pub fn feed_stdin(&mut self, line: &str) {
         self.streams.feed(line.as_bytes());
-        // A program that looks again and again whether there is a line finds it at once.
-        for id in self.waiting(|cause| matches!(cause, Cause::Clock)) {
-            self.end_wait(id, self.threads[&id].wait().expect("it waits").at_deadline);
+        // A thread that busy-polls stdin would see the line at once.
+        for tid in self.tasks.blocked_on(|cause| matches!(cause, Cause::Throttled)) {
+            self.wake(tid, self.tasks[tid].wait().expect("the thread is blocked").timeout_result);
         }
     }
 
-    /// Lets the program work from this time on until all its threads wait. Returns until when; `None` for as long as
-    /// there is no input.
-    pub fn run_until_idle(&mut self, now: Nanoseconds) -> io::Result<Option<Nanoseconds>> {
-        self.set_time(now);
-        self.events += 1;
-        let begun = now;
-        // A program that never waits must not keep others from their deadlines.
-        while self.busy_steps > 0
-            && let Some((_, thread)) = self.next_event().filter(|(deadline, _)| *deadline <= begun)
+    /// Runs a step: lets the program work from `start` until all its threads are blocked. Returns
+    /// when it needs its next step; `None` if it only waits for input.
+    pub fn run_until_idle(&mut self, start: Nanoseconds) -> io::Result<Option<Nanoseconds>> {
+        self.clock.advance_to(start);
+        self.generation.advance();
+        // A thread that never blocks must not keep the others from their deadlines.
+        while self.run_queue.is_busy()
+            && let Some((_, expiry)) = self.next_expiry().filter(|(deadline, _)| *deadline <= start)
         {
-            self.carry_out(thread);
+            self.expire(expiry);
         }
-        while self.end.is_none() && self.streams.written.len() < self.output_limit {
-            self.streams.feed_rest();
-            if self.stops > STOPS_IN_A_STEP {
-                self.stops = 0;
-                self.busy_steps += 1;
-                return Ok(Some(self.now + (MILLISECOND << self.busy_steps.min(10))));
+        while self.end.is_none() && !self.streams.is_over_output_limit() {
+            self.streams.feed_backlog();
+            if let Some(pause) = self.run_queue.preempt_step() {
+                return Ok(Some(self.clock.now() + pause));
             }
-            if let Some(id) = self.ready.pop_front() {
-                self.events += 1;
-                self.run(id)?;
-            } else if let Some(id) = self.next_with_file() {
-                self.look_again(id)?;
-            } else if self.exchange_packets() {
-                self.events += 1;
-            } else if self.streams.take_output()? >= FULL_PIPE {
-                // Somebody may have waited for room.
-                self.events += 1;
+            if let Some(tid) = self.run_queue.pop() {
+                self.generation.advance();
+                self.run_turn(tid)?;
+            } else if let Some(tid) = self.next_ready_waiter() {
+                self.retry(tid)?;
+            } else if self.exchange_packets() || self.streams.drain_output()? >= PIPE_BYTES {
+                self.generation.advance();
             } else {
-                let next = self.next_event();
-                match next {
-                    Some((deadline, thread)) if deadline <= self.now.max(begun + AHEAD) => {
-                        self.set_time(deadline);
-                        self.carry_out(thread);
+                match self.next_expiry() {
+                    Some((deadline, expiry)) if deadline <= self.clock.now().max(start + MAX_RUN_AHEAD) => {
+                        self.clock.advance_to(deadline);
+                        self.expire(expiry);
                     }
-                    _ => {
-                        (self.stops, self.busy_steps) = (0, 0);
-                        let network = self.network.as_mut().and_then(|network| network.next_deadline(self.now));
+                    next => {
+                        self.run_queue.mark_idle();
+                        let network = self.network.as_mut().and_then(|network| network.next_deadline(self.clock.now()));
                         return Ok(next.map(|(deadline, _)| deadline).into_iter().chain(network).min());
                     }
                 }
@@ -82,130 +77,128 @@ impl Supervisor {
         Ok(None)
     }
 
-    /// Moves what the network can move. Returns whether a thread may find something new.
-    pub(super) fn exchange_packets(&mut self) -> bool {
+    /// Runs the IP stack. Returns whether a socket may have become ready.
+    pub fn exchange_packets(&mut self) -> bool {
         let Some(network) = &mut self.network else { return false };
-        let (has_moved, events) = network.exchange(self.now);
+        let (has_progressed, events) = network.exchange(self.clock.now());
         events.into_iter().for_each(|event| self.on_connection_event(event));
-        has_moved
+        has_progressed
     }
 
-    /// Returns the next deadline, with its thread, or none if that is the deadline of a timer.
-    fn next_event(&self) -> Option<(Nanoseconds, Option<i32>)> {
-        let timer = self.next_timer().map(|position| (self.timers[position].deadline, None));
-        self.next_deadline().map(|(deadline, id)| (deadline, Some(id))).into_iter().chain(timer).min()
+    fn next_expiry(&self) -> Option<(Nanoseconds, Expiry)> {
+        let timer = self.timers.next().map(|timer| (timer.deadline, Expiry::Timer));
+        self.next_timeout().map(|(deadline, tid)| (deadline, Expiry::Timeout(tid))).into_iter().chain(timer).min()
     }
 
-    /// Ends the wait of a thread at its deadline, or lets the next timer expire.
-    fn carry_out(&mut self, thread: Option<i32>) {
-        match thread {
-            Some(id) => {
-                let wait = self.threads[&id].wait().expect("it waits");
-                self.write_rest_of_select(id, &wait.call, wait.deadline);
-                self.end_wait(id, wait.at_deadline);
+    fn expire(&mut self, expiry: Expiry) {
+        match expiry {
+            Expiry::Timer => self.fire_next_timer(),
+            Expiry::Timeout(tid) => {
+                let wait = self.tasks[tid].wait().expect("the thread is blocked");
+                self.update_select_timeout(tid, &wait.syscall, wait.deadline);
+                self.wake(tid, wait.timeout_result);
             }
-            None => self.expire(),
         }
     }
 
-    /// Lets the clock go on to a time, in whole microseconds: the nanoseconds below tell the reads of a program apart.
-    fn set_time(&mut self, now: Nanoseconds) {
-        self.now = self.now.max(now.div_ceil(1_000) * 1_000);
-    }
-
-    /// Returns the thread that goes on because a file may be ready. Of several, it is the one that has waited longest.
-    fn next_with_file(&mut self) -> Option<i32> {
-        let files = self.waiting(|cause| match cause {
-            Cause::Input | Cause::InputLook { .. } | Cause::Room { .. } => true,
-            Cause::Readable { seen, .. } | Cause::Files { seen, .. } => *seen != self.events,
-            Cause::Futex { .. } | Cause::Time | Cause::Clock | Cause::Connection { .. } => false,
-            Cause::Continuation | Cause::SharedMemory { .. } => false,
+    /// Returns the longest waiter whose fd may be ready.
+    fn next_ready_waiter(&mut self) -> Option<Tid> {
+        let generation = self.generation;
+        let candidates = self.tasks.blocked_on(|cause| match cause {
+            Cause::StdinRead | Cause::StdinPoll { .. } | Cause::Writable { .. } => true,
+            Cause::Readable { seen, .. } | Cause::Retry { seen, .. } => *seen != generation,
+            Cause::Futex { .. } | Cause::Sleep | Cause::Throttled | Cause::Connect { .. } => false,
+            Cause::GroupStop | Cause::Vfork { .. } => false,
         });
-        let events = self.events;
-        files.into_iter().find(|id| {
-            let Some(Thread { state: State::Waits(wait), .. }) = self.threads.get_mut(id) else { return false };
-            match &mut wait.cause {
-                Cause::Input | Cause::InputLook { .. } => self.streams.has_input(),
-                Cause::Readable { copy, seen } => {
-                    *seen = events;
-                    is_readable(copy)
+        candidates.into_iter().find(|tid| {
+            match &mut self.tasks[*tid].wait_mut().expect("the thread is blocked").cause {
+                Cause::StdinRead | Cause::StdinPoll { .. } => self.streams.has_input(),
+                Cause::Readable { duplicate, seen } => {
+                    *seen = generation;
+                    is_readable(duplicate)
                 }
-                Cause::Room { file, .. } => is_writable(file),
+                Cause::Writable { duplicate, .. } => is_writable(duplicate),
                 _ => true,
             }
         })
     }
 
-    /// Lets a thread make the call again in which it waits for a file.
-    fn look_again(&mut self, id: i32) -> io::Result<()> {
-        let Some(wait) = self.threads[&id].wait().cloned() else { return Ok(()) };
-        let before = (self.events, self.looks, self.other_waits);
-        let call = wait.call;
-        match &wait.cause {
-            Cause::InputLook { found } => {
-                self.find_input(id, &wait, found);
+    /// Continues the syscall of a thread whose fd may be ready.
+    fn retry(&mut self, tid: Tid) -> io::Result<()> {
+        let Some(wait) = self.tasks[tid].wait().cloned() else { return Ok(()) };
+        let syscall = wait.syscall;
+        let resume = match &wait.cause {
+            Cause::StdinPoll { ready } => {
+                self.finish_stdin_poll(tid, &wait, ready);
                 return Ok(());
             }
-            Cause::Readable { .. }
-                if [libc::SYS_accept, libc::SYS_accept4].contains(&wait.call.call())
-                    || reads(&wait.call) && self.reads_datagram(id, &wait.call) =>
-            {
-                self.make_again(id, wait);
+            // These have to pass through their handler again, which fills in the peer's address.
+            Cause::Readable { .. } if is_accept(&syscall) || is_read(&syscall) && self.reads_udp(tid, &syscall) => {
+                self.restart(tid, wait);
                 return Ok(());
             }
-            // The kernel has not carried out these calls yet.
-            Cause::Input | Cause::Readable { .. } | Cause::Room { .. } => {
-                self.events += 1;
-                let next = match wait.cause {
-                    Cause::Room { written, .. } => {
-                        Next::EndCall(AtEnd { call: wait.call, task: Task::WriteRest(written) })
-                    }
-                    _ => Next::Run,
-                };
-                self.threads.get_mut(&id).expect("it waits").state = State::Ready(next);
-                self.run(id)?;
-                return Ok(());
+            // The thread is still at the syscall's entry, and the syscall will not block now.
+            Cause::StdinRead | Cause::Readable { .. } => Resume::Continue,
+            Cause::Writable { written, .. } => {
+                Resume::ToSyscallStop(syscall, OnExit::FinishWrite { written: *written })
             }
-            _ => {}
-        }
-        self.make_again(id, wait);
-        self.ready.pop_back();
-        self.events += 1;
-        let stops = self.run(id)?;
-        // A look in vain, which stops at the beginning and at the end of the call, is nothing for which others would have to
-        // look.
-        if let Some(Thread { state: State::Waits(wait), .. }) = self.threads.get_mut(&id)
-            && wait.call.is_same_call(&call)
-            && let Cause::Files { seen, .. } = &mut wait.cause
-            && stops <= 2
+            _ => return self.repeat_attempt(tid, wait),
+        };
+        self.run_at_once(tid, resume).map(drop)
+    }
+
+    /// Restarts a syscall that alone can tell whether it would still block.
+    fn repeat_attempt(&mut self, tid: Tid, wait: Wait) -> io::Result<()> {
+        /// One at the syscall's entry, and one at its exit.
+        const STOPS_OF_AN_ATTEMPT: u32 = 2;
+        let (syscall, generation, poll_counts) = (wait.syscall, self.generation, self.clock.poll_counts());
+        let resume = self.prepare_restart(tid, wait);
+        let stops = self.run_at_once(tid, resume)?;
+        // An empty poll changes nothing: do not wake other pollers.
+        if stops <= STOPS_OF_AN_ATTEMPT
+            && self.tasks.thread(tid).is_some()
+            && let Some(wait) = self.tasks[tid].wait_mut()
+            && wait.syscall.is_same_syscall(&syscall)
+            && let Cause::Retry { seen, .. } = &mut wait.cause
         {
-            *seen = before.0;
-            (self.events, self.looks, self.other_waits) = before;
+            (*seen, self.generation) = (generation, generation);
+            self.clock.restore_poll_counts(poll_counts);
         }
         Ok(())
     }
 
-    /// Returns the next deadline of a thread.
-    fn next_deadline(&self) -> Option<(Nanoseconds, i32)> {
-        let waits = || self.threads.iter().filter_map(|(id, thread)| Some((thread.wait()?, thread.process, *id)));
-        // The second thread of a Go program sleeps again and again, to look after threads that the kernel blocks. While all
-        // others wait for events there are none.
-        let is_idle_go = |process: i32| {
-            let others = self.threads_of(process).into_iter().enumerate().filter(|(place, _)| *place != 1);
-            let is_idle = |wait: &Wait| match wait.cause {
-                Cause::Futex { .. } | Cause::Readable { .. } => true,
-                Cause::Files { .. } => [libc::SYS_epoll_wait, libc::SYS_epoll_pwait].contains(&wait.call.call()),
-                _ => false,
-            };
-            self.processes[&process].is_go
-                && others.into_iter().all(|(_, id)| self.threads[&id].wait().is_some_and(is_idle))
+    /// Gives a blocked thread a turn without queueing it. Returns how often it has stopped.
+    fn run_at_once(&mut self, tid: Tid, resume: Resume) -> io::Result<u32> {
+        self.tasks[tid].state = State::Runnable(resume);
+        self.generation.advance();
+        self.run_turn(tid)
+    }
+
+    /// Returns the earliest deadline of a thread; of equal ones, that of the longest waiter.
+    fn next_timeout(&self) -> Option<(Nanoseconds, Tid)> {
+        let timeouts = self.tasks.threads().filter_map(|(tid, thread)| {
+            let wait = thread.wait()?;
+            let deadline = wait.deadline?;
+            let is_ignored = matches!(wait.cause, Cause::Sleep) && self.is_idle_sysmon(thread.pid, tid);
+            (!is_ignored).then_some((deadline, wait.ticket, tid))
+        });
+        timeouts.min().map(|(deadline, _, tid)| (deadline, tid))
+    }
+
+    /// Go's `sysmon` thread wakes periodically to look after threads that are busy or stuck in a
+    /// syscall. While all others are parked it has nothing to do, and waking it only costs steps.
+    fn is_idle_sysmon(&self, pid: Pid, tid: Tid) -> bool {
+        if !self.tasks[pid].is_go {
+            return false;
+        }
+        let is_parked = |wait: &Wait| match wait.cause {
+            Cause::Futex { .. } | Cause::Readable { .. } => true,
+            Cause::Retry { .. } => [libc::SYS_epoll_wait, libc::SYS_epoll_pwait].contains(&wait.syscall.number()),
+            _ => false,
         };
-        let counts = |wait: &Wait, process, id| {
-            !matches!(wait.cause, Cause::Time) || !is_idle_go(process) || self.threads_of(process).get(1) != Some(&id)
-        };
-        let deadlines =
-            waits().filter_map(|(wait, process, id)| Some((wait.deadline?, wait.since, (wait, process, id))));
-        let deadlines = deadlines.filter(|(.., (wait, process, id))| counts(wait, *process, *id));
-        deadlines.map(|(deadline, since, (.., id))| (deadline, since, id)).min().map(|(deadline, _, id)| (deadline, id))
+        // It is the first thread that the runtime creates.
+        let threads = self.tasks.threads_of(pid);
+        threads.get(1) == Some(&tid)
+            && threads.iter().all(|other| *other == tid || self.tasks[*other].wait().is_some_and(is_parked))
     }
 }

@@ -1,7 +1,7 @@
-//! The program's standard input and output.
+//! The pipes that are the program's stdin and stdout.
 
 use std::collections::VecDeque;
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io::{self, Read as _, Write as _};
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::MetadataExt as _;
@@ -10,125 +10,145 @@ use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::unistd::pipe2;
 
-/// How much output the program can have at once, if the kernel allows that much.
-const OUTPUT_BYTES: i32 = 1 << 20;
+/// How much a program may write before its first step ends. One that writes more is taken to write
+/// forever.
+pub const MAX_STARTUP_OUTPUT_BYTES: usize = 1 << 24;
+/// The capacity that is requested for the stdout pipe.
+const STDOUT_PIPE_BYTES: i32 = 1 << 20;
 /// How much output is read at once.
 const CHUNK_BYTES: usize = 1 << 16;
 
-/// The pipes of the program.
+/// The supervisor's ends of the pipes.
 #[derive(Debug)]
-pub(super) struct Streams {
-    /// The end of the standard input that the program reads, and the one that feeds it.
-    input: OwnedFd,
-    feed: File,
-    pub input_inode: u64,
-    /// What did not fit into the input yet.
-    waiting_input: VecDeque<u8>,
+pub struct Streams {
+    /// A duplicate of the program's stdin, to poll it.
+    stdin_reader: OwnedFd,
+    stdin_writer: File,
+    stdin_inode: u64,
+    /// The input that did not fit into the pipe.
+    backlog: VecDeque<u8>,
+    /// These two save syscalls while a pipe is known to be empty.
     may_have_input: bool,
-    /// The standard output, whether the program may have written to it, and what was read from it.
-    output: File,
     may_have_output: bool,
-    pub written: Vec<u8>,
+    stdout_reader: File,
+    /// What has been read from stdout in this step. The step ends when that reaches the limit.
+    output: Vec<u8>,
+    max_output_bytes: usize,
     chunk: Vec<u8>,
 }
 
 impl Streams {
-    /// Returns the pipes, and the ends for the program.
+    /// Also returns the program's ends of the pipes.
     pub fn new() -> io::Result<(Self, [OwnedFd; 2])> {
-        let (input, feed) = pipe2(OFlag::O_CLOEXEC)?;
-        // Some programs refuse an output that is no pipe.
-        let (output, output_of_program) = pipe2(OFlag::O_CLOEXEC)?;
-        // An error is ignored: a program whose output does not fit waits until it was read.
-        let _ = fcntl(&output, FcntlArg::F_SETPIPE_SZ(OUTPUT_BYTES));
-        for own in [feed.as_fd(), output.as_fd()] {
-            fcntl(own, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
+        let (stdin_reader, stdin_writer) = pipe2(OFlag::O_CLOEXEC)?;
+        // Some programs refuse a stdout that is not a pipe.
+        let (stdout_reader, stdout_writer) = pipe2(OFlag::O_CLOEXEC)?;
+        // If this fails, the program merely blocks more often.
+        let _ = fcntl(&stdout_reader, FcntlArg::F_SETPIPE_SZ(STDOUT_PIPE_BYTES));
+        for fd in [stdin_writer.as_fd(), stdout_reader.as_fd()] {
+            fcntl(fd, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
         }
-        let input = File::from(input);
-        let ends = [input.try_clone()?.into(), output_of_program];
+        let stdin_reader = File::from(stdin_reader);
+        let program_ends = [stdin_reader.try_clone()?.into(), stdout_writer];
         let streams = Self {
-            input_inode: input.metadata()?.ino(),
-            input: input.into(),
-            feed: File::from(feed),
-            waiting_input: VecDeque::new(),
+            stdin_inode: stdin_reader.metadata()?.ino(),
+            stdin_reader: stdin_reader.into(),
+            stdin_writer: File::from(stdin_writer),
+            backlog: VecDeque::new(),
             may_have_input: false,
-            output: File::from(output),
             may_have_output: false,
-            written: Vec::new(),
+            stdout_reader: File::from(stdout_reader),
+            output: Vec::new(),
+            max_output_bytes: MAX_STARTUP_OUTPUT_BYTES,
             chunk: vec![0; CHUNK_BYTES],
         };
-        Ok((streams, ends))
+        Ok((streams, program_ends))
     }
 
-    /// Returns whether a read of the standard input waits. The program may have changed that.
-    pub fn input_blocks(&self) -> bool {
-        let flags = fcntl(&self.input, FcntlArg::F_GETFL);
+    /// Returns whether a file is the stdin pipe. A regular file may have the same inode number.
+    pub fn is_stdin(&self, file: &Metadata) -> bool {
+        !file.is_file() && file.ino() == self.stdin_inode
+    }
+
+    /// Returns whether stdin lacks `O_NONBLOCK`, which the program may have set.
+    pub fn is_stdin_blocking(&self) -> bool {
+        let flags = fcntl(&self.stdin_reader, FcntlArg::F_GETFL);
         flags.is_ok_and(|flags| !OFlag::from_bits_retain(flags).contains(OFlag::O_NONBLOCK))
     }
 
-    /// Decides whether the program waits in a read of its standard input, or gets an error.
-    pub fn input_may_block(&self, may_block: bool) -> io::Result<()> {
-        let flags = if may_block { OFlag::empty() } else { OFlag::O_NONBLOCK };
-        fcntl(&self.input, FcntlArg::F_SETFL(flags))?;
+    pub fn set_stdin_blocking(&self, is_blocking: bool) -> io::Result<()> {
+        let flags = if is_blocking { OFlag::empty() } else { OFlag::O_NONBLOCK };
+        fcntl(&self.stdin_reader, FcntlArg::F_SETFL(flags))?;
         Ok(())
     }
 
-    /// Writes to the program's standard input.
+    /// Writes to the program's stdin, without blocking.
     pub fn feed(&mut self, bytes: &[u8]) {
-        self.waiting_input.extend(bytes);
-        self.feed_rest();
+        self.backlog.extend(bytes);
+        self.feed_backlog();
     }
 
-    /// Hands over what the program's standard input has room for.
-    pub fn feed_rest(&mut self) {
-        while !self.waiting_input.is_empty() {
-            // An error is ignored: the pipe is full, and the program gets the rest when it has read.
-            let Ok(written) = self.feed.write(self.waiting_input.as_slices().0) else { return };
-            self.waiting_input.drain(..written);
+    /// Writes as much of the backlog as the pipe has room for.
+    pub fn feed_backlog(&mut self) {
+        while !self.backlog.is_empty() {
+            let Ok(written) = self.stdin_writer.write(self.backlog.as_slices().0) else { return };
+            self.backlog.drain(..written);
             self.may_have_input = true;
         }
     }
 
-    /// Takes note that the program runs, and may write.
+    /// Returns whether stdin is readable.
+    pub fn has_input(&mut self) -> bool {
+        self.may_have_input = self.may_have_input && is_readable(&self.stdin_reader);
+        self.may_have_input
+    }
+
+    /// Records that a thread runs, and so may write.
     pub fn expect_output(&mut self) {
         self.may_have_output = true;
     }
 
-    /// Reads what the program has written to its standard output. Returns how many bytes.
-    pub fn take_output(&mut self) -> io::Result<usize> {
-        let before = self.written.len();
+    /// Empties the stdout pipe into the buffer. Returns how many bytes that were.
+    pub fn drain_output(&mut self) -> io::Result<usize> {
+        let before = self.output.len();
         while self.may_have_output {
-            match self.output.read(&mut self.chunk) {
+            match self.stdout_reader.read(&mut self.chunk) {
                 Ok(length) => {
-                    self.written.extend(&self.chunk[..length]);
+                    self.output.extend(&self.chunk[..length]);
                     self.may_have_output = length == self.chunk.len();
                 }
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.may_have_output = false,
                 Err(error) => return Err(error),
             }
         }
-        Ok(self.written.len() - before)
+        Ok(self.output.len() - before)
     }
 
-    /// Returns the output of the program since the last call.
-    pub fn written(&mut self) -> io::Result<Vec<u8>> {
-        self.take_output()?;
-        Ok(std::mem::take(&mut self.written))
+    /// Takes all that the program has written since the last time.
+    pub fn take_output(&mut self) -> io::Result<Vec<u8>> {
+        self.drain_output()?;
+        Ok(std::mem::take(&mut self.output))
     }
 
-    /// Tells whether a file is the program's input. A file of another file system may have the number of that inode.
-    pub fn is_input(&self, file: &std::fs::Metadata) -> bool {
-        !file.is_file() && file.ino() == self.input_inode
+    pub fn set_output_limit(&mut self, max_bytes: usize) {
+        self.max_output_bytes = max_bytes;
     }
 
-    /// Returns whether the program's standard input has something to read.
-    pub fn has_input(&mut self) -> bool {
-        self.may_have_input = self.may_have_input && is_readable(&self.input);
-        self.may_have_input
+    pub fn is_over_output_limit(&self) -> bool {
+        self.output.len() >= self.max_output_bytes
     }
 }
 
-/// Returns whether a file has something to read.
-pub(super) fn is_readable(file: &impl AsFd) -> bool {
-    let mut file = [PollFd::new(file.as_fd(), PollFlags::POLLIN)];
-    poll(&mut file, PollTimeout::ZERO).is_ok_and(|ready| ready > 0)
+/// Returns whether a read would not block: there is data, an error, or the end of the file.
+pub fn is_readable(fd: &impl AsFd) -> bool {
+    is_ready(fd, PollFlags::POLLIN)
+}
+
+/// Returns whether a write would not block: there is room, or an error.
+pub fn is_writable(fd: &impl AsFd) -> bool {
+    is_ready(fd, PollFlags::POLLOUT)
+}
+
+fn is_ready(fd: &impl AsFd, events: PollFlags) -> bool {
+    poll(&mut [PollFd::new(fd.as_fd(), events)], PollTimeout::ZERO).is_ok_and(|ready| ready > 0)
 }

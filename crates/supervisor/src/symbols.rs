@@ -1,29 +1,31 @@
-//! Functions in the files of programs, by their names and places.
+//! Looks up functions in ELF files, by name or by address.
 
 use std::fs;
 
 use object::{Object as _, ObjectSegment as _, ObjectSymbol as _};
 
+use crate::abi::Address;
+use crate::ids::Pid;
 use crate::process::{Mapping, mapping_at};
 
-/// Says in which function and file of a process an address is, as far as that is known: `in wait_for_flag of node`.
-pub(super) fn function_at(process: i32, address: u64) -> Option<String> {
-    let Mapping { path, place, .. } = mapping_at(process, address)?;
+/// Names the function and the file at an address, as far as known: `in wait_for_flag of node`.
+pub fn function_at(pid: Pid, address: Address) -> Option<String> {
+    let Mapping { path, offset, .. } = mapping_at(pid, address)?;
     let path = path?;
     let file = file_name(&path);
-    Some(name_at(&path, place).map_or_else(|| format!("in {file}"), |name| format!("in {name} of {file}")))
+    Some(name_at(&path, offset).map_or_else(|| format!("in {file}"), |name| format!("in {name} of {file}")))
 }
 
-/// Returns the address of an exported function in a process. Only files with `name_part` in their names are searched.
-pub(super) fn loaded_function(process: i32, name_part: &str, function: &str) -> Option<u64> {
-    let maps = fs::read_to_string(format!("/proc/{process}/maps")).ok()?;
+/// Finds an exported function in those mapped files that have `name_part` in their names.
+pub fn loaded_function(pid: Pid, name_part: &str, function: &str) -> Option<Address> {
+    let maps = fs::read_to_string(format!("/proc/{pid}/maps")).ok()?;
     maps.lines().find_map(|line| {
-        let words: Vec<_> = line.split_ascii_whitespace().collect();
-        let [range, "r-xp", offset, _, _, path] = words[..] else { return None };
-        let number = |text| u64::from_str_radix(text, 16).ok();
-        let (from, to) = range.split_once('-').filter(|_| file_name(path).contains(name_part))?;
-        let address = number(from)? + place_of(path, function)?.checked_sub(number(offset)?)?;
-        (address < number(to)?).then_some(address)
+        let fields: Vec<_> = line.split_ascii_whitespace().collect();
+        let [range, "r-xp", offset, _, _, path] = fields[..] else { return None };
+        let hex = |text| u64::from_str_radix(text, 16).ok();
+        let (start, end) = range.split_once('-').filter(|_| file_name(path).contains(name_part))?;
+        let address = hex(start)? + offset_of_function(path, function)?.checked_sub(hex(offset)?)?;
+        (address < hex(end)?).then_some(address)
     })
 }
 
@@ -31,15 +33,15 @@ fn file_name(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or(path)
 }
 
-/// Returns the name of the function at a place in a file.
-fn name_at(file: &str, place: u64) -> Option<String> {
+/// Returns the name of the function at an offset in a file.
+fn name_at(file: &str, offset: u64) -> Option<String> {
     let bytes = fs::read(file).ok()?;
     let object = object::File::parse(bytes.as_slice()).ok()?;
     let segment = object.segments().find(|segment| {
-        let (begin, length) = segment.file_range();
-        (begin..begin + length).contains(&place)
+        let (start, length) = segment.file_range();
+        (start..start + length).contains(&offset)
     })?;
-    let address = place - segment.file_range().0 + segment.address();
+    let address = offset - segment.file_range().0 + segment.address();
     let functions = object.symbols().chain(object.dynamic_symbols()).filter(|symbol| symbol.size() > 0);
     let function = functions
         .filter(|symbol| (symbol.address()..symbol.address() + symbol.size()).contains(&address))
@@ -47,12 +49,12 @@ fn name_at(file: &str, place: u64) -> Option<String> {
     Some(function.name().ok()?.to_owned())
 }
 
-/// Returns where an exported function stands in a file.
-pub(super) fn place_of(file: &str, function: &str) -> Option<u64> {
+/// Returns the file offset of an exported function.
+pub fn offset_of_function(file: &str, function: &str) -> Option<u64> {
     let bytes = fs::read(file).ok()?;
     let object = object::File::parse(bytes.as_slice()).ok()?;
     let symbol = object.dynamic_symbols().find(|symbol| symbol.name() == Ok(function) && !symbol.is_undefined())?;
     let address = symbol.address();
-    let segment = object.segments().find(|one| (one.address()..one.address() + one.size()).contains(&address))?;
+    let segment = object.segments().find(|it| (it.address()..it.address() + it.size()).contains(&address))?;
     Some(address - segment.address() + segment.file_range().0)
 }

@@ -1,217 +1,250 @@
-//! A thread of the program: what it does, what becomes of its calls, and what it waits for.
+//! A thread of the program: its state, what becomes of its syscalls, and why it blocks.
 
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
+use rustix::io::Errno;
+
+use crate::abi::{Address, NULL};
+use crate::ids::{Pid, VirtualPid};
 use crate::registers::Registers;
+use crate::run_queue::Ticket;
 use crate::time::Nanoseconds;
 use crate::tracing::Signal;
 
-/// A thread of the program.
+/// A traced thread. Unless it is the one that runs, it is in a ptrace stop.
 #[derive(Debug)]
-pub(super) struct Thread {
-    /// The virtual pid, which the program sees. Real pids differ in each run.
-    pub number: i32,
-    /// The real pid of the process to which the thread belongs.
-    pub process: i32,
+pub struct Thread {
+    pub virtual_tid: VirtualPid,
+    /// The process to which it belongs.
+    pub pid: Pid,
     pub state: State,
-    /// The word that is cleared when the thread ends, for those who wait for that; 0 for none.
-    pub end_word: u64,
-    /// The address of its list of robust locks, which others get when it ends; 0 for none.
-    pub robust_locks: u64,
-    /// The wait that was broken off, until the thread makes its call again.
+    /// The futex that the kernel clears when the thread exits, or null. See set_tid_address(2).
+    pub clear_child_tid: Address,
+    /// Its `robust_list_head`, or null.
+    pub robust_list: Address,
+    /// The wait that was interrupted, until the thread has restarted its syscall.
     pub interrupted: Option<Wait>,
-    /// Whether the file of its next call was found ready, so that the call cannot wait.
-    pub may_read: bool,
+    /// Whether a `poll` has just shown that its next syscall, a read, will not block.
+    pub read_is_ready: bool,
 }
 
-/// What a thread does.
+/// Whether a thread can run.
 #[derive(Debug)]
-pub(super) enum State {
-    /// It goes on like this when its turn comes.
-    Ready(Next),
-    /// It stands in its call. With `Cause::Files` the kernel has tried the call in vain, and it is made again; with the other
-    /// causes the kernel has not begun it.
-    Waits(Wait),
+pub(crate) enum State {
+    Runnable(Resume),
+    /// With [`Cause::Retry`] it is stopped after a syscall that found nothing. With most other
+    /// causes it is stopped at the entry of a syscall that the kernel has not executed.
+    Blocked(Wait),
 }
 
-/// How a stopped thread goes on.
+/// How to resume a stopped thread.
 #[derive(Debug)]
-pub(super) enum Next {
-    /// With the registers with which it stopped.
-    Run,
-    /// With other registers.
-    RunWith(Registers),
-    /// With a signal.
-    RunWithSignal(Signal),
-    /// Into the handler of a signal, where it stops before the first instruction.
-    EnterHandler(Signal),
-    /// Until the kernel has carried out the call. `AtEnd` is what remains to be done then.
-    EndCall(AtEnd),
+pub enum Resume {
+    Continue,
+    WithRegisters(Registers),
+    WithSignal(Signal),
+    /// Deliver a signal and single-step, to stop at the first instruction of its handler.
+    IntoHandler(Signal),
+    /// Run to the next syscall stop, and do this there. The registers are those with which the
+    /// program made its syscall.
+    ToSyscallStop(Registers, OnExit),
 }
 
-/// What becomes of a call.
+/// The result of a syscall handler. With an error the kernel skips the syscall, and the program
+/// gets that errno.
+pub type Handled = Result<Action, Errno>;
+
+/// What a handler decides to do with a syscall.
 #[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "a decision is carried out at once, and never stored")]
-pub(super) enum Decision {
-    /// The kernel carries it out.
-    Make,
-    /// The kernel carries it out with these registers. Something remains to be done after that.
-    MakeAs(Registers, AtEnd),
-    /// The thread goes on with this result, without the kernel.
-    Answer(i64),
-    /// The thread waits. At the deadline the call ends as the kernel would end it.
-    Wait(Cause, Option<Nanoseconds>),
-    /// The thread waits for a time, and goes on with this result.
-    WaitFor(Nanoseconds, i64),
-    /// Virtual time cannot answer this.
-    GiveUp(&'static str),
+#[expect(clippy::large_enum_variant, reason = "an action is applied at once, and never stored")]
+pub enum Action {
+    /// The kernel executes it unchanged.
+    PassThrough,
+    /// The kernel executes it with these registers. At its exit the program's arguments are
+    /// restored.
+    Rewrite(Registers, OnExit),
+    /// It is emulated, and returns this result.
+    Return(i64),
+    /// The thread blocks. At the deadline the syscall times out as it would in the kernel.
+    Block(Cause, Option<Nanoseconds>),
+    /// It is emulated, but the thread is busy-waiting, and gets the result only after a pause.
+    Throttle { until: Nanoseconds, result: i64 },
+    /// The program cannot continue in virtual time, because it uses this.
+    Unsupported(&'static str),
 }
 
-/// What remains to be done when the kernel has carried out a call in another form than the program made it.
+/// What remains to be done at the exit of a rewritten syscall.
 #[derive(Clone, Debug)]
-pub(super) struct AtEnd {
-    /// The registers at the call of the program, which finds its own arguments again.
-    pub call: Registers,
-    pub task: Task,
-}
-
-/// The task that remains at the end of a call.
-#[derive(Clone, Debug)]
-pub(super) enum Task {
-    /// Nothing but to give the program its own arguments back.
-    RestoreArguments,
-    /// To write these bytes into the memory, by address.
-    Write(Vec<(u64, Vec<u8>)>),
-    /// To write this into the empty file that the call has made in place of opening one.
-    FillFile(FileContent),
-    /// To write this code at this distance from the address that the call has returned.
-    WriteCode(u64, &'static [u8]),
-    /// To write the rest of what a call has to write. The thread now stands at the beginning of a call for that. So many
-    /// bytes were written before.
-    EnterRest(u64),
-    /// To add what this call has written to the bytes that were written before.
-    WriteRest(u64),
-    /// To record the clock of the timerfd that the syscall has created.
-    NoteTimerFile,
-    /// To take note of the socket that the call has made, or of the connection that it has accepted.
-    NoteSocket,
-    NoteConnection,
-    /// To write the sender of the datagram that the call has read, at this address if it is named in a `msghdr`.
-    NoteDatagram {
-        name: u64,
+pub enum OnExit {
+    /// Nothing but to restore the arguments.
+    RestoreArgs,
+    /// Replace the result.
+    Return(i64),
+    /// Translate the real pid that the syscall returns.
+    TranslatePid,
+    /// Undo a change that was made to the program's memory for the kernel's sake.
+    RestoreMemory(Patch),
+    /// Replace the figures of `sysinfo` that differ between runs.
+    MaskSysinfo {
+        uptime_seconds: u64,
     },
-    /// To replace the real pid in the result by the virtual one.
-    GiveNumber,
-    /// To answer with this result.
-    Answer(i64),
-    /// To await the end of these processes, which the call has killed.
-    AwaitEnd(Vec<i32>),
-    /// To find out whether the call, which did not wait, has found anything. If not, the thread waits until something has
-    /// happened, and makes the call again.
-    Look(Look),
-    /// To let the thread read its file if that has something to read. The kernel was asked for that.
-    Read,
+    /// Zero the `rusage` at this address, if the syscall has succeeded.
+    ZeroRusage(Address),
+    /// Fill the empty file that was created in place of the one that the program opens.
+    FillFile(FileContent),
+    /// Overwrite code at this offset in the mapping that `mmap` returns.
+    PatchCode {
+        offset: u64,
+        code: &'static [u8],
+    },
+    /// Decide whether the rest of a partial write has to wait. This stop is the entry of that write.
+    EnterWrite {
+        written: u64,
+    },
+    /// Add the result to the bytes that were written before.
+    FinishWrite {
+        written: u64,
+    },
+    RegisterTimerfd,
+    RegisterSocket,
+    RegisterAccepted,
+    /// Report the sender of the datagram that was read. `msg_name` is the program's own, or null.
+    ReportSender {
+        msg_name: Address,
+    },
+    /// Wait until these processes, which the syscall has killed, have exited.
+    AwaitExit(Vec<Pid>),
+    /// Block the thread if the attempt has found nothing.
+    CheckAttempt(NonblockingAttempt),
+    /// Restart the read if the `poll` that was made in its place found the fd readable.
+    ReadIfReady,
 }
 
-/// The content of a file that would differ in each run.
+/// Bytes for an address in the program's memory.
 #[derive(Clone, Debug)]
-pub(super) enum FileContent {
+pub struct Patch {
+    pub address: Address,
+    pub bytes: Vec<u8>,
+}
+
+/// The deterministic content of a file that would differ between runs.
+#[derive(Clone, Debug)]
+pub enum FileContent {
     Text(Vec<u8>),
-    /// Random numbers, of which a read gets as many as it wants.
+    /// For `/dev/urandom`. `read` is emulated and never runs out; other syscalls get these bytes.
     Random(Vec<u8>),
 }
 
-/// A call that was carried out without waiting.
+/// A blocking syscall that the kernel executes in a form that does not block.
 #[derive(Clone, Debug)]
-pub(super) struct Look {
+pub struct NonblockingAttempt {
     pub deadline: Option<Nanoseconds>,
-    /// The bytes that the call overwrites if it finds nothing, by address.
-    pub sets: Vec<(u64, Vec<u8>)>,
-    pub answer: LookAnswer,
+    /// The `fd_set`s of a `select`, which an empty attempt clears.
+    pub fd_sets: Vec<Patch>,
+    pub kind: AttemptKind,
 }
 
-/// How a call says that it has found nothing.
+/// How an attempt reports that it would have blocked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum LookAnswer {
-    /// By this result.
-    Result(i64),
-    /// By the result 0. Any other is the number of a process that has ended.
-    Child,
-    /// By the error `EAGAIN`. Otherwise a signal has come, with its `siginfo` at this address, if that is not 0.
-    Signal(u64),
-    /// By an empty `siginfo` at this address. Any other names a process that has ended.
-    Siginfo(u64),
+pub enum AttemptKind {
+    /// By this result, which is also that of a timeout.
+    EmptyIf(i64),
+    /// By the result 0. A positive one is a real pid.
+    Wait4,
+    /// By a `si_pid` of 0. Any other is a real pid.
+    Waitid,
+    /// By `EAGAIN`. Otherwise its `siginfo` may hold a real pid.
+    Sigtimedwait,
 }
 
-/// The wait of a thread in a call.
+/// The syscall in which a thread is blocked.
 #[derive(Clone, Debug)]
-pub(super) struct Wait {
-    /// The registers at the call.
-    pub call: Registers,
+pub struct Wait {
+    pub syscall: Registers,
     pub cause: Cause,
-    /// When the call ends without success; `None` for never.
     pub deadline: Option<Nanoseconds>,
-    /// The result of the call at the deadline.
-    pub at_deadline: i64,
-    /// The position of this wait among all waits: who has waited longest goes on first.
-    pub since: u64,
+    /// What the syscall returns at the deadline.
+    pub timeout_result: i64,
+    pub ticket: Ticket,
 }
 
-/// What a thread waits for.
+/// What a blocked thread waits for, apart from its deadline and from signals.
 #[derive(Clone, Debug)]
-pub(super) enum Cause {
-    /// A wake of this futex, by a caller whose mask has a bit in common.
-    Futex { futex: Futex, mask: u32 },
-    /// Its deadline, or a signal.
-    Time,
-    /// A later time: it has asked for the time again and again.
-    Clock,
-    /// An answer to the question for a connection, for the socket with this cookie.
-    Connection { cookie: u64 },
-    /// A line on standard input, which the call reads.
-    Input,
-    /// A line on standard input, for a call that only asks whether there is one. `found` are the bytes with which the call
-    /// says so, by address.
-    InputLook { found: Vec<(u64, Vec<u8>)> },
-    /// Something to read in this file, of which the supervisor has a copy: an event, if it is one of `epoll`. There was nothing
-    /// when `seen` counted what had happened.
-    Readable { copy: Rc<OwnedFd>, seen: u64 },
-    /// Anything that a call can find. The call is made again when something has happened that may have changed the
-    /// answer: `seen` counts what had happened before. `sets` are the bytes that the call has overwritten, by address.
-    Files { seen: u64, sets: Vec<(u64, Vec<u8>)> },
-    /// Room in this file, of which the supervisor has a copy. The thread has written so many bytes before.
-    Room { file: Rc<OwnedFd>, written: u64 },
-    /// A `SIGCONT`. Another signal has stopped its process.
-    Continuation,
-    /// The end of a process that uses the memory of this one, or its change into another program.
-    SharedMemory { process: i32 },
+pub(crate) enum Cause {
+    /// A wakeup of this futex whose bitset overlaps this one.
+    Futex { key: FutexKey, bitset: u32 },
+    /// Nothing else.
+    Sleep,
+    /// Nothing else: it has been busy-waiting, and has to pause. Input ends the pause early.
+    Throttled,
+    /// The end of the TCP handshake of the socket with this cookie.
+    Connect { cookie: u64 },
+    /// A line on stdin, to read it.
+    StdinRead,
+    /// A line on stdin, in a `poll` or `select` of that fd alone. `ready` reports it.
+    StdinPoll { ready: Patch },
+    /// Data or events on an fd, of which the supervisor polls a duplicate. It was last found empty
+    /// at generation `seen`.
+    Readable { duplicate: Rc<OwnedFd>, seen: Generation },
+    /// Room on an fd, for the rest of a write.
+    Writable { duplicate: Rc<OwnedFd>, written: u64 },
+    /// Something that only the syscall itself can detect. It is restarted, with its `fd_sets`
+    /// restored, once the generation differs from `seen`.
+    Retry { seen: Generation, fd_sets: Vec<Patch> },
+    /// `SIGCONT`: its process is in a group-stop.
+    GroupStop,
+    /// The exit or `execve` of the child that it has created with `vfork`.
+    Vfork { child: Pid },
 }
 
-/// A word by which threads wait for each other.
+/// Changes whenever something happens that may have made an fd ready.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Generation(u64);
+
+impl Generation {
+    pub fn advance(&mut self) {
+        self.0 += 1;
+    }
+}
+
+/// Identifies a futex, as the kernel's `union futex_key` does.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Futex {
-    /// In the memory of a process, by its number and the address.
-    Private(i32, u64),
-    /// In memory that several processes may share: the device and the inode of the file behind it, and the place in that.
-    Shared { file: String, place: u64 },
+pub enum FutexKey {
+    Private(Pid, Address),
+    /// In a shared mapping: the device and inode of its file, and the offset in that.
+    Shared {
+        file_id: String,
+        offset: u64,
+    },
 }
 
 impl Thread {
-    pub fn new(process: i32, number: i32) -> Self {
-        let state = State::Ready(Next::Run);
-        Self { number, process, state, end_word: 0, robust_locks: 0, interrupted: None, may_read: false }
+    pub fn new(pid: Pid, virtual_tid: VirtualPid) -> Self {
+        Self {
+            virtual_tid,
+            pid,
+            state: State::Runnable(Resume::Continue),
+            clear_child_tid: NULL,
+            robust_list: NULL,
+            interrupted: None,
+            read_is_ready: false,
+        }
     }
 
-    /// Takes what the thread does next, now that its turn has come.
-    pub fn take_next(&mut self) -> Next {
+    /// Takes how to resume the thread, at the start of its turn.
+    pub fn take_resume(&mut self) -> Resume {
         match &mut self.state {
-            State::Ready(next) => std::mem::replace(next, Next::Run),
-            State::Waits(_) => Next::Run,
+            State::Runnable(resume) => std::mem::replace(resume, Resume::Continue),
+            State::Blocked(_) => Resume::Continue,
         }
     }
 
     pub fn wait(&self) -> Option<&Wait> {
-        if let State::Waits(wait) = &self.state { Some(wait) } else { None }
+        if let State::Blocked(wait) = &self.state { Some(wait) } else { None }
+    }
+
+    pub fn wait_mut(&mut self) -> Option<&mut Wait> {
+        if let State::Blocked(wait) = &mut self.state { Some(wait) } else { None }
     }
 }

@@ -1,18 +1,41 @@
-//! Times on the program's clocks.
+//! The units and origins of virtual time, and the ids of clocks.
 
 use nix::libc;
 
-/// A time on the program's clock, in nanoseconds since the beginning of the run.
-pub(super) type Nanoseconds = u64;
+/// A duration, or an instant counted from the start of the run.
+pub type Nanoseconds = u64;
 
-pub(super) const SECOND: Nanoseconds = 1_000_000_000;
-/// The date at the beginning of the run: the first second of 2000, since a run has no date.
-pub(super) const EPOCH: u64 = 946_684_800;
-/// How long the machine has been running at the beginning of the run, in seconds. Programs may subtract from that.
-pub(super) const UPTIME: u64 = 1_000;
+pub const MICROSECOND: Nanoseconds = 1_000;
+pub const MILLISECOND: Nanoseconds = 1_000_000;
+pub const SECOND: Nanoseconds = 1_000_000_000;
+/// The unit of `times` and of `/proc/PID/stat`: `USER_HZ` is 100.
+pub const CLOCK_TICK: Nanoseconds = SECOND / 100;
 
-/// Returns whether a clock shows the date. All others count from the start of a machine.
-pub(super) fn shows_date(clock: u64) -> bool {
-    [libc::CLOCK_REALTIME, libc::CLOCK_REALTIME_COARSE, libc::CLOCK_REALTIME_ALARM, libc::CLOCK_TAI]
-        .contains(&(clock as i32))
+/// `CLOCK_REALTIME` at the start of every run: the first second of 2000.
+pub const EPOCH_SECONDS: u64 = 946_684_800;
+/// `CLOCK_MONOTONIC` at the start of every run. It is not 0, because programs subtract from it.
+pub const UPTIME_SECONDS: u64 = 1_000;
+
+/// A `clockid_t`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClockId(pub i32);
+
+impl ClockId {
+    pub const REALTIME: Self = Self(libc::CLOCK_REALTIME);
+    pub const MONOTONIC: Self = Self(libc::CLOCK_MONOTONIC);
+
+    pub const fn from_arg(arg: u64) -> Self {
+        Self(arg as i32)
+    }
+
+    /// Returns whether the clock shows the date, and not the time since boot.
+    pub fn is_realtime(self) -> bool {
+        [libc::CLOCK_REALTIME, libc::CLOCK_REALTIME_COARSE, libc::CLOCK_REALTIME_ALARM, libc::CLOCK_TAI]
+            .contains(&self.0)
+    }
+
+    /// Returns whether the clock counts CPU time. Negative ids name another process or thread.
+    pub fn is_cpu_time(self) -> bool {
+        self.0 < 0 || [libc::CLOCK_PROCESS_CPUTIME_ID, libc::CLOCK_THREAD_CPUTIME_ID].contains(&self.0)
+    }
 }

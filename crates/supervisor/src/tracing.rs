@@ -1,19 +1,20 @@
-//! What the kernel tells about traced threads, and how they go on with a signal. `nix` has no type for real-time signals,
-//! and fails where one comes.
+//! Signals and wait statuses of tracees. The types of `nix` cannot represent real-time signals.
 
 use std::io;
 
 use nix::libc;
-use nix::unistd::Pid;
 use rustix::process::{WaitOptions, wait, waitpid};
 use splitbrain_sys::ptrace;
 
-/// The number of a signal.
+use crate::abi::{Plain as _, Siginfo};
+use crate::ids::Tid;
+
+/// A signal number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Signal(pub i32);
+pub struct Signal(pub i32);
 
 impl Signal {
-    /// Not a signal, but the question whether there is somebody who would get one.
+    /// The null signal, with which `kill` only checks that its target exists.
     pub const NONE: Self = Self(0);
     pub const SIGALRM: Self = Self(libc::SIGALRM);
     pub const SIGBUS: Self = Self(libc::SIGBUS);
@@ -28,81 +29,78 @@ impl Signal {
     pub const SIGTRAP: Self = Self(libc::SIGTRAP);
     pub const SIGVTALRM: Self = Self(libc::SIGVTALRM);
 
-    /// Returns whether a mask of signals has this one.
-    pub fn is_in(self, mask: u64) -> bool {
-        self.0 > 0 && mask >> (self.0 - 1) & 1 == 1
+    /// Returns whether a `sigset_t` contains this signal.
+    pub fn is_in(self, set: u64) -> bool {
+        (1..=64).contains(&self.0) && set >> (self.0 - 1) & 1 == 1
     }
 
-    /// Returns whether the signal stops a process that has no handler for it.
+    /// Returns whether its default action is to stop the process.
     pub fn may_stop_process(self) -> bool {
         [libc::SIGSTOP, libc::SIGTSTP, libc::SIGTTIN, libc::SIGTTOU].contains(&self.0)
     }
 
-    /// Lets a thread go on with this signal.
-    pub fn deliver(self, thread: Pid) -> io::Result<()> {
-        ptrace::cont(thread, self.0)
+    /// Resumes a thread with this signal.
+    pub fn deliver(self, tid: Tid) -> io::Result<()> {
+        ptrace::cont(tid.as_pid(), self.0)
     }
 
-    /// Lets a thread go on with this signal, until it has entered the handler or has carried out an instruction.
-    pub fn deliver_and_step(self, thread: Pid) -> io::Result<()> {
-        ptrace::step(thread, self.0)
+    /// Resumes a thread with this signal, until it has entered the handler or run one instruction.
+    pub fn deliver_and_step(self, tid: Tid) -> io::Result<()> {
+        ptrace::step(tid.as_pid(), self.0)
     }
 }
 
-/// Decides what a handler finds out about the signal with which a thread has stopped: the reason, and two numbers whose
-/// meaning depends on that.
-pub(super) fn set_information(thread: i32, signal: Signal, reason: i32, [first, second]: [u64; 2]) -> io::Result<()> {
-    let mut information = [0; ptrace::SIGINFO_SIZE];
-    information[..4].copy_from_slice(&signal.0.to_le_bytes());
-    information[8..12].copy_from_slice(&reason.to_le_bytes());
-    information[16..24].copy_from_slice(&first.to_le_bytes());
-    information[24..32].copy_from_slice(&second.to_le_bytes());
-    ptrace::set_siginfo(Pid::from_raw(thread), &information)
+/// Replaces the `siginfo` of the signal at which a thread has stopped.
+pub fn set_siginfo(tid: Tid, info: &Siginfo) -> io::Result<()> {
+    let mut padded = [0; ptrace::SIGINFO_SIZE];
+    padded[..size_of::<Siginfo>()].copy_from_slice(&info.to_bytes());
+    ptrace::set_siginfo(tid.as_pid(), &padded)
 }
 
-/// Returns the signals that a stopped thread blocks.
-pub(super) fn blocked_signals(thread: i32) -> u64 {
-    ptrace::sigmask(Pid::from_raw(thread)).unwrap_or(0)
+/// Returns the signal mask of a stopped thread.
+pub fn blocked_signals(tid: Tid) -> u64 {
+    ptrace::sigmask(tid.as_pid()).unwrap_or(0)
 }
 
-/// What has stopped or ended a thread.
+/// A change in the state of a thread, as `waitpid` reports it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum WaitStatus {
-    Exited(Pid, i32),
-    Signaled(Pid, Signal),
-    Stopped(Pid, Signal),
-    /// The beginning or the end of a call.
-    PtraceSyscall(Pid),
-    /// One of the events `PTRACE_EVENT_`.
-    PtraceEvent(Pid, i32),
+pub enum WaitStatus {
+    Exited(Tid, i32),
+    Signaled(Tid, Signal),
+    Stopped(Tid, Signal),
+    /// The entry or the exit of a syscall.
+    PtraceSyscall(Tid),
+    /// One of the `PTRACE_EVENT_` constants.
+    PtraceEvent(Tid, i32),
 }
 
 impl WaitStatus {
-    pub fn pid(&self) -> Pid {
-        let (Self::Exited(thread, _)
-        | Self::Signaled(thread, _)
-        | Self::Stopped(thread, _)
-        | Self::PtraceSyscall(thread)
-        | Self::PtraceEvent(thread, _)) = self;
-        *thread
+    pub fn tid(self) -> Tid {
+        let (Self::Exited(tid, _)
+        | Self::Signaled(tid, _)
+        | Self::Stopped(tid, _)
+        | Self::PtraceSyscall(tid)
+        | Self::PtraceEvent(tid, _)) = self;
+        tid
     }
 }
 
-/// Waits until a thread has stopped or ended, or any of them.
-pub(super) fn wait_for(thread: Option<Pid>) -> io::Result<WaitStatus> {
-    const OF_CALL: i32 = libc::SIGTRAP | 0x80;
+/// Waits until a thread stops or exits; with `None`, any thread.
+pub fn wait_for(tid: Option<Tid>) -> io::Result<WaitStatus> {
+    /// How `PTRACE_O_TRACESYSGOOD` marks a syscall stop.
+    const SYSCALL_STOP: i32 = libc::SIGTRAP | 0x80;
     let options = WaitOptions::from_bits_retain(libc::__WALL.cast_unsigned());
-    let stop = match thread.and_then(|thread| rustix::process::Pid::from_raw(thread.as_raw())) {
-        Some(thread) => waitpid(Some(thread), options)?,
+    let change = match tid.and_then(|tid| rustix::process::Pid::from_raw(tid.as_raw())) {
+        Some(pid) => waitpid(Some(pid), options)?,
         None => wait(options)?,
     };
-    let (thread, status) = stop.expect("it waits");
-    let thread = Pid::from_raw(thread.as_raw_pid());
+    let (pid, status) = change.expect("a wait without WNOHANG has a result");
+    let tid = Tid::from_raw(pid.as_raw_pid());
     Ok(match (status.exit_status(), status.terminating_signal(), status.stopping_signal(), status.as_raw() >> 16) {
-        (Some(code), ..) => WaitStatus::Exited(thread, code),
-        (_, Some(signal), ..) => WaitStatus::Signaled(thread, Signal(signal)),
-        (_, _, Some(OF_CALL), _) => WaitStatus::PtraceSyscall(thread),
-        (_, _, Some(signal), 0) => WaitStatus::Stopped(thread, Signal(signal)),
-        (.., event) => WaitStatus::PtraceEvent(thread, event),
+        (Some(code), ..) => WaitStatus::Exited(tid, code),
+        (_, Some(signal), ..) => WaitStatus::Signaled(tid, Signal(signal)),
+        (_, _, Some(SYSCALL_STOP), _) => WaitStatus::PtraceSyscall(tid),
+        (_, _, Some(signal), 0) => WaitStatus::Stopped(tid, Signal(signal)),
+        (.., event) => WaitStatus::PtraceEvent(tid, event),
     })
 }

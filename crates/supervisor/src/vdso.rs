@@ -1,73 +1,88 @@
-//! The clock that a program reads without a call. The kernel maps functions into each program, the vDSO, which compute the
-//! time from the counter of the processor. They are overwritten by functions that read the virtual time from memory.
+//! Patches the vDSO, through which a program reads the clock without a syscall.
+//!
+//! The kernel's functions compute the time from the TSC. Their replacements read virtual time from
+//! a [`VdsoData`] in the scratch area. They count the reads, and fall back on the syscall when
+//! there are too many, so that the supervisor notices busy-waiting.
 
 use object::{Object as _, ObjectSymbol as _};
 
-use crate::memory::Memory;
-use crate::time::{EPOCH, Nanoseconds, SECOND, UPTIME};
+use crate::abi::{Address, field_address, plain_structs};
+use crate::memory::AddressSpace;
+use crate::time::{EPOCH_SECONDS, MICROSECOND, Nanoseconds, SECOND, UPTIME_SECONDS};
 
-/// The most bytes that the vDSO has.
-const VDSO_BYTES: usize = 1 << 14;
+const MAX_VDSO_BYTES: usize = 1 << 14;
 
-/// Each function begins with an instruction that loads the address of a [`ShownTime`] into the register r8. The address
-/// follows these bytes.
+plain_structs! {
+    /// What the replacements read. Their code has the offsets of these fields.
+    pub struct VdsoData {
+        pub monotonic_seconds: u64,
+        pub nanoseconds: u64,
+        pub reads: u64,
+        pub max_reads: u64,
+        pub node_offset: u64,
+        pub realtime_seconds: u64,
+        pub microseconds: u64,
+    }
+}
+
+/// `movabs r8, imm64`. Each replacement starts with this and the address of its [`VdsoData`].
 const LOAD_ADDRESS: [u8; 2] = [0x49, 0xb8];
 
-/// `clock_gettime`, with the clock in edi and the address for the answer in rsi.
+/// `clock_gettime`, with the clock id in edi and the `timespec` in rsi.
 const CLOCK_GETTIME: &[u8] = &[
     0x83, 0xff, 0x0b, //                   cmp edi, 11
-    0x77, 0x4b, //                         ja call
-    0xb8, 0x0c, 0x00, 0x00, 0x00, //       mov eax, 0xc        clocks of processor time
+    0x77, 0x4b, //                         ja slow
+    0xb8, 0x0c, 0x00, 0x00, 0x00, //       mov eax, 0xc        CPU-time clocks
     0x0f, 0xa3, 0xf8, //                   bt eax, edi
-    0x72, 0x41, //                         jc call
-    0x49, 0x8b, 0x40, 0x10, //             mov rax, [r8+16]    looks
-    0x49, 0x3b, 0x40, 0x18, //             cmp rax, [r8+24]    allowed
-    0x73, 0x37, //                         jae call
+    0x72, 0x41, //                         jc slow
+    0x49, 0x8b, 0x40, 0x10, //             mov rax, [r8+16]    reads
+    0x49, 0x3b, 0x40, 0x18, //             cmp rax, [r8+24]    max_reads
+    0x73, 0x37, //                         jae slow
     0x48, 0xff, 0xc0, //                   inc rax
     0x49, 0x89, 0x40, 0x10, //             mov [r8+16], rax
-    0x49, 0x03, 0x40, 0x20, //             add rax, [r8+32]    first of the node
+    0x49, 0x03, 0x40, 0x20, //             add rax, [r8+32]    node_offset
     0x48, 0x3d, 0xe7, 0x03, 0x00, 0x00, // cmp rax, 999
     0x76, 0x05, //                         jbe below
     0xb8, 0xe7, 0x03, 0x00, 0x00, //       mov eax, 999
     0x49, 0x03, 0x40, 0x08, //             below: add rax, [r8+8]
     0x48, 0x89, 0x46, 0x08, //             mov [rsi+8], rax
-    0xb8, 0x21, 0x09, 0x00, 0x00, //       mov eax, 0x921      clocks that show the date
+    0xb8, 0x21, 0x09, 0x00, 0x00, //       mov eax, 0x921      realtime clocks
     0x0f, 0xa3, 0xf8, //                   bt eax, edi
-    0x49, 0x8b, 0x00, //                   mov rax, [r8]       seconds
+    0x49, 0x8b, 0x00, //                   mov rax, [r8]       monotonic_seconds
     0x73, 0x04, //                         jnc known
-    0x49, 0x8b, 0x40, 0x28, //             mov rax, [r8+40]    date
+    0x49, 0x8b, 0x40, 0x28, //             mov rax, [r8+40]    realtime_seconds
     0x48, 0x89, 0x06, //                   known: mov [rsi], rax
     0x31, 0xc0, //                         xor eax, eax
     0xc3, //                               ret
-    0xb8, 0xe4, 0x00, 0x00, 0x00, //       call: mov eax, 228
+    0xb8, 0xe4, 0x00, 0x00, 0x00, //       slow: mov eax, 228
     0x0f, 0x05, //                         syscall
     0xc3, //                               ret
 ];
 
-/// `gettimeofday`, with the address for the answer in rdi.
+/// `gettimeofday`, with the `timeval` in rdi.
 const GETTIMEOFDAY: &[u8] = &[
     0x48, 0x85, 0xff, //             test rdi, rdi
-    0x74, 0x23, //                   jz call
-    0x49, 0x8b, 0x40, 0x10, //       mov rax, [r8+16]    looks
-    0x49, 0x3b, 0x40, 0x18, //       cmp rax, [r8+24]    allowed
-    0x73, 0x19, //                   jae call
+    0x74, 0x23, //                   jz slow
+    0x49, 0x8b, 0x40, 0x10, //       mov rax, [r8+16]    reads
+    0x49, 0x3b, 0x40, 0x18, //       cmp rax, [r8+24]    max_reads
+    0x73, 0x19, //                   jae slow
     0x48, 0xff, 0xc0, //             inc rax
     0x49, 0x89, 0x40, 0x10, //       mov [r8+16], rax
-    0x49, 0x8b, 0x40, 0x28, //       mov rax, [r8+40]    date
+    0x49, 0x8b, 0x40, 0x28, //       mov rax, [r8+40]    realtime_seconds
     0x48, 0x89, 0x07, //             mov [rdi], rax
     0x49, 0x8b, 0x40, 0x30, //       mov rax, [r8+48]    microseconds
     0x48, 0x89, 0x47, 0x08, //       mov [rdi+8], rax
     0x31, 0xc0, //                   xor eax, eax
     0xc3, //                         ret
-    0xb8, 0x60, 0x00, 0x00, 0x00, // call: mov eax, 96
+    0xb8, 0x60, 0x00, 0x00, 0x00, // slow: mov eax, 96
     0x0f, 0x05, //                   syscall
     0xc3, //                         ret
 ];
 
-/// `time`, which programs rarely ask for.
+/// `time` always makes the syscall, since programs rarely use it.
 const TIME: &[u8] = &[0xb8, 0xc9, 0x00, 0x00, 0x00, 0x0f, 0x05, 0xc3]; // mov eax, 201; syscall; ret
 
-/// `getcpu`: always the first processor.
+/// `getcpu`: always CPU 0.
 const GETCPU: &[u8] = &[
     0x31, 0xc0, //       xor eax, eax
     0x48, 0x85, 0xff, // test rdi, rdi
@@ -79,7 +94,7 @@ const GETCPU: &[u8] = &[
     0xc3, //             end: ret
 ];
 
-/// `getrandom` fails with `ENOSYS`, and programs make the call.
+/// `getrandom` fails with `ENOSYS`, so libc falls back on the syscall.
 const GETRANDOM: &[u8] = &[0x48, 0xc7, 0xc0, 0xda, 0xff, 0xff, 0xff, 0xc3]; // mov rax, -38; ret
 
 const FUNCTIONS: [(&str, &[u8]); 5] = [
@@ -90,50 +105,68 @@ const FUNCTIONS: [(&str, &[u8]); 5] = [
     ("__vdso_getrandom", GETRANDOM),
 ];
 
-/// Overwrites the functions of the vDSO at this address. They read the [`ShownTime`] at `shown`. Returns whether that was
-/// possible: an unusual kernel may have functions that are too short.
-pub(super) fn replace_functions(memory: &Memory, vdso: u64, shown: u64) -> bool {
-    let image = memory.read(vdso, VDSO_BYTES);
+/// Overwrites the functions of the vDSO at `vdso` with ones that read the [`VdsoData`] at `data`.
+/// Returns `false`, and changes nothing, if a function of this kernel is too short for that.
+pub fn patch_vdso(memory: &AddressSpace, vdso: Address, data: Address) -> bool {
+    let image = memory.peek_bytes(vdso, MAX_VDSO_BYTES);
     let Ok(file) = object::File::parse(image.as_slice()) else { return false };
-    let mut replaced = Vec::new();
+    let mut patches = Vec::new();
     for symbol in file.dynamic_symbols() {
         let Some((_, code)) = FUNCTIONS.iter().find(|(name, _)| symbol.name() == Ok(name)) else { continue };
-        let code = [LOAD_ADDRESS.as_slice(), &shown.to_le_bytes(), code].concat();
+        let code = [LOAD_ADDRESS.as_slice(), &data.to_le_bytes(), code].concat();
         if symbol.size() < code.len() as u64 {
             return false;
         }
-        replaced.push((vdso + symbol.address(), code));
+        patches.push((vdso + symbol.address(), code));
     }
-    replaced.iter().for_each(|(address, code)| memory.write(*address, code));
+    patches.iter().for_each(|(address, code)| memory.poke_bytes(*address, code));
     true
 }
 
-/// What the functions of the vDSO read.
+/// The time that the vDSO of one process shows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct ShownTime {
+pub struct VdsoClock {
     pub now: Nanoseconds,
-    /// How often the program has read this time, and how often it may do so without a call.
-    pub looks: u64,
-    pub allowed: u64,
-    /// The nanoseconds before those that the first look shows. No other node shows the nanoseconds that follow.
-    pub first: u64,
-    /// How often threads had waited for something else than a time when `allowed` was decided.
-    pub other_waits: u64,
-    /// Whether the program has set the date. The vDSO knows only the initial one, so it then makes a syscall for each read.
+    /// How often the process has read this time, and how often it may without a syscall.
+    pub reads: u64,
+    pub max_reads: u64,
+    /// Where this node's share of each microsecond starts.
+    pub node_offset: Nanoseconds,
+    /// How often threads had blocked when `max_reads` was set.
+    pub blocks: u64,
+    /// Whether the program has set the date. The vDSO knows only the initial one, so it then makes
+    /// a syscall for each read.
     pub is_date_set: bool,
 }
 
-impl ShownTime {
-    pub fn store(&self, memory: &Memory, address: u64) {
-        let (seconds, rest) = (self.now / SECOND, self.now % SECOND);
-        let allowed = if self.is_date_set { 0 } else { self.allowed };
-        let numbers = [seconds + UPTIME, rest, self.looks, allowed, self.first, seconds + EPOCH, rest / 1_000];
-        memory.write_numbers(address, &numbers);
+impl VdsoClock {
+    /// Returns a clock that will be refreshed before its process runs.
+    pub fn stale() -> Self {
+        Self { now: Nanoseconds::MAX, ..Self::default() }
     }
 
-    /// Reads how often the program has read the time without a call.
-    pub fn read_looks(&mut self, memory: &Memory, address: u64) {
-        const LOOKS: u64 = 16;
-        self.looks = memory.number(address + LOOKS);
+    /// Returns the nanoseconds that the latest read adds to `now`, as `CLOCK_GETTIME` computes them.
+    /// Successive reads differ, because programs build unique ids from timestamps.
+    pub fn extra_nanoseconds(&self) -> Nanoseconds {
+        (self.node_offset + self.reads).min(MICROSECOND - 1)
+    }
+
+    pub fn store(&self, memory: &AddressSpace, address: Address) {
+        let (seconds, nanoseconds) = (self.now / SECOND, self.now % SECOND);
+        let data = VdsoData {
+            monotonic_seconds: seconds + UPTIME_SECONDS,
+            nanoseconds,
+            reads: self.reads,
+            max_reads: if self.is_date_set { 0 } else { self.max_reads },
+            node_offset: self.node_offset,
+            realtime_seconds: seconds + EPOCH_SECONDS,
+            microseconds: nanoseconds / MICROSECOND,
+        };
+        memory.poke(address, &data);
+    }
+
+    /// Fetches the count of reads, which the vDSO increments.
+    pub fn load_reads(&mut self, memory: &AddressSpace, address: Address) {
+        self.reads = memory.peek(field_address!(address, VdsoData, reads)).unwrap_or(0);
     }
 }

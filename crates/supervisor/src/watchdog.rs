@@ -1,5 +1,7 @@
-//! Finds a thread that the kernel blocks in a call without a row in the table of calls, or that computes without end, and
-//! stops it. Without that the supervisor would wait for ever, since no other thread runs that could end the wait.
+//! A thread that sends `SIGSTOP` to the running tracee if that sleeps in a syscall that is not in
+//! the table, or exceeds its time limit.
+//!
+//! No other tracee runs meanwhile, so nothing else could end such a sleep or spin loop.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering};
@@ -7,106 +9,106 @@ use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
 use splitbrain_container::TURN_SECONDS;
 use splitbrain_core::base::parse_decimal;
 use splitbrain_core::base::thread_status::ThreadStatus;
 
-/// The processor time in which a thread that was over its limit has to print its stack.
-const LAST_TURN_MS: u64 = 200;
-/// How often the watch looks at a thread that runs, and how often it looks whether there is one.
-const NEXT_LOOK: Duration = Duration::from_millis(4);
-const LONGEST_PAUSE: Duration = Duration::from_millis(64);
+use crate::ids::Tid;
 
-/// What the supervisor and the watch tell each other.
+/// The CPU time that a spinning thread gets to print its backtrace.
+const BACKTRACE_CPU_MS: u64 = 200;
+/// How often the watchdog polls while a tracee runs. Otherwise it backs off to the maximum.
+const POLL_INTERVAL: Duration = Duration::from_millis(4);
+const MAX_POLL_INTERVAL: Duration = Duration::from_millis(64);
+const NO_THREAD: i32 = 0;
+
+/// The state that the supervisor shares with the watchdog's thread.
 #[derive(Debug, Default)]
-pub(super) struct Watch {
-    /// The thread that runs; 0 for none.
+pub(crate) struct Watchdog {
+    /// The tid of the running tracee, or [`NO_THREAD`].
     running: AtomicI32,
-    /// How many turns have begun.
+    /// How often a tracee has been resumed.
     turns: AtomicU64,
-    /// Whether the watch has stopped a thread.
-    has_stopped: AtomicBool,
-    /// Whether it was stopped because it has run for too long.
-    is_over_limit: AtomicBool,
-    /// Whether the turn is limited to [`LAST_TURN_MS`].
-    is_last_turn: AtomicBool,
+    has_fired: AtomicBool,
+    was_over_limit: AtomicBool,
+    /// Whether [`BACKTRACE_CPU_MS`] is the limit.
+    is_printing_backtrace: AtomicBool,
 }
 
-impl Watch {
-    /// Looks at the threads of the program from now on. A turn may take this many milliseconds.
-    pub fn start(limit: u64) -> Arc<Self> {
-        let watch = Arc::new(Self::default());
-        let own = Arc::clone(&watch);
-        thread::spawn(move || own.look_for_ever(Duration::from_millis(limit)));
-        watch
+impl Watchdog {
+    /// Starts the thread. A tracee may run for `limit_ms` of real time without a ptrace stop.
+    pub fn start(limit_ms: u64) -> Arc<Self> {
+        let watchdog = Arc::new(Self::default());
+        let shared = Arc::clone(&watchdog);
+        thread::spawn(move || shared.monitor(Duration::from_millis(limit_ms)));
+        watchdog
     }
 
-    pub fn begin_turn(&self, thread: i32) {
+    pub fn begin_turn(&self, tid: Tid) {
         self.turns.fetch_add(1, Ordering::Relaxed);
-        self.running.store(thread, Ordering::Release);
+        self.running.store(tid.as_raw(), Ordering::Release);
     }
 
-    /// Begins the short turn in which a thread prints its stack.
-    pub fn begin_last_turn(&self, thread: i32) {
-        self.is_last_turn.store(true, Ordering::Relaxed);
-        self.begin_turn(thread);
+    /// Begins the short, final turn in which a thread prints its backtrace.
+    pub fn begin_backtrace_turn(&self, tid: Tid) {
+        self.is_printing_backtrace.store(true, Ordering::Relaxed);
+        self.begin_turn(tid);
     }
 
     pub fn end_turn(&self) {
-        self.running.store(0, Ordering::Release);
+        self.running.store(NO_THREAD, Ordering::Release);
     }
 
-    /// Returns whether the watch has stopped a thread. Asked again, the answer is no.
-    pub fn has_stopped(&self) -> bool {
-        self.has_stopped.swap(false, Ordering::AcqRel)
+    /// Returns whether the watchdog has sent a `SIGSTOP` since this was last asked.
+    pub fn take_fired(&self) -> bool {
+        self.has_fired.swap(false, Ordering::AcqRel)
     }
 
-    /// Returns whether the thread that was stopped last had run for too long.
-    pub fn is_over_limit(&self) -> bool {
-        self.is_over_limit.load(Ordering::Relaxed)
+    /// Returns whether the last `SIGSTOP` was for exceeding a limit, and not for sleeping.
+    pub fn was_over_limit(&self) -> bool {
+        self.was_over_limit.load(Ordering::Relaxed)
     }
 
-    fn look_for_ever(&self, limit: Duration) {
-        let (mut last, mut pause, mut begun) = ((0, 0), NEXT_LOOK, Instant::now());
-        let (processor_limit_ms, mut first_processor_ms) = (processor_limit_ms(), None);
+    fn monitor(&self, limit: Duration) {
+        let (mut last, mut interval, mut turn_start) = ((NO_THREAD, 0), POLL_INTERVAL, Instant::now());
+        let (cpu_limit_ms, mut first_cpu_ms) = (cpu_limit_ms(), None);
         loop {
-            thread::sleep(pause);
+            thread::sleep(interval);
             let seen = (self.running.load(Ordering::Acquire), self.turns.load(Ordering::Relaxed));
             let (running, _) = seen;
-            pause = if running == 0 { LONGEST_PAUSE.min(pause * 2) } else { NEXT_LOOK };
+            interval = if running == NO_THREAD { MAX_POLL_INTERVAL.min(interval * 2) } else { POLL_INTERVAL };
             if seen != last {
-                (begun, first_processor_ms) = (Instant::now(), None);
-            } else if running != 0 {
-                let status = status_of(running);
-                let used_ms = status.map_or(0, |ThreadStatus { processor_ms, .. }| {
-                    processor_ms.saturating_sub(*first_processor_ms.get_or_insert(processor_ms))
+                (turn_start, first_cpu_ms) = (Instant::now(), None);
+            } else if running != NO_THREAD {
+                let tid = Tid::from_raw(running);
+                let status = status_of(tid);
+                let used_ms = status.map_or(0, |ThreadStatus { processor_ms: cpu_ms, .. }| {
+                    cpu_ms.saturating_sub(*first_cpu_ms.get_or_insert(cpu_ms))
                 });
-                let most_ms =
-                    if self.is_last_turn.load(Ordering::Relaxed) { Some(LAST_TURN_MS) } else { processor_limit_ms };
-                let is_over_limit = begun.elapsed() > limit || most_ms.is_some_and(|most_ms| used_ms >= most_ms);
-                // Only another thread could wake one that sleeps in a call, and none runs.
+                let is_printing = self.is_printing_backtrace.load(Ordering::Relaxed);
+                let max_ms = if is_printing { Some(BACKTRACE_CPU_MS) } else { cpu_limit_ms };
+                let is_over_limit = turn_start.elapsed() > limit || max_ms.is_some_and(|max_ms| used_ms >= max_ms);
                 if is_over_limit || status.is_some_and(|status| status.state == 'S') {
-                    self.is_over_limit.store(is_over_limit, Ordering::Relaxed);
-                    self.stop(running);
+                    self.was_over_limit.store(is_over_limit, Ordering::Relaxed);
+                    self.fire(tid);
                 }
             }
             last = seen;
         }
     }
 
-    fn stop(&self, thread: i32) {
-        self.has_stopped.store(true, Ordering::Release);
-        // An error is ignored: the thread has ended.
-        let _ = kill(Pid::from_raw(thread), Signal::SIGSTOP);
+    fn fire(&self, tid: Tid) {
+        self.has_fired.store(true, Ordering::Release);
+        // This fails only if the thread has exited.
+        let _ = kill(tid.as_pid(), Signal::SIGSTOP);
     }
 }
 
-/// Returns the limit that [`TURN_SECONDS`] sets, if it is a positive number.
-pub(super) fn processor_limit_ms() -> Option<u64> {
+/// Returns the limit on CPU time that [`TURN_SECONDS`] sets, if that is a positive number.
+pub fn cpu_limit_ms() -> Option<u64> {
     parse_decimal(&std::env::var(TURN_SECONDS).ok()?, 3).filter(|limit| *limit > 0)
 }
 
-fn status_of(thread: i32) -> Option<ThreadStatus> {
-    ThreadStatus::parse(&fs::read_to_string(format!("/proc/{thread}/task/{thread}/stat")).ok()?)
+fn status_of(tid: Tid) -> Option<ThreadStatus> {
+    ThreadStatus::parse(&fs::read_to_string(format!("/proc/{tid}/task/{tid}/stat")).ok()?)
 }

@@ -91,24 +91,24 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
             let incarnation = read(&words.value_of("--incarnation")?)?;
             let step_limit = read(&words.value_of("--step-limit")?)?;
             let network = match words.optional("--address")? {
-                Some(address) => Some(supervisor::PlaceInNetwork {
+                Some(address) => Some(supervisor::NetworkConfig {
                     address: read(&address)?,
                     hosts: words.value_of("--hosts")?.into(),
-                    commands: words.value_of("--commands")?.into(),
-                    folder: words.optional("--folder")?.map(Into::into),
+                    output_directory: words.value_of("--commands")?.into(),
+                    working_directory: words.optional("--folder")?.map(Into::into),
                     access: access(&mut words)?,
                 }),
                 None => None,
             };
-            let words = words.command()?;
-            return supervisor::supervise(&SupervisedNode { name, now, seed, incarnation, step_limit, words, network });
+            let argv = words.command()?;
+            return supervisor::supervise(&SupervisedNode { name, now, seed, incarnation, step_limit, argv, network });
         }
         #[cfg(target_arch = "x86_64")]
         "test-supervisor" => supervisor::test_supervisor()?,
         #[cfg(target_arch = "x86_64")]
         "traced" => {
             let has_network = words.flag("--with-network");
-            return Err(supervisor::become_program(&words.command()?, has_network));
+            return Err(supervisor::exec_traced(&words.command()?, has_network));
         }
         "within" => {
             let (first, folder) = (read(&words.value_of("--first")?)?, words.value_of("--folder")?);

@@ -1,19 +1,16 @@
-//! TCP and UDP between programs in virtual time: the IP stack of a node, and what connects that with the sockets of its program.
+//! TCP and UDP in virtual time: the node's IP stack, and its link to the program's sockets.
 //!
-//! Each socket of the program is one of the kernel's `AF_UNIX`, whose other end the supervisor has. So the kernel decides
-//! when a socket is ready, and which process has it. `calls.rs` answers the calls that could tell the difference, and
-//! `datagrams.rs` has what is different for UDP.
-//! Bytes go from there to the stack, which makes packets of them (`wire.rs`), and the master carries these like any message.
+//! Each IP socket of the program is really an `AF_UNIX` socket, whose other end the supervisor holds.
+//! So the kernel still decides when a socket is ready, and which processes share it. `sockets.rs`
+//! emulates the syscalls that would reveal the difference, and `udp.rs` those for datagrams. Bytes
+//! pass from the supervisor's end through `smoltcp` to `device.rs`, and the master routes the
+//! packets like any message.
 
-#[path = "sockets.rs"]
-pub(super) mod calls;
-#[path = "udp.rs"]
-pub(super) mod datagrams;
-#[path = "control.rs"]
-mod orders;
+mod control;
+mod device;
 mod requests;
-#[path = "device.rs"]
-mod wire;
+pub mod sockets;
+pub mod udp;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4};
@@ -38,96 +35,105 @@ use splitbrain_core::ip::Segment;
 use splitbrain_core::late_output::LateOutput;
 use splitbrain_core::wire::supervisor::SupervisorEvent;
 
+use crate::ids::{Fd, Pid};
+use crate::network::device::VirtualNic;
 use crate::network::requests::Requests;
-use crate::network::wire::Wire;
-use crate::time::{Nanoseconds, SECOND};
+use crate::time::{MICROSECOND, Nanoseconds, SECOND};
 
-/// How many bytes of a connection wait for its program, or for the other node.
+/// The size of the send buffer and of the receive buffer of a connection.
 const BUFFER_BYTES: usize = 1 << 18;
-/// How much faster time goes for `smoltcp` than for the program. It waits at least a second before it retransmits a packet,
-/// and Linux 200 ms.
+/// How much faster time runs for `smoltcp`, to turn its minimum RTO of 1 s into Linux's 200 ms.
 const SPEEDUP: u64 = 5;
 /// When Linux retransmits a SYN, in seconds after the first one.
 const SYN_RETRIES: [u64; 10] = [1, 2, 3, 4, 5, 7, 11, 19, 35, 67];
-/// When Linux gives up: a connection that nobody answers, and one whose data nobody acknowledges.
+/// When Linux gives up on an unanswered SYN, and on unacknowledged data.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(131 * SPEEDUP);
 const SEND_TIMEOUT: Duration = Duration::from_secs(924 * SPEEDUP);
-/// How many sockets of the program can connect at once.
+/// The backlog of the hub.
 const BACKLOG: i32 = 4_096;
-/// The ports that connections from here get.
+/// The range of ephemeral ports.
 const FIRST_PORT: u16 = 32_768;
 const PORTS: u16 = 28_000;
 
-/// Where a node is in the network of a run.
+/// The network settings of a node.
 #[derive(Clone, Debug)]
-pub struct PlaceInNetwork {
+pub struct NetworkConfig {
+    /// The node's IP address.
     pub address: Ipv4Addr,
-    /// The file with the names and addresses of all nodes, which programs find as `/etc/hosts`.
+    /// The file with the names and addresses of all nodes, which programs see as `/etc/hosts`.
     pub hosts: PathBuf,
     /// The directory for the output of commands.
-    pub commands: PathBuf,
-    /// Where the program begins, if that is not the folder of the master.
-    pub folder: Option<PathBuf>,
+    pub output_directory: PathBuf,
+    /// The program's working directory, if that is not the master's.
+    pub working_directory: Option<PathBuf>,
     /// How requests of workloads reach the program, if they do.
     pub access: Option<Access>,
 }
 
 /// The network of a node.
-pub(super) struct Network {
-    pub place: PlaceInNetwork,
-    wire: Wire,
+pub struct Network {
+    pub config: NetworkConfig,
+    nic: VirtualNic,
     interface: Interface,
     stack: SocketSet<'static>,
-    /// Where the sockets of the program connect to, instead of to another node.
+    /// The listening socket to which outgoing connections of the program really go.
     hub: OwnedFd,
     hub_name: Vec<u8>,
-    /// The program's sockets, by their cookies.
-    sockets: BTreeMap<u64, calls::Socket>,
-    /// The sockets at which the program listens, by their addresses and whether they are for IPv6.
+    /// The program's sockets, by `SO_COOKIE`, which all duplicates of an fd share.
+    sockets: BTreeMap<u64, sockets::Socket>,
+    /// The program's listening sockets, by address and by whether they are `AF_INET6`.
     listeners: BTreeMap<(SocketAddrV4, bool), Listener>,
     connections: BTreeMap<u64, Connection>,
-    /// The datagrams of the sockets for these, by their cookies.
-    datagrams: BTreeMap<u64, datagrams::Datagrams>,
-    /// The commands that run here, by their processes.
-    commands: BTreeMap<i32, u64>,
-    /// The output of processes that commands have left in the background, by the numbers of the commands.
+    /// The bound UDP sockets, by cookie.
+    udp: BTreeMap<u64, udp::UdpEndpoint>,
+    /// The ids of the running commands, by their first processes.
+    commands: BTreeMap<Pid, u64>,
+    /// The output of processes that commands have left in the background, by command.
     late_output: BTreeMap<u64, LateOutput>,
     requests: Requests,
     /// The events that the master gets at the end of this step.
     events: Vec<SupervisorEvent>,
-    /// How many connections there were, and the port of the next one from here.
-    opened: u64,
+    /// The id of the latest connection.
+    last_connection: u64,
     next_port: u16,
 }
 
-/// A socket at which the program listens.
+/// A listening socket of the program.
 struct Listener {
-    /// Its name for the kernel.
+    /// Its abstract `AF_UNIX` name.
     name: Vec<u8>,
-    /// Whether it takes no connections over IPv4.
+    /// `IPV6_V6ONLY`.
     is_v6_only: bool,
     /// The connections that the program has not accepted yet.
-    waiting: VecDeque<u64>,
+    accept_queue: VecDeque<u64>,
 }
 
 /// A connection of the program.
-pub(super) struct Connection {
+pub(crate) struct Connection {
     tcp: SocketHandle,
     /// The supervisor's end of the program's socket.
     end: OwnedFd,
     local: SocketAddrV4,
     remote: SocketAddrV4,
-    /// The socket of the program, and the process and the number under which it was opened.
-    place: Option<(u64, i32, i32)>,
+    /// `None` until the program has accepted it.
+    owner: Option<Owner>,
     stage: Stage,
     syns_sent: usize,
-    /// Whether the next `connect` of the program succeeds: the first one did not wait, and the connection is open since.
+    /// Whether the next `connect` returns 0, as it does once after a nonblocking one has succeeded.
     reports_success: bool,
-    /// How many bytes are in the program's socket so that it does not seem writable before it is connected.
+    /// How many dummy bytes keep the program's socket from being writable until it is connected.
     filler: usize,
-    /// Whether the program has closed its direction of the stream, and whether it has been told that the other node has.
+    /// Whether the program has shut down its direction, and whether it has seen the peer's FIN.
     program_closed: bool,
     fin_delivered: bool,
+}
+
+/// The program's socket of a connection, and the fd under which it got that.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Owner {
+    cookie: u64,
+    pid: Pid,
+    fd: Fd,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -137,40 +143,41 @@ enum Stage {
     Open,
 }
 
-/// What the program has to be told of a connection.
+/// A change of a connection that the program has to see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ConnectionEvent {
-    /// The program's socket with this cookie is connected, or cannot be, with this error.
-    Answered(u64, Option<Errno>),
-    /// The other node has broken the connection off.
-    Reset { cookie: u64, process: i32, file: i32 },
+pub(crate) enum ConnectionEvent {
+    /// The handshake of the socket with this cookie has succeeded, or has failed with this errno.
+    Handshake(u64, Option<Errno>),
+    /// The peer has reset the connection.
+    Reset(Owner),
 }
 
 fn instant(now: Nanoseconds) -> Instant {
-    Instant::from_micros(i64::try_from(now / 1_000 * SPEEDUP).unwrap_or(i64::MAX))
+    Instant::from_micros(i64::try_from(now / MICROSECOND * SPEEDUP).unwrap_or(i64::MAX))
 }
 
 impl Network {
-    /// Returns the network of a node at this place. `chance` decides on sequence numbers and ports.
-    pub fn new(place: PlaceInNetwork, chance: u64) -> io::Result<Self> {
-        let address = place.address;
+    /// `seed` determines sequence numbers and ephemeral ports.
+    pub fn new(config: NetworkConfig, seed: u64) -> io::Result<Self> {
+        let address = config.address;
         let hub = new_end()?;
         let hub_name = format!("splitbrain-{}", std::process::id()).into_bytes();
         bind(&hub, &SocketAddrUnix::new_abstract_name(&hub_name)?)?;
         listen(&hub, BACKLOG)?;
-        let mut wire = Wire { address, hosts: place.hosts.clone(), arrived: VecDeque::new(), sent: Vec::new() };
-        let mut config = Config::new(HardwareAddress::Ip);
-        config.random_seed = chance;
-        let mut interface = Interface::new(config, &mut wire, Instant::ZERO);
+        let mut nic =
+            VirtualNic { address, hosts: config.hosts.clone(), rx_queue: VecDeque::new(), tx_queue: Vec::new() };
+        let mut settings = Config::new(HardwareAddress::Ip);
+        settings.random_seed = seed;
+        let mut interface = Interface::new(settings, &mut nic, Instant::ZERO);
         interface.update_ip_addrs(|addresses| {
-            let own =
+            let local =
                 [address, Ipv4Addr::LOCALHOST].map(|address| [false, true].map(|is_v6| in_family(address, is_v6)));
-            let own = own.as_flattened().iter().map(|address| IpCidr::new((*address).into(), 8));
-            own.for_each(|own| addresses.push(own).expect("there is room for four"));
+            let local = local.as_flattened().iter().map(|address| IpCidr::new((*address).into(), 8));
+            local.for_each(|cidr| addresses.push(cidr).expect("there is room for four"));
         });
         Ok(Self {
-            place,
-            wire,
+            config,
+            nic,
             interface,
             stack: SocketSet::new(Vec::new()),
             hub,
@@ -178,39 +185,40 @@ impl Network {
             sockets: BTreeMap::new(),
             listeners: BTreeMap::new(),
             connections: BTreeMap::new(),
-            datagrams: BTreeMap::new(),
+            udp: BTreeMap::new(),
             commands: BTreeMap::new(),
             late_output: BTreeMap::new(),
             requests: Requests::default(),
             events: Vec::new(),
-            opened: 0,
-            next_port: FIRST_PORT + (chance % u64::from(PORTS)) as u16,
+            last_connection: 0,
+            next_port: FIRST_PORT + (seed % u64::from(PORTS)) as u16,
         })
     }
 
     /// Takes a packet from another node.
     pub fn receive(&mut self, packet: Vec<u8>) {
-        self.wire.arrived.push_back(packet);
+        self.nic.rx_queue.push_back(packet);
     }
 
     /// Returns the packets for other nodes.
     pub fn take_sent(&mut self) -> Vec<Vec<u8>> {
-        std::mem::take(&mut self.wire.sent)
+        std::mem::take(&mut self.nic.tx_queue)
     }
 
-    /// Returns when the stack has something to do by itself.
+    /// Returns when the stack's next timer expires.
     pub fn next_deadline(&mut self, now: Nanoseconds) -> Option<Nanoseconds> {
         let next = self.interface.poll_at(instant(now), &self.stack)?;
-        Some(u64::try_from(next.total_micros()).unwrap_or(0).div_ceil(SPEEDUP) * 1_000)
+        Some(u64::try_from(next.total_micros()).unwrap_or(0).div_ceil(SPEEDUP) * MICROSECOND)
     }
 
-    /// Returns a file by which programs find the addresses of names.
-    pub fn file_about_names(&self, path: &[u8]) -> Vec<u8> {
+    /// Returns the substitute for a path, if that is a configuration file of the resolver.
+    pub fn resolver_file(&self, path: &[u8]) -> Option<Vec<u8>> {
         match path {
-            b"/etc/hosts" => fs::read(&self.place.hosts).unwrap_or_default(),
-            b"/etc/nsswitch.conf" => SOURCES_OF_NAMES.into(),
-            b"/etc/gai.conf" => ORDER_OF_ADDRESSES.into(),
-            _ => NAME_SERVER_SETTINGS.into(),
+            b"/etc/hosts" => Some(fs::read(&self.config.hosts).unwrap_or_default()),
+            b"/etc/nsswitch.conf" => Some(SOURCES_OF_NAMES.into()),
+            b"/etc/gai.conf" => Some(ORDER_OF_ADDRESSES.into()),
+            b"/etc/resolv.conf" => Some(NAME_SERVER_SETTINGS.into()),
+            _ => None,
         }
     }
 
@@ -220,7 +228,7 @@ impl Network {
     }
 
     /// Reports the addresses on which the program listens.
-    fn tell_ports(&mut self) {
+    fn report_listeners(&mut self) {
         let shown = |(address, is_v6): &(SocketAddrV4, bool)| match from_ipv4_alias(*address.ip()) {
             ip if *is_v6 && ip.is_unspecified() => SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), address.port()),
             ip => SocketAddr::new(ip, address.port()),
@@ -231,99 +239,99 @@ impl Network {
         self.report(SupervisorEvent::Listening { addresses });
     }
 
-    /// Forgets the listeners whose sockets the program has closed. Their names are free again.
+    /// Forgets the listeners whose sockets the program has closed. The sign is that their names can be bound.
     pub fn forget_closed_listeners(&mut self) {
         let before = self.listeners.len();
         self.listeners.retain(|_, listener| {
-            let name = SocketAddrUnix::new_abstract_name(&listener.name).expect("it was bound to that");
+            let name = SocketAddrUnix::new_abstract_name(&listener.name).expect("the name has been bound before");
             new_end().and_then(|end| bind(&end, &name)).is_err()
         });
         if self.listeners.len() < before {
-            self.tell_ports();
+            self.report_listeners();
         }
     }
 
-    fn free_port(&mut self) -> u16 {
+    fn ephemeral_port(&mut self) -> u16 {
         let port = self.next_port;
         self.next_port = FIRST_PORT + (port - FIRST_PORT + 1) % PORTS;
         port
     }
 
-    /// Moves everything that can move: packets, and the bytes of the program. Returns whether the program may have something
-    /// new to read or to write, and what has become of connections.
+    /// Moves packets and the program's bytes until nothing can move. Returns whether a socket may have
+    /// become ready, and the changes of connections.
     pub fn exchange(&mut self, now: Nanoseconds) -> (bool, Vec<ConnectionEvent>) {
-        let sent_before = self.wire.sent.len();
-        let (mut has_moved, mut events) = (self.take_datagrams_of_program(), Vec::new());
-        has_moved |= self.take_from_program();
+        let sent_before = self.nic.tx_queue.len();
+        let (mut has_progressed, mut events) = (self.flush_connected_udp(), Vec::new());
+        has_progressed |= self.take_from_program();
         loop {
-            let has_arrived = !self.wire.arrived.is_empty();
-            while !self.wire.arrived.is_empty() {
-                if let Some(is_readable) = self.take_datagram() {
-                    has_moved |= is_readable;
+            let has_arrived = !self.nic.rx_queue.is_empty();
+            while !self.nic.rx_queue.is_empty() {
+                if let Some(is_readable) = self.receive_next_datagram() {
+                    has_progressed |= is_readable;
                     continue;
                 }
-                let syn = self.wire.arrived.front().and_then(|packet| syn_in(packet));
+                let syn = self.nic.rx_queue.front().and_then(|packet| syn_in(packet));
                 syn.into_iter().for_each(|(from, to)| self.accept_syn(from, to));
-                self.interface.poll_ingress_single(instant(now), &mut self.wire, &mut self.stack);
+                self.interface.poll_ingress_single(instant(now), &mut self.nic, &mut self.stack);
             }
-            // A connection takes nothing before it is open, and a server may have written and closed it by then.
-            has_moved |= has_arrived && self.take_from_program();
-            has_moved |= self.give_to_program(now, &mut events);
+            // A server may have written and closed before the handshake was complete.
+            has_progressed |= has_arrived && self.take_from_program();
+            has_progressed |= self.give_to_program(now, &mut events);
             self.exchange_requests();
-            while self.interface.poll_egress(instant(now), &mut self.wire, &mut self.stack)
+            while self.interface.poll_egress(instant(now), &mut self.nic, &mut self.stack)
                 != smoltcp::iface::PollResult::None
             {}
-            if self.wire.arrived.is_empty() {
+            if self.nic.rx_queue.is_empty() {
                 self.drop_early_syns(sent_before, now);
-                return (has_moved || !events.is_empty(), events);
+                return (has_progressed || !events.is_empty(), events);
             }
         }
     }
 
-    /// Drops each SYN that `smoltcp` retransmits before Linux would, among the packets from this one on.
+    /// Drops each SYN that `smoltcp` retransmits before Linux would, from the index `first` of the queue on.
     fn drop_early_syns(&mut self, first: usize, now: Nanoseconds) {
         let connections = &mut self.connections;
-        let mut new = self.wire.sent.split_off(first);
+        let mut new = self.nic.tx_queue.split_off(first);
         new.retain(|packet| {
             let Some((from, to)) = syn_in(packet) else { return true };
-            let is_about = |connection: &&mut Connection| (connection.local, connection.remote) == (from, to);
-            let Some(connection) = connections.values_mut().find(is_about) else { return true };
-            let Stage::Connecting(begun) = connection.stage else { return true };
-            let due = 1 + SYN_RETRIES.iter().filter(|after| now - begun >= *after * SECOND).count();
+            let concerns = |connection: &&mut Connection| (connection.local, connection.remote) == (from, to);
+            let Some(connection) = connections.values_mut().find(concerns) else { return true };
+            let Stage::Connecting(started) = connection.stage else { return true };
+            let due = 1 + SYN_RETRIES.iter().filter(|after| now - started >= *after * SECOND).count();
             std::mem::replace(&mut connection.syns_sent, due) < due
         });
-        self.wire.sent.append(&mut new);
+        self.nic.tx_queue.append(&mut new);
     }
 
-    /// Makes a socket of the stack for a SYN, if the program listens at its port. Otherwise the stack answers with a reset.
+    /// Creates a `smoltcp` socket for a SYN, if the program listens there. Otherwise the stack sends RST.
     fn accept_syn(&mut self, from: SocketAddrV4, to: SocketAddrV4) {
         if self.connections.values().any(|connection| connection.local == to && connection.remote == from) {
             return;
         }
-        let Some(place) = self.listener_for(to) else { return };
+        let Some(key) = self.listener_for(to) else { return };
         let Ok(end) = new_end() else { return };
-        let name = SocketAddrUnix::new_abstract_name(&self.listeners[&place].name).expect("it was bound to that");
+        let name =
+            SocketAddrUnix::new_abstract_name(&self.listeners[&key].name).expect("the name has been bound before");
         match connect(&end, &name) {
             Ok(()) => {}
             // The backlog of the program is full. The SYN is lost, and will be retransmitted.
-            Err(Errno::AGAIN) => return drop(self.wire.arrived.pop_front()),
-            Err(_) => return drop(self.listeners.remove(&place)),
+            Err(Errno::AGAIN) => return drop(self.nic.rx_queue.pop_front()),
+            Err(_) => return drop(self.listeners.remove(&key)),
         }
         let mut tcp = new_tcp();
         tcp.listen(IpListenEndpoint { addr: Some((*to.ip()).into()), port: to.port() }).expect("the port is not 0");
-        let number = self.add_connection(tcp, end, (to, from), Stage::Open);
-        self.listeners.get_mut(&place).expect("it is there").waiting.push_back(number);
+        let id = self.add_connection(tcp, end, (to, from), Stage::Open);
+        self.listeners.get_mut(&key).expect("the listener was just found").accept_queue.push_back(id);
     }
 
-    /// Returns the place of the listener for connections to this address: rather one that is bound to the address than one for
-    /// all, and rather one of the same family than one for both.
+    /// Returns the key of the listener for an address. It prefers the same family to dual-stack, and a
+    /// specific address to the wildcard.
     fn listener_for(&self, to: SocketAddrV4) -> Option<(SocketAddrV4, bool)> {
-        let everywhere = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, to.port());
+        let wildcard = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, to.port());
         let is_v6 = is_ipv4_alias(*to.ip());
-        let fits = |place: &(SocketAddrV4, bool)| {
-            self.listeners.get(place).is_some_and(|listener| is_v6 || !listener.is_v6_only)
-        };
-        [(to, is_v6), (everywhere, is_v6), (to, true), (everywhere, true)].into_iter().find(fits)
+        let fits =
+            |key: &(SocketAddrV4, bool)| self.listeners.get(key).is_some_and(|listener| is_v6 || !listener.is_v6_only);
+        [(to, is_v6), (wildcard, is_v6), (to, true), (wildcard, true)].into_iter().find(fits)
     }
 
     fn add_connection(
@@ -336,16 +344,16 @@ impl Network {
         tcp.set_nagle_enabled(false);
         let timeout = if stage == Stage::Open { SEND_TIMEOUT } else { CONNECT_TIMEOUT };
         tcp.set_timeout(Some(timeout));
-        self.opened += 1;
+        self.last_connection += 1;
         let tcp = self.stack.add(tcp);
-        let (place, filler, program_closed, fin_delivered) = (None, 0, false, false);
+        let (owner, filler, program_closed, fin_delivered) = (None, 0, false, false);
         let reports_success = true;
         let connection = Connection {
             tcp,
             end,
             local,
             remote,
-            place,
+            owner,
             stage,
             syns_sent: 0,
             reports_success,
@@ -353,45 +361,45 @@ impl Network {
             program_closed,
             fin_delivered,
         };
-        self.connections.insert(self.opened, connection);
-        self.opened
+        self.connections.insert(self.last_connection, connection);
+        self.last_connection
     }
 
-    /// Opens a connection for the socket of a program. `own` is a copy of it.
+    /// Starts the handshake for a socket of the program. Returns the id of the connection.
     fn open(
         &mut self,
-        own: &OwnedFd,
-        place: (u64, i32, i32),
+        duplicate: &OwnedFd,
+        owner: Owner,
         ends: (SocketAddrV4, SocketAddrV4),
         now: Nanoseconds,
     ) -> Result<u64, Errno> {
         let (local, remote) = ends;
-        connect(own, &SocketAddrUnix::new_abstract_name(&self.hub_name)?)?;
+        connect(duplicate, &SocketAddrUnix::new_abstract_name(&self.hub_name)?)?;
         let end = accept_with(&self.hub, SocketFlags::CLOEXEC | SocketFlags::NONBLOCK)?;
         let mut tcp = new_tcp();
         let endpoint = |address: SocketAddrV4| IpEndpoint::from(address);
         tcp.connect(self.interface.context(), endpoint(remote), endpoint(local)).map_err(|_| Errno::ADDRNOTAVAIL)?;
-        let number = self.add_connection(tcp, end, ends, Stage::Connecting(now));
-        self.connections.get_mut(&number).expect("it was added").place = Some(place);
-        Ok(number)
+        let id = self.add_connection(tcp, end, ends, Stage::Connecting(now));
+        self.connections.get_mut(&id).expect("the connection was just added").owner = Some(owner);
+        Ok(id)
     }
 
-    /// Hands what the program has written to the stack. Returns whether the program may have room for more.
+    /// Passes what the program has written to the stack. Returns whether that has made room.
     fn take_from_program(&mut self) -> bool {
         let mut open: Vec<_> = self.connections.values_mut().filter(|connection| !connection.program_closed).collect();
-        let mut files: Vec<_> = open
+        let mut pollfds: Vec<_> = open
             .iter()
             .map(|connection| {
-                // Before a connection is open, only its end matters.
+                // Before a connection is open, only a hangup matters.
                 let wanted = if connection.stage == Stage::Open { PollFlags::POLLIN } else { PollFlags::empty() };
                 PollFd::new(connection.end.as_fd(), wanted)
             })
             .collect();
-        if files.is_empty() || !poll(&mut files, PollTimeout::ZERO).is_ok_and(|ready| ready > 0) {
+        if pollfds.is_empty() || !poll(&mut pollfds, PollTimeout::ZERO).is_ok_and(|ready| ready > 0) {
             return false;
         }
-        let mut has_moved = false;
-        let ready: Vec<_> = files.iter().map(|file| file.any() == Some(true)).collect();
+        let mut has_progressed = false;
+        let ready: Vec<_> = pollfds.iter().map(|pollfd| pollfd.any() == Some(true)).collect();
         for (connection, _) in open.iter_mut().zip(ready).filter(|(_, is_ready)| *is_ready) {
             let tcp = self.stack.get_mut::<tcp::Socket<'_>>(connection.tcp);
             if connection.stage != Stage::Open {
@@ -403,20 +411,20 @@ impl Network {
                     Ok((length, _)) => (length, Ok(length)),
                     Err(error) => (0, Err(error)),
                 });
-                match taken.expect("it can send") {
+                match taken.expect("can_send was checked") {
                     Ok(0) => {
-                        let cookie = connection.place.map(|(cookie, ..)| cookie);
+                        let cookie = connection.cookie();
                         let socket = cookie.and_then(|cookie| self.sockets.get(&cookie));
-                        match socket.is_some_and(|socket| socket.never_lingers()) && has_closed(&connection.end) {
+                        match socket.is_some_and(|socket| socket.resets_on_close()) && has_closed(&connection.end) {
                             true => tcp.abort(),
                             false => tcp.close(),
                         }
                         connection.program_closed = true;
                         break;
                     }
-                    Ok(_) => has_moved = true,
+                    Ok(_) => has_progressed = true,
                     Err(Errno::AGAIN) => break,
-                    // The program has closed its socket with bytes that it has not read.
+                    // The program has closed its socket with unread data.
                     Err(_) => {
                         tcp.abort();
                         connection.program_closed = true;
@@ -425,34 +433,34 @@ impl Network {
                 }
             }
         }
-        has_moved
+        has_progressed
     }
 
-    /// Gives the program what has arrived for it.
+    /// Passes received data and events to the program. Returns whether a socket has become readable.
     fn give_to_program(&mut self, now: Nanoseconds, events: &mut Vec<ConnectionEvent>) -> bool {
-        let (mut has_moved, mut over) = (false, Vec::new());
-        for (number, connection) in &mut self.connections {
+        let (mut has_progressed, mut closed) = (false, Vec::new());
+        for (id, connection) in &mut self.connections {
             let tcp = self.stack.get_mut::<tcp::Socket<'_>>(connection.tcp);
-            if let Stage::Connecting(begun) = connection.stage {
-                let (cookie, ..) = connection.place.expect("the program has connected it");
+            if let Stage::Connecting(started) = connection.stage {
+                let cookie = connection.cookie().expect("an outgoing connection has an owner");
                 match tcp.state() {
                     tcp::State::SynSent | tcp::State::SynReceived => continue,
                     tcp::State::Closed if connection.program_closed => {
-                        over.push(*number);
+                        closed.push(*id);
                         continue;
                     }
                     tcp::State::Closed => {
-                        let is_late = instant(now) >= instant(begun) + CONNECT_TIMEOUT;
+                        let is_late = instant(now) >= instant(started) + CONNECT_TIMEOUT;
                         let error = if is_late { Errno::TIMEDOUT } else { Errno::CONNREFUSED };
-                        events.push(ConnectionEvent::Answered(cookie, Some(error)));
-                        over.push(*number);
+                        events.push(ConnectionEvent::Handshake(cookie, Some(error)));
+                        closed.push(*id);
                         continue;
                     }
                     _ => {
                         tcp.set_timeout(Some(SEND_TIMEOUT));
                         connection.stage = Stage::Open;
                         connection.remove_filler();
-                        events.push(ConnectionEvent::Answered(cookie, None));
+                        events.push(ConnectionEvent::Handshake(cookie, None));
                     }
                 }
             }
@@ -462,10 +470,10 @@ impl Network {
                     Ok(length) => (length, Ok(length)),
                     Err(error) => (0, Err(error)),
                 });
-                match given.expect("it can receive") {
-                    Ok(_) => has_moved = true,
+                match given.expect("can_recv was checked") {
+                    Ok(_) => has_progressed = true,
                     Err(Errno::AGAIN) => break,
-                    // Nobody reads this any more.
+                    // The program has closed its socket.
                     Err(_) => {
                         tcp.abort();
                         connection.program_closed = true;
@@ -480,39 +488,39 @@ impl Network {
             );
             if is_empty && has_fin && !connection.fin_delivered {
                 connection.fin_delivered = true;
-                // An error is ignored: the program has closed its socket.
+                // This fails only if the program has closed its socket.
                 let _ = shutdown(&connection.end, Shutdown::Write);
-                has_moved = true;
+                has_progressed = true;
             }
             if state == tcp::State::Closed && is_empty {
-                if let Some((cookie, process, file)) = connection.place
+                if let Some(owner) = connection.owner
                     && !connection.fin_delivered
                 {
-                    events.push(ConnectionEvent::Reset { cookie, process, file });
+                    events.push(ConnectionEvent::Reset(owner));
                 }
-                over.push(*number);
+                closed.push(*id);
             }
         }
         // A reset needs the supervisor's end of the socket, so that stays open until the events were handled.
-        over.retain(|number| !events.iter().any(|event| self.is_about(*number, event)));
-        over.iter().for_each(|number| self.forget(*number));
-        has_moved
+        closed.retain(|id| !events.iter().any(|event| self.concerns(*id, event)));
+        closed.iter().for_each(|id| self.remove_connection(*id));
+        has_progressed
     }
 
-    fn is_about(&self, number: u64, event: &ConnectionEvent) -> bool {
-        let cookie = self.connections[&number].place.map(|(cookie, ..)| cookie);
+    fn concerns(&self, id: u64, event: &ConnectionEvent) -> bool {
+        let cookie = self.connections[&id].cookie();
         match event {
-            ConnectionEvent::Answered(about, error) => error.is_some() && cookie == Some(*about),
-            ConnectionEvent::Reset { cookie: about, .. } => cookie == Some(*about),
+            ConnectionEvent::Handshake(other, error) => error.is_some() && cookie == Some(*other),
+            ConnectionEvent::Reset(owner) => cookie == Some(owner.cookie),
         }
     }
 
-    fn forget(&mut self, number: u64) {
-        if let Some(connection) = self.connections.remove(&number) {
+    fn remove_connection(&mut self, id: u64) {
+        if let Some(connection) = self.connections.remove(&id) {
             self.stack.remove(connection.tcp);
-            // A socket that is still open can be asked for its address.
+            // `getsockname` must keep working on a socket that is still open.
             if has_closed(&connection.end)
-                && let Some((cookie, ..)) = connection.place
+                && let Some(cookie) = connection.cookie()
             {
                 self.sockets.remove(&cookie);
             }
@@ -521,12 +529,16 @@ impl Network {
 }
 
 impl Connection {
-    /// Lets the program's socket seem full until it is connected. `own` is a copy of it.
-    fn fill(&mut self, own: &OwnedFd) {
-        // The kernel calls a socket writable while less than a quarter of its buffer is used.
+    fn cookie(&self) -> Option<u64> {
+        self.owner.map(|owner| owner.cookie)
+    }
+
+    /// Fills the program's socket, so that it is not writable until it is connected.
+    fn fill(&mut self, duplicate: &OwnedFd) {
+        // The kernel reports a socket as writable while less than a quarter of its buffer is used.
         const BYTES: usize = 1 << 16;
         let flags = SendFlags::DONTWAIT | SendFlags::NOSIGNAL;
-        self.filler = send(own, &[0; BYTES], flags).unwrap_or(0);
+        self.filler = send(duplicate, &[0; BYTES], flags).unwrap_or(0);
     }
 
     fn remove_filler(&mut self) {
@@ -550,14 +562,14 @@ fn new_end() -> Result<OwnedFd, Errno> {
     socket_with(AddressFamily::UNIX, SocketType::STREAM, flags, None)
 }
 
-/// Returns whether the program has closed its socket, and not only ended its stream.
+/// Returns whether the program has closed its socket, and not just shut it down.
 fn has_closed(end: &OwnedFd) -> bool {
     let mut end = [PollFd::new(end.as_fd(), PollFlags::empty())];
     poll(&mut end, PollTimeout::ZERO).is_ok()
         && end[0].revents().is_some_and(|found| found.contains(PollFlags::POLLHUP))
 }
 
-/// Returns the sender and the recipient of a packet if it is a SYN that opens a connection.
+/// Returns the source and destination of a packet if it is a SYN that opens a connection.
 fn syn_in(packet: &[u8]) -> Option<(SocketAddrV4, SocketAddrV4)> {
     Segment::parse(packet).filter(Segment::is_initial_syn).map(|syn| (syn.from, syn.to))
 }

@@ -1,389 +1,414 @@
-//! The calls about sockets of the internet. The program has one of `AF_UNIX` in place of each, and must not notice.
+//! The syscalls on IP sockets. Each is really an `AF_UNIX` socket, and the program must not notice.
 //!
-//! Deliberately missing: sockets for whole packets.
+//! Deliberately missing: raw, packet and netlink sockets.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddrV4};
 use std::os::fd::OwnedFd;
 
 use nix::libc;
 use rustix::fs::{OFlags, fcntl_getfl};
 use rustix::io::Errno;
 use rustix::net::sockopt::socket_cookie;
-use rustix::net::{SendFlags, SocketAddrUnix, bind as bind_to, send};
+use rustix::net::{SendFlags, SocketAddrUnix, send};
 use smoltcp::wire::Ipv4Cidr;
 use splitbrain_core::addresses::{from_ipv4_alias, to_ipv4_alias};
 
-use crate::network::datagrams::missing_option;
-use crate::network::{ConnectionEvent, Listener};
-use crate::registers::Registers;
+use crate::abi::{Address, Linger, NULL, Plain, SockaddrIn, SockaddrIn6};
+use crate::ids::{Fd, Tid};
+use crate::memory::UserMemory;
+use crate::network::udp::check_option;
+use crate::network::{ConnectionEvent, Listener, Network, Owner, Stage};
+use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
-use crate::thread::Decision::{self, Answer, Make, MakeAs, Wait};
-use crate::thread::{AtEnd, Cause, Task};
+use crate::thread::Action::{self, Block, PassThrough, Return, Rewrite};
+use crate::thread::{Cause, Handled, OnExit};
 
-const IPV4: u64 = libc::AF_INET as u64;
-const IPV6: u64 = libc::AF_INET6 as u64;
-pub(super) const ANYWHERE: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
-/// The bits of the kind of a socket that are no flags.
-const KIND: u64 = 0xf;
-/// Where the C library looks for `nscd`.
-const NAME_CACHE: &[u8] = b"/var/run/nscd/socket";
-/// How many bytes of an option are kept.
-const LONGEST_OPTION: usize = 64;
+const WILDCARD: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
+/// The bits of a socket's type that are not flags.
+const SOCK_TYPE_MASK: i32 = 0xf;
+const NSCD_SOCKET: &[u8] = b"/var/run/nscd/socket";
+/// How many bytes of a socket option are stored.
+const MAX_OPTION_BYTES: usize = 64;
 
-/// A socket of the program.
+/// An IP socket that was looked up by an fd of the program.
+pub struct IpSocket {
+    pub duplicate: OwnedFd,
+    pub cookie: u64,
+}
+
+/// The emulated state of an IP socket.
 #[derive(Debug, Default)]
-pub(super) struct Socket {
-    /// Whether `connect` has chosen the local address of a socket for datagrams, which has it until it is separated.
-    pub was_bound_to_all: bool,
-    /// Whether the program has made it for addresses of IPv6. One of IPv4 is then written `::ffff:10.0.0.1`.
+pub struct Socket {
+    /// Whether `connect` has narrowed the wildcard address of a UDP socket. Disconnecting undoes that.
+    pub was_bound_to_wildcard: bool,
+    /// Whether it is `AF_INET6`. IPv4 addresses then appear as `::ffff:10.0.0.1`.
     pub is_v6: bool,
     pub is_stream: bool,
     pub local: Option<SocketAddrV4>,
     pub remote: Option<SocketAddrV4>,
-    listens: bool,
-    /// Why it could not be connected, until the program has asked.
+    is_listening: bool,
+    /// `SO_ERROR`: why a nonblocking `connect` has failed.
     error: Option<Errno>,
     /// The options that the program has set, by level and name.
-    options: BTreeMap<(u64, u64), Vec<u8>>,
-}
-
-pub(super) fn refuse(error: Errno) -> Decision {
-    Answer(-i64::from(error.raw_os_error()))
-}
-
-impl Supervisor {
-    /// Returns a copy of a file of a thread and its cookie, if it is a socket of the internet for the program.
-    pub(super) fn socket(&self, id: i32, file: u64) -> Option<(OwnedFd, u64)> {
-        let network = self.network.as_ref()?;
-        let copy = self.process_of(id).copy_of(file)?;
-        let cookie = socket_cookie(&copy).ok()?;
-        network.sockets.contains_key(&cookie).then_some((copy, cookie))
-    }
-
-    /// Reads the address of a socket. One of IPv6 becomes its stand-in.
-    pub(super) fn read_address(&self, id: i32, address: u64) -> Result<SocketAddrV4, Errno> {
-        let bytes = self.memory_of(id).read(address, 28);
-        let [family, _, high, low, rest @ ..] = bytes.as_slice() else { return Err(Errno::INVAL) };
-        let port = u16::from_be_bytes([*high, *low]);
-        let ip = match (u64::from(*family), rest) {
-            (IPV4, [a, b, c, d, ..]) => Ipv4Addr::new(*a, *b, *c, *d),
-            (IPV6, [_, _, _, _, ip @ ..]) => {
-                let ip = <[u8; 16]>::try_from(ip.get(..16).ok_or(Errno::INVAL)?).expect("16 bytes");
-                let ip = std::net::Ipv6Addr::from(ip);
-                match ip.to_ipv4_mapped() {
-                    Some(ip) => ip,
-                    None if ip.is_unspecified() => Ipv4Addr::UNSPECIFIED,
-                    None => to_ipv4_alias(ip).ok_or(Errno::NETUNREACH)?,
-                }
-            }
-            _ => return Err(Errno::AFNOSUPPORT),
-        };
-        Ok(SocketAddrV4::new(ip, port))
-    }
-
-    /// Writes the address of a socket, and its length, as far as there is room.
-    pub(super) fn write_address(&self, id: i32, [into, length]: [u64; 2], address: SocketAddrV4, is_v6: bool) {
-        if into == 0 || length == 0 {
-            return;
-        }
-        let (port, ip) = (address.port().to_be_bytes(), address.ip());
-        let bytes = if is_v6 {
-            let ip = match from_ipv4_alias(*ip) {
-                IpAddr::V4(ip) if ip.is_unspecified() => std::net::Ipv6Addr::UNSPECIFIED,
-                IpAddr::V4(ip) => ip.to_ipv6_mapped(),
-                IpAddr::V6(ip) => ip,
-            };
-            [&[IPV6 as u8, 0], &port[..], &[0; 4], &ip.octets(), &[0; 4]].concat()
-        } else {
-            [&[IPV4 as u8, 0], &port[..], &ip.octets(), &[0; 8]].concat()
-        };
-        self.write_with_length(id, [into, length], &bytes);
-    }
-
-    /// Writes what has room, and how long all of it is.
-    fn write_with_length(&self, id: i32, [into, length]: [u64; 2], bytes: &[u8]) {
-        let memory = self.memory_of(id);
-        let room = bytes.len().min(memory.word(length) as usize);
-        memory.write(into, &bytes[..room]);
-        memory.write(length, &(bytes.len() as u32).to_le_bytes());
-    }
-
-    /// Takes note of a socket that the kernel has made in place of one of the internet.
-    pub(crate) fn on_socket(&mut self, id: i32, call: &Registers, file: i64) {
-        let Ok(file) = u64::try_from(file) else { return };
-        let cookie = self.process_of(id).copy_of(file).and_then(|copy| socket_cookie(&copy).ok());
-        if let (Some(network), Some(cookie)) = (&mut self.network, cookie) {
-            let [family, kind, ..] = call.arguments();
-            let (is_v6, is_stream) = (family == IPV6, kind & KIND == libc::SOCK_STREAM as u64);
-            network.sockets.insert(cookie, Socket { is_v6, is_stream, ..Socket::default() });
-        }
-    }
-
-    /// Lets a thread accept a connection or read a datagram, if it does that at a socket of the internet: the kernel does not
-    /// know from whom it is.
-    pub(crate) fn accept(&mut self, id: i32, call: &Registers) -> Decision {
-        if ![libc::SYS_accept, libc::SYS_accept4].contains(&call.call()) {
-            return self.read_datagram(id, call);
-        }
-        if self.socket(id, call.arguments()[0]).is_none() {
-            return Make;
-        }
-        MakeAs(call.with(1, 0).with(2, 0), AtEnd { call: *call, task: Task::NoteConnection })
-    }
-
-    /// Takes note of a connection that the program has accepted.
-    pub(crate) fn on_connection(&mut self, id: i32, call: &Registers, file: i64) {
-        let [listener, address, length, ..] = call.arguments();
-        let process = self.threads[&id].process;
-        let (Ok(file), Some((_, listener))) = (i32::try_from(file), self.socket(id, listener)) else { return };
-        let copy = u64::try_from(file).ok().and_then(|file| self.process_of(id).copy_of(file));
-        let Some(cookie) = copy.and_then(|copy| socket_cookie(&copy).ok()) else { return };
-        let network = self.network.as_mut().expect("it has sockets");
-        let Socket { is_v6, local, .. } = network.sockets[&listener];
-        let waiting = local.and_then(|local| network.listeners.get_mut(&(local, is_v6))?.waiting.pop_front());
-        let connection = waiting.and_then(|number| network.connections.get_mut(&number));
-        let (local, remote) = connection.map_or((local, ANYWHERE), |connection| {
-            connection.place = Some((cookie, process, file));
-            (Some(connection.local), connection.remote)
-        });
-        network
-            .sockets
-            .insert(cookie, Socket { is_v6, is_stream: true, local, remote: Some(remote), ..Socket::default() });
-        self.write_address(id, [address, length], remote, is_v6);
-    }
-
-    /// Tells the program what has become of a connection.
-    pub(crate) fn on_connection_event(&mut self, event: ConnectionEvent) {
-        let network = self.network.as_mut().expect("it has events");
-        match event {
-            ConnectionEvent::Answered(cookie, error) => {
-                let waiting = self.threads.iter().find_map(|(id, thread)| {
-                    matches!(thread.wait()?.cause, Cause::Connection { cookie: about } if about == cookie)
-                        .then_some(*id)
-                });
-                if error.is_some() {
-                    network.forget_socket(cookie);
-                }
-                match waiting {
-                    Some(id) => self.end_wait(id, error.map_or(0, |error| -i64::from(error.raw_os_error()))),
-                    None => network.sockets.get_mut(&cookie).into_iter().for_each(|socket| socket.error = error),
-                }
-            }
-            ConnectionEvent::Reset { cookie, process, file } => {
-                // The kernel reports a reset if the supervisor closes its end with bytes that it has not read.
-                let copy = u64::try_from(file).ok().and_then(|file| self.processes.get(&process)?.copy_of(file));
-                if let Some(copy) = copy.filter(|copy| socket_cookie(copy) == Ok(cookie)) {
-                    let _ = send(&copy, &[0], SendFlags::DONTWAIT | SendFlags::NOSIGNAL);
-                }
-                network.forget_socket(cookie);
-            }
-        }
-    }
-}
-
-impl super::Network {
-    /// Forgets the connection of a socket.
-    fn forget_socket(&mut self, cookie: u64) {
-        let is_about = |connection: &super::Connection| connection.place.is_some_and(|(about, ..)| about == cookie);
-        let about = self.connections.iter().find(|(_, connection)| is_about(connection)).map(|(number, _)| *number);
-        about.into_iter().for_each(|number| self.forget(number));
-    }
-}
-
-pub(crate) fn socket(_: &mut Supervisor, _: i32, call: &Registers) -> Decision {
-    // The kernel ignores the upper half of these arguments.
-    let [family, kind, ..] = call.arguments().map(|argument| argument & 0xffff_ffff);
-    let is_stream = kind & KIND == libc::SOCK_STREAM as u64;
-    match family {
-        IPV4 | IPV6 if is_stream || kind & KIND == libc::SOCK_DGRAM as u64 => {
-            MakeAs(call.with(0, libc::AF_UNIX as u64).with(2, 0), AtEnd { call: *call, task: Task::NoteSocket })
-        }
-        IPV4 | IPV6 => refuse(Errno::PERM),
-        // These would show the network of this machine.
-        _ if [libc::AF_NETLINK, libc::AF_PACKET].map(|family| family as u64).contains(&family) => {
-            refuse(Errno::AFNOSUPPORT)
-        }
-        _ => Make,
-    }
+    options: BTreeMap<(i32, i32), Vec<u8>>,
 }
 
 impl Socket {
-    /// Returns whether the program wants no packets of IPv4 here.
     pub fn is_v6_only(&self) -> bool {
-        let option = self.options.get(&(libc::IPPROTO_IPV6 as u64, libc::IPV6_V6ONLY as u64));
+        let option = self.options.get(&(libc::IPPROTO_IPV6, libc::IPV6_V6ONLY));
         self.is_v6 && option.is_some_and(|option| option.iter().any(|byte| *byte != 0))
     }
 
-    /// Returns whether a close of this socket resets the connection, by the option `SO_LINGER` with no time.
-    pub fn never_lingers(&self) -> bool {
-        let linger = self.options.get(&(libc::SOL_SOCKET as u64, libc::SO_LINGER as u64));
-        linger.is_some_and(|linger| linger.first() == Some(&1) && linger[4..].iter().all(|byte| *byte == 0))
+    /// Returns whether `SO_LINGER` is on with a timeout of 0, so that `close` sends RST.
+    pub fn resets_on_close(&self) -> bool {
+        self.options.get(&(libc::SOL_SOCKET, libc::SO_LINGER)) == Some(&Linger { l_onoff: 1, l_linger: 0 }.to_bytes())
+    }
+
+    /// Encodes an address as a `sockaddr` of this socket's family.
+    pub fn encode(&self, address: SocketAddrV4) -> Vec<u8> {
+        let (port, ip) = (address.port().to_be_bytes(), *address.ip());
+        if !self.is_v6 {
+            let sin_family = libc::AF_INET as u16;
+            return SockaddrIn { sin_family, sin_port: port, sin_addr: ip.octets(), sin_zero: [0; 8] }.to_bytes();
+        }
+        let ip = match from_ipv4_alias(ip) {
+            IpAddr::V4(ip) if ip.is_unspecified() => Ipv6Addr::UNSPECIFIED,
+            IpAddr::V4(ip) => ip.to_ipv6_mapped(),
+            IpAddr::V6(ip) => ip,
+        };
+        let sin6_family = libc::AF_INET6 as u16;
+        SockaddrIn6 { sin6_family, sin6_port: port, sin6_addr: ip.octets(), ..SockaddrIn6::zeroed() }.to_bytes()
     }
 }
 
-/// Returns the name by which the kernel knows a socket with this address.
-fn name_of(address: SocketAddrV4, is_v6: bool) -> Vec<u8> {
+/// A `sockaddr` of any family, as the program has passed it.
+pub struct Sockaddr(Vec<u8>);
+
+impl Sockaddr {
+    /// The size of `sockaddr_storage`.
+    pub const MAX_BYTES: u32 = 128;
+
+    /// As the kernel's `move_addr_to_kernel`.
+    pub fn read(memory: UserMemory<'_>, address: Address, length: u64) -> Result<Self, Errno> {
+        match length as u32 {
+            length @ ..=Self::MAX_BYTES => memory.read_bytes(address, length as usize).map(Self),
+            _ => Err(Errno::INVAL),
+        }
+    }
+
+    fn family(&self) -> Option<i32> {
+        self.0.first_chunk().map(|bytes| u16::from_le_bytes(*bytes).into())
+    }
+
+    pub fn is_unspec(&self) -> bool {
+        self.family() == Some(libc::AF_UNSPEC)
+    }
+
+    fn is_nscd(&self) -> bool {
+        self.family() == Some(libc::AF_UNIX) && self.0[size_of::<u16>()..].starts_with(NSCD_SOCKET)
+    }
+
+    /// The stack has only IPv4, so an IPv6 address becomes its IPv4 alias.
+    pub fn parse(&self) -> Result<SocketAddrV4, Errno> {
+        /// Linux accepts a `sockaddr_in6` without `sin6_scope_id`.
+        const SIN6_LEN_RFC2133: usize = 24;
+        let (ip, port) = match (self.family(), self.0.len()) {
+            (Some(libc::AF_INET), length) if length >= size_of::<SockaddrIn>() => {
+                let SockaddrIn { sin_addr, sin_port, .. } = SockaddrIn::decode(&self.0);
+                (sin_addr.into(), sin_port)
+            }
+            (Some(libc::AF_INET6), SIN6_LEN_RFC2133..) => {
+                let SockaddrIn6 { sin6_addr, sin6_port, .. } = SockaddrIn6::decode(&[&self.0[..], &[0; 4]].concat());
+                let ip = Ipv6Addr::from(sin6_addr);
+                let mapped = if ip.is_unspecified() { Some(Ipv4Addr::UNSPECIFIED) } else { ip.to_ipv4_mapped() };
+                (mapped.or_else(|| to_ipv4_alias(ip)).ok_or(Errno::NETUNREACH)?, sin6_port)
+            }
+            (None | Some(libc::AF_INET | libc::AF_INET6), _) => return Err(Errno::INVAL),
+            _ => return Err(Errno::AFNOSUPPORT),
+        };
+        Ok(SocketAddrV4::new(ip, u16::from_be_bytes(port)))
+    }
+}
+
+/// As a destination, the wildcard address means localhost.
+pub fn or_localhost(to: SocketAddrV4) -> SocketAddrV4 {
+    if to.ip().is_unspecified() { SocketAddrV4::new(Ipv4Addr::LOCALHOST, to.port()) } else { to }
+}
+
+/// Returns the abstract `AF_UNIX` name of the socket that is bound to an address.
+fn abstract_name(address: SocketAddrV4, is_v6: bool) -> Vec<u8> {
     let family = if is_v6 { "6-" } else { "" };
     format!("splitbrain-{}-{family}{address}", std::process::id()).into_bytes()
 }
 
-/// Gives a socket of the program an address.
-pub(super) fn bind_socket(
-    supervisor: &mut Supervisor,
-    own: &OwnedFd,
-    cookie: u64,
-    wanted: SocketAddrV4,
-) -> Result<(), Errno> {
-    let network = supervisor.network.as_mut().expect("it has sockets");
-    let ip = wanted.ip();
-    if !ip.is_unspecified() && !network.wire.is_own(*ip) {
-        return Err(Errno::ADDRNOTAVAIL);
-    }
-    let Socket { local, is_v6, is_stream, .. } = network.sockets[&cookie];
-    if local.is_some() {
-        return Err(Errno::INVAL);
-    }
-    let (address, name) = loop {
-        let port = if wanted.port() == 0 { network.free_port() } else { wanted.port() };
-        let address = SocketAddrV4::new(*ip, port);
-        let name = name_of(address, is_v6);
-        // The kernel refuses a name that another socket has.
-        match bind_to(own, &SocketAddrUnix::new_abstract_name(&name)?) {
-            Err(Errno::ADDRINUSE) if wanted.port() == 0 => {}
-            bound => break bound.map(|()| (address, name))?,
+pub fn socket(_: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
+    let [family, kind, ..] = syscall.args().map(|arg| arg as i32);
+    match (family, kind & SOCK_TYPE_MASK) {
+        (libc::AF_INET | libc::AF_INET6, libc::SOCK_STREAM | libc::SOCK_DGRAM) => {
+            Ok(Rewrite(syscall.with_arg(0, libc::AF_UNIX as u64).with_arg(2, 0), OnExit::RegisterSocket))
         }
-    };
-    if !is_stream {
-        network.open_datagrams(cookie, name)?;
+        (libc::AF_INET | libc::AF_INET6, _) => Err(Errno::PERM),
+        // These would show the host's network.
+        (libc::AF_NETLINK | libc::AF_PACKET, _) => Err(Errno::AFNOSUPPORT),
+        _ => Ok(PassThrough),
     }
-    network.sockets.get_mut(&cookie).expect("it is there").local = Some(address);
-    Ok(())
 }
 
-pub(crate) fn bind(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
-    let [file, address, ..] = call.arguments();
-    let Some((own, cookie)) = supervisor.socket(id, file) else { return Make };
-    let bound = supervisor.read_address(id, address);
-    bound.and_then(|address| bind_socket(supervisor, &own, cookie, address)).map_or_else(refuse, |()| Answer(0))
+pub fn bind(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [_, address, length, ..] = syscall.args();
+    let Some(socket) = supervisor.ip_socket(tid, syscall.fd()) else { return Ok(PassThrough) };
+    let address = Sockaddr::read(supervisor.memory(tid), address, length)?.parse()?;
+    supervisor.network_mut().bind(&socket, address)?;
+    Ok(Return(0))
 }
 
-pub(crate) fn listen(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
-    let Some((own, cookie)) = supervisor.socket(id, call.arguments()[0]) else { return Make };
-    let is_bound = supervisor.network.as_ref().is_some_and(|network| network.sockets[&cookie].local.is_some());
-    if !is_bound && let Err(error) = bind_socket(supervisor, &own, cookie, ANYWHERE) {
-        return refuse(error);
-    }
-    let network = supervisor.network.as_mut().expect("it has sockets");
-    let socket = network.sockets.get_mut(&cookie).expect("it is there");
-    socket.listens = true;
-    let (local, is_v6, is_v6_only) = (socket.local.expect("it is bound"), socket.is_v6, socket.is_v6_only());
-    let listener = Listener { name: name_of(local, is_v6), is_v6_only, waiting: VecDeque::new() };
+pub fn listen(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let Some(socket) = supervisor.ip_socket(tid, syscall.fd()) else { return Ok(PassThrough) };
+    let network = supervisor.network_mut();
+    let local = network.autobind(&socket)?;
+    let state = network.socket_mut(socket.cookie);
+    state.is_listening = true;
+    let (is_v6, is_v6_only) = (state.is_v6, state.is_v6_only());
+    let listener = Listener { name: abstract_name(local, is_v6), is_v6_only, accept_queue: VecDeque::new() };
     network.listeners.insert((local, is_v6), listener);
-    network.tell_ports();
-    Make
+    network.report_listeners();
+    Ok(PassThrough)
 }
 
-pub(crate) fn connect(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
-    let [file, address, ..] = call.arguments();
-    let Some((own, cookie)) = supervisor.socket(id, file) else {
-        // The cache of this machine for names knows no nodes.
-        let path = supervisor.memory_of(id).read(address + 2, NAME_CACHE.len());
-        return if supervisor.network.is_some() && path == NAME_CACHE { refuse(Errno::NOENT) } else { Make };
+pub fn connect(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [_, address, length, ..] = syscall.args();
+    let peer = Sockaddr::read(supervisor.memory(tid), address, length);
+    let Some(socket) = supervisor.ip_socket(tid, syscall.fd()) else {
+        // The host's name service cache does not know the nodes.
+        return if peer.is_ok_and(|peer| peer.is_nscd()) { Err(Errno::NOENT) } else { Ok(PassThrough) };
     };
-    if supervisor.network.as_ref().is_some_and(|network| !network.sockets[&cookie].is_stream) {
-        return supervisor.connect_datagrams(id, &own, cookie, address).map_or_else(refuse, |()| Answer(0));
+    let (now, cookie) = (supervisor.clock.now(), socket.cookie);
+    let owner = Owner { cookie, pid: supervisor.tasks[tid].pid, fd: syscall.fd() };
+    let network = supervisor.network_mut();
+    if !network.socket(cookie).is_stream {
+        return network.connect_udp(&socket, &peer?).map(|()| Return(0));
     }
-    let to = match supervisor.read_address(id, address) {
-        Ok(to) if to.ip().is_unspecified() => SocketAddrV4::new(Ipv4Addr::LOCALHOST, to.port()),
-        Ok(to) => to,
-        Err(error) => return refuse(error),
-    };
-    let (now, process) = (supervisor.now, supervisor.threads[&id].process);
-    let network = supervisor.network.as_mut().expect("it has sockets");
-    let is_about = |connection: &&mut super::Connection| connection.place.is_some_and(|(about, ..)| about == cookie);
-    if let Some(connection) = network.connections.values_mut().find(is_about) {
+    let to = or_localhost(peer?.parse()?);
+    if let Some(connection) = network.connections.values_mut().find(|connection| connection.cookie() == Some(cookie)) {
         return match connection.stage {
-            super::Stage::Connecting(_) => refuse(Errno::ALREADY),
-            // The first call after that says that the connection is open.
-            super::Stage::Open if std::mem::take(&mut connection.reports_success) => Answer(0),
-            super::Stage::Open => refuse(Errno::ISCONN),
+            Stage::Connecting(_) => Err(Errno::ALREADY),
+            Stage::Open if std::mem::take(&mut connection.reports_success) => Ok(Return(0)),
+            Stage::Open => Err(Errno::ISCONN),
         };
     }
-    let port = network.sockets[&cookie].local.map(|local| local.port());
-    let port = port.unwrap_or_else(|| network.free_port());
-    let local = SocketAddrV4::new(network.wire.source_for(*to.ip()), port);
-    let socket = network.sockets.get_mut(&cookie).expect("it is there");
-    (socket.local, socket.remote) = (Some(local), Some(to));
-    if !to.ip().is_loopback() && !Ipv4Cidr::new(network.wire.address, 8).contains_addr(to.ip()) {
-        return refuse(Errno::NETUNREACH);
+    let port = network.socket(cookie).local.map_or_else(|| network.ephemeral_port(), |local| local.port());
+    let local = SocketAddrV4::new(network.nic.source_for(*to.ip()), port);
+    let state = network.socket_mut(cookie);
+    (state.local, state.remote) = (Some(local), Some(to));
+    if !to.ip().is_loopback() && !Ipv4Cidr::new(network.nic.address, 8).contains_addr(to.ip()) {
+        return Err(Errno::NETUNREACH);
     }
-    let place = (cookie, process, i32::try_from(file).expect("it is open"));
-    let number = match network.open(&own, place, (local, to), now) {
-        Ok(number) => number,
-        Err(error) => return refuse(error),
-    };
-    if fcntl_getfl(&own).is_ok_and(|flags| flags.contains(OFlags::NONBLOCK)) {
-        network.connections.get_mut(&number).expect("it was opened").fill(&own);
-        return refuse(Errno::INPROGRESS);
+    let id = network.open(&socket.duplicate, owner, (local, to), now)?;
+    let connection = network.connections.get_mut(&id).expect("the connection was just opened");
+    if fcntl_getfl(&socket.duplicate).is_ok_and(|flags| flags.contains(OFlags::NONBLOCK)) {
+        connection.fill(&socket.duplicate);
+        return Err(Errno::INPROGRESS);
     }
-    network.connections.get_mut(&number).expect("it was opened").reports_success = false;
-    Wait(Cause::Connection { cookie }, None)
+    connection.reports_success = false;
+    Ok(Block(Cause::Connect { cookie }, None))
 }
 
-pub(crate) fn getsockname(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
-    let [file, address, length, ..] = call.arguments();
-    let Some((_, cookie)) = supervisor.socket(id, file) else { return Make };
-    let Socket { local, is_v6, .. } = supervisor.network.as_ref().expect("it has sockets").sockets[&cookie];
-    supervisor.write_address(id, [address, length], local.unwrap_or(ANYWHERE), is_v6);
-    Answer(0)
+pub fn getsockname(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    get_name(supervisor, tid, syscall, |socket| Ok(socket.local.unwrap_or(WILDCARD)))
 }
 
-pub(crate) fn getpeername(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
-    let [file, address, length, ..] = call.arguments();
-    let Some((_, cookie)) = supervisor.socket(id, file) else { return Make };
-    let Socket { remote, is_v6, .. } = supervisor.network.as_ref().expect("it has sockets").sockets[&cookie];
-    let Some(remote) = remote else { return refuse(Errno::NOTCONN) };
-    supervisor.write_address(id, [address, length], remote, is_v6);
-    Answer(0)
+pub fn getpeername(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    get_name(supervisor, tid, syscall, |socket| socket.remote.ok_or(Errno::NOTCONN))
 }
 
-pub(crate) fn setsockopt(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
-    let [file, level, name, value, length, _] = call.arguments();
-    let Some((_, cookie)) = supervisor.socket(id, file) else { return Make };
-    if let Some(error) = missing_option(level, name) {
-        return refuse(error);
-    }
-    let value = supervisor.memory_of(id).read(value, LONGEST_OPTION.min(length as usize));
-    let network = supervisor.network.as_mut().expect("it has sockets");
-    network.sockets.get_mut(&cookie).expect("it is there").options.insert((level, name), value);
-    // The kernel keeps this one, for `waiting.rs`.
-    let is_limit = (level, name) == (libc::SOL_SOCKET as u64, libc::SO_RCVTIMEO as u64);
-    if is_limit { Make } else { Answer(0) }
+fn get_name(
+    supervisor: &Supervisor,
+    tid: Tid,
+    syscall: &Registers,
+    name_of: fn(&Socket) -> Result<SocketAddrV4, Errno>,
+) -> Handled {
+    let [_, address, length, ..] = syscall.args();
+    let Some(socket) = supervisor.ip_socket(tid, syscall.fd()) else { return Ok(PassThrough) };
+    let state = supervisor.network().socket(socket.cookie);
+    supervisor.write_with_length(tid, address, length, &state.encode(name_of(state)?))?;
+    Ok(Return(0))
 }
 
-pub(crate) fn getsockopt(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
-    let [file, level, name, value, length, _] = call.arguments();
-    let Some((_, cookie)) = supervisor.socket(id, file) else { return Make };
-    if let Some(error) = missing_option(level, name) {
-        return refuse(error);
-    }
-    let network = supervisor.network.as_mut().expect("it has sockets");
-    let socket = network.sockets.get_mut(&cookie).expect("it is there");
-    let of_socket = (level == libc::SOL_SOCKET as u64).then_some(name as i32);
-    let known = match of_socket {
-        Some(libc::SO_ERROR) => Some(socket.error.take().map_or(0, Errno::raw_os_error)),
-        Some(libc::SO_TYPE) => Some(if socket.is_stream { libc::SOCK_STREAM } else { libc::SOCK_DGRAM }),
-        Some(libc::SO_DOMAIN) => Some(if socket.is_v6 { libc::AF_INET6 } else { libc::AF_INET }),
-        Some(libc::SO_PROTOCOL) => Some(if socket.is_stream { libc::IPPROTO_TCP } else { libc::IPPROTO_UDP }),
-        Some(libc::SO_ACCEPTCONN) => Some(i32::from(socket.listens)),
+/// Options are stored for `getsockopt`. Only a few have an effect.
+pub fn setsockopt(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [_, level, name, value, length, _] = syscall.args();
+    let (level, name) = (level as i32, name as i32);
+    let Some(socket) = supervisor.ip_socket(tid, syscall.fd()) else { return Ok(PassThrough) };
+    check_option(level, name)?;
+    let value = supervisor.memory(tid).read_bytes(value, MAX_OPTION_BYTES.min(length as u32 as usize))?;
+    supervisor.network_mut().socket_mut(socket.cookie).options.insert((level, name), value);
+    // `syscalls/read.rs` asks the kernel for this one.
+    Ok(if (level, name) == (libc::SOL_SOCKET, libc::SO_RCVTIMEO) { PassThrough } else { Return(0) })
+}
+
+pub fn getsockopt(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [_, level, name, value, length, _] = syscall.args();
+    let (level, name) = (level as i32, name as i32);
+    let Some(socket) = supervisor.ip_socket(tid, syscall.fd()) else { return Ok(PassThrough) };
+    check_option(level, name)?;
+    let state = supervisor.network_mut().socket_mut(socket.cookie);
+    let computed = match (level == libc::SOL_SOCKET).then_some(name) {
+        Some(libc::SO_ERROR) => Some(state.error.take().map_or(0, Errno::raw_os_error)),
+        Some(libc::SO_TYPE) => Some(if state.is_stream { libc::SOCK_STREAM } else { libc::SOCK_DGRAM }),
+        Some(libc::SO_DOMAIN) => Some(if state.is_v6 { libc::AF_INET6 } else { libc::AF_INET }),
+        Some(libc::SO_PROTOCOL) => Some(if state.is_stream { libc::IPPROTO_TCP } else { libc::IPPROTO_UDP }),
+        Some(libc::SO_ACCEPTCONN) => Some(i32::from(state.is_listening)),
         _ => None,
     };
-    let bytes = match (known, socket.options.get(&(level, name))) {
-        (Some(known), _) => known.to_le_bytes().to_vec(),
-        (None, Some(set)) => set.clone(),
-        (None, None) => vec![0; 4],
+    let bytes = match (computed, state.options.get(&(level, name))) {
+        (None, Some(stored)) => stored.clone(),
+        (computed, _) => computed.unwrap_or(0).to_bytes(),
     };
-    supervisor.write_with_length(id, [value, length], &bytes);
-    Answer(0)
+    supervisor.write_with_length(tid, value, length, &bytes)?;
+    Ok(Return(0))
+}
+
+impl Supervisor {
+    /// Looks up an fd of a thread. Returns `None` unless the program takes it for an IP socket.
+    pub fn ip_socket(&self, tid: Tid, fd: Fd) -> Option<IpSocket> {
+        let network = self.network.as_ref()?;
+        let duplicate = self.tasks.process_of(tid).duplicate_fd(fd)?;
+        let cookie = socket_cookie(&duplicate).ok()?;
+        network.sockets.contains_key(&cookie).then_some(IpSocket { duplicate, cookie })
+    }
+
+    /// Returns the fd that a syscall has returned, and the cookie of its socket.
+    fn new_socket(&self, tid: Tid, result: i64) -> Option<(Fd, u64)> {
+        let fd = Fd::from_result(result)?;
+        Some((fd, socket_cookie(self.tasks.process_of(tid).duplicate_fd(fd)?).ok()?))
+    }
+
+    /// Writes as many bytes as the `socklen_t` at `length` allows, and stores the full length there.
+    pub fn write_with_length(&self, tid: Tid, buffer: Address, length: Address, bytes: &[u8]) -> Result<(), Errno> {
+        let memory = self.memory(tid);
+        let room = bytes.len().min(memory.read::<u32>(length)? as usize);
+        memory.write_bytes(buffer, &bytes[..room])?;
+        memory.write(length, &(bytes.len() as u32))
+    }
+
+    /// Records the `AF_UNIX` socket that the kernel has created in place of an IP socket.
+    pub fn register_socket(&mut self, tid: Tid, syscall: &Registers, result: i64) {
+        let Some((_, cookie)) = self.new_socket(tid, result) else { return };
+        let [family, kind, ..] = syscall.args().map(|arg| arg as i32);
+        let (is_v6, is_stream) = (family == libc::AF_INET6, kind & SOCK_TYPE_MASK == libc::SOCK_STREAM);
+        self.network_mut().sockets.insert(cookie, Socket { is_v6, is_stream, ..Socket::default() });
+    }
+
+    /// Lets an `accept` proceed. On an IP socket, keeps the kernel from reporting an `AF_UNIX` peer.
+    pub fn accept(&self, tid: Tid, syscall: &Registers) -> Action {
+        let [_, address, length, ..] = syscall.args();
+        let Some(listener) = self.ip_socket(tid, syscall.fd()) else { return PassThrough };
+        let (memory, size) = (self.memory(tid), self.network().socket(listener.cookie).encode(WILDCARD).len());
+        let check_pointers = || {
+            memory.check_writable(address, size.min(memory.read::<u32>(length)? as usize))?;
+            memory.check_writable(length, size_of::<u32>())
+        };
+        // With a bad pointer Linux drops the connection, and only the kernel can take back the new
+        // fd. An address with a null length makes it do that, and fail with `EFAULT`.
+        let address = if address != NULL && check_pointers().is_err() { address } else { NULL };
+        Rewrite(syscall.with_arg(1, address).with_arg(2, NULL), OnExit::RegisterAccepted)
+    }
+
+    /// Records the socket that `accept` has returned, and writes the peer's address.
+    pub fn register_accepted(&mut self, tid: Tid, syscall: &Registers, result: i64) {
+        let accepted = self.new_socket(tid, result);
+        let is_dequeued = accepted.is_some() || result == failure(Errno::FAULT);
+        let Some(listener) = self.ip_socket(tid, syscall.fd()).filter(|_| is_dequeued) else { return };
+        let pid = self.tasks[tid].pid;
+        let network = self.network_mut();
+        let Socket { is_v6, local, .. } = *network.socket(listener.cookie);
+        let id = local.and_then(|local| network.listeners.get_mut(&(local, is_v6))?.accept_queue.pop_front());
+        let Some((fd, cookie)) = accepted else { return };
+        let (local, remote) =
+            id.and_then(|id| network.connections.get_mut(&id)).map_or((local, WILDCARD), |connection| {
+                connection.owner = Some(Owner { cookie, pid, fd });
+                (Some(connection.local), connection.remote)
+            });
+        let socket = Socket { is_v6, is_stream: true, local, remote: Some(remote), ..Socket::default() };
+        let peer = socket.encode(remote);
+        network.sockets.insert(cookie, socket);
+        let [_, address, length, ..] = syscall.args();
+        if address != NULL {
+            // `accept` has checked both pointers.
+            let _ = self.write_with_length(tid, address, length, &peer);
+        }
+    }
+
+    /// Shows the program the end of a handshake, or a reset.
+    pub fn on_connection_event(&mut self, event: ConnectionEvent) {
+        match event {
+            ConnectionEvent::Handshake(cookie, error) => {
+                if error.is_some() {
+                    self.network_mut().remove_connection_of(cookie);
+                }
+                let is_connecting =
+                    |cause: &Cause| matches!(cause, Cause::Connect { cookie: other } if *other == cookie);
+                if let Some(tid) = self.tasks.blocked_on(is_connecting).first() {
+                    self.wake(*tid, error.map_or(0, failure));
+                } else if let Some(socket) = self.network_mut().sockets.get_mut(&cookie) {
+                    socket.error = error;
+                }
+            }
+            ConnectionEvent::Reset(Owner { cookie, pid, fd }) => {
+                // The kernel reports `ECONNRESET` if the supervisor closes its end with unread data.
+                let duplicate = self.tasks.process(pid).and_then(|process| process.duplicate_fd(fd));
+                if let Some(duplicate) = duplicate.filter(|duplicate| socket_cookie(duplicate) == Ok(cookie)) {
+                    let _ = send(&duplicate, &[0], SendFlags::DONTWAIT | SendFlags::NOSIGNAL);
+                }
+                self.network_mut().remove_connection_of(cookie);
+            }
+        }
+    }
+}
+
+impl Network {
+    pub(super) fn socket(&self, cookie: u64) -> &Socket {
+        self.sockets.get(&cookie).expect("the socket is registered")
+    }
+
+    pub(super) fn socket_mut(&mut self, cookie: u64) -> &mut Socket {
+        self.sockets.get_mut(&cookie).expect("the socket is registered")
+    }
+
+    fn remove_connection_of(&mut self, cookie: u64) {
+        if let Some((&id, _)) = self.connections.iter().find(|(_, connection)| connection.cookie() == Some(cookie)) {
+            self.remove_connection(id);
+        }
+    }
+
+    /// Returns the local address of a socket, after binding it to an ephemeral port if it has none.
+    pub(super) fn autobind(&mut self, socket: &IpSocket) -> Result<SocketAddrV4, Errno> {
+        self.socket(socket.cookie).local.map_or_else(|| self.bind(socket, WILDCARD), Ok)
+    }
+
+    /// Binds a socket, and returns its address. Port 0 asks for an ephemeral port.
+    fn bind(&mut self, socket: &IpSocket, wanted: SocketAddrV4) -> Result<SocketAddrV4, Errno> {
+        let ip = *wanted.ip();
+        if !ip.is_unspecified() && !self.nic.is_local(ip) {
+            return Err(Errno::ADDRNOTAVAIL);
+        }
+        let Socket { local: None, is_v6, is_stream, .. } = *self.socket(socket.cookie) else {
+            return Err(Errno::INVAL);
+        };
+        let (address, name) = loop {
+            let address = SocketAddrV4::new(ip, if wanted.port() == 0 { self.ephemeral_port() } else { wanted.port() });
+            let name = abstract_name(address, is_v6);
+            // The name encodes the address, so the kernel detects conflicts.
+            match rustix::net::bind(&socket.duplicate, &SocketAddrUnix::new_abstract_name(&name)?) {
+                Err(Errno::ADDRINUSE) if wanted.port() == 0 => {}
+                bound => break bound.map(|()| (address, name))?,
+            }
+        };
+        if !is_stream {
+            self.open_udp(socket.cookie, name)?;
+        }
+        self.socket_mut(socket.cookie).local = Some(address);
+        Ok(address)
+    }
 }

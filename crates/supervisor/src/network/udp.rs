@@ -1,15 +1,15 @@
-//! UDP: the sockets of the program for datagrams.
+//! The program's UDP sockets.
 //!
-//! Each has a port and an end at the supervisor. A datagram with an address stops the program at its call, and becomes a
-//! packet there. One without an address goes to the end by itself, because the kernel connects a socket with its end when the
-//! program connects it. What arrives is written to the end, and `senders` says from whom it is: every call that reads from a
-//! socket stops the program, so the supervisor knows what was read.
+//! Each bound socket has a peer `AF_UNIX` socket in the supervisor, its end. A send with an address
+//! is emulated, and becomes a packet at once. One without goes through the kernel to the end. What
+//! arrives is written to the end, and `senders` remembers the source. Every read of a socket is
+//! intercepted, so that queue stays in step with the kernel's.
 //!
-//! What finds no socket is answered as Linux does it, and a connected socket then has the error `ECONNREFUSED`.
+//! A datagram for a closed port is answered with ICMP, and a connected sender gets `ECONNREFUSED`.
 //!
-//! Deliberately missing: multicast and broadcast, several sockets at one port, ancillary data such as `IP_PKTINFO`, and
-//! segmentation by the kernel. The calls that want these get an error. A socket that sends without any address gets `ENOTCONN`
-//! and not `EDESTADDRREQ`, and after it was separated from its peer the datagram is lost without an error.
+//! Deliberately missing: multicast, broadcast, `SO_REUSEPORT`, ancillary data such as `IP_PKTINFO`,
+//! and segmentation offload. Asking for these is an error. Sending without any destination fails
+//! with `ENOTCONN` and not `EDESTADDRREQ`; after a disconnect, the datagram is silently lost.
 
 use std::collections::VecDeque;
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -28,58 +28,55 @@ use smoltcp::wire::{
 };
 use splitbrain_core::addresses::is_ipv4_alias;
 
+use crate::abi::{Address, Iovec, Mmsghdr, Msghdr, NULL, field_address};
+use crate::ids::Tid;
 use crate::network::Network;
-use crate::network::calls::{ANYWHERE, Socket, bind_socket, refuse};
-use crate::registers::Registers;
+use crate::network::sockets::{IpSocket, Sockaddr, Socket, or_localhost};
+use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
-use crate::thread::Decision::{self, Answer, Make, MakeAs};
-use crate::thread::{AtEnd, Task};
+use crate::syscalls::read::recv_flags;
+use crate::thread::Action::{PassThrough, Return, Rewrite};
+use crate::thread::{Handled, OnExit};
 
-/// The longest datagram of IPv4.
-const LONGEST_DATAGRAM: usize = 65_507;
-/// How many datagrams are in a socket of the program at once. The kernel has room for 11, or more where it is told so.
-const MOST_IN_SOCKET: usize = 10;
-/// How many bytes wait for a socket before further datagrams are lost, and what Linux counts beside the text of each.
-const MOST_WAITING_BYTES: usize = 212_992;
-const BYTES_BESIDE_TEXT: usize = 768;
+/// The largest UDP payload in IPv4.
+const MAX_PAYLOAD_BYTES: usize = 65_507;
+/// How many datagrams the program's socket holds at once: the default of `max_dgram_qlen`.
+const MAX_QUEUED_IN_SOCKET: usize = 10;
+/// The default of `SO_RCVBUF`, beyond which datagrams are dropped, and Linux's overhead for each.
+const RECEIVE_BUFFER_BYTES: usize = 212_992;
+const OVERHEAD_BYTES: usize = 768;
 /// How many messages one `sendmmsg` can send.
-const MOST_MESSAGES: u64 = 1_024;
+const MAX_MESSAGES: u64 = 1_024;
 const HOP_LIMIT: u8 = 64;
 
-/// The places in a `msghdr`, and behind it the length that `sendmmsg` and `recvmmsg` write.
-const NAME_LENGTH: u64 = 8;
-const TEXTS: u64 = 16;
-const TRANSFERRED: u64 = 56;
-const MESSAGE_BYTES: u64 = 64;
-
-/// What arrives at a socket: a datagram from this sender, or an error about one that the program has sent.
+/// A datagram from this sender, or an ICMP error about one that the program has sent.
 struct Arrival {
     sender: Result<SocketAddrV4, Errno>,
-    text: Vec<u8>,
+    payload: Vec<u8>,
 }
 
-/// The datagrams of a socket that has a port.
-pub(super) struct Datagrams {
-    /// The supervisor's end of the program's socket, and its name for the kernel.
+/// The supervisor's side of a bound UDP socket.
+pub struct UdpEndpoint {
+    /// The supervisor's end of the program's socket, and its abstract name.
     end: OwnedFd,
     end_name: Vec<u8>,
-    /// The name of the program's socket.
+    /// The abstract name of the program's socket.
     name: Vec<u8>,
     /// What the program's socket has no room for yet.
-    waiting: VecDeque<Arrival>,
-    /// Where the datagrams in the program's socket come from. An empty one stands for an error.
+    backlog: VecDeque<Arrival>,
+    /// The sources of the datagrams in the program's socket. An error is queued there as an empty one.
     senders: VecDeque<Result<SocketAddrV4, Errno>>,
 }
 
-impl Datagrams {
-    /// Returns the datagrams of the program's socket with this name.
+impl UdpEndpoint {
+    /// Creates the end for the program's socket with this name.
     fn new(name: Vec<u8>, cookie: u64) -> Result<Self, Errno> {
         let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
         let end = socket_with(AddressFamily::UNIX, SocketType::DGRAM, flags, None)?;
         let end_name = format!("splitbrain-{}-end-{cookie}", std::process::id()).into_bytes();
         bind(&end, &SocketAddrUnix::new_abstract_name(&end_name)?)?;
-        let own = Self { end, end_name, name, waiting: VecDeque::new(), senders: VecDeque::new() };
-        if own.is_open() { Ok(own) } else { Err(Errno::ADDRNOTAVAIL) }
+        let endpoint = Self { end, end_name, name, backlog: VecDeque::new(), senders: VecDeque::new() };
+        if endpoint.is_open() { Ok(endpoint) } else { Err(Errno::ADDRNOTAVAIL) }
     }
 
     /// Connects the end with the program's socket. Returns whether that is still open.
@@ -87,24 +84,24 @@ impl Datagrams {
         SocketAddrUnix::new_abstract_name(&self.name).is_ok_and(|name| connect(&self.end, &name).is_ok())
     }
 
-    /// Takes what has arrived for the program, if there is room.
+    /// Queues an arrival, or drops it if the receive buffer is full.
     fn push(&mut self, arrival: Arrival) {
-        let waiting: usize = self.waiting.iter().map(|arrival| arrival.text.len() + BYTES_BESIDE_TEXT).sum();
-        if waiting < MOST_WAITING_BYTES {
-            self.waiting.push_back(arrival);
-            self.hand_over();
+        let backlog: usize = self.backlog.iter().map(|arrival| arrival.payload.len() + OVERHEAD_BYTES).sum();
+        if backlog < RECEIVE_BUFFER_BYTES {
+            self.backlog.push_back(arrival);
+            self.flush_backlog();
         }
     }
 
-    /// Writes to the program's socket what that has room for.
-    fn hand_over(&mut self) {
-        while self.senders.len() < MOST_IN_SOCKET
-            && let Some(arrival) = self.waiting.pop_front()
+    /// Moves as much of the backlog to the program's socket as fits.
+    fn flush_backlog(&mut self) {
+        while self.senders.len() < MAX_QUEUED_IN_SOCKET
+            && let Some(arrival) = self.backlog.pop_front()
         {
-            match send(&self.end, &arrival.text, SendFlags::DONTWAIT | SendFlags::NOSIGNAL) {
+            match send(&self.end, &arrival.payload, SendFlags::DONTWAIT | SendFlags::NOSIGNAL) {
                 Ok(_) => self.senders.push_back(arrival.sender),
-                // The program reads what is there, and then gets this one.
-                Err(Errno::AGAIN) if !self.senders.is_empty() => return self.waiting.push_front(arrival),
+                // Try again after the program's next read.
+                Err(Errno::AGAIN) if !self.senders.is_empty() => return self.backlog.push_front(arrival),
                 // The program has closed its socket.
                 Err(_) => {}
             }
@@ -113,53 +110,53 @@ impl Datagrams {
 }
 
 impl Network {
-    /// Prepares a socket of the program for datagrams, now that it has a port, and forgets those that were closed.
-    pub(super) fn open_datagrams(&mut self, cookie: u64, name: Vec<u8>) -> Result<(), Errno> {
-        self.take_datagrams_of_program();
-        let (sockets, new) = (&mut self.sockets, Datagrams::new(name, cookie)?);
-        self.datagrams.retain(|cookie, datagrams| {
-            let is_open = datagrams.name != new.name && datagrams.is_open();
+    /// Creates the endpoint of a socket that has just been bound, and drops those of closed sockets.
+    pub(super) fn open_udp(&mut self, cookie: u64, name: Vec<u8>) -> Result<(), Errno> {
+        self.flush_connected_udp();
+        let (sockets, new) = (&mut self.sockets, UdpEndpoint::new(name, cookie)?);
+        self.udp.retain(|cookie, endpoint| {
+            let is_open = endpoint.name != new.name && endpoint.is_open();
             if !is_open {
                 sockets.remove(cookie);
             }
             is_open
         });
-        self.datagrams.insert(cookie, new);
+        self.udp.insert(cookie, new);
         Ok(())
     }
 
     /// Sends what the program has written to connected sockets. Returns whether there was anything.
-    pub(super) fn take_datagrams_of_program(&mut self) -> bool {
-        let (mut taken, mut text) = (Vec::new(), Vec::new());
-        for (cookie, datagrams) in &self.datagrams {
+    pub(super) fn flush_connected_udp(&mut self) -> bool {
+        let (mut taken, mut payload) = (Vec::new(), Vec::new());
+        for (cookie, endpoint) in &self.udp {
             let Socket { local: Some(local), remote: Some(remote), .. } = &self.sockets[cookie] else { continue };
-            text.resize(LONGEST_DATAGRAM + 1, 0);
-            while let Ok((length, _)) = recv(&datagrams.end, &mut text[..], RecvFlags::DONTWAIT) {
-                taken.push((*local, *remote, text[..length].to_vec()));
+            payload.resize(MAX_PAYLOAD_BYTES + 1, 0);
+            while let Ok((length, _)) = recv(&endpoint.end, &mut payload[..], RecvFlags::DONTWAIT) {
+                taken.push((*local, *remote, payload[..length].to_vec()));
             }
         }
-        for (local, remote, text) in &taken {
-            self.send_datagram(*local, *remote, text);
+        for (local, remote, payload) in &taken {
+            self.send_datagram(*local, *remote, payload);
         }
         !taken.is_empty()
     }
 
-    /// Returns the address from which a socket reaches another, or an error if there is no way.
+    /// Returns the source address for datagrams from `local` to `to`, if there is a route.
     fn source(&self, local: SocketAddrV4, to: SocketAddrV4) -> Result<SocketAddrV4, Errno> {
-        let is_near = to.ip().is_loopback();
-        if !is_near && !Ipv4Cidr::new(self.wire.address, 8).contains_addr(to.ip()) {
+        let is_loopback = to.ip().is_loopback();
+        if !is_loopback && !Ipv4Cidr::new(self.nic.address, 8).contains_addr(to.ip()) {
             return Err(Errno::NETUNREACH);
         }
         match local.ip() {
-            ip if ip.is_unspecified() => Ok(SocketAddrV4::new(self.wire.source_for(*to.ip()), local.port())),
-            ip if ip.is_loopback() && !self.wire.is_own(*to.ip()) => Err(Errno::INVAL),
+            ip if ip.is_unspecified() => Ok(SocketAddrV4::new(self.nic.source_for(*to.ip()), local.port())),
+            ip if ip.is_loopback() && !self.nic.is_local(*to.ip()) => Err(Errno::INVAL),
             _ => Ok(local),
         }
     }
 
-    /// Sends a datagram. One that is too long gets lost.
-    fn send_datagram(&mut self, from: SocketAddrV4, to: SocketAddrV4, text: &[u8]) {
-        if text.len() > LONGEST_DATAGRAM {
+    /// Sends a datagram. One that is too long is dropped.
+    fn send_datagram(&mut self, from: SocketAddrV4, to: SocketAddrV4, payload: &[u8]) {
+        if payload.len() > MAX_PAYLOAD_BYTES {
             return;
         }
         let ports = UdpRepr { src_port: from.port(), dst_port: to.port() };
@@ -167,43 +164,43 @@ impl Network {
             src_addr: *from.ip(),
             dst_addr: *to.ip(),
             next_header: IpProtocol::Udp,
-            payload_len: UDP_HEADER_LEN + text.len(),
+            payload_len: UDP_HEADER_LEN + payload.len(),
             hop_limit: HOP_LIMIT,
         };
-        let before = self.wire.arrived.len();
-        self.wire.send(&header, |payload| {
+        let before = self.nic.rx_queue.len();
+        self.nic.send(&header, |bytes| {
             let (from, to) = (header.src_addr.into(), header.dst_addr.into());
-            let write = |into: &mut [u8]| into.copy_from_slice(text);
-            let mut packet = UdpPacket::new_unchecked(payload);
-            ports.emit(&mut packet, &from, &to, text.len(), write, &ChecksumCapabilities::default());
+            let write = |into: &mut [u8]| into.copy_from_slice(payload);
+            let mut packet = UdpPacket::new_unchecked(bytes);
+            ports.emit(&mut packet, &from, &to, payload.len(), write, &ChecksumCapabilities::default());
         });
-        // What a node sends to itself is there at once, and so is the answer that there is no socket.
-        while self.wire.arrived.len() > before {
-            let packet = self.wire.arrived.pop_back().expect("there are more than before");
-            self.take_packet(&packet);
+        // Loopback delivery is immediate, and so is its ICMP error.
+        while self.nic.rx_queue.len() > before {
+            let packet = self.nic.rx_queue.pop_back().expect("there are more than before");
+            self.receive_packet(&packet);
         }
     }
 
-    /// Takes the next packet if it is about datagrams. Returns whether the program has something new to read then.
-    pub(super) fn take_datagram(&mut self) -> Option<bool> {
-        let packet = self.wire.arrived.pop_front()?;
-        let taken = self.take_packet(&packet);
+    /// Handles the next packet if it is UDP or ICMP, and then returns whether a socket became readable.
+    pub(super) fn receive_next_datagram(&mut self) -> Option<bool> {
+        let packet = self.nic.rx_queue.pop_front()?;
+        let taken = self.receive_packet(&packet);
         if taken.is_none() {
-            self.wire.arrived.push_front(packet);
+            self.nic.rx_queue.push_front(packet);
         }
         taken
     }
 
-    fn take_packet(&mut self, packet: &[u8]) -> Option<bool> {
-        // What is damaged gets lost.
+    fn receive_packet(&mut self, packet: &[u8]) -> Option<bool> {
+        // A malformed datagram is dropped.
         match Ipv4Packet::new_checked(packet).ok()?.next_header() {
             IpProtocol::Udp => Some(self.on_datagram(packet).unwrap_or(false)),
-            IpProtocol::Icmp => Some(self.on_error(packet).unwrap_or(false)),
+            IpProtocol::Icmp => Some(self.on_icmp(packet).unwrap_or(false)),
             _ => None,
         }
     }
 
-    /// Gives a datagram to its socket, or answers that there is none.
+    /// Delivers a datagram to its socket, or replies with ICMP "port unreachable".
     fn on_datagram(&mut self, packet: &[u8]) -> Option<bool> {
         let checksums = ChecksumCapabilities::default();
         let packet = Ipv4Packet::new_checked(packet).ok()?;
@@ -213,15 +210,15 @@ impl Network {
         let ports = UdpRepr::parse(&datagram, &from.into(), &to.into(), &checksums).ok()?;
         let (from, to) = (SocketAddrV4::new(from, ports.src_port), SocketAddrV4::new(to, ports.dst_port));
         while let Some(cookie) = self.socket_for(from, to) {
-            let datagrams = self.datagrams.get_mut(&cookie)?;
-            if datagrams.is_open() {
-                datagrams.push(Arrival { sender: Ok(from), text: datagram.payload().to_vec() });
+            let endpoint = self.udp.get_mut(&cookie)?;
+            if endpoint.is_open() {
+                endpoint.push(Arrival { sender: Ok(from), payload: datagram.payload().to_vec() });
                 return Some(true);
             }
-            self.datagrams.remove(&cookie);
+            self.udp.remove(&cookie);
             self.sockets.remove(&cookie);
         }
-        // The beginning of a datagram is enough for its sender.
+        // The sender needs only the UDP header to find its socket.
         let header = Ipv4Repr { payload_len: UDP_HEADER_LEN, ..header };
         let data = &packet.payload()[..UDP_HEADER_LEN];
         let error = Icmpv4Repr::DstUnreachable { reason: Icmpv4DstUnreachable::PortUnreachable, header, data };
@@ -232,26 +229,26 @@ impl Network {
             payload_len: error.buffer_len(),
             hop_limit: HOP_LIMIT,
         };
-        self.wire.send(&answer, |payload| error.emit(&mut Icmpv4Packet::new_unchecked(payload), &checksums));
+        self.nic.send(&answer, |payload| error.emit(&mut Icmpv4Packet::new_unchecked(payload), &checksums));
         Some(false)
     }
 
-    /// Returns the socket for a datagram: rather one that is connected, or bound to the address, than one for all.
+    /// Returns the socket for a datagram. It prefers a connected one, then one with a specific address.
     fn socket_for(&self, from: SocketAddrV4, to: SocketAddrV4) -> Option<u64> {
-        let fitting = self.datagrams.keys().filter_map(|cookie| {
+        let fitting = self.udp.keys().filter_map(|cookie| {
             let socket = &self.sockets[cookie];
             let Socket { local, remote, is_v6, .. } = socket;
             let local = local.filter(|local| local.port() == to.port())?;
-            let is_everywhere = local.ip().is_unspecified();
-            let fits = (is_everywhere || local.ip() == to.ip()) && remote.is_none_or(|remote| remote == from);
+            let is_wildcard = local.ip().is_unspecified();
+            let fits = (is_wildcard || local.ip() == to.ip()) && remote.is_none_or(|remote| remote == from);
             let takes_family = if is_ipv4_alias(*to.ip()) { *is_v6 } else { !socket.is_v6_only() };
-            (fits && takes_family).then_some((remote.is_some(), !is_everywhere, !is_v6, *cookie))
+            (fits && takes_family).then_some((remote.is_some(), !is_wildcard, !is_v6, *cookie))
         });
         fitting.max().map(|(.., cookie)| cookie)
     }
 
-    /// Tells a connected socket that another node has no socket for its datagrams.
-    fn on_error(&mut self, packet: &[u8]) -> Option<bool> {
+    /// Reports an ICMP "unreachable" to a connected socket.
+    fn on_icmp(&mut self, packet: &[u8]) -> Option<bool> {
         let packet = Ipv4Packet::new_checked(packet).ok()?;
         let error = Icmpv4Packet::new_checked(packet.payload()).ok()?;
         let error = Icmpv4Repr::parse(&error, &ChecksumCapabilities::default()).ok()?;
@@ -260,243 +257,217 @@ impl Network {
         let from = SocketAddrV4::new(header.src_addr, ports.src_port());
         let to = SocketAddrV4::new(header.dst_addr, ports.dst_port());
         let cookie = self.socket_for(to, from).filter(|cookie| self.sockets[cookie].remote.is_some())?;
-        let datagrams = self.datagrams.get_mut(&cookie)?;
+        let endpoint = self.udp.get_mut(&cookie)?;
         // A socket has one error at a time.
-        if datagrams.senders.iter().chain(datagrams.waiting.iter().map(|arrival| &arrival.sender)).all(Result::is_ok) {
-            datagrams.push(Arrival { sender: Err(Errno::CONNREFUSED), text: Vec::new() });
+        if endpoint.senders.iter().chain(endpoint.backlog.iter().map(|arrival| &arrival.sender)).all(Result::is_ok) {
+            endpoint.push(Arrival { sender: Err(Errno::CONNREFUSED), payload: Vec::new() });
         }
         Some(true)
     }
 }
 
-/// Returns the error for an option that sockets do not have here: groups of receivers, and long texts that the kernel cuts
-/// into datagrams.
-pub(super) fn missing_option(level: u64, name: u64) -> Option<Errno> {
-    const JOIN_GROUP: i32 = 42;
-    const JOIN_SOURCE_GROUP: i32 = 46;
-    match (level as i32, name as i32) {
+/// Rejects the socket options for multicast and for segmentation offload.
+pub(super) fn check_option(level: i32, name: i32) -> Result<(), Errno> {
+    match (level, name) {
         (libc::IPPROTO_IP, libc::IP_ADD_MEMBERSHIP | libc::IP_ADD_SOURCE_MEMBERSHIP)
         | (libc::IPPROTO_IPV6, libc::IPV6_ADD_MEMBERSHIP)
-        | (libc::IPPROTO_IP | libc::IPPROTO_IPV6, JOIN_GROUP | JOIN_SOURCE_GROUP) => Some(Errno::NODEV),
-        (libc::IPPROTO_UDP, libc::UDP_SEGMENT | libc::UDP_GRO) => Some(Errno::NOPROTOOPT),
-        _ => None,
+        | (libc::IPPROTO_IP | libc::IPPROTO_IPV6, libc::MCAST_JOIN_GROUP | libc::MCAST_JOIN_SOURCE_GROUP) => {
+            Err(Errno::NODEV)
+        }
+        (libc::IPPROTO_UDP, libc::UDP_SEGMENT | libc::UDP_GRO) => Err(Errno::NOPROTOOPT),
+        _ => Ok(()),
     }
 }
 
 impl Supervisor {
-    /// Returns a copy of a socket from which a thread reads datagrams, and its cookie.
-    fn datagrams_of(&self, id: i32, call: &Registers) -> Option<(OwnedFd, u64)> {
-        let datagrams = &self.network.as_ref()?.datagrams;
-        // Most programs have none, and then need not wait for the question which socket it is.
-        let socket = if datagrams.is_empty() { None } else { self.socket(id, call.arguments()[0]) };
-        socket.filter(|(_, cookie)| datagrams.contains_key(cookie))
+    /// Returns the socket of a read, if that is a bound UDP socket.
+    fn udp_socket(&self, tid: Tid, syscall: &Registers) -> Option<IpSocket> {
+        // Most programs have none, and their reads should not pay for the lookup.
+        let endpoints = self.network.as_ref().map(|network| &network.udp).filter(|udp| !udp.is_empty())?;
+        self.ip_socket(tid, syscall.fd()).filter(|socket| endpoints.contains_key(&socket.cookie))
     }
 
-    /// Returns whether a call reads a datagram. The thread then stops again before it does.
-    pub(crate) fn reads_datagram(&self, id: i32, call: &Registers) -> bool {
-        self.datagrams_of(id, call).is_some()
+    pub fn reads_udp(&self, tid: Tid, syscall: &Registers) -> bool {
+        self.udp_socket(tid, syscall).is_some()
     }
 
-    /// Lets a thread read, if possible a datagram with its sender, whom the kernel does not know.
-    pub(crate) fn read_datagram(&mut self, id: i32, call: &Registers) -> Decision {
-        let Some((own, cookie)) = self.datagrams_of(id, call) else { return Make };
-        let [file, message, ..] = call.arguments();
-        let flags = flags_of(call);
-        if flags & libc::MSG_ERRQUEUE as u64 != 0 {
-            return refuse(Errno::AGAIN);
+    /// Lets a read proceed. On a UDP socket, keeps the kernel from reporting an `AF_UNIX` sender.
+    pub fn receive_datagram(&mut self, tid: Tid, syscall: &Registers) -> Handled {
+        let Some(socket) = self.udp_socket(tid, syscall) else { return Ok(PassThrough) };
+        // After this check, `EFAULT` from the kernel means that it has consumed a datagram.
+        self.check_read_args(tid, syscall)?;
+        let ([fd, message, ..], flags) = (syscall.args(), recv_flags(syscall));
+        if flags & libc::MSG_ERRQUEUE != 0 {
+            return Err(Errno::AGAIN);
         }
-        let network = self.network.as_mut().expect("it has sockets");
-        // A call that does not wait finds what another socket of the program has sent just now.
-        network.take_datagrams_of_program();
-        let datagrams = network.datagrams.get_mut(&cookie).expect("it is there");
-        if let Some(Err(error)) = datagrams.senders.front().copied() {
-            // An error of this call is ignored: the datagram is there, and empty.
-            let _ = recv(&own, &mut [0; 1], RecvFlags::DONTWAIT);
-            datagrams.senders.pop_front();
-            datagrams.hand_over();
-            return refuse(error);
+        let network = self.network_mut();
+        // A nonblocking read must find what another local socket has just sent.
+        network.flush_connected_udp();
+        let endpoint = network.udp.get_mut(&socket.cookie).expect("the socket is bound");
+        if let Some(Err(errno)) = endpoint.senders.front().copied() {
+            // Discard the empty datagram that stood for the error.
+            let _ = recv(&socket.duplicate, &mut [0; 1], RecvFlags::DONTWAIT);
+            endpoint.senders.pop_front();
+            endpoint.flush_backlog();
+            return Err(errno);
         }
-        let (changed, name) = match call.call() {
-            libc::SYS_recvfrom => (call.with(4, 0).with(5, 0), 0),
+        let (rewritten, msg_name) = match syscall.number() {
+            libc::SYS_recvfrom => (syscall.with_arg(4, NULL).with_arg(5, NULL), NULL),
             libc::SYS_recvmsg | libc::SYS_recvmmsg => {
-                let name = self.memory_of(id).number(message);
-                self.memory_of(id).write_numbers(message, &[0]);
-                // One message is an answer to a call that wants several.
-                let flags = flags & !(libc::MSG_WAITFORONE as u64);
-                (call.instead(libc::SYS_recvmsg, [file, message, flags, 0, 0, 0]), name)
+                let header: Msghdr = self.memory(tid).read(message)?;
+                self.tasks.process_of(tid).memory.poke(field_address!(message, Msghdr, msg_name), &NULL);
+                // `recvmmsg` may return a single message.
+                let flags = (flags & !libc::MSG_WAITFORONE) as u64;
+                (syscall.replaced_by(libc::SYS_recvmsg, [fd, message, flags, 0, 0, 0]), header.msg_name)
             }
-            _ => (*call, 0),
+            _ => (*syscall, NULL),
         };
-        MakeAs(changed, AtEnd { call: *call, task: Task::NoteDatagram { name } })
+        Ok(Rewrite(rewritten, OnExit::ReportSender { msg_name }))
     }
 
-    /// Writes the sender of a datagram that a thread has read. `name` is the address for that in a `msghdr`. Returns the
-    /// result of the call.
-    pub(crate) fn on_datagram(&mut self, id: i32, call: &Registers, name: u64, result: i64) -> i64 {
-        let [_, message, .., address, length] = call.arguments();
-        let has_message = [libc::SYS_recvmsg, libc::SYS_recvmmsg].contains(&call.call());
-        if has_message {
-            self.memory_of(id).write_numbers(message, &[name]);
-        }
-        let (Ok(read), Some((_, cookie))) = (u32::try_from(result), self.datagrams_of(id, call)) else { return result };
-        let network = self.network.as_mut().expect("it has sockets");
-        let datagrams = network.datagrams.get_mut(&cookie).expect("it is there");
-        let sender = if flags_of(call) & libc::MSG_PEEK as u64 == 0 {
-            let sender = datagrams.senders.pop_front();
-            datagrams.hand_over();
-            sender
-        } else {
-            datagrams.senders.front().copied()
-        };
-        let is_v6 = network.sockets[&cookie].is_v6;
-        let place = match call.call() {
-            libc::SYS_recvfrom => [address, length],
-            _ if has_message => [name, message + NAME_LENGTH],
-            _ => [0, 0],
-        };
-        if let Some(Ok(sender)) = sender {
-            self.write_address(id, place, sender, is_v6);
-        }
-        if call.call() == libc::SYS_recvmmsg {
-            self.memory_of(id).write(message + TRANSFERRED, &read.to_le_bytes());
-            return 1;
-        }
-        result
-    }
-
-    /// Connects a socket for datagrams, or separates it from its peer if the address has no family.
-    pub(super) fn connect_datagrams(&mut self, id: i32, own: &OwnedFd, cookie: u64, address: u64) -> Result<(), Errno> {
-        let has_family = self.memory_of(id).read(address, 2) != [0, 0];
-        let remote = if has_family { Some(near(self.read_address(id, address)?)) } else { None };
-        let mut local = self.port_of(own, cookie)?;
-        let network = self.network.as_mut().expect("it has sockets");
-        let was_bound_to_all =
-            std::mem::take(&mut network.sockets.get_mut(&cookie).expect("it is there").was_bound_to_all);
-        if !has_family && was_bound_to_all {
-            local.set_ip(Ipv4Addr::UNSPECIFIED);
-        }
-        let is_bound_to_all = local.ip().is_unspecified();
-        // What was sent before goes to the peer of that time.
-        network.take_datagrams_of_program();
-        let local = remote.map_or(Ok(local), |remote| network.source(local, remote))?;
-        if has_family {
-            connect(own, &SocketAddrUnix::new_abstract_name(&network.datagrams[&cookie].end_name)?)?;
-        }
-        let socket = network.sockets.get_mut(&cookie).expect("it is there");
-        (socket.local, socket.remote) = (Some(local), remote);
-        socket.was_bound_to_all = has_family && (is_bound_to_all || was_bound_to_all);
-        Ok(())
-    }
-
-    /// Returns the address of a socket for datagrams, which gets a port if it has none.
-    fn port_of(&mut self, own: &OwnedFd, cookie: u64) -> Result<SocketAddrV4, Errno> {
-        let local = |supervisor: &Self| supervisor.network.as_ref().and_then(|network| network.sockets[&cookie].local);
-        if local(self).is_none() {
-            bind_socket(self, own, cookie, ANYWHERE)?;
-        }
-        Ok(local(self).expect("it was bound"))
-    }
-
-    /// Sends a datagram to the address that stands at `name`, or to the peer of the socket if that is 0. Returns its length.
-    fn send_to(
+    /// Writes the source address of the datagram that a thread has read. Returns the final result.
+    pub fn report_sender(
         &mut self,
-        id: i32,
-        (own, cookie): (&OwnedFd, u64),
-        name: u64,
-        texts: &[(u64, u64)],
-    ) -> Result<usize, Errno> {
-        let peer = self.network.as_ref().and_then(|network| network.sockets[&cookie].remote);
-        let to = if name == 0 { peer.ok_or(Errno::DESTADDRREQ)? } else { near(self.read_address(id, name)?) };
-        let length = texts.iter().fold(0_u64, |sum, (_, length)| sum.saturating_add(*length));
-        let length = usize::try_from(length).ok().filter(|length| *length <= LONGEST_DATAGRAM).ok_or(Errno::MSGSIZE)?;
-        let memory = self.memory_of(id);
-        let text: Vec<_> = texts.iter().flat_map(|(address, length)| memory.read(*address, *length as usize)).collect();
-        if text.len() < length {
-            return Err(Errno::FAULT);
+        tid: Tid,
+        syscall: &Registers,
+        msg_name: Address,
+        result: i64,
+    ) -> Result<i64, Errno> {
+        let [_, message, .., src_addr, addrlen] = syscall.args();
+        let (address, length) = match syscall.number() {
+            libc::SYS_recvfrom => (src_addr, addrlen),
+            libc::SYS_recvmsg | libc::SYS_recvmmsg => {
+                self.tasks.process_of(tid).memory.poke(field_address!(message, Msghdr, msg_name), &msg_name);
+                (msg_name, field_address!(message, Msghdr, msg_namelen))
+            }
+            _ => (NULL, NULL),
+        };
+        let has_datagram = result >= 0 || result == failure(Errno::FAULT);
+        let Some(socket) = self.udp_socket(tid, syscall).filter(|_| has_datagram) else { return Ok(result) };
+        let endpoint = self.network_mut().udp.get_mut(&socket.cookie).expect("the socket is bound");
+        let sender = endpoint.senders.front().copied();
+        if recv_flags(syscall) & libc::MSG_PEEK == 0 {
+            endpoint.senders.pop_front();
+            endpoint.flush_backlog();
+        }
+        let Ok(received) = u32::try_from(result) else { return Ok(result) };
+        if let Some(Ok(sender)) = sender.filter(|_| address != NULL) {
+            self.write_with_length(tid, address, length, &self.network().socket(socket.cookie).encode(sender))?;
+        }
+        if syscall.number() == libc::SYS_recvmmsg {
+            self.memory(tid).write(field_address!(message, Mmsghdr, msg_len), &received)?;
+            return Ok(1);
+        }
+        Ok(result)
+    }
+
+    /// Emulates sending one datagram, to `name` or else to the socket's peer. Returns its length.
+    fn send_udp(
+        &mut self,
+        tid: Tid,
+        socket: &IpSocket,
+        name: Option<Sockaddr>,
+        iovecs: &[Iovec],
+    ) -> Result<u32, Errno> {
+        let to = match name {
+            Some(name) => or_localhost(name.parse()?),
+            None => self.network().socket(socket.cookie).remote.ok_or(Errno::DESTADDRREQ)?,
+        };
+        if Iovec::total_length(iovecs) > MAX_PAYLOAD_BYTES as u64 {
+            return Err(Errno::MSGSIZE);
         }
         if to.port() == 0 {
             return Err(Errno::INVAL);
         }
-        let local = self.port_of(own, cookie)?;
-        let network = self.network.as_mut().expect("it has sockets");
+        let mut payload = Vec::new();
+        for iovec in iovecs {
+            payload.append(&mut self.memory(tid).read_bytes(iovec.iov_base, iovec.iov_len as usize)?);
+        }
+        let network = self.network_mut();
+        let local = network.autobind(socket)?;
         let from = network.source(local, to)?;
         // Datagrams leave in the order in which the program has sent them.
-        network.take_datagrams_of_program();
-        network.send_datagram(from, to, &text);
-        Ok(length)
+        network.flush_connected_udp();
+        network.send_datagram(from, to, &payload);
+        Ok(payload.len() as u32)
     }
 
-    /// Sends what a `msghdr` describes.
-    fn send_message(&mut self, id: i32, socket: (&OwnedFd, u64), message: u64) -> Result<usize, Errno> {
-        let memory = self.memory_of(id);
-        let (texts, count) = (memory.number(message + TEXTS), memory.number(message + TEXTS + 8));
-        let texts = (0..count.min(MOST_MESSAGES)).map(|place| texts + 16 * place);
-        let texts: Vec<_> = texts.map(|place| (memory.number(place), memory.number(place + 8))).collect();
-        self.send_to(id, socket, memory.number(message), &texts)
+    /// Emulates sending what a `msghdr` describes. Ancillary data is only checked for faults.
+    fn send_message(&mut self, tid: Tid, socket: &IpSocket, header: &Msghdr) -> Result<u32, Errno> {
+        /// The default of `optmem_max`.
+        const MAX_CONTROL_BYTES: u64 = 1 << 17;
+        let memory = self.memory(tid);
+        let name_length = header.msg_namelen.min(Sockaddr::MAX_BYTES);
+        let has_name = header.msg_name != NULL && name_length > 0;
+        let name = has_name.then(|| Sockaddr::read(memory, header.msg_name, name_length.into())).transpose()?;
+        let iovecs = memory.read_iovecs(header.msg_iov, header.msg_iovlen)?;
+        memory.read_bytes(header.msg_control, header.msg_controllen.min(MAX_CONTROL_BYTES) as usize)?;
+        self.send_udp(tid, socket, name, &iovecs)
     }
 
-    fn is_stream(&self, cookie: u64) -> bool {
-        self.network.as_ref().is_some_and(|network| network.sockets[&cookie].is_stream)
-    }
-}
-
-/// Returns the flags of a call that reads.
-fn flags_of(call: &Registers) -> u64 {
-    match call.call() {
-        libc::SYS_recvfrom | libc::SYS_recvmmsg => call.arguments()[3],
-        libc::SYS_recvmsg => call.arguments()[2],
-        _ => 0,
+    /// Returns the socket of a send, if that is a UDP socket, bound or not.
+    fn sending_udp_socket(&self, tid: Tid, syscall: &Registers) -> Option<IpSocket> {
+        self.ip_socket(tid, syscall.fd()).filter(|socket| !self.network().socket(socket.cookie).is_stream)
     }
 }
 
-/// Returns this node where no address is named.
-fn near(to: SocketAddrV4) -> SocketAddrV4 {
-    if to.ip().is_unspecified() { SocketAddrV4::new(Ipv4Addr::LOCALHOST, to.port()) } else { to }
-}
-
-fn answer(sent: Result<usize, Errno>) -> Decision {
-    sent.map_or_else(refuse, |length| Answer(i64::try_from(length).expect("it is small")))
+impl Network {
+    /// Connects a UDP socket, or disconnects it if the address is `AF_UNSPEC`.
+    pub(super) fn connect_udp(&mut self, socket: &IpSocket, peer: &Sockaddr) -> Result<(), Errno> {
+        let remote = if peer.is_unspec() { None } else { Some(or_localhost(peer.parse()?)) };
+        let mut local = self.autobind(socket)?;
+        let was_wildcard = std::mem::take(&mut self.socket_mut(socket.cookie).was_bound_to_wildcard);
+        if remote.is_none() && was_wildcard {
+            local.set_ip(Ipv4Addr::UNSPECIFIED);
+        }
+        let is_wildcard = local.ip().is_unspecified();
+        // Earlier datagrams still go to the previous peer.
+        self.flush_connected_udp();
+        if let Some(remote) = remote {
+            local = self.source(local, remote)?;
+            connect(&socket.duplicate, &SocketAddrUnix::new_abstract_name(&self.udp[&socket.cookie].end_name)?)?;
+        }
+        let state = self.socket_mut(socket.cookie);
+        (state.local, state.remote) = (Some(local), remote);
+        state.was_bound_to_wildcard = remote.is_some() && (is_wildcard || was_wildcard);
+        Ok(())
+    }
 }
 
 /// `sendto` with an address.
-pub(crate) fn sendto(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
-    let [file, text, length, _, name, _] = call.arguments();
-    let Some((own, cookie)) = supervisor.socket(id, file) else { return Make };
-    if supervisor.is_stream(cookie) {
-        // TCP does not look at the address.
-        return MakeAs(call.with(4, 0).with(5, 0), AtEnd { call: *call, task: Task::RestoreArguments });
+pub fn sendto(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [_, iov_base, iov_len, _, dest_addr, addrlen] = syscall.args();
+    let Some(socket) = supervisor.ip_socket(tid, syscall.fd()) else { return Ok(PassThrough) };
+    let name = Sockaddr::read(supervisor.memory(tid), dest_addr, addrlen)?;
+    if supervisor.network().socket(socket.cookie).is_stream {
+        // TCP ignores the address, but `AF_UNIX` would reject it.
+        return Ok(Rewrite(syscall.with_arg(4, NULL).with_arg(5, 0), OnExit::RestoreArgs));
     }
-    answer(supervisor.send_to(id, (&own, cookie), name, &[(text, length)]))
+    Ok(Return(supervisor.send_udp(tid, &socket, Some(name), &[Iovec { iov_base, iov_len }])?.into()))
 }
 
-pub(crate) fn sendmsg(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
-    let [file, message, ..] = call.arguments();
-    // A connected socket sends by itself.
-    if supervisor.memory_of(id).number(message) == 0 {
-        return Make;
-    }
-    match supervisor.socket(id, file) {
-        Some((own, cookie)) if !supervisor.is_stream(cookie) => {
-            answer(supervisor.send_message(id, (&own, cookie), message))
-        }
-        _ => Make,
-    }
+pub fn sendmsg(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    // Without an address, or with a bad pointer, the kernel does the right thing.
+    let header = supervisor.memory(tid).read::<Msghdr>(syscall.args()[1]).ok();
+    let Some(header) = header.filter(|header| header.msg_name != NULL) else { return Ok(PassThrough) };
+    let Some(socket) = supervisor.sending_udp_socket(tid, syscall) else { return Ok(PassThrough) };
+    Ok(Return(supervisor.send_message(tid, &socket, &header)?.into()))
 }
 
-pub(crate) fn sendmmsg(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
-    let [file, messages, count, ..] = call.arguments();
-    let Some((own, cookie)) = supervisor.socket(id, file).filter(|(_, cookie)| !supervisor.is_stream(*cookie)) else {
-        return Make;
+pub fn sendmmsg(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [_, messages, count, ..] = syscall.args();
+    let Some(socket) = supervisor.sending_udp_socket(tid, syscall) else { return Ok(PassThrough) };
+    let mut send_one = |message: Address| {
+        let header = supervisor.memory(tid).read(message)?;
+        let length = supervisor.send_message(tid, &socket, &header)?;
+        supervisor.memory(tid).write(field_address!(message, Mmsghdr, msg_len), &length)
     };
-    let mut sent = 0;
-    for message in (0..count.min(MOST_MESSAGES)).map(|place| messages + MESSAGE_BYTES * place) {
-        match supervisor.send_message(id, (&own, cookie), message) {
-            Ok(length) => supervisor.memory_of(id).write(message + TRANSFERRED, &(length as u32).to_le_bytes()),
-            Err(error) if sent == 0 => return refuse(error),
-            // The program finds the error when it sends the rest.
-            Err(_) => break,
+    let count = count.min(MAX_MESSAGES);
+    for sent in 0..count {
+        if let Err(errno) = send_one(messages.wrapping_add(sent * size_of::<Mmsghdr>() as u64)) {
+            // After a success the error is dropped. The program meets it when it sends the rest.
+            return if sent == 0 { Err(errno) } else { Ok(Return(sent.cast_signed())) };
         }
-        sent += 1;
     }
-    Answer(sent)
+    Ok(Return(count.cast_signed()))
 }

@@ -1,187 +1,226 @@
-//! Futexes: the words by which threads wait for each other. Who has waited longest is woken first.
+//! Emulates futexes, with priority-inheritance locks and robust lists. Waiters wake in FIFO order.
+//!
+//! Deliberately missing: `FUTEX_WAIT_REQUEUE_PI` and `FUTEX_CMP_REQUEUE_PI`.
 
 use nix::libc;
+use rustix::io::Errno;
 
-use crate::date::ends_at_date;
+use crate::abi::{Address, NULL, RobustListHead, Timespec};
+use crate::ids::{Pid, Tid};
+use crate::memory::access_ok;
+use crate::process::{Mapping, mapping_at};
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::thread::Decision::{self, Answer, GiveUp, Wait};
-use crate::thread::{Cause, Futex, State, Wait as ThreadWait};
+use crate::syscalls::date::ends_at_date;
+use crate::thread::Action::{Block, PassThrough, Return, Unsupported};
+use crate::thread::{Cause, FutexKey, Handled, Wait};
+use crate::time::{ClockId, Nanoseconds};
 
-/// The clock that shows the date, and the one that counts from the start of the machine.
-const REAL_TIME: u64 = 0;
-const MONOTONIC: u64 = 1;
-/// The bits of an operation that are flags.
-const FLAGS: i32 = libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_CLOCK_REALTIME;
+/// `FUTEX_BITSET_MATCH_ANY`.
+pub const MATCH_ANY: u32 = u32::MAX;
+const OPTION_FLAGS: i32 = libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_CLOCK_REALTIME;
 
-/// The bits of a lock that hold the number of its owner.
-const OWNER: u32 = libc::FUTEX_TID_MASK;
-/// The error of a call that does not wait for a lock.
-const LOCKED: i64 = -(libc::EAGAIN as i64);
-
-/// Takes note of where a thread lists its robust locks.
-pub(super) fn set_robust_list(supervisor: &mut Supervisor, id: i32, call: &Registers) -> Decision {
-    supervisor.threads.get_mut(&id).expect("it runs").robust_locks = call.arguments()[0];
-    Decision::Make
+pub fn set_robust_list(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    supervisor.tasks[tid].robust_list = syscall.args()[0];
+    Ok(PassThrough)
 }
 
-/// Answers a call of `futex`.
-pub(super) fn futex(supervisor: &mut Supervisor, id: i32, registers: &Registers) -> Decision {
-    let [address, operation, value, time, other, last] = registers.arguments();
-    let (value, operation) = (value as u32, operation as i32);
-    let is_private = operation & libc::FUTEX_PRIVATE_FLAG != 0;
-    let futex = supervisor.futex(id, address, is_private);
-    match operation & !FLAGS {
-        waiting @ (libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET) => {
-            if supervisor.memory_of(id).word(address) != value {
-                return Answer(-i64::from(libc::EAGAIN));
+/// The arguments have the names of futex(2).
+pub fn futex(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [uaddr, op, val, val2, uaddr2, val3] = syscall.args();
+    let (op, val, val2, val3) = (op as i32, val as u32, val2 as u32, val3 as u32);
+    let command = op & !OPTION_FLAGS;
+    let deadline = read_deadline(supervisor, tid, syscall, command)?;
+    let key = futex_key(supervisor, tid, uaddr, op)?;
+    let memory = supervisor.memory(tid);
+    match command {
+        libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET => {
+            if memory.read::<u32>(uaddr)? != val {
+                return Err(Errno::AGAIN);
             }
-            let is_date = operation & libc::FUTEX_CLOCK_REALTIME != 0;
-            let clock = if is_date { REAL_TIME } else { MONOTONIC };
-            let is_absolute = waiting == libc::FUTEX_WAIT_BITSET;
-            let deadline = (time != 0).then(|| supervisor.deadline_in(id, time, is_absolute.then_some(clock)));
-            let mask = if is_absolute { last as u32 } else { u32::MAX };
-            Wait(Cause::Futex { futex, mask }, deadline)
+            let bitset = if command == libc::FUTEX_WAIT { MATCH_ANY } else { val3 };
+            Ok(Block(Cause::Futex { key, bitset }, deadline))
         }
-        libc::FUTEX_WAKE => Answer(supervisor.wake(&futex, u32::MAX, value)),
-        libc::FUTEX_WAKE_BITSET => Answer(supervisor.wake(&futex, last as u32, value)),
-        operation @ (libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE) => {
-            if operation == libc::FUTEX_CMP_REQUEUE && supervisor.memory_of(id).word(address) != last as u32 {
-                return Answer(-i64::from(libc::EAGAIN));
+        libc::FUTEX_WAKE => Ok(Return(supervisor.wake_futex(&key, MATCH_ANY, val))),
+        libc::FUTEX_WAKE_BITSET => Ok(Return(supervisor.wake_futex(&key, val3, val))),
+        libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
+            let key2 = futex_key(supervisor, tid, uaddr2, op)?;
+            if command == libc::FUTEX_CMP_REQUEUE && memory.read::<u32>(uaddr)? != val3 {
+                return Err(Errno::AGAIN);
             }
-            let woken = supervisor.wake(&futex, u32::MAX, value);
-            let other = supervisor.futex(id, other, is_private);
-            Answer(woken + supervisor.requeue(&futex, &other, time as u32))
+            Ok(Return(supervisor.wake_futex(&key, MATCH_ANY, val) + supervisor.requeue(&key, &key2, val2)))
         }
         libc::FUTEX_WAKE_OP => {
-            let word = supervisor.memory_of(id).word(other);
-            let (changed, holds) = operate(last as u32, word);
-            supervisor.memory_of(id).write(other, &changed.to_le_bytes());
-            let woken = supervisor.wake(&futex, u32::MAX, value);
-            let other = supervisor.futex(id, other, is_private);
-            Answer(woken + if holds { supervisor.wake(&other, u32::MAX, time as u32) } else { 0 })
+            let key2 = futex_key(supervisor, tid, uaddr2, op)?;
+            let (new_word, wakes_second) = apply_wake_op(val3, memory.read(uaddr2)?);
+            memory.write(uaddr2, &new_word)?;
+            let woken = supervisor.wake_futex(&key, MATCH_ANY, val);
+            Ok(Return(woken + if wakes_second { supervisor.wake_futex(&key2, MATCH_ANY, val2) } else { 0 }))
         }
-        operation @ (libc::FUTEX_LOCK_PI | libc::FUTEX_LOCK_PI2 | libc::FUTEX_TRYLOCK_PI) => {
-            let clock = if ends_at_date(registers) { REAL_TIME } else { MONOTONIC };
-            let deadline = (time != 0).then(|| supervisor.deadline_in(id, time, Some(clock)));
-            match supervisor.lock(id, address) {
-                LOCKED if operation != libc::FUTEX_TRYLOCK_PI => Wait(Cause::Futex { futex, mask: u32::MAX }, deadline),
-                result => Answer(result),
+        libc::FUTEX_LOCK_PI | libc::FUTEX_LOCK_PI2 | libc::FUTEX_TRYLOCK_PI => match supervisor.try_lock_pi(tid, uaddr)
+        {
+            Err(Errno::AGAIN) if command != libc::FUTEX_TRYLOCK_PI => {
+                Ok(Block(Cause::Futex { key, bitset: MATCH_ANY }, deadline))
             }
-        }
-        libc::FUTEX_UNLOCK_PI => {
-            supervisor.hand_over(id, address, &futex, 0);
-            Answer(0)
-        }
-        _ => GiveUp("a condition variable with priority inheritance"),
+            result => result.map(|()| Return(0)),
+        },
+        libc::FUTEX_UNLOCK_PI => supervisor.unlock_pi(tid, uaddr, &key, 0).map(|()| Return(0)),
+        _ => Ok(Unsupported("a condition variable with priority inheritance")),
     }
 }
 
-/// Carries out the operation of `FUTEX_WAKE_OP` on a word. Returns the new word, and whether the old one satisfies the
-/// comparison. Source: futex(2).
-fn operate(code: u32, word: u32) -> (u32, bool) {
-    let argument = code >> 12 & 0xfff;
-    let argument = if code >> 31 == 1 { 1 << (argument & 31) } else { argument };
-    let changed = match code >> 28 & 7 {
-        0 => argument,
-        1 => word.wrapping_add(argument),
-        2 => word | argument,
-        3 => word & !argument,
-        _ => word ^ argument,
+/// Reads the timeout of the commands that have one. Only that of `FUTEX_WAIT` is relative.
+fn read_deadline(
+    supervisor: &Supervisor,
+    tid: Tid,
+    syscall: &Registers,
+    command: i32,
+) -> Result<Option<Nanoseconds>, Errno> {
+    let timeout = syscall.args()[3];
+    match command {
+        libc::FUTEX_WAIT => supervisor.read_deadline(tid, timeout),
+        libc::FUTEX_WAIT_BITSET | libc::FUTEX_LOCK_PI | libc::FUTEX_LOCK_PI2 => {
+            let clock = if ends_at_date(syscall) { ClockId::REALTIME } else { ClockId::MONOTONIC };
+            let time = supervisor.memory(tid).read_optional::<Timespec>(timeout)?;
+            Ok(time.map(|time| supervisor.clock.deadline_at(clock, time)))
+        }
+        _ => Ok(None),
+    }
+}
+
+/// As the kernel's `get_futex_key`, which does not access the word of a private futex.
+fn futex_key(supervisor: &Supervisor, tid: Tid, address: Address, op: i32) -> Result<FutexKey, Errno> {
+    if !address.is_multiple_of(size_of::<u32>() as u64) {
+        return Err(Errno::INVAL);
+    }
+    access_ok(address)?;
+    if op & libc::FUTEX_PRIVATE_FLAG != 0 {
+        return Ok(FutexKey::Private(supervisor.tasks[tid].pid, address));
+    }
+    supervisor.memory(tid).read::<u32>(address)?;
+    Ok(supervisor.shared_futex_key(tid, address))
+}
+
+/// Applies the encoded operation of `FUTEX_WAKE_OP` to a word. Returns the new word, and whether
+/// the old one satisfies the encoded comparison. Source: futex(2).
+fn apply_wake_op(encoded: u32, word: u32) -> (u32, bool) {
+    let oparg = encoded >> 12 & 0xfff;
+    let oparg = if encoded >> 31 == 1 { 1 << (oparg & 31) } else { oparg };
+    let new_word = match (encoded >> 28 & 7).cast_signed() {
+        libc::FUTEX_OP_SET => oparg,
+        libc::FUTEX_OP_ADD => word.wrapping_add(oparg),
+        libc::FUTEX_OP_OR => word | oparg,
+        libc::FUTEX_OP_ANDN => word & !oparg,
+        _ => word ^ oparg,
     };
-    let compared = code & 0xfff;
-    let holds = match code >> 24 & 15 {
-        0 => word == compared,
-        1 => word != compared,
-        2 => word < compared,
-        3 => word <= compared,
-        4 => word > compared,
-        _ => word >= compared,
+    let cmparg = encoded & 0xfff;
+    let is_satisfied = match (encoded >> 24 & 15).cast_signed() {
+        libc::FUTEX_OP_CMP_EQ => word == cmparg,
+        libc::FUTEX_OP_CMP_NE => word != cmparg,
+        libc::FUTEX_OP_CMP_LT => word < cmparg,
+        libc::FUTEX_OP_CMP_LE => word <= cmparg,
+        libc::FUTEX_OP_CMP_GT => word > cmparg,
+        _ => word >= cmparg,
     };
-    (changed, holds)
+    (new_word, is_satisfied)
 }
 
 impl Supervisor {
-    /// Gives a thread a lock that names its owner, if it is free. Else the owner finds out that somebody waits.
-    fn lock(&self, thread: i32, address: u64) -> i64 {
-        let (memory, own) = (self.memory_of(thread), self.threads[&thread].number.cast_unsigned());
-        let word = memory.word(address);
-        let (changed, result) = match word & OWNER {
-            0 => (word | own, 0),
-            owner if owner == own => (word, -i64::from(libc::EDEADLK)),
-            _ => (word | libc::FUTEX_WAITERS, LOCKED),
-        };
-        memory.write(address, &changed.to_le_bytes());
-        result
-    }
-
-    /// Gives a lock that names its owner to the thread that has waited longest for it.
-    fn hand_over(&mut self, from: i32, address: u64, futex: &Futex, flags: u32) {
-        let waiting = self.waiting(|cause| matches!(cause, Cause::Futex { futex: other, .. } if other == futex));
-        let owner = waiting.first().map_or(0, |next| self.threads[next].number.cast_unsigned());
-        let waiters = if waiting.len() > 1 { libc::FUTEX_WAITERS } else { 0 };
-        self.memory_of(from).write(address, &(owner | waiters | flags).to_le_bytes());
-        waiting.first().into_iter().for_each(|next| self.end_wait(*next, 0));
-    }
-
-    /// Frees the robust locks of a process that ends.
-    pub(super) fn free_robust_locks_of(&mut self, process: i32) {
-        self.threads_of(process).into_iter().for_each(|thread| self.free_robust_locks(thread));
-    }
-
-    /// Frees the robust locks that a thread holds when it ends, and marks them for the next owner. The kernel does not find
-    /// them, since they name the virtual pid of the thread. Source: `Documentation/locking/robust-futexes.rst` of Linux.
-    pub(super) fn free_robust_locks(&mut self, id: i32) {
-        const MOST_LOCKS: usize = 2_048;
-        const INHERITS: u64 = 1;
-        let list = self.threads[&id].robust_locks;
-        if list == 0 {
-            return;
+    /// Returns the key of a futex without `FUTEX_PRIVATE_FLAG`, which depends on its mapping.
+    pub fn shared_futex_key(&self, tid: Tid, address: Address) -> FutexKey {
+        let pid = self.tasks[tid].pid;
+        match mapping_at(pid, address).filter(|mapping| mapping.is_shared) {
+            Some(Mapping { file_id, offset, .. }) => FutexKey::Shared { file_id, offset },
+            None => FutexKey::Private(pid, address),
         }
-        let memory = self.memory_of(id);
-        let (distance, unfinished) = (memory.number(list + 8), memory.number(list + 16));
-        let next =
-            |entry: &u64| Some(memory.number(entry & !INHERITS)).filter(|next| *next != 0 && next & !INHERITS != list);
-        let mut entries: Vec<_> = std::iter::successors(next(&list), next).take(MOST_LOCKS).collect();
-        entries.extend((unfinished != 0).then_some(unfinished));
+    }
+
+    /// Wakes up to `max` waiters whose bitset overlaps `wanted`. Returns how many.
+    pub fn wake_futex(&mut self, futex: &FutexKey, wanted: u32, max: u32) -> i64 {
+        let matches =
+            |cause: &Cause| matches!(cause, Cause::Futex { key, bitset } if key == futex && bitset & wanted != 0);
+        let mut waiters = self.tasks.blocked_on(matches);
+        waiters.truncate(max as usize);
+        waiters.iter().for_each(|tid| self.wake(*tid, 0));
+        waiters.len() as i64
+    }
+
+    fn waiters_of(&self, futex: &FutexKey) -> Vec<Tid> {
+        self.tasks.blocked_on(|cause| matches!(cause, Cause::Futex { key, .. } if key == futex))
+    }
+
+    /// Moves up to `max` waiters from one futex to another. Returns how many.
+    fn requeue(&mut self, from: &FutexKey, to: &FutexKey, max: u32) -> i64 {
+        let mut waiters = self.waiters_of(from);
+        waiters.truncate(max as usize);
+        for tid in &waiters {
+            if let Some(Wait { cause: Cause::Futex { key, .. }, .. }) = self.tasks[*tid].wait_mut() {
+                *key = to.clone();
+            }
+        }
+        waiters.len() as i64
+    }
+
+    /// Returns the value that marks a thread as the owner of a PI or robust futex.
+    fn owner_word(&self, tid: Tid) -> u32 {
+        self.tasks[tid].virtual_tid.0.cast_unsigned()
+    }
+
+    /// Takes a PI futex. If another thread owns it, sets `FUTEX_WAITERS` and fails with `EAGAIN`.
+    fn try_lock_pi(&self, tid: Tid, address: Address) -> Result<(), Errno> {
+        let memory = self.memory(tid);
+        let word: u32 = memory.read(address)?;
+        match word & libc::FUTEX_TID_MASK {
+            0 => memory.write(address, &(word | self.owner_word(tid))),
+            owner if owner == self.owner_word(tid) => Err(Errno::DEADLK),
+            _ => memory.write(address, &(word | libc::FUTEX_WAITERS)).and(Err(Errno::AGAIN)),
+        }
+    }
+
+    /// Hands a PI futex to its longest waiter, and sets `flags` in its word.
+    fn unlock_pi(&mut self, tid: Tid, address: Address, key: &FutexKey, flags: u32) -> Result<(), Errno> {
+        let waiters = self.waiters_of(key);
+        let owner = waiters.first().map_or(0, |next| self.owner_word(*next));
+        let contended = if waiters.len() > 1 { libc::FUTEX_WAITERS } else { 0 };
+        self.memory(tid).write(address, &(owner | contended | flags))?;
+        if let Some(next) = waiters.first() {
+            self.wake(*next, 0);
+        }
+        Ok(())
+    }
+
+    /// Releases the robust futexes of a process that is about to exit.
+    pub fn release_robust_futexes_of(&mut self, pid: Pid) {
+        self.tasks.threads_of(pid).into_iter().for_each(|tid| self.release_robust_futexes(tid));
+    }
+
+    /// Releases the robust futexes of a thread that is about to exit, with `FUTEX_OWNER_DIED`. The
+    /// kernel would skip them, because they hold a virtual tid. Source:
+    /// `Documentation/locking/robust-futexes.rst` of Linux.
+    pub fn release_robust_futexes(&mut self, tid: Tid) {
+        const ROBUST_LIST_LIMIT: usize = 2_048;
+        /// The lowest bit of a pointer to an entry marks a PI futex.
+        const IS_PI: Address = 1;
+        let (memory, list) = (self.memory(tid), self.tasks[tid].robust_list);
+        let Ok(Some(head)) = memory.read_optional::<RobustListHead>(list) else { return };
+        let unless_end = |entry: Address| (entry != NULL && entry & !IS_PI != list).then_some(entry);
+        let next = |entry: &Address| unless_end(memory.read(entry & !IS_PI).ok()?);
+        let mut entries: Vec<_> = std::iter::successors(unless_end(head.next), next).take(ROBUST_LIST_LIMIT).collect();
+        entries.extend((head.list_op_pending != NULL).then_some(head.list_op_pending));
         for entry in entries {
-            let address = (entry & !INHERITS).wrapping_add(distance);
-            let word = self.memory_of(id).word(address);
-            if word & OWNER != self.threads[&id].number.cast_unsigned() {
+            let address = (entry & !IS_PI).wrapping_add_signed(head.futex_offset);
+            let Ok(word) = self.memory(tid).read::<u32>(address) else { continue };
+            if word & libc::FUTEX_TID_MASK != self.owner_word(tid) {
                 continue;
             }
-            let futex = self.futex(id, address, false);
-            if entry & INHERITS != 0 {
-                self.hand_over(id, address, &futex, libc::FUTEX_OWNER_DIED);
-            } else {
-                let freed = word & libc::FUTEX_WAITERS | libc::FUTEX_OWNER_DIED;
-                self.memory_of(id).write(address, &freed.to_le_bytes());
-                // All try again: the first one may be ending too.
-                self.wake(&futex, u32::MAX, u32::MAX);
+            // A fault cannot be reported to a thread that exits. The futex then stays locked.
+            let key = self.shared_futex_key(tid, address);
+            if entry & IS_PI != 0 {
+                let _ = self.unlock_pi(tid, address, &key, libc::FUTEX_OWNER_DIED);
+            } else if self.memory(tid).write(address, &(word & libc::FUTEX_WAITERS | libc::FUTEX_OWNER_DIED)).is_ok() {
+                // Wake all waiters: the first one may be exiting too.
+                self.wake_futex(&key, MATCH_ANY, u32::MAX);
             }
         }
-    }
-
-    /// Wakes up to `most` threads that wait for this futex. Returns how many.
-    pub(super) fn wake(&mut self, futex: &Futex, mask: u32, most: u32) -> i64 {
-        let waits_here = |cause: &Cause| matches!(cause, Cause::Futex { futex: other, mask: own } if other == futex && own & mask != 0);
-        let mut waiting = self.waiting(waits_here);
-        waiting.truncate(usize::try_from(most).unwrap_or(usize::MAX));
-        waiting.iter().for_each(|id| self.end_wait(*id, 0));
-        i64::try_from(waiting.len()).expect("there are few threads")
-    }
-
-    /// Lets up to `most` threads that wait for one futex wait for another. Returns how many.
-    fn requeue(&mut self, from: &Futex, to: &Futex, most: u32) -> i64 {
-        let mut waiting = self.waiting(|cause| matches!(cause, Cause::Futex { futex, .. } if futex == from));
-        waiting.truncate(usize::try_from(most).unwrap_or(usize::MAX));
-        for id in &waiting {
-            if let State::Waits(ThreadWait { cause: Cause::Futex { futex, .. }, .. }) =
-                &mut self.threads.get_mut(id).expect("it waits").state
-            {
-                *futex = to.clone();
-            }
-        }
-        i64::try_from(waiting.len()).expect("there are few threads")
     }
 }

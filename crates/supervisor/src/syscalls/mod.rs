@@ -1,197 +1,218 @@
-//! The calls at which the program stops, with the answer to each. To add a call: a row in [`CALLS`], and its function.
+//! The table of intercepted syscalls. It yields both the seccomp filter and the dispatch, so a new
+//! syscall needs only a row in [`SYSCALLS`] and a handler.
 //!
-//! The kernel carries out all other calls, except the syncs that `program.rs` skips. If a call waits, `watch.rs` finds the
-//! thread.
+//! A handler accesses the program's pointers through `Supervisor::memory`, in the order in which
+//! Linux does, so that a bad one fails with `EFAULT`.
+//!
+//! Syscalls without a row go to the kernel unexamined; if one blocks, `watchdog.rs` notices. The
+//! exceptions are `fsync` and `fdatasync`, which return 0 without a stop: `seccomp.rs` says why.
+
+mod blocking;
+mod date;
+pub mod futex;
+mod open;
+mod pids;
+mod poll;
+mod procfs;
+mod random;
+pub mod read;
+mod signals;
+mod time;
+mod timers;
+mod write;
 
 use std::sync::LazyLock;
 
 use nix::libc;
+use rustix::io::Errno;
 
-use crate::futexes::{futex, set_robust_list};
+use crate::ids::Tid;
+use crate::network::{sockets, udp};
+use crate::random_device;
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::thread::{Cause, Decision};
-use crate::{clock, date, libraries, network, numbers, process_list, signals, timers, waiting};
+use crate::thread::{Action, Cause, Handled};
 
-/// Returns what becomes of the call that the thread with this id makes.
-type Answering = fn(&mut Supervisor, i32, &Registers) -> Decision;
+/// Decides what becomes of the syscall at whose entry a thread has stopped.
+type Handler = fn(&mut Supervisor, Tid, &Registers) -> Handled;
 
-/// A call at which the program stops.
-pub(super) struct Call {
-    /// Its number on x86-64.
+/// A row of the table.
+pub struct Syscall {
     pub number: i64,
-    pub stops: Stops,
-    pub answer: Answering,
+    pub trap: Trap,
+    handler: Handler,
 }
 
-/// When a call stops the program.
-pub(super) enum Stops {
+/// When a syscall stops the program. A condition has the index of an argument, and a value.
+pub enum Trap {
     Always,
-    /// If the argument with this number has this value.
     If(u8, u64),
-    /// Unless the argument with this number has this value.
     Unless(u8, u64),
-    /// If the argument with this number has this bit.
     IfBit(u8, u64),
-    /// In a program of Go, unless the argument with this number has this value. Always in others. The standard input of Go
-    /// does not block.
+    /// Like `Unless` in a Go program, and like `Always` in any other.
     UnlessInGo(u8, u64),
 }
 
-const fn call(number: i64, answer: Answering) -> Call {
-    Call { number, stops: Stops::Always, answer }
+const fn when(number: i64, trap: Trap, handler: Handler) -> Syscall {
+    Syscall { number, trap, handler }
 }
 
-const fn unknown(number: i64) -> Call {
-    // Programs that get this error make an older call.
-    call(number, |_, _, _| Decision::Answer(-(libc::ENOSYS as i64)))
+const fn always(number: i64, handler: Handler) -> Syscall {
+    when(number, Trap::Always, handler)
 }
 
-/// A call that `stops.rs` handles, because it ends a thread.
-const fn end(number: i64) -> Call {
-    call(number, |_, _, _| Decision::Make)
+/// A recent syscall, for which programs have a fallback.
+const fn enosys(number: i64) -> Syscall {
+    always(number, |_, _, _| Err(Errno::NOSYS))
 }
 
-/// All calls at which the program stops.
-pub(super) const CALLS: &[Call] = &[
+/// A syscall that never returns. `stops.rs` handles it before it consults the table.
+const fn exit(number: i64) -> Syscall {
+    always(number, |_, _, _| Ok(Action::PassThrough))
+}
+
+/// The syscalls at which every program stops.
+pub const SYSCALLS: &[Syscall] = &[
     // Time.
-    call(libc::SYS_clock_gettime, clock::clock_gettime),
-    call(libc::SYS_gettimeofday, clock::gettimeofday),
-    call(libc::SYS_time, clock::time),
-    call(libc::SYS_clock_settime, date::clock_settime),
-    call(libc::SYS_settimeofday, date::settimeofday),
-    call(libc::SYS_adjtimex, date::adjtimex),
-    call(libc::SYS_clock_adjtime, date::clock_adjtime),
-    call(libc::SYS_times, clock::times),
-    call(libc::SYS_getrusage, clock::getrusage),
-    call(libc::SYS_sysinfo, clock::sysinfo),
-    call(libc::SYS_nanosleep, clock::nanosleep),
-    call(libc::SYS_clock_nanosleep, clock::clock_nanosleep),
-    call(libc::SYS_sched_yield, clock::sched_yield),
-    call(libc::SYS_pause, |_, _, _| Decision::Wait(Cause::Time, None)),
-    call(libc::SYS_alarm, timers::alarm),
-    call(libc::SYS_setitimer, timers::setitimer),
-    call(libc::SYS_getitimer, timers::getitimer),
-    call(libc::SYS_timerfd_create, timers::timerfd_create),
-    call(libc::SYS_timerfd_settime, timers::timerfd_settime),
-    call(libc::SYS_timerfd_gettime, timers::timerfd_gettime),
-    call(libc::SYS_timer_create, timers::timer_create),
-    call(libc::SYS_timer_settime, timers::timer_settime),
-    call(libc::SYS_timer_gettime, timers::timer_gettime),
-    call(libc::SYS_timer_delete, timers::timer_delete),
-    call(libc::SYS_timer_getoverrun, |_, _, _| Decision::Answer(0)),
-    // Waiting.
-    call(libc::SYS_futex, futex),
-    call(libc::SYS_set_robust_list, set_robust_list),
-    Call { number: libc::SYS_read, stops: Stops::UnlessInGo(0, 0), answer: waiting::read },
-    Call { number: libc::SYS_close, stops: Stops::If(0, 0), answer: waiting::change_input },
-    Call { number: libc::SYS_dup2, stops: Stops::If(1, 0), answer: waiting::change_input },
-    Call { number: libc::SYS_dup3, stops: Stops::If(1, 0), answer: waiting::change_input },
-    call(libc::SYS_readv, waiting::read),
-    call(libc::SYS_recvfrom, waiting::read),
-    call(libc::SYS_recvmsg, waiting::read),
-    call(libc::SYS_accept, waiting::read),
-    call(libc::SYS_accept4, waiting::read),
-    call(libc::SYS_poll, waiting::poll),
-    call(libc::SYS_ppoll, waiting::ppoll),
-    call(libc::SYS_select, waiting::select),
-    call(libc::SYS_pselect6, waiting::select),
-    // The runtime of Go looks for events without waiting whenever a goroutine ends.
-    Call { number: libc::SYS_epoll_wait, stops: Stops::UnlessInGo(3, 0), answer: waiting::epoll_wait },
-    Call { number: libc::SYS_epoll_pwait, stops: Stops::UnlessInGo(3, 0), answer: waiting::epoll_wait },
-    call(libc::SYS_rt_sigtimedwait, waiting::sigtimedwait),
-    call(libc::SYS_signalfd, signals::open_signals),
-    call(libc::SYS_signalfd4, signals::open_signals),
-    call(libc::SYS_flock, waiting::flock),
-    call(libc::SYS_semop, waiting::semop),
-    call(libc::SYS_semtimedop, waiting::semop),
-    call(libc::SYS_mq_timedsend, waiting::message_queue),
-    call(libc::SYS_mq_timedreceive, waiting::message_queue),
-    call(libc::SYS_wait4, waiting::wait4),
-    call(libc::SYS_waitid, waiting::waitid),
-    unknown(libc::SYS_epoll_pwait2),
-    unknown(libc::SYS_futex_waitv),
-    unknown(libc::SYS_io_uring_setup),
-    // Chance.
-    call(libc::SYS_getrandom, numbers::getrandom),
-    call(libc::SYS_open, numbers::open),
-    call(libc::SYS_openat, numbers::openat),
-    Call { number: libc::SYS_mmap, stops: Stops::IfBit(2, libc::PROT_EXEC as u64), answer: libraries::mmap },
-    // Numbers of processes and threads.
-    call(libc::SYS_getpid, numbers::getpid),
-    call(libc::SYS_getppid, numbers::getppid),
-    call(libc::SYS_gettid, numbers::gettid),
-    call(libc::SYS_set_tid_address, numbers::set_tid_address),
-    call(libc::SYS_getpgrp, numbers::own_group),
-    call(libc::SYS_setsid, numbers::own_group),
-    call(libc::SYS_getpgid, numbers::group_of),
-    call(libc::SYS_getsid, numbers::group_of),
-    call(libc::SYS_setpgid, numbers::setpgid),
-    call(libc::SYS_sched_getaffinity, numbers::about_first),
-    call(libc::SYS_sched_setaffinity, numbers::about_first),
-    call(libc::SYS_sched_getscheduler, numbers::about_first),
-    call(libc::SYS_sched_setscheduler, numbers::about_first),
-    call(libc::SYS_sched_getparam, numbers::about_first),
-    call(libc::SYS_sched_setparam, numbers::about_first),
-    call(libc::SYS_sched_getattr, numbers::about_first),
-    call(libc::SYS_sched_setattr, numbers::about_first),
-    call(libc::SYS_sched_rr_get_interval, numbers::about_first),
-    call(libc::SYS_get_robust_list, numbers::about_first),
-    call(libc::SYS_migrate_pages, numbers::about_first),
-    call(libc::SYS_move_pages, numbers::about_first),
-    call(libc::SYS_process_vm_readv, numbers::about_first),
-    call(libc::SYS_process_vm_writev, numbers::about_first),
-    call(libc::SYS_ioprio_get, numbers::about_second),
-    call(libc::SYS_ioprio_set, numbers::about_second),
-    call(libc::SYS_prlimit64, numbers::about_first),
-    call(libc::SYS_pidfd_open, numbers::about_first),
-    call(libc::SYS_capget, numbers::capabilities),
-    call(libc::SYS_capset, numbers::capabilities),
-    call(libc::SYS_getpriority, numbers::about_second),
-    call(libc::SYS_setpriority, numbers::about_second),
+    always(libc::SYS_clock_gettime, time::clock_gettime),
+    always(libc::SYS_gettimeofday, time::gettimeofday),
+    always(libc::SYS_time, time::time),
+    always(libc::SYS_clock_settime, date::clock_settime),
+    always(libc::SYS_settimeofday, date::settimeofday),
+    always(libc::SYS_adjtimex, date::adjtimex),
+    always(libc::SYS_clock_adjtime, date::clock_adjtime),
+    always(libc::SYS_times, time::times),
+    always(libc::SYS_getrusage, time::getrusage),
+    always(libc::SYS_sysinfo, time::sysinfo),
+    always(libc::SYS_nanosleep, time::nanosleep),
+    always(libc::SYS_clock_nanosleep, time::clock_nanosleep),
+    always(libc::SYS_sched_yield, time::sched_yield),
+    always(libc::SYS_pause, |_, _, _| Ok(Action::Block(Cause::Sleep, None))),
+    always(libc::SYS_alarm, timers::alarm),
+    always(libc::SYS_setitimer, timers::setitimer),
+    always(libc::SYS_getitimer, timers::getitimer),
+    always(libc::SYS_timerfd_create, timers::timerfd_create),
+    always(libc::SYS_timerfd_settime, timers::timerfd_settime),
+    always(libc::SYS_timerfd_gettime, timers::timerfd_gettime),
+    always(libc::SYS_timer_create, timers::timer_create),
+    always(libc::SYS_timer_settime, timers::timer_settime),
+    always(libc::SYS_timer_gettime, timers::timer_gettime),
+    always(libc::SYS_timer_delete, timers::timer_delete),
+    always(libc::SYS_timer_getoverrun, |_, _, _| Ok(Action::Return(0))),
+    // Blocking.
+    always(libc::SYS_futex, futex::futex),
+    always(libc::SYS_set_robust_list, futex::set_robust_list),
+    // Go's stdin is nonblocking: see `exec.rs`.
+    when(libc::SYS_read, Trap::UnlessInGo(0, 0), read::read),
+    when(libc::SYS_close, Trap::If(0, 0), read::replace_stdin),
+    when(libc::SYS_dup2, Trap::If(1, 0), read::replace_stdin),
+    when(libc::SYS_dup3, Trap::If(1, 0), read::replace_stdin),
+    always(libc::SYS_readv, read::read),
+    always(libc::SYS_recvfrom, read::read),
+    always(libc::SYS_recvmsg, read::read),
+    always(libc::SYS_accept, read::read),
+    always(libc::SYS_accept4, read::read),
+    always(libc::SYS_poll, poll::poll),
+    always(libc::SYS_ppoll, poll::ppoll),
+    always(libc::SYS_select, poll::select),
+    always(libc::SYS_pselect6, poll::select),
+    // Go's scheduler polls with a zero timeout whenever a goroutine ends.
+    when(libc::SYS_epoll_wait, Trap::UnlessInGo(3, 0), poll::epoll_wait),
+    when(libc::SYS_epoll_pwait, Trap::UnlessInGo(3, 0), poll::epoll_wait),
+    always(libc::SYS_rt_sigtimedwait, blocking::sigtimedwait),
+    always(libc::SYS_signalfd, signals::signalfd),
+    always(libc::SYS_signalfd4, signals::signalfd),
+    always(libc::SYS_flock, blocking::flock),
+    always(libc::SYS_semop, blocking::semop),
+    always(libc::SYS_semtimedop, blocking::semop),
+    always(libc::SYS_mq_timedsend, blocking::mq_timed),
+    always(libc::SYS_mq_timedreceive, blocking::mq_timed),
+    always(libc::SYS_wait4, blocking::wait4),
+    always(libc::SYS_waitid, blocking::waitid),
+    enosys(libc::SYS_epoll_pwait2),
+    enosys(libc::SYS_futex_waitv),
+    enosys(libc::SYS_io_uring_setup),
+    // Randomness, and files that differ between runs.
+    always(libc::SYS_getrandom, random::getrandom),
+    always(libc::SYS_open, open::open),
+    always(libc::SYS_openat, open::openat),
+    when(libc::SYS_mmap, Trap::IfBit(2, libc::PROT_EXEC as u64), random_device::mmap),
+    // Pids and tids.
+    always(libc::SYS_getpid, pids::getpid),
+    always(libc::SYS_getppid, pids::getppid),
+    always(libc::SYS_gettid, pids::gettid),
+    always(libc::SYS_set_tid_address, pids::set_tid_address),
+    always(libc::SYS_getpgrp, pids::translate_result),
+    always(libc::SYS_setsid, pids::translate_result),
+    always(libc::SYS_getpgid, pids::translate_arg0_and_result),
+    always(libc::SYS_getsid, pids::translate_arg0_and_result),
+    always(libc::SYS_setpgid, pids::setpgid),
+    always(libc::SYS_sched_getaffinity, pids::translate_pid_in_arg0),
+    always(libc::SYS_sched_setaffinity, pids::translate_pid_in_arg0),
+    always(libc::SYS_sched_getscheduler, pids::translate_pid_in_arg0),
+    always(libc::SYS_sched_setscheduler, pids::translate_pid_in_arg0),
+    always(libc::SYS_sched_getparam, pids::translate_pid_in_arg0),
+    always(libc::SYS_sched_setparam, pids::translate_pid_in_arg0),
+    always(libc::SYS_sched_getattr, pids::translate_pid_in_arg0),
+    always(libc::SYS_sched_setattr, pids::translate_pid_in_arg0),
+    always(libc::SYS_sched_rr_get_interval, pids::translate_pid_in_arg0),
+    always(libc::SYS_get_robust_list, pids::translate_pid_in_arg0),
+    always(libc::SYS_migrate_pages, pids::translate_pid_in_arg0),
+    always(libc::SYS_move_pages, pids::translate_pid_in_arg0),
+    always(libc::SYS_process_vm_readv, pids::translate_pid_in_arg0),
+    always(libc::SYS_process_vm_writev, pids::translate_pid_in_arg0),
+    always(libc::SYS_ioprio_get, pids::translate_pid_in_arg1),
+    always(libc::SYS_ioprio_set, pids::translate_pid_in_arg1),
+    always(libc::SYS_prlimit64, pids::translate_pid_in_arg0),
+    always(libc::SYS_pidfd_open, pids::translate_pid_in_arg0),
+    always(libc::SYS_capget, pids::translate_cap_header),
+    always(libc::SYS_capset, pids::translate_cap_header),
+    always(libc::SYS_getpriority, pids::translate_pid_in_arg1),
+    always(libc::SYS_setpriority, pids::translate_pid_in_arg1),
     // Signals.
-    Call { number: libc::SYS_fcntl, stops: Stops::If(1, libc::F_SETOWN as u64), answer: signals::set_owner },
-    Call { number: libc::SYS_fcntl, stops: Stops::If(1, signals::F_SETOWN_EX), answer: signals::set_owner },
-    Call { number: libc::SYS_ioctl, stops: Stops::If(1, signals::FIOSETOWN), answer: signals::set_owner },
-    Call { number: libc::SYS_ioctl, stops: Stops::If(1, signals::SIOCSPGRP), answer: signals::set_owner },
-    call(libc::SYS_kill, signals::kill),
-    call(libc::SYS_rt_sigqueueinfo, signals::kill),
-    call(libc::SYS_tkill, signals::kill_thread),
-    call(libc::SYS_tgkill, signals::kill_thread),
-    call(libc::SYS_rt_tgsigqueueinfo, signals::kill_thread),
-    call(libc::SYS_pidfd_send_signal, signals::kill_by_file),
-    end(libc::SYS_exit),
-    end(libc::SYS_exit_group),
+    when(libc::SYS_fcntl, Trap::If(1, libc::F_SETOWN as u64), signals::set_owner),
+    when(libc::SYS_fcntl, Trap::If(1, signals::F_SETOWN_EX), signals::set_owner),
+    when(libc::SYS_ioctl, Trap::If(1, signals::FIOSETOWN), signals::set_owner),
+    when(libc::SYS_ioctl, Trap::If(1, signals::SIOCSPGRP), signals::set_owner),
+    always(libc::SYS_kill, signals::kill),
+    always(libc::SYS_rt_sigqueueinfo, signals::kill),
+    always(libc::SYS_tkill, signals::tgkill),
+    always(libc::SYS_tgkill, signals::tgkill),
+    always(libc::SYS_rt_tgsigqueueinfo, signals::tgkill),
+    always(libc::SYS_pidfd_send_signal, signals::pidfd_send_signal),
+    // Exits.
+    exit(libc::SYS_exit),
+    exit(libc::SYS_exit_group),
 ];
 
-/// The calls at which a program with a network stops as well.
-pub(super) const CALLS_WITH_NETWORK: &[Call] = &[
-    call(libc::SYS_socket, network::calls::socket),
-    call(libc::SYS_bind, network::calls::bind),
-    call(libc::SYS_listen, network::calls::listen),
-    call(libc::SYS_connect, network::calls::connect),
-    call(libc::SYS_getsockname, network::calls::getsockname),
-    call(libc::SYS_getpeername, network::calls::getpeername),
-    call(libc::SYS_setsockopt, network::calls::setsockopt),
-    call(libc::SYS_getsockopt, network::calls::getsockopt),
+/// The syscalls at which a program with a network also stops.
+pub const NETWORK_SYSCALLS: &[Syscall] = &[
+    always(libc::SYS_socket, sockets::socket),
+    always(libc::SYS_bind, sockets::bind),
+    always(libc::SYS_listen, sockets::listen),
+    always(libc::SYS_connect, sockets::connect),
+    always(libc::SYS_getsockname, sockets::getsockname),
+    always(libc::SYS_getpeername, sockets::getpeername),
+    always(libc::SYS_setsockopt, sockets::setsockopt),
+    always(libc::SYS_getsockopt, sockets::getsockopt),
     // Connected sockets, and thus all of TCP, send without an address.
-    Call { number: libc::SYS_sendto, stops: Stops::Unless(4, 0), answer: network::datagrams::sendto },
-    call(libc::SYS_sendmsg, network::datagrams::sendmsg),
-    call(libc::SYS_sendmmsg, network::datagrams::sendmmsg),
-    call(libc::SYS_recvmmsg, waiting::read),
-    call(libc::SYS_getdents64, process_list::getdents),
-    call(libc::SYS_stat, process_list::stat),
-    call(libc::SYS_newfstatat, process_list::stat),
+    when(libc::SYS_sendto, Trap::Unless(4, 0), udp::sendto),
+    always(libc::SYS_sendmsg, udp::sendmsg),
+    always(libc::SYS_sendmmsg, udp::sendmmsg),
+    always(libc::SYS_recvmmsg, read::read),
+    always(libc::SYS_getdents64, procfs::getdents64),
+    always(libc::SYS_stat, procfs::stat),
+    always(libc::SYS_newfstatat, procfs::stat),
 ];
 
-/// Returns the answer to a call, if the program stops there.
-pub(super) fn answer_to(number: i64) -> Option<Answering> {
-    static ANSWERS: LazyLock<[Option<Answering>; 512]> = LazyLock::new(|| {
-        let mut answers = [None; 512];
-        for call in CALLS.iter().chain(CALLS_WITH_NETWORK) {
-            answers[usize::try_from(call.number).expect("a number of x86-64")] = Some(call.answer);
+/// Returns the handler of a syscall, if it has a row.
+pub fn handler_of(number: i64) -> Option<Handler> {
+    static HANDLERS: LazyLock<[Option<Handler>; 512]> = LazyLock::new(|| {
+        let mut handlers = [None; 512];
+        for syscall in SYSCALLS.iter().chain(NETWORK_SYSCALLS) {
+            handlers[syscall.number as usize] = Some(syscall.handler);
         }
-        answers
+        handlers
     });
-    ANSWERS.get(usize::try_from(number).ok()?).copied()?
+    HANDLERS.get(usize::try_from(number).ok()?).copied()?
 }

@@ -1,112 +1,92 @@
-//! Calls that write more than a file has room for. The kernel blocks such a call until the watch stops it, and then returns
-//! after a part. A program that has no signals never sees that, so the supervisor writes the rest in further calls.
+//! Completes blocking writes that exceed the room in a pipe or socket.
+//!
+//! Writes are not intercepted. One that blocks is interrupted by the watchdog, and returns a short
+//! count. A program without signal handlers does not expect that, so the supervisor makes the thread
+//! write the rest in further syscalls.
 
 use std::io;
-use std::os::fd::AsFd;
 use std::rc::Rc;
 
 use nix::libc;
-use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use nix::unistd::Pid;
 
+use crate::abi::{Iovec, Msghdr};
+use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::thread::{AtEnd, Cause, Next, Task};
+use crate::streams::is_writable;
+use crate::thread::{Cause, OnExit, Resume};
 
 impl Supervisor {
-    /// Returns how much a call has written that was stopped because it did not get any further; `None` for another call, or
-    /// one that is complete.
-    pub(super) fn written_part(&self, id: i32, call: &Registers) -> Option<u64> {
-        let total = total(&self.texts_of(id, call)?);
-        let written = if call.was_interrupted() { 0 } else { u64::try_from(call.result()).ok()? };
-        (written < total && (written > 0 || call.was_interrupted())).then_some(written)
+    /// Returns how much an interrupted write has written; `None` if the thread is not in a write, or
+    /// if that is complete or has failed.
+    pub fn partial_write(&self, tid: Tid, syscall: &Registers) -> Option<u64> {
+        let total = Iovec::total_length(&self.iovecs_of(tid, syscall)?);
+        let written = if syscall.was_interrupted() { 0 } else { u64::try_from(syscall.result()).ok()? };
+        (written < total && (written > 0 || syscall.was_interrupted())).then_some(written)
     }
 
-    /// Returns the addresses and lengths of what a call writes.
-    fn texts_of(&self, id: i32, call: &Registers) -> Option<Vec<(u64, u64)>> {
-        const MOST_TEXTS: u64 = 1_024;
-        const TEXTS_OF_MESSAGE: u64 = 16;
-        let memory = self.memory_of(id);
-        let [_, address, length, ..] = call.arguments();
-        let (texts, count) = match call.call() {
-            libc::SYS_write | libc::SYS_sendto => return Some(vec![(address, length)]),
-            libc::SYS_writev => (address, length),
+    /// Returns the buffers of a write; `None` for another syscall, or for a bad pointer.
+    fn iovecs_of(&self, tid: Tid, syscall: &Registers) -> Option<Vec<Iovec>> {
+        let (memory, [_, pointer, count, ..]) = (self.memory(tid), syscall.args());
+        match syscall.number() {
+            libc::SYS_write | libc::SYS_sendto => Some(vec![Iovec { iov_base: pointer, iov_len: count }]),
+            libc::SYS_writev => memory.read_iovecs(pointer, count).ok(),
             libc::SYS_sendmsg => {
-                (memory.number(address + TEXTS_OF_MESSAGE), memory.number(address + TEXTS_OF_MESSAGE + 8))
+                let message: Msghdr = memory.read(pointer).ok()?;
+                memory.read_iovecs(message.msg_iov, message.msg_iovlen).ok()
             }
-            _ => return None,
-        };
-        let places = (0..count.min(MOST_TEXTS)).map(|place| texts + 16 * place);
-        Some(places.map(|place| (memory.number(place), memory.number(place + 8))).collect())
+            _ => None,
+        }
     }
 
-    /// Lets a thread go on with a call that has written this much.
-    pub(super) fn write_rest(&mut self, id: i32, call: Registers, written: u64) -> io::Result<Next> {
-        let [file, .., flags, _, _] = call.arguments();
-        let mut before = 0;
-        let texts = self.texts_of(id, &call).unwrap_or_default();
-        let text = texts.into_iter().find(|(_, length)| {
-            before += length;
-            before > written
+    /// Makes a thread write the rest of the buffer in which its write has stopped.
+    pub fn continue_write(&mut self, tid: Tid, syscall: Registers, written: u64) -> io::Result<Resume> {
+        let [fd, _, sendmsg_flags, sendto_flags, ..] = syscall.args();
+        let mut end = 0;
+        let current = self.iovecs_of(tid, &syscall).unwrap_or_default().into_iter().find(|iovec| {
+            end += iovec.iov_len;
+            end > written
         });
-        let rest = match text {
-            // A datagram must not become several.
-            Some((address, length)) if written > 0 => {
-                let left = before - written;
-                let rest = [file, address + length - left, left, 0, 0, 0];
-                match call.call() {
-                    libc::SYS_sendto => call.instead(libc::SYS_sendto, rest).with(3, flags),
-                    libc::SYS_sendmsg => call.instead(libc::SYS_sendto, rest).with(3, call.arguments()[2]),
-                    _ => call.instead(libc::SYS_write, rest),
+        let next = match current {
+            Some(Iovec { iov_base, iov_len }) if written > 0 => {
+                let remaining = end - written;
+                let args = [fd, iov_base + iov_len - remaining, remaining, 0, 0, 0];
+                match syscall.number() {
+                    libc::SYS_sendto => syscall.replaced_by(libc::SYS_sendto, args).with_arg(3, sendto_flags),
+                    libc::SYS_sendmsg => syscall.replaced_by(libc::SYS_sendto, args).with_arg(3, sendmsg_flags),
+                    _ => syscall.replaced_by(libc::SYS_write, args),
                 }
             }
-            _ => call,
+            // Repeat the whole syscall, so that a datagram is not split.
+            _ => syscall,
         };
-        rest.before_call().store(Pid::from_raw(id))?;
-        Ok(Next::EndCall(AtEnd { call, task: Task::EnterRest(written) }))
+        next.rewound().store(tid)?;
+        Ok(Resume::ToSyscallStop(syscall, OnExit::EnterWrite { written }))
     }
 
-    /// Lets a thread that stands at the beginning of such a call write, or wait for room.
-    pub(super) fn enter_rest(&mut self, id: i32, call: Registers, written: u64) -> io::Result<Option<Next>> {
-        // The output of the program may be what was full.
-        self.streams.take_output()?;
-        let may_write = self.streams.written.len() < self.output_limit;
-        match self.process_of(id).copy_of(call.arguments()[0]) {
-            Some(file) if may_write && is_writable(&file) => {
-                Ok(Some(Next::EndCall(AtEnd { call, task: Task::WriteRest(written) })))
+    /// Lets a thread at the entry of such a write proceed, or blocks it until there is room.
+    pub fn enter_write(&mut self, tid: Tid, syscall: Registers, written: u64) -> io::Result<Option<Resume>> {
+        // The full pipe may be stdout.
+        self.streams.drain_output()?;
+        match self.tasks.process_of(tid).duplicate_fd(syscall.fd()) {
+            Some(duplicate) if !self.streams.is_over_output_limit() && is_writable(&duplicate) => {
+                return Ok(Some(Resume::ToSyscallStop(syscall, OnExit::FinishWrite { written })));
             }
-            Some(file) => {
-                self.wait(id, call, Cause::Room { file: Rc::new(file), written }, None, 0);
-                Ok(None)
-            }
-            // Nobody can tell when there is room.
-            None if written > 0 => Ok(Some(Next::RunWith(call.answered(written.cast_signed())))),
-            None => {
-                self.wait(id, call, Cause::Files { seen: self.events, sets: Vec::new() }, None, 0);
-                Ok(None)
-            }
+            Some(duplicate) => self.block(tid, syscall, Cause::Writable { duplicate: Rc::new(duplicate), written }),
+            // We cannot poll this fd: return the short count.
+            None if written > 0 => return Ok(Some(Resume::WithRegisters(syscall.returning(written.cast_signed())))),
+            None => self.block_for_retry(tid, syscall),
         }
+        Ok(None)
     }
 
-    /// Continues after a call that has written the rest, or a part of that. `before` was written before.
-    pub(super) fn end_rest(&mut self, id: i32, call: Registers, before: u64, end: Registers) -> io::Result<Next> {
-        let own = end.with_arguments(call.arguments());
-        let written = before + u64::try_from(end.result()).unwrap_or(0);
-        let total = total(&self.texts_of(id, &call).unwrap_or_default());
-        if written < total && (end.result() > 0 || end.was_interrupted()) {
-            return self.write_rest(id, call, written);
+    /// Handles the exit of such a write, which followed `before` bytes.
+    pub fn finish_write(&mut self, tid: Tid, syscall: Registers, before: u64, exit: Registers) -> io::Result<Resume> {
+        let written = before + u64::try_from(exit.result()).unwrap_or(0);
+        let total = Iovec::total_length(&self.iovecs_of(tid, &syscall).unwrap_or_default());
+        if written < total && (exit.result() > 0 || exit.was_interrupted()) {
+            return self.continue_write(tid, syscall, written);
         }
-        Ok(Next::RunWith(if written == 0 { own } else { own.answered(written.cast_signed()) }))
+        Ok(Resume::WithRegisters(if written == 0 { exit } else { exit.returning(written.cast_signed()) }))
     }
-}
-
-fn total(texts: &[(u64, u64)]) -> u64 {
-    // A call that the kernel has refused may name any lengths.
-    texts.iter().fold(0, |sum, (_, length)| sum.saturating_add(*length))
-}
-
-/// Returns whether a file has room, or an error for who writes to it.
-pub(super) fn is_writable(file: &impl AsFd) -> bool {
-    let mut file = [PollFd::new(file.as_fd(), PollFlags::POLLOUT)];
-    poll(&mut file, PollTimeout::ZERO).is_ok_and(|ready| ready > 0)
 }

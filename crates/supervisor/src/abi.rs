@@ -1,0 +1,378 @@
+//! The structs that syscalls exchange with user space on x86-64, under the kernel's names.
+//!
+//! They are encoded field by field, so padding is spelled out and no unsafe code is needed. Of a
+//! union, only the member that the supervisor uses is declared.
+
+use crate::time::{MICROSECOND, Nanoseconds, SECOND};
+
+/// An address in the memory of a tracee.
+pub(crate) type Address = u64;
+pub const NULL: Address = 0;
+
+/// A value that occupies exactly `size_of::<Self>()` bytes of a tracee's memory, without padding.
+pub trait Plain: Copy {
+    fn decode(bytes: &[u8]) -> Self;
+
+    fn encode(&self, bytes: &mut Vec<u8>);
+
+    fn zeroed() -> Self {
+        Self::decode(&vec![0; size_of::<Self>()])
+    }
+
+    fn to_bytes(self) -> Vec<u8> {
+        let mut bytes = Vec::with_capacity(size_of::<Self>());
+        self.encode(&mut bytes);
+        bytes
+    }
+}
+
+macro_rules! plain_integers {
+    ($($integer:ty),*) => {$(
+        impl Plain for $integer {
+            fn decode(bytes: &[u8]) -> Self {
+                Self::from_le_bytes(*bytes.first_chunk().expect("the caller has read the whole value"))
+            }
+
+            fn encode(&self, bytes: &mut Vec<u8>) {
+                bytes.extend_from_slice(&self.to_le_bytes());
+            }
+        }
+    )*};
+}
+
+plain_integers!(u8, i16, u16, i32, u32, i64, u64);
+
+impl<T: Plain, const N: usize> Plain for [T; N] {
+    fn decode(bytes: &[u8]) -> Self {
+        std::array::from_fn(|index| T::decode(&bytes[index * size_of::<T>()..]))
+    }
+
+    fn encode(&self, bytes: &mut Vec<u8>) {
+        self.iter().for_each(|element| element.encode(bytes));
+    }
+}
+
+/// Declares C structs that are [`Plain`]. One with implicit padding does not compile.
+macro_rules! plain_structs {
+    ($($(#[$doc:meta])* pub struct $name:ident { $($(#[$field_doc:meta])* pub $field:ident: $type:ty,)* })*) => {$(
+        $(#[$doc])*
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[repr(C)]
+        pub struct $name { $($(#[$field_doc])* pub $field: $type,)* }
+
+        const _: () = assert!(size_of::<$name>() $(- size_of::<$type>())* == 0, "implicit padding");
+
+        impl $crate::abi::Plain for $name {
+            fn decode(bytes: &[u8]) -> Self {
+                Self { $($field: $crate::abi::Plain::decode(&bytes[std::mem::offset_of!(Self, $field)..]),)* }
+            }
+
+            fn encode(&self, bytes: &mut Vec<u8>) {
+                $($crate::abi::Plain::encode(&self.$field, bytes);)*
+            }
+        }
+    )*};
+}
+pub(crate) use plain_structs;
+
+plain_structs! {
+    /// `struct timespec`.
+    pub struct Timespec {
+        pub tv_sec: i64,
+        pub tv_nsec: i64,
+    }
+
+    /// `struct timeval`.
+    pub struct Timeval {
+        pub tv_sec: i64,
+        pub tv_usec: i64,
+    }
+
+    /// `struct timezone`.
+    pub struct Timezone {
+        pub tz_minuteswest: i32,
+        pub tz_dsttime: i32,
+    }
+
+    /// `struct itimerspec`.
+    pub struct Itimerspec {
+        pub it_interval: Timespec,
+        pub it_value: Timespec,
+    }
+
+    /// `struct itimerval`.
+    pub struct Itimerval {
+        pub it_interval: Timeval,
+        pub it_value: Timeval,
+    }
+
+    /// `struct timex`.
+    pub struct Timex {
+        pub modes: u32,
+        pub padding: u32,
+        pub offset: i64,
+        pub freq: i64,
+        pub maxerror: i64,
+        pub esterror: i64,
+        pub status: i32,
+        pub status_padding: u32,
+        pub constant: i64,
+        pub precision: i64,
+        pub tolerance: i64,
+        /// Its fraction counts nanoseconds if `modes` has `ADJ_NANO`.
+        pub time: Timeval,
+        pub tick: i64,
+        /// The PPS statistics, the TAI offset, and padding.
+        pub rest: [i64; 14],
+    }
+
+    /// `struct tms`.
+    pub struct Tms {
+        pub tms_utime: i64,
+        pub tms_stime: i64,
+        pub tms_cutime: i64,
+        pub tms_cstime: i64,
+    }
+
+    /// `struct rusage`.
+    pub struct Rusage {
+        pub ru_utime: Timeval,
+        pub ru_stime: Timeval,
+        /// From `ru_maxrss` to `ru_nivcsw`.
+        pub counters: [i64; 14],
+    }
+
+    /// `struct sysinfo`.
+    pub struct Sysinfo {
+        pub uptime: u64,
+        pub loads: [u64; 3],
+        pub totalram: u64,
+        pub freeram: u64,
+        pub sharedram: u64,
+        pub bufferram: u64,
+        pub totalswap: u64,
+        pub freeswap: u64,
+        pub procs: u16,
+        pub padding: [u16; 3],
+        pub totalhigh: u64,
+        pub freehigh: u64,
+        pub mem_unit: u32,
+        pub end_padding: u32,
+    }
+
+    /// `struct kernel_siginfo`: the first 48 bytes of a `siginfo_t`, whose rest is padding.
+    pub struct Siginfo {
+        pub si_signo: i32,
+        pub si_errno: i32,
+        pub si_code: i32,
+        pub padding: u32,
+        /// `si_timerid` if `si_code` is `SI_TIMER`.
+        pub si_pid: i32,
+        pub si_uid: u32,
+        pub si_value: u64,
+        pub rest: [u64; 2],
+    }
+
+    /// `struct sigevent`.
+    pub struct Sigevent {
+        pub sigev_value: u64,
+        pub sigev_signo: i32,
+        pub sigev_notify: i32,
+        pub sigev_notify_thread_id: i32,
+        pub padding: [i32; 11],
+    }
+
+    /// `struct iovec`.
+    pub struct Iovec {
+        pub iov_base: Address,
+        pub iov_len: u64,
+    }
+
+    /// `struct pollfd`.
+    pub struct Pollfd {
+        pub fd: i32,
+        pub events: i16,
+        pub revents: i16,
+    }
+
+    /// `struct msghdr`.
+    pub struct Msghdr {
+        pub msg_name: Address,
+        pub msg_namelen: u32,
+        pub name_padding: u32,
+        pub msg_iov: Address,
+        pub msg_iovlen: u64,
+        pub msg_control: Address,
+        pub msg_controllen: u64,
+        pub msg_flags: i32,
+        pub padding: u32,
+    }
+
+    /// `struct mmsghdr`.
+    pub struct Mmsghdr {
+        pub msg_hdr: Msghdr,
+        pub msg_len: u32,
+        pub padding: u32,
+    }
+
+    /// `struct sockaddr_in`. The port is in network byte order.
+    pub struct SockaddrIn {
+        pub sin_family: u16,
+        pub sin_port: [u8; 2],
+        pub sin_addr: [u8; 4],
+        pub sin_zero: [u8; 8],
+    }
+
+    /// `struct sockaddr_in6`. The port is in network byte order.
+    pub struct SockaddrIn6 {
+        pub sin6_family: u16,
+        pub sin6_port: [u8; 2],
+        pub sin6_flowinfo: u32,
+        pub sin6_addr: [u8; 16],
+        pub sin6_scope_id: u32,
+    }
+
+    /// `struct linger`.
+    pub struct Linger {
+        pub l_onoff: i32,
+        pub l_linger: i32,
+    }
+
+    /// `struct sembuf`.
+    pub struct Sembuf {
+        pub sem_num: u16,
+        pub sem_op: i16,
+        pub sem_flg: i16,
+    }
+
+    /// The first fields of `struct clone_args`.
+    pub struct CloneArgs {
+        pub flags: u64,
+        pub pidfd: Address,
+        pub child_tid: Address,
+        pub parent_tid: Address,
+    }
+
+    /// `struct robust_list_head`.
+    pub struct RobustListHead {
+        pub next: Address,
+        pub futex_offset: i64,
+        pub list_op_pending: Address,
+    }
+
+    /// `struct __user_cap_header_struct`.
+    pub struct CapHeader {
+        pub version: u32,
+        pub pid: i32,
+    }
+
+    /// `struct linux_dirent64`, with room for a pid as its name.
+    pub struct Dirent64 {
+        pub d_ino: u64,
+        pub d_off: i64,
+        pub d_reclen: u16,
+        pub d_type: u8,
+        pub d_name: [u8; 13],
+    }
+
+    /// `Elf64_auxv_t`: an entry of the auxiliary vector.
+    pub struct AuxvEntry {
+        pub a_type: u64,
+        pub a_val: u64,
+    }
+}
+
+impl Timespec {
+    pub fn from_nanoseconds(time: Nanoseconds) -> Self {
+        Self { tv_sec: (time / SECOND).cast_signed(), tv_nsec: (time % SECOND).cast_signed() }
+    }
+
+    /// Saturates, and takes a negative field for a very large one.
+    pub fn to_nanoseconds(self) -> Nanoseconds {
+        self.tv_sec.cast_unsigned().saturating_mul(SECOND).saturating_add(self.tv_nsec.cast_unsigned())
+    }
+
+    /// As the kernel's `timespec64_valid`.
+    pub fn is_valid(self) -> bool {
+        self.tv_sec >= 0 && self.tv_nsec.cast_unsigned() < SECOND
+    }
+}
+
+impl Timeval {
+    pub fn from_nanoseconds(time: Nanoseconds) -> Self {
+        Self { tv_sec: (time / SECOND).cast_signed(), tv_usec: (time % SECOND / MICROSECOND).cast_signed() }
+    }
+
+    /// Saturates, and takes a negative field for a very large one.
+    pub fn to_nanoseconds(self) -> Nanoseconds {
+        let fraction = self.tv_usec.cast_unsigned().saturating_mul(MICROSECOND);
+        self.tv_sec.cast_unsigned().saturating_mul(SECOND).saturating_add(fraction)
+    }
+}
+
+impl Iovec {
+    /// Saturates, since a program may pass any lengths.
+    pub fn total_length(iovecs: &[Self]) -> u64 {
+        iovecs.iter().fold(0, |sum, iovec| sum.saturating_add(iovec.iov_len))
+    }
+}
+
+/// Returns the address of a field of the struct at an address.
+macro_rules! field_address {
+    ($address:expr, $struct:ty, $field:ident) => {
+        $address.wrapping_add(std::mem::offset_of!($struct, $field) as u64)
+    };
+}
+pub(crate) use field_address;
+
+#[cfg(test)]
+mod tests {
+    use std::mem::offset_of;
+
+    use nix::libc;
+
+    use super::*;
+
+    macro_rules! assert_layout {
+        ($own:ty, $libc:ty: $($field:ident),*) => {
+            assert_eq!(size_of::<$own>(), size_of::<$libc>(), stringify!($own));
+            $(assert_eq!(offset_of!($own, $field), offset_of!($libc, $field), stringify!($field));)*
+        };
+    }
+
+    #[test]
+    fn layouts_match_those_of_libc() {
+        assert_layout!(Timespec, libc::timespec: tv_nsec);
+        assert_layout!(Timeval, libc::timeval: tv_usec);
+        assert_layout!(Itimerspec, libc::itimerspec: it_value);
+        assert_layout!(Itimerval, libc::itimerval: it_value);
+        assert_layout!(Timex, libc::timex: status, constant, precision, tolerance, time, tick);
+        assert_layout!(Tms, libc::tms: tms_cstime);
+        assert_layout!(Rusage, libc::rusage: ru_utime, ru_stime);
+        assert_layout!(Sysinfo, libc::sysinfo: loads, freeram, sharedram, bufferram, freeswap, procs, mem_unit);
+        assert_layout!(Sigevent, libc::sigevent: sigev_signo, sigev_notify, sigev_notify_thread_id);
+        assert_layout!(Iovec, libc::iovec: iov_len);
+        assert_layout!(Pollfd, libc::pollfd: events, revents);
+        assert_layout!(Msghdr, libc::msghdr: msg_namelen, msg_iov, msg_iovlen, msg_control, msg_controllen);
+        assert_layout!(Mmsghdr, libc::mmsghdr: msg_len);
+        assert_layout!(SockaddrIn, libc::sockaddr_in: sin_port, sin_addr);
+        assert_layout!(SockaddrIn6, libc::sockaddr_in6: sin6_port, sin6_addr, sin6_scope_id);
+        assert_layout!(Linger, libc::linger: l_linger);
+        assert_layout!(Sembuf, libc::sembuf: sem_flg);
+    }
+
+    #[test]
+    fn a_struct_is_its_fields_in_little_endian() {
+        let (pollfd, bytes) = (Pollfd { fd: -2, events: 0x0102, revents: 3 }, [0xfe, 0xff, 0xff, 0xff, 2, 1, 3, 0]);
+        assert_eq!(pollfd.to_bytes(), bytes);
+        assert_eq!(Pollfd::decode(&bytes), pollfd);
+    }
+
+    #[test]
+    fn times_convert_and_saturate() {
+        assert_eq!(Timespec::from_nanoseconds(2_000_003_004), Timespec { tv_sec: 2, tv_nsec: 3_004 });
+        assert_eq!(Timeval::from_nanoseconds(2_000_003_004).to_nanoseconds(), 2_000_003_000);
+        assert_eq!(Timespec { tv_sec: i64::MAX, tv_nsec: 1 }.to_nanoseconds(), Nanoseconds::MAX);
+        assert!(!Timespec { tv_sec: 0, tv_nsec: -1 }.is_valid());
+    }
+}

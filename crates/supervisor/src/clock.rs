@@ -1,0 +1,284 @@
+//! The node's virtual clock, and the throttle for programs that busy-wait.
+//!
+//! Computing takes no virtual time, so a loop that polls until some time has passed would never
+//! end. The clock counts polls, and from a threshold on it tells the caller to block the thread for
+//! a pause that keeps growing. It touches no tracee.
+
+use rustix::io::Errno;
+
+use crate::abi::Timespec;
+use crate::time::{ClockId, EPOCH_SECONDS, MICROSECOND, MILLISECOND, Nanoseconds, SECOND, UPTIME_SECONDS};
+use crate::vdso::VdsoClock;
+
+/// How many empty polls, or reads of the clock, are free before they count as busy-waiting.
+const FREE_POLLS: u64 = 1_000;
+/// Each node gets its own 40 ns of a microsecond, so timestamps differ.
+const NANOSECONDS_PER_NODE: Nanoseconds = 40;
+
+/// The clock of a node.
+///
+/// 1. `now` never decreases.
+/// 2. `now` and `date_at_start` are whole microseconds, which is the master's unit. The nanoseconds
+///    below that tell successive reads apart.
+#[derive(Debug)]
+pub(crate) struct Clock {
+    now: Nanoseconds,
+    /// `CLOCK_REALTIME` when `now` was 0. It changes when the program sets the date.
+    date_at_start: Nanoseconds,
+    /// Where this node's share of each microsecond starts.
+    node_offset: Nanoseconds,
+    /// The last value of the TSC.
+    tsc: u64,
+    polls: PollCounts,
+    /// How often reading the clock has been throttled since a thread last blocked.
+    throttled_reads: u32,
+}
+
+/// The counts by which busy-waiting is told from work.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct PollCounts {
+    /// Empty polls since a thread last blocked.
+    empty_polls: u64,
+    /// How often threads have blocked, not counting the pauses of the throttle.
+    blocks: u64,
+}
+
+impl Clock {
+    pub fn new(node: u64) -> Self {
+        Self {
+            now: 0,
+            date_at_start: EPOCH_SECONDS * SECOND,
+            node_offset: node % (MICROSECOND / NANOSECONDS_PER_NODE) * NANOSECONDS_PER_NODE,
+            tsc: 0,
+            polls: PollCounts::default(),
+            throttled_reads: 0,
+        }
+    }
+
+    pub fn now(&self) -> Nanoseconds {
+        self.now
+    }
+
+    /// Advances to `time`, rounded up to a microsecond, unless that has passed.
+    pub fn advance_to(&mut self, time: Nanoseconds) {
+        self.now = self.now.max(time.next_multiple_of(MICROSECOND));
+    }
+
+    /// Returns what a clock shows. All virtual time counts as CPU time.
+    pub fn read(&self, clock: ClockId) -> Nanoseconds {
+        self.now.saturating_add(if clock.is_cpu_time() { 0 } else { self.origin_of(clock) })
+    }
+
+    fn origin_of(&self, clock: ClockId) -> Nanoseconds {
+        if clock.is_realtime() { self.date_at_start } else { UPTIME_SECONDS * SECOND }
+    }
+
+    /// Returns how long it is until `deadline`; 0 if that has passed.
+    pub fn until(&self, deadline: Nanoseconds) -> Nanoseconds {
+        deadline.saturating_sub(self.now)
+    }
+
+    /// Returns the deadline of a relative timeout, rounded up to a microsecond.
+    pub fn deadline_after(&self, timeout: Timespec) -> Nanoseconds {
+        round_up(self.now.saturating_add(timeout.to_nanoseconds()))
+    }
+
+    /// Returns the deadline at which `clock` shows `time`, rounded up to a microsecond.
+    pub fn deadline_at(&self, clock: ClockId, time: Timespec) -> Nanoseconds {
+        match time.to_nanoseconds() {
+            Nanoseconds::MAX => Nanoseconds::MAX,
+            time => round_up(time.saturating_sub(self.origin_of(clock))),
+        }
+    }
+
+    /// Returns the deadline of a timeout as `poll` takes it: a negative one means none.
+    pub fn deadline_after_ms(&self, timeout_ms: i32) -> Option<Nanoseconds> {
+        Some(self.now + u64::try_from(timeout_ms).ok()? * MILLISECOND)
+    }
+
+    /// Returns the step that would make `CLOCK_REALTIME` show `date`.
+    ///
+    /// # Errors
+    /// `EINVAL` if the date would fall behind `CLOCK_MONOTONIC`, which Linux does not allow.
+    pub fn step_to(&self, date: Nanoseconds) -> Result<DateStep, Errno> {
+        let new_origin = date.next_multiple_of(MICROSECOND).checked_sub(self.now);
+        let new_origin = new_origin.filter(|origin| *origin >= UPTIME_SECONDS * SECOND).ok_or(Errno::INVAL)?;
+        Ok(DateStep { old_origin: self.date_at_start, new_origin, now: self.now })
+    }
+
+    pub fn step_date(&mut self, step: DateStep) {
+        self.date_at_start = step.new_origin;
+    }
+
+    /// Returns the next value of the TSC, which runs at 2 GHz and never repeats.
+    pub fn tick_tsc(&mut self) -> u64 {
+        self.polls.empty_polls += 1;
+        self.tsc = (self.tsc + 1).max(self.now * 2);
+        self.tsc
+    }
+
+    pub fn last_tsc(&self) -> u64 {
+        self.tsc
+    }
+
+    /// Returns what the vDSO of a process has to show from now on.
+    pub fn for_vdso(&self) -> VdsoClock {
+        VdsoClock {
+            now: self.now,
+            reads: 0,
+            max_reads: FREE_POLLS,
+            node_offset: self.node_offset,
+            blocks: self.polls.blocks,
+            is_date_set: self.date_at_start != EPOCH_SECONDS * SECOND,
+        }
+    }
+
+    /// Counts a read of the clock by a process. Returns until when to throttle the thread, if so.
+    pub fn count_read(&mut self, vdso: &mut VdsoClock) -> Option<Nanoseconds> {
+        vdso.reads += 1;
+        if vdso.reads <= vdso.max_reads {
+            return None;
+        }
+        if vdso.blocks != self.polls.blocks {
+            // Threads have blocked in between, so the program is working, not spinning.
+            (vdso.max_reads, vdso.blocks) = (vdso.reads + FREE_POLLS, self.polls.blocks);
+            return None;
+        }
+        // A real machine needs at least 30 µs for the free reads.
+        let pause = (32 * MICROSECOND) << (self.throttled_reads / 8).min(6);
+        self.throttled_reads += 1;
+        Some(self.now + pause)
+    }
+
+    /// Counts polls that found nothing. Returns until when to throttle the thread, if so.
+    pub fn count_empty_polls(&mut self, count: u64) -> Option<Nanoseconds> {
+        self.polls.empty_polls += count;
+        let excess = self.polls.empty_polls.saturating_sub(FREE_POLLS);
+        // The pause grows from 1 µs to 2 ms, which bounds how far a timed loop overshoots.
+        (excess > 0).then(|| self.now + (MICROSECOND << (excess / 8).min(11)))
+    }
+
+    /// Records that a thread has blocked, which shows that the program is not busy-waiting.
+    pub fn count_block(&mut self) {
+        (self.polls.empty_polls, self.throttled_reads) = (0, 0);
+        self.polls.blocks += 1;
+    }
+
+    pub fn poll_counts(&self) -> PollCounts {
+        self.polls
+    }
+
+    /// Takes back what was counted for a retry that the program cannot have noticed.
+    pub fn restore_poll_counts(&mut self, counts: PollCounts) {
+        self.polls = counts;
+    }
+
+    /// Forgets the polls and TSC reads of the launcher, which must not affect the program.
+    pub fn reset_counts(&mut self) {
+        (self.polls.empty_polls, self.throttled_reads, self.tsc) = (0, 0, 0);
+    }
+}
+
+fn round_up(time: Nanoseconds) -> Nanoseconds {
+    time.div_ceil(MICROSECOND).saturating_mul(MICROSECOND)
+}
+
+/// A jump of `CLOCK_REALTIME`.
+#[derive(Clone, Copy, Debug)]
+pub struct DateStep {
+    old_origin: Nanoseconds,
+    new_origin: Nanoseconds,
+    now: Nanoseconds,
+}
+
+impl DateStep {
+    /// Moves a deadline so that it stays at its date. If the jump has skipped that, it is due now.
+    pub fn shift(self, deadline: &mut Nanoseconds) {
+        *deadline = deadline.saturating_add(self.old_origin).saturating_sub(self.new_origin).max(self.now);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use nix::libc;
+
+    use super::*;
+
+    fn clock_at(time: Nanoseconds) -> Clock {
+        let mut clock = Clock::new(0);
+        clock.advance_to(time);
+        clock
+    }
+
+    #[test]
+    fn time_advances_in_whole_microseconds_and_never_goes_back() {
+        let mut clock = clock_at(1_001);
+        assert_eq!(clock.now(), 2_000);
+        clock.advance_to(5);
+        assert_eq!(clock.now(), 2_000);
+    }
+
+    #[test]
+    fn each_kind_of_clock_has_its_origin() {
+        let clock = clock_at(SECOND);
+        assert_eq!(clock.read(ClockId::REALTIME), 946_684_801 * SECOND);
+        assert_eq!(clock.read(ClockId::MONOTONIC), 1_001 * SECOND);
+        assert_eq!(clock.read(ClockId(libc::CLOCK_THREAD_CPUTIME_ID)), SECOND);
+    }
+
+    #[test]
+    fn deadlines_round_up_and_saturate() {
+        let (clock, never) = (clock_at(SECOND), Timespec { tv_sec: i64::MAX, tv_nsec: 0 });
+        assert_eq!(clock.deadline_after(Timespec { tv_sec: 0, tv_nsec: 1 }), SECOND + MICROSECOND);
+        assert_eq!(clock.deadline_at(ClockId::MONOTONIC, Timespec { tv_sec: 1_002, tv_nsec: 0 }), 2 * SECOND);
+        assert_eq!(clock.deadline_at(ClockId::REALTIME, Timespec { tv_sec: 1_002, tv_nsec: 0 }), 0);
+        assert_eq!([clock.deadline_after(never), clock.deadline_at(ClockId::REALTIME, never)], [Nanoseconds::MAX; 2]);
+        assert_eq!([clock.deadline_after_ms(2), clock.deadline_after_ms(-1)], [Some(SECOND + 2 * MILLISECOND), None]);
+    }
+
+    #[test]
+    fn a_step_of_the_date_moves_only_realtime_and_its_deadlines() {
+        let mut clock = clock_at(SECOND);
+        let step = clock.step_to((EPOCH_SECONDS + 11) * SECOND).unwrap();
+        clock.step_date(step);
+        assert_eq!(clock.read(ClockId::REALTIME), (EPOCH_SECONDS + 11) * SECOND);
+        assert_eq!(clock.read(ClockId::MONOTONIC), 1_001 * SECOND);
+        let mut deadlines = [5 * SECOND, 30 * SECOND];
+        deadlines.iter_mut().for_each(|deadline| step.shift(deadline));
+        assert_eq!(deadlines, [SECOND, 20 * SECOND]);
+        assert_eq!(clock.step_to(1_000 * SECOND).unwrap_err(), Errno::INVAL);
+    }
+
+    #[test]
+    fn empty_polls_are_throttled_more_and_more_until_a_thread_blocks() {
+        let mut clock = Clock::new(0);
+        assert_eq!(clock.count_empty_polls(FREE_POLLS), None);
+        assert_eq!(clock.count_empty_polls(1), Some(MICROSECOND));
+        assert_eq!(clock.count_empty_polls(8), Some(2 * MICROSECOND));
+        assert_eq!(clock.count_empty_polls(1_000), Some(2_048 * MICROSECOND));
+        clock.count_block();
+        assert_eq!(clock.count_empty_polls(1), None);
+    }
+
+    #[test]
+    fn reads_are_throttled_unless_a_thread_has_blocked_in_between() {
+        let mut clock = Clock::new(0);
+        let mut vdso = clock.for_vdso();
+        assert!((0..FREE_POLLS).all(|_| clock.count_read(&mut vdso).is_none()));
+        assert_eq!(clock.count_read(&mut vdso), Some(32 * MICROSECOND));
+        clock.count_block();
+        assert!((0..=FREE_POLLS).all(|_| clock.count_read(&mut vdso).is_none()));
+        assert!(clock.count_read(&mut vdso).is_some());
+    }
+
+    #[test]
+    fn nodes_show_different_nanoseconds() {
+        assert_eq!([0, 1, 24, 25].map(|node| Clock::new(node).for_vdso().node_offset), [0, 40, 960, 0]);
+    }
+
+    #[test]
+    fn the_tsc_follows_the_time_and_never_repeats() {
+        let mut clock = clock_at(MICROSECOND);
+        assert_eq!([clock.tick_tsc(), clock.tick_tsc(), clock.last_tsc()], [2_000, 2_001, 2_001]);
+    }
+}

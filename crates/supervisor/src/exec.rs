@@ -1,0 +1,92 @@
+//! Prepares a process after `execve`, before its first instruction: seeds `AT_RANDOM`, patches the
+//! vDSO, and reserves a scratch area on the stack.
+
+use std::{fs, io};
+
+use nix::libc;
+
+use crate::abi::{Address, AuxvEntry, NULL};
+use crate::ids::{Pid, Tid};
+use crate::memory::AddressSpace;
+use crate::process::{SCRATCH_BYTES, VDSO_DATA_OFFSET, is_go};
+use crate::registers::Registers;
+use crate::state::Supervisor;
+use crate::thread::Thread;
+use crate::vdso::{VdsoClock, patch_vdso};
+
+const POINTER_BYTES: u64 = size_of::<Address>() as u64;
+const AUXV_ENTRY_BYTES: u64 = size_of::<AuxvEntry>() as u64;
+/// How many bytes `AT_RANDOM` points to.
+const AT_RANDOM_BYTES: usize = 16;
+
+impl Supervisor {
+    /// Handles `PTRACE_EVENT_EXEC`. The process now has one thread and a new address space.
+    pub fn on_exec(&mut self, pid: Pid) -> io::Result<()> {
+        for tid in self.tasks.threads_of(pid) {
+            self.remove_thread(tid);
+        }
+        let leader = Tid::leader_of(pid);
+        self.tasks.add_thread(leader, Thread::new(pid, self.tasks[pid].virtual_pid));
+        let memory = AddressSpace::open(pid)?;
+        let scratch = self.prepare_stack(leader, &memory)?;
+        let is_go = is_go(format!("/proc/{pid}/exe").as_ref());
+        if self.program.pid == Some(pid) {
+            self.clock.reset_counts();
+        }
+        if fs::metadata(format!("/proc/{pid}/fd/0")).is_ok_and(|stdin| self.streams.is_stdin(&stdin)) {
+            // Go waits for a nonblocking stdin with epoll, so its reads need no ptrace stop.
+            self.streams.set_stdin_blocking(!is_go)?;
+        }
+        let process = &mut self.tasks[pid];
+        (process.memory, process.scratch, process.is_go) = (memory, scratch, is_go);
+        (process.has_node_stdin, process.vdso_clock) = (None, VdsoClock::stale());
+        self.release_vfork_parent(pid);
+        Ok(())
+    }
+
+    /// Edits the auxiliary vector, and returns the address of the scratch area.
+    ///
+    /// The initial stack holds `argc`, `argv`, `envp` and the auxiliary vector, and above them the
+    /// strings to which they point. Moving the former down opens a gap that the program never uses.
+    fn prepare_stack(&mut self, tid: Tid, memory: &AddressSpace) -> io::Result<Address> {
+        let mut registers = Registers::of(tid)?;
+        let start = registers.0.rsp;
+        let auxv = read_auxv(memory, start);
+        let end = auxv.last().map_or(start, |(address, _)| address + AUXV_ENTRY_BYTES);
+        let scratch = end - SCRATCH_BYTES;
+        for (address, entry) in auxv {
+            match entry.a_type {
+                libc::AT_RANDOM => memory.poke_bytes(entry.a_val, &self.random.bytes(AT_RANDOM_BYTES)),
+                libc::AT_SYSINFO_EHDR if !patch_vdso(memory, entry.a_val, scratch + VDSO_DATA_OFFSET) => {
+                    // Without a vDSO the program reads the clock with syscalls.
+                    memory.poke(address, &AuxvEntry { a_type: libc::AT_IGNORE, ..entry });
+                }
+                _ => {}
+            }
+        }
+        memory.poke_bytes(start - SCRATCH_BYTES, &memory.peek_bytes(start, (end - start) as usize));
+        registers.0.rsp -= SCRATCH_BYTES;
+        registers.store(tid)?;
+        Ok(scratch)
+    }
+}
+
+/// Returns the entries of the auxiliary vector with their addresses, the final `AT_NULL` included.
+fn read_auxv(memory: &AddressSpace, stack_pointer: Address) -> Vec<(Address, AuxvEntry)> {
+    let word_at = |address| memory.peek::<u64>(address).unwrap_or(NULL);
+    // Skip `argc`, then `argv` and `envp`, each of which ends with a null pointer.
+    let mut address = stack_pointer + POINTER_BYTES * (word_at(stack_pointer) + 2);
+    while word_at(address) != NULL {
+        address += POINTER_BYTES;
+    }
+    address += POINTER_BYTES;
+    let mut entries = Vec::new();
+    while let Some(entry) = memory.peek::<AuxvEntry>(address) {
+        entries.push((address, entry));
+        if entry.a_type == libc::AT_NULL {
+            break;
+        }
+        address += AUXV_ENTRY_BYTES;
+    }
+    entries
+}

@@ -1,0 +1,127 @@
+//! The order in which runnable threads get the CPU, and how long they may keep it.
+//!
+//! The queue is FIFO, and draws no random numbers. Nothing else relies on that order. Limits count
+//! ptrace stops, never real time, so a schedule is the same in every run.
+
+use std::collections::VecDeque;
+
+use crate::ids::Tid;
+use crate::time::{MILLISECOND, Nanoseconds};
+
+/// After so many stops a thread goes to the back of the queue, so that it starves no other.
+pub const MAX_STOPS_PER_TURN: u32 = 10_000;
+/// After so many stops a step ends although threads are runnable. Time stands still within a step,
+/// so a program that works until a certain time would otherwise never get there.
+const MAX_STOPS_PER_STEP: u32 = 10_000;
+
+/// The runnable threads, except the one that is running.
+#[derive(Debug, Default)]
+pub struct RunQueue {
+    runnable: VecDeque<Tid>,
+    last_ticket: Ticket,
+    /// The stops since the program was last idle, or since the last busy step.
+    stops: u32,
+    /// How many steps in a row have ended with runnable threads.
+    busy_steps: u32,
+}
+
+/// Orders blocked threads: the one that has waited longest has the lowest ticket, and wakes first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Ticket(u64);
+
+impl RunQueue {
+    pub fn push(&mut self, tid: Tid) {
+        self.runnable.push_back(tid);
+    }
+
+    /// Takes the thread that runs next.
+    pub fn pop(&mut self) -> Option<Tid> {
+        self.runnable.pop_front()
+    }
+
+    /// Drops a thread that has exited.
+    pub fn remove(&mut self, tid: Tid) {
+        self.runnable.retain(|other| *other != tid);
+    }
+
+    /// Returns the ticket for a thread that blocks now.
+    pub fn next_ticket(&mut self) -> Ticket {
+        self.last_ticket.0 += 1;
+        self.last_ticket
+    }
+
+    pub fn count_stop(&mut self) {
+        self.stops += 1;
+    }
+
+    /// Ends the step if it has used up its stops, and returns how much time has to pass before the
+    /// next one. That doubles with each busy step, up to about a second.
+    pub fn preempt_step(&mut self) -> Option<Nanoseconds> {
+        (self.stops > MAX_STOPS_PER_STEP).then(|| {
+            self.stops = 0;
+            self.busy_steps += 1;
+            MILLISECOND << self.busy_steps.min(10)
+        })
+    }
+
+    /// Records that the step has ended because all threads are blocked.
+    pub fn mark_idle(&mut self) {
+        (self.stops, self.busy_steps) = (0, 0);
+    }
+
+    /// Returns whether a step has been preempted since the program was last idle.
+    pub fn is_busy(&self) -> bool {
+        self.busy_steps > 0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn queue_of(tids: &[i32]) -> RunQueue {
+        let mut queue = RunQueue::default();
+        tids.iter().for_each(|tid| queue.push(Tid::from_raw(*tid)));
+        queue
+    }
+
+    fn drain(mut queue: RunQueue) -> Vec<i32> {
+        std::iter::from_fn(|| queue.pop()).map(Tid::as_raw).collect()
+    }
+
+    fn run_busy_step(queue: &mut RunQueue) -> Option<Nanoseconds> {
+        (0..MAX_STOPS_PER_STEP).for_each(|_| queue.count_stop());
+        assert_eq!(queue.preempt_step(), None);
+        queue.count_stop();
+        queue.preempt_step()
+    }
+
+    #[test]
+    fn threads_run_in_the_order_of_their_wakeups_whatever_their_tids() {
+        assert_eq!(drain(queue_of(&[30, 10, 20])), [30, 10, 20]);
+    }
+
+    #[test]
+    fn removing_a_thread_keeps_the_order_of_the_others() {
+        let mut queue = queue_of(&[30, 10, 20, 5]);
+        queue.remove(Tid::from_raw(10));
+        assert_eq!(drain(queue), [30, 20, 5]);
+    }
+
+    #[test]
+    fn a_thread_that_blocks_earlier_has_a_lower_ticket() {
+        let mut queue = RunQueue::default();
+        assert!(queue.next_ticket() < queue.next_ticket());
+    }
+
+    #[test]
+    fn time_passes_faster_with_each_busy_step_until_the_program_is_idle() {
+        let mut queue = RunQueue::default();
+        let pauses_ms: Vec<_> = (0..11).map(|_| run_busy_step(&mut queue).unwrap() / MILLISECOND).collect();
+        assert_eq!(pauses_ms, [2, 4, 8, 16, 32, 64, 128, 256, 512, 1_024, 1_024]);
+        assert!(queue.is_busy());
+        queue.mark_idle();
+        assert!(!queue.is_busy());
+        assert_eq!(run_busy_step(&mut queue), Some(2 * MILLISECOND));
+    }
+}
