@@ -18,7 +18,7 @@
 //!   the blocks.
 //! - [`base`]: names of nodes, virtual time, and random draws that are the same for the same seed.
 //!
-//! `docs/library.md` explains them with programs. Everything that this crate exports keeps working in later versions. The
+//! `docs/library.md` explains them with programs. Everything that is documented here keeps working in later versions. The
 //! crates `splitbrain-*` are its implementation, and may change: `docs/architecture.md` describes them.
 
 mod library;

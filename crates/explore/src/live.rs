@@ -105,6 +105,11 @@ impl LiveRun {
     pub(super) fn perform(&mut self, action: impl Into<Action>) -> Result<(), RunEnd> {
         let action = action.into();
         let line = action.to_string();
+        // Shrinking reads the script back, and would not simplify a line that the parser of actions lacks.
+        debug_assert!(
+            matches!(action, Action::Opaque(_)) || Action::parse(&line) == action,
+            "cannot read `{line}` back"
+        );
         self.actions.push(action);
         let statement = parse(&mut self.parser, self.actions.len(), &line)?;
         self.runner.prepare(std::slice::from_ref(&statement));

@@ -25,8 +25,8 @@ impl NodeProcess {
     /// Has the node killed if the run is interrupted.
     pub fn end_with(self, interruption: &Interruption) {
         match self {
-            Self::Node(process) => interruption.add(process, |process| Self::Node(process).end()),
-            Self::Guard(process) => interruption.add(process, |process| Self::Guard(process).end()),
+            Self::Node(process) => interruption.register_node(process, |process| Self::Node(process).end()),
+            Self::Guard(process) => interruption.register_node(process, |process| Self::Guard(process).end()),
         }
     }
 

@@ -386,7 +386,7 @@ impl NodePipes {
                 let _ = self.wait_for(EXIT_WAIT);
             }
         }
-        self.interruption.remove(self.process.pid());
+        self.interruption.unregister_node(self.process.pid());
     }
 
     /// Notes the line that the node has now, for the error if the node dies.

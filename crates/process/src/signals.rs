@@ -35,7 +35,7 @@ pub fn listen_for_signals() -> Result<Interruption, SystemError> {
                 continue;
             }
             note_signal(signal);
-            if shared.note_signal() {
+            if shared.mark_interrupted() {
                 exit_at_once(&shared, Verdict::Interrupted);
             }
             shared.end_all();

@@ -1,7 +1,7 @@
 //! The events that the supervisor of a node with a network reports to the master.
 //!
-//! The supervisor writes each event as one line, before the `done` of the step in which it happened. So the master
-//! learns of it at the virtual time of that step.
+//! The supervisor writes each event as one line, before the `done` of the step in which it happened, and never before
+//! `init_ok`. So the master learns of it at the virtual time of that step.
 //!
 //! Deliberately not part of the node protocol: the master accepts these lines only from such a supervisor, whose
 //! program has another stdout, and leaves them out of the lines of the step. So they are in no trace, record or hash.

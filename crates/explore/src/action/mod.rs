@@ -1,10 +1,10 @@
-//! The lines of a schedule as values. [`Display`] writes an action as a line of a script, and [`Action::parse`] is the
-//! only place that reads one back.
+//! The lines of a schedule as values. [`Display`] writes an action as a line of a script, and [`Action::parse`] reads one
+//! back.
 //!
 //! Code that treats actions differently matches on them without a wildcard arm, so the compiler names every place that
 //! must handle a new one.
 //!
-//! Deliberately missing: commands and options that no search generates. Lines from a user's script are
+//! Deliberately missing: commands and options that no search generates. Such lines of a user's script are
 //! [opaque](Action::Opaque).
 
 mod network;

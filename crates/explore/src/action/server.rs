@@ -36,8 +36,8 @@ pub enum ServerAction {
 impl ServerAction {
     pub(super) fn undo(&self) -> Option<Self> {
         match self {
-            Self::Crash(servers) | Self::Kill(servers) => Some(Self::Restart(servers.clone())),
-            Self::CrashAt(server, _) => Some(Self::CancelCrash((*server).into())),
+            // The nemesis finds dead and doomed servers in the cluster, and would otherwise count them twice.
+            Self::Crash(_) | Self::Kill(_) | Self::CrashAt(..) => None,
             Self::Pause(servers) => Some(Self::Resume(servers.clone())),
             Self::Clock(node, fault) => undo_clock_fault(*fault).map(|undo| Self::Clock(*node, undo)),
             Self::Disk(servers, fault) => match fault {

@@ -192,8 +192,6 @@ fn a_lasting_fault_has_an_action_that_heals_it() {
         ("duplicate * * 30% after 3ms", "duplicate * * 0%"),
         ("delay s1 * 20ms", "delay s1 * 1ms"),
         ("delay * * 5ms jitter 4ms order any", "delay * * 1ms"),
-        ("kill s1", "restart s1"),
-        ("crash s1 after 2 outputs", "crash s1 off"),
         ("pause s1", "resume s1"),
         ("clock s1 rate 0.1", "clock s1 rate 1"),
         ("disk s1 full", "disk s1 heal"),
@@ -201,5 +199,5 @@ fn a_lasting_fault_has_an_action_that_heals_it() {
         assert_eq!((undo(fault).as_deref(), undo(heal)), (Some(heal), None), "{fault}");
     }
     assert_eq!(undo("clock s1 jump -5s").as_deref(), Some("clock s1 jump +5s"));
-    assert_eq!(["drop next 1 s1 -> s2", "disk s1 wipe", "wait 1s"].map(undo), [None, None, None]);
+    assert_eq!(["drop next 1 s1 -> s2", "disk s1 wipe", "kill s1", "wait 1s"].map(undo), [None, None, None, None]);
 }

@@ -3,7 +3,6 @@
 use serde_json::Value as Json;
 use splitbrain_core::base::OutsideService;
 use splitbrain_core::base::limits::LITERAL_DEPTH;
-use splitbrain_core::base::limits::LITERAL_DEPTH;
 use splitbrain_core::base::outside::OutsideServiceError;
 use splitbrain_core::store::Value;
 use splitbrain_core::store::literal::LiteralError;
@@ -191,9 +190,6 @@ pub(super) fn correct_literal(flaw: &LiteralError) -> String {
         LiteralError::TooManyDigits => "too many digits",
         LiteralError::FloatTooLarge => "at most about 1.8e308",
         LiteralError::TooDeeplyNested => "exceeds the nesting limit",
-        LiteralError::TooDeeplyNested => {
-            format!("lists, tuples, sets and dicts can be nested at most {LITERAL_DEPTH} levels deep")
-        }
         LiteralError::Unhashable => "a list, set or dict is not allowed here; use a tuple",
     };
     correction.to_owned()

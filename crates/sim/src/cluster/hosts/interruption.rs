@@ -123,12 +123,12 @@ impl Interruption {
     }
 
     /// Notes that a signal has interrupted the run. Returns whether an earlier one had.
-    pub fn note_signal(&self) -> bool {
+    pub fn mark_interrupted(&self) -> bool {
         self.happened.swap(true, Ordering::AcqRel)
     }
 
     /// Adds the process of a node that has started, with the function that kills it.
-    pub fn add(&self, process: Pid, kill: fn(Pid)) {
+    pub fn register_node(&self, process: Pid, kill: fn(Pid)) {
         self.leftovers().nodes.insert(process, kill);
         // If the signal came between the start of the node and the line above, `end_all` has missed the node.
         if self.early_end().is_some() {
@@ -137,7 +137,7 @@ impl Interruption {
     }
 
     /// Removes the process of a node that has exited.
-    pub fn remove(&self, process: Pid) {
+    pub fn unregister_node(&self, process: Pid) {
         self.leftovers().nodes.remove(&process);
     }
 
@@ -155,7 +155,9 @@ impl Interruption {
 
     /// Removes the temporary directory of the run, because the master is about to exit without unwinding.
     pub fn remove_temporary(&self) {
-        let directory = self.leftovers().temporary_directory.take();
+        // The lock is held throughout, so that no other thread exits in the middle of the removal.
+        let mut leftovers = self.leftovers();
+        let directory = leftovers.temporary_directory.take();
         // An error is ignored: the main thread may be removing the directory at the same time.
         let _ = directory.map(std::fs::remove_dir_all);
     }

@@ -187,7 +187,8 @@ impl SimulatedCluster {
 
     /// Returns whether a live node has a network of its own, in which commands can run.
     pub fn has_network(&mut self, name: NodeName) -> bool {
-        self.node(name).host.as_mut().is_some_and(|host| host.readiness_probe().is_some())
+        let node = self.node(name);
+        node.as_networked().is_some() || node.as_stepped_network().is_some()
     }
 
     /// Starts a command in the network of a live node. Returns `None` if the node has no network of its own.
