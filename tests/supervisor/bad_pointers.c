@@ -22,6 +22,7 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
+#include <sys/uio.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -46,6 +47,11 @@ static void print_outcome(long result) { printf(" %s", result < 0 ? strerrorname
 // A null timeout would block forever.
 #define TIMEOUT(name, number, ...) TRY(name, 1, INPUTS, syscall(SYS_##number, __VA_ARGS__))
 
+// Prints the outcome of one expression.
+#define ONCE(name, expression) TRY(name, 0, 1, ((void)bad, expression))
+// The last bytes before the PROT_NONE page.
+#define LAST(bytes) (pages + PAGE - (bytes))
+
 static char buffer[256];
 static struct timespec millisecond = {0, 1000000};
 
@@ -63,6 +69,9 @@ static void clocks(void) {
   OUT("clock_gettime", clock_gettime, CLOCK_MONOTONIC, bad);
   OUT("gettimeofday tv", gettimeofday, bad, NULL);
   OUT("gettimeofday tz", gettimeofday, NULL, bad);
+  struct timezone by_syscall = {1, 1}, by_vdso = {2, 2};
+  syscall(SYS_gettimeofday, NULL, &by_syscall), gettimeofday(&(struct timeval){0}, &by_vdso);
+  printf("the vDSO has the same time zone: %d\n", !memcmp(&by_syscall, &by_vdso, sizeof by_vdso));
   OUT("time", time, bad);
   OUT("times", times, bad);
   OUT("getrusage", getrusage, RUSAGE_SELF, bad);
@@ -132,6 +141,11 @@ static void polling(void) {
   TRY("read of an empty pipe", 3, 4, syscall(SYS_read, empty[0], bad, 8L));
   IN("readv of an empty pipe", readv, empty[0], bad, 1L);
   OUT("poll one", poll, bad, 1L, 1);
+  // Only `revents` is in the writable page.
+  char *two = mmap(NULL, 2 * PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  memcpy(two + PAGE - 4, &(struct pollfd){empty[0], POLLIN, 0}, sizeof(struct pollfd));
+  mprotect(two, PAGE, PROT_READ);
+  ONCE("poll with a read-only fd field", syscall(SYS_poll, two + PAGE - 4, 1L, 1));
   OUT("poll two", poll, bad, 2L, 1);
   OUT("ppoll fds", ppoll, bad, 1L, &(struct timespec){0, 1000}, NULL, 8L);
   TIMEOUT("ppoll timeout", ppoll, NULL, 0L, bad, NULL, 8L);
@@ -154,9 +168,10 @@ static pid_t start_child(void) {
 
 static void processes(void) {
   OUT("wait4 status", wait4, start_child(), bad, 0, NULL);
-  TRY("kill of that child", 0, 1, ((void)bad, kill(child, 0)));
+  ONCE("kill of that child", kill(child, 0));
   OUT("wait4 rusage", wait4, start_child(), NULL, 0, bad);
   OUT("waitid info", waitid, P_PID, start_child(), bad, WEXITED, NULL);
+  ONCE("waitid info of 32 bytes", syscall(SYS_waitid, P_PID, start_child(), LAST(32), WEXITED, NULL));
   OUT("waitid rusage", waitid, P_PID, start_child(), buffer, WEXITED, bad);
   OUT("waitid rusage without info", waitid, P_PID, start_child(), NULL, WEXITED, bad);
   IN("capget header", capget, bad, buffer);
@@ -177,6 +192,8 @@ static void signals_and_ipc(void) {
   IN("signalfd4", signalfd4, -1, bad, 8L, 0);
   int semaphores = semget(IPC_PRIVATE, 1, 0600);
   IN("semop", semop, semaphores, bad, 1L);
+  ONCE("semop of too many", syscall(SYS_semop, semaphores, NULL, 1L << 30));
+  ONCE("semop count above 32 bits", syscall(SYS_semop, semaphores, LAST(6), 1L << 32 | 1));
   IN("semtimedop timeout", semtimedop, semaphores, &(struct sembuf){0, 1, 0}, 1L, bad);
   semctl(semaphores, 0, IPC_RMID);
   IN("mq_timedsend timeout", mq_timedsend, -1, buffer, 1L, 0, bad);
@@ -226,6 +243,7 @@ static void tcp(void) {
   OUT("getsockname address", getsockname, listener, bad, &(socklen_t){16});
   OUT("getsockname length", getsockname, listener, buffer, bad);
   IN("setsockopt", setsockopt, unbound, SOL_SOCKET, SO_LINGER, bad, 8);
+  ONCE("setsockopt with excess length", setsockopt(unbound, SOL_SOCKET, SO_KEEPALIVE, LAST(4), 64));
   OUT("getsockopt value", getsockopt, unbound, SOL_SOCKET, SO_TYPE, bad, &(socklen_t){4});
   OUT("getsockopt length", getsockopt, unbound, SOL_SOCKET, SO_TYPE, buffer, bad);
   TRY("accept address", 0, OUTPUTS, (connect_to_address(), syscall(SYS_accept, listener, bad, &(socklen_t){16})));
@@ -260,10 +278,24 @@ static void udp(void) {
   OUT("recvmsg header", recvmsg, with_datagram(), bad, 0);
   OUT("recvmmsg header", recvmmsg, with_datagram(), bad, 1, 0, NULL);
   IN("recvmmsg timeout", recvmmsg, with_datagram(), &(struct mmsghdr){*MESSAGE(NULL, IOVEC(buffer)), 0}, 1, 0, bad);
-  int left = 0;
+  static struct iovec many[1025];
+  struct msghdr negative_name = {&address, -1, IOVEC(buffer), 1, NULL, 0, 0};
+  ONCE("recv beyond user space", syscall(SYS_recvfrom, with_datagram(), 0x4141414141414141, 8L, 0, NULL, NULL));
+  ONCE("read of nothing", read(with_datagram(), buffer, 0));
+  ONCE("readv of nothing", readv(with_datagram(), many, 2));
+  ONCE("readv of too many", readv(with_datagram(), many, 1025));
+  ONCE("recvmsg of too many", recvmsg(with_datagram(), &(struct msghdr){.msg_iov = many, .msg_iovlen = 1025}, 0));
+  ONCE("recvmsg negative name length", recvmsg(with_datagram(), &negative_name, 0));
+  int left = 0, with_sender = 0;
   usleep(20000);
-  while (recv(receiver, buffer, 8, MSG_DONTWAIT) >= 0) left++;
-  printf("datagrams that were not consumed: %d\n", left);
+  for (struct sockaddr_in from = {0};
+       recvfrom(receiver, buffer, 8, MSG_DONTWAIT, (struct sockaddr *)&from, &(socklen_t){sizeof from}) >= 0;
+       from.sin_port = 0) {
+    left++, with_sender += from.sin_port == port_of(getsockname, sender);
+  }
+  printf("datagrams that were not consumed: %d, with their sender: %d\n", left, with_sender);
+  ONCE("sendmsg negative name length", sendmsg(sender, &negative_name, 0));
+  ONCE("sendmmsg count above 32 bits", syscall(SYS_sendmmsg, sender, NULL, 1L << 32, 0));
   IN("sendto buffer", sendto, sender, bad, 8L, 0, &address, 16);
   TRY("sendto address", 1, INPUTS, syscall(SYS_sendto, sender, buffer, 8L, 0, bad, 16));
   IN("sendmsg header", sendmsg, sender, bad, 0);

@@ -8,6 +8,8 @@ use crate::time::{MICROSECOND, Nanoseconds, SECOND};
 /// An address in the memory of a tracee.
 pub(crate) type Address = u64;
 pub const NULL: Address = 0;
+/// The limit on the `iovec`s of one syscall, and on the messages of one `sendmmsg`.
+pub const MAX_MESSAGES: u64 = 1_024;
 
 /// A value that occupies exactly `size_of::<Self>()` bytes of a tracee's memory, without padding.
 pub trait Plain: Copy {
@@ -171,6 +173,15 @@ plain_structs! {
         pub si_uid: u32,
         pub si_value: u64,
         pub rest: [u64; 2],
+    }
+
+    /// The start of a `siginfo_t`. `waitid` writes only 28 bytes, so a whole [`Siginfo`] may fault.
+    pub struct SiginfoHead {
+        pub si_signo: i32,
+        pub si_errno: i32,
+        pub si_code: i32,
+        pub padding: u32,
+        pub si_pid: i32,
     }
 
     /// `struct sigevent`.

@@ -34,7 +34,7 @@ pub(crate) struct Clock {
     throttled_reads: u32,
 }
 
-/// The counts by which busy-waiting is told from work.
+/// The counters that detect busy-waiting.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PollCounts {
     /// Empty polls since a thread last blocked.

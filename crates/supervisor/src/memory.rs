@@ -4,6 +4,7 @@
 //! `copy_from_user` and `copy_to_user` it obeys page protections, and fails with `EFAULT`.
 //! [`AddressSpace`] is for the supervisor's own purposes. Like a debugger it ignores protections.
 
+use std::cell::Cell;
 use std::fs::File;
 use std::io::{self, IoSlice, IoSliceMut};
 use std::os::unix::fs::FileExt as _;
@@ -11,7 +12,7 @@ use std::os::unix::fs::FileExt as _;
 use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
 use rustix::io::Errno;
 
-use crate::abi::{Address, Iovec, NULL, Plain};
+use crate::abi::{Address, Iovec, MAX_MESSAGES, Msghdr, NULL, Plain};
 use crate::ids::{Pid, Tid};
 
 /// The memory of a stopped thread, as its syscalls can access it.
@@ -38,13 +39,27 @@ impl UserMemory<'_> {
 
     /// Reads and checks an array of `iovec`s, as the kernel's `import_iovec` does.
     pub fn read_iovecs(self, address: Address, count: u64) -> Result<Vec<Iovec>, Errno> {
-        const UIO_MAXIOV: u64 = 1_024;
-        if count > UIO_MAXIOV {
-            return Err(Errno::MSGSIZE);
+        let count = count as u32;
+        if u64::from(count) > MAX_MESSAGES {
+            return Err(Errno::INVAL);
         }
         let iovecs: Vec<Iovec> = self.read_array(address, count as usize)?;
+        if iovecs.iter().any(|iovec| iovec.iov_len.cast_signed() < 0) {
+            return Err(Errno::INVAL);
+        }
         iovecs.iter().try_for_each(|iovec| access_ok(iovec.iov_base))?;
         Ok(iovecs)
+    }
+
+    /// Checks the lengths in a `msghdr` and reads its `iovec`s, as `copy_msghdr_from_user` does.
+    pub fn read_message_iovecs(self, header: &Msghdr) -> Result<Vec<Iovec>, Errno> {
+        if header.msg_name != NULL && header.msg_namelen.cast_signed() < 0 {
+            return Err(Errno::INVAL);
+        }
+        if header.msg_iovlen > MAX_MESSAGES {
+            return Err(Errno::MSGSIZE);
+        }
+        self.read_iovecs(header.msg_iov, header.msg_iovlen)
     }
 
     pub fn read_bytes(self, address: Address, length: usize) -> Result<Vec<u8>, Errno> {
@@ -63,6 +78,9 @@ impl UserMemory<'_> {
     }
 
     /// Reads up to `length` bytes, and stops at the first fault.
+    ///
+    /// This relies on Linux copying page by page, and returning a partial count. The man page of
+    /// `process_vm_readv` says that an `iovec` is never split, but it is.
     pub fn read_prefix(self, address: Address, length: usize) -> Vec<u8> {
         let (mut bytes, remote) = (vec![0; length], [RemoteIoVec { base: address as usize, len: length }]);
         let read = || process_vm_readv(self.tid.as_pid(), &mut [IoSliceMut::new(&mut bytes)], &remote);
@@ -75,7 +93,7 @@ impl UserMemory<'_> {
         self.write_bytes(address, &value.to_bytes())
     }
 
-    /// Writes a result that the program may decline with a null pointer.
+    /// Writes a result. The write is skipped if the pointer is NULL.
     pub fn write_optional<T: Plain>(self, address: Address, value: &T) -> Result<(), Errno> {
         if address == NULL { Ok(()) } else { self.write(address, value) }
     }
@@ -88,7 +106,18 @@ impl UserMemory<'_> {
     pub fn write_prefix(self, address: Address, bytes: &[u8]) -> usize {
         let remote = [RemoteIoVec { base: address as usize, len: bytes.len() }];
         let write = || process_vm_writev(self.tid.as_pid(), &[IoSlice::new(bytes)], &remote);
-        self.transfer(address, bytes.len(), write).unwrap_or_else(|| self.space.0.write_at(bytes, address).unwrap_or(0))
+        self.transfer(address, bytes.len(), write)
+            .unwrap_or_else(|| self.space.file.write_at(bytes, address).unwrap_or(0))
+    }
+
+    /// Checks that a buffer ends within user space, as the `access_ok` of most kernels does.
+    pub fn check_user_range(self, address: Address, length: u64) -> Result<(), Errno> {
+        /// With four levels of page tables. With five, a program can ask for mappings above it.
+        const TASK_SIZE_MAX: Address = (1 << 47) - 4_096;
+        const TASK_SIZE_MAX_LA57: Address = (1 << 56) - 4_096;
+        let is_mapped_above = address >= TASK_SIZE_MAX && self.space.peek::<u8>(address).is_some();
+        let limit = if is_mapped_above { TASK_SIZE_MAX_LA57 } else { TASK_SIZE_MAX };
+        if address.saturating_add(length) > limit { Err(Errno::FAULT) } else { Ok(()) }
     }
 
     /// Checks that a buffer can be written, without changing it.
@@ -101,8 +130,18 @@ impl UserMemory<'_> {
     /// Returns `None` if the syscall is denied, as by a container's seccomp profile. The caller then
     /// falls back on `/proc/PID/mem`, which faults only where nothing is mapped.
     fn transfer(self, address: Address, length: usize, mut copy: impl FnMut() -> nix::Result<usize>) -> Option<usize> {
+        if length == 0 {
+            return Some(0);
+        }
+        if self.space.is_process_vm_denied.get() {
+            return None;
+        }
         let mut attempt = || match copy() {
             Err(nix::Error::EFAULT) => Some(0),
+            Err(nix::Error::EPERM | nix::Error::ENOSYS) => {
+                self.space.is_process_vm_denied.set(true);
+                None
+            }
             result => result.ok(),
         };
         let count = attempt()?;
@@ -119,11 +158,17 @@ pub fn access_ok(address: Address) -> Result<(), Errno> {
 
 /// The memory of a process, through `/proc/PID/mem`. It must be opened again after `execve`.
 #[derive(Debug)]
-pub struct AddressSpace(File);
+pub struct AddressSpace {
+    file: File,
+    /// Whether `process_vm_readv` or `process_vm_writev` has been denied. That can differ between
+    /// processes, since one may have made itself undumpable.
+    is_process_vm_denied: Cell<bool>,
+}
 
 impl AddressSpace {
     pub fn open(pid: Pid) -> io::Result<Self> {
-        File::options().read(true).write(true).open(format!("/proc/{pid}/mem")).map(Self)
+        let file = File::options().read(true).write(true).open(format!("/proc/{pid}/mem"))?;
+        Ok(Self { file, is_process_vm_denied: Cell::new(false) })
     }
 
     /// Returns the view that the syscalls of one of the process's threads have.
@@ -140,7 +185,7 @@ impl AddressSpace {
     /// Reads up to `length` bytes, as far as memory is mapped.
     pub fn peek_bytes(&self, address: Address, length: usize) -> Vec<u8> {
         let mut bytes = vec![0; length];
-        let count = self.0.read_at(&mut bytes, address).unwrap_or(0);
+        let count = self.file.read_at(&mut bytes, address).unwrap_or(0);
         bytes.truncate(count);
         bytes
     }
@@ -151,6 +196,6 @@ impl AddressSpace {
 
     /// Ignores errors: the process has exited or has unmapped the memory, so nothing will read it.
     pub fn poke_bytes(&self, address: Address, bytes: &[u8]) {
-        let _ = self.0.write_all_at(bytes, address);
+        let _ = self.file.write_all_at(bytes, address);
     }
 }

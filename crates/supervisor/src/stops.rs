@@ -184,7 +184,7 @@ impl Supervisor {
             OnExit::FinishWrite { written } => return self.finish_write(tid, syscall, written, exit).map(Some),
             OnExit::RegisterTimerfd => self.register_timerfd(tid, &syscall, result),
             OnExit::RegisterSocket => self.register_socket(tid, &syscall, result),
-            OnExit::RegisterAccepted => self.register_accepted(tid, &syscall, result),
+            OnExit::RegisterAccepted { room } => self.register_accepted(tid, &syscall, room, result),
             OnExit::ReportSender { msg_name } => {
                 exit = exit.returning(self.report_sender(tid, &syscall, msg_name, result).unwrap_or_else(failure));
             }

@@ -108,7 +108,10 @@ pub enum OnExit {
     },
     RegisterTimerfd,
     RegisterSocket,
-    RegisterAccepted,
+    /// `room` is the program's `addrlen`, if it wants the peer's address and its pointers are good.
+    RegisterAccepted {
+        room: Option<u32>,
+    },
     /// Report the sender of the datagram that was read. `msg_name` is the program's own, or null.
     ReportSender {
         msg_name: Address,

@@ -1,6 +1,6 @@
 //! The table of a node's timers: interval timers, POSIX timers and timerfds.
 //!
-//! It only keeps the books. `syscalls/timers.rs` has the syscalls, and delivers the expirations.
+//! It holds state only. `syscalls/timers.rs` has the syscalls, and delivers the expirations.
 
 use std::collections::BTreeMap;
 use std::fs::File;

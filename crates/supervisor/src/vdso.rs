@@ -59,13 +59,13 @@ const CLOCK_GETTIME: &[u8] = &[
     0xc3, //                               ret
 ];
 
-/// `gettimeofday`, with the `timeval` in rdi.
+/// `gettimeofday`, with the `timeval` in rdi and the `timezone` in rsi.
 const GETTIMEOFDAY: &[u8] = &[
     0x48, 0x85, 0xff, //             test rdi, rdi
-    0x74, 0x23, //                   jz slow
+    0x74, 0x2b, //                   jz slow
     0x49, 0x8b, 0x40, 0x10, //       mov rax, [r8+16]    reads
     0x49, 0x3b, 0x40, 0x18, //       cmp rax, [r8+24]    max_reads
-    0x73, 0x19, //                   jae slow
+    0x73, 0x21, //                   jae slow
     0x48, 0xff, 0xc0, //             inc rax
     0x49, 0x89, 0x40, 0x10, //       mov [r8+16], rax
     0x49, 0x8b, 0x40, 0x28, //       mov rax, [r8+40]    realtime_seconds
@@ -73,7 +73,10 @@ const GETTIMEOFDAY: &[u8] = &[
     0x49, 0x8b, 0x40, 0x30, //       mov rax, [r8+48]    microseconds
     0x48, 0x89, 0x47, 0x08, //       mov [rdi+8], rax
     0x31, 0xc0, //                   xor eax, eax
-    0xc3, //                         ret
+    0x48, 0x85, 0xf6, //             test rsi, rsi
+    0x74, 0x03, //                   jz done
+    0x48, 0x89, 0x06, //             mov [rsi], rax      UTC
+    0xc3, //                         done: ret
     0xb8, 0x60, 0x00, 0x00, 0x00, // slow: mov eax, 96
     0x0f, 0x05, //                   syscall
     0xc3, //                         ret

@@ -14,7 +14,7 @@ use rustix::net::{SendFlags, SocketAddrUnix, send};
 use smoltcp::wire::Ipv4Cidr;
 use splitbrain_core::addresses::{from_ipv4_alias, to_ipv4_alias};
 
-use crate::abi::{Address, Linger, NULL, Plain, SockaddrIn, SockaddrIn6};
+use crate::abi::{Address, Linger, NULL, Plain, SockaddrIn, SockaddrIn6, Timeval};
 use crate::ids::{Fd, Tid};
 use crate::memory::UserMemory;
 use crate::network::udp::check_option;
@@ -62,7 +62,9 @@ impl Socket {
 
     /// Returns whether `SO_LINGER` is on with a timeout of 0, so that `close` sends RST.
     pub fn resets_on_close(&self) -> bool {
-        self.options.get(&(libc::SOL_SOCKET, libc::SO_LINGER)) == Some(&Linger { l_onoff: 1, l_linger: 0 }.to_bytes())
+        let option = self.options.get(&(libc::SOL_SOCKET, libc::SO_LINGER));
+        let linger = option.filter(|bytes| bytes.len() >= size_of::<Linger>()).map(|bytes| Linger::decode(bytes));
+        linger.is_some_and(|linger| linger.l_onoff != 0 && linger.l_linger == 0)
     }
 
     /// Encodes an address as a `sockaddr` of this socket's family.
@@ -241,7 +243,17 @@ pub fn setsockopt(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) ->
     let (level, name) = (level as i32, name as i32);
     let Some(socket) = supervisor.ip_socket(tid, syscall.fd()) else { return Ok(PassThrough) };
     check_option(level, name)?;
-    let value = supervisor.memory(tid).read_bytes(value, MAX_OPTION_BYTES.min(length as u32 as usize))?;
+    let length = MAX_OPTION_BYTES.min(length as u32 as usize);
+    let value = supervisor.memory(tid).read_prefix(value, length);
+    // Linux reads only the option's type, however large the length is.
+    let type_size = match (level, name) {
+        (libc::SOL_SOCKET, libc::SO_LINGER) => size_of::<Linger>(),
+        (libc::SOL_SOCKET, libc::SO_RCVTIMEO | libc::SO_SNDTIMEO) => size_of::<Timeval>(),
+        _ => size_of::<i32>(),
+    };
+    if value.len() < length.min(type_size) {
+        return Err(Errno::FAULT);
+    }
     supervisor.network_mut().socket_mut(socket.cookie).options.insert((level, name), value);
     // `syscalls/read.rs` asks the kernel for this one.
     Ok(if (level, name) == (libc::SOL_SOCKET, libc::SO_RCVTIMEO) { PassThrough } else { Return(0) })
@@ -252,6 +264,8 @@ pub fn getsockopt(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) ->
     let (level, name) = (level as i32, name as i32);
     let Some(socket) = supervisor.ip_socket(tid, syscall.fd()) else { return Ok(PassThrough) };
     check_option(level, name)?;
+    // A fault here must leave `SO_ERROR` pending.
+    let room = supervisor.memory(tid).read(length)?;
     let state = supervisor.network_mut().socket_mut(socket.cookie);
     let computed = match (level == libc::SOL_SOCKET).then_some(name) {
         Some(libc::SO_ERROR) => Some(state.error.take().map_or(0, Errno::raw_os_error)),
@@ -265,8 +279,20 @@ pub fn getsockopt(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) ->
         (None, Some(stored)) => stored.clone(),
         (computed, _) => computed.unwrap_or(0).to_bytes(),
     };
-    supervisor.write_with_length(tid, value, length, &bytes)?;
+    write_truncated(supervisor.memory(tid), value, length, room, &bytes)?;
     Ok(Return(0))
+}
+
+/// Writes at most `room` bytes to `buffer`, and the full length to the `socklen_t` at `length`.
+fn write_truncated(
+    memory: UserMemory<'_>,
+    buffer: Address,
+    length: Address,
+    room: u32,
+    bytes: &[u8],
+) -> Result<(), Errno> {
+    memory.write_bytes(buffer, &bytes[..bytes.len().min(room as usize)])?;
+    memory.write(length, &(bytes.len() as u32))
 }
 
 impl Supervisor {
@@ -287,9 +313,7 @@ impl Supervisor {
     /// Writes as many bytes as the `socklen_t` at `length` allows, and stores the full length there.
     pub fn write_with_length(&self, tid: Tid, buffer: Address, length: Address, bytes: &[u8]) -> Result<(), Errno> {
         let memory = self.memory(tid);
-        let room = bytes.len().min(memory.read::<u32>(length)? as usize);
-        memory.write_bytes(buffer, &bytes[..room])?;
-        memory.write(length, &(bytes.len() as u32))
+        write_truncated(memory, buffer, length, memory.read(length)?, bytes)
     }
 
     /// Records the `AF_UNIX` socket that the kernel has created in place of an IP socket.
@@ -306,20 +330,25 @@ impl Supervisor {
         let Some(listener) = self.ip_socket(tid, syscall.fd()) else { return PassThrough };
         let (memory, size) = (self.memory(tid), self.network().socket(listener.cookie).encode(WILDCARD).len());
         let check_pointers = || {
-            memory.check_writable(address, size.min(memory.read::<u32>(length)? as usize))?;
-            memory.check_writable(length, size_of::<u32>())
+            let room: u32 = memory.read(length)?;
+            memory.check_writable(address, size.min(room as usize))?;
+            memory.write(length, &room).map(|()| room)
         };
         // With a bad pointer Linux drops the connection, and only the kernel can take back the new
-        // fd. An address with a null length makes it do that, and fail with `EFAULT`.
-        let address = if address != NULL && check_pointers().is_err() { address } else { NULL };
-        Rewrite(syscall.with_arg(1, address).with_arg(2, NULL), OnExit::RegisterAccepted)
+        // fd. An address with a NULL addrlen pointer makes it do that, and fail with `EFAULT`.
+        let room = if address == NULL { None } else { check_pointers().ok() };
+        let address = if room.is_some() { NULL } else { address };
+        Rewrite(syscall.with_arg(1, address).with_arg(2, NULL), OnExit::RegisterAccepted { room })
     }
 
     /// Records the socket that `accept` has returned, and writes the peer's address.
-    pub fn register_accepted(&mut self, tid: Tid, syscall: &Registers, result: i64) {
+    pub fn register_accepted(&mut self, tid: Tid, syscall: &Registers, room: Option<u32>, result: i64) {
         let accepted = self.new_socket(tid, result);
         let is_dequeued = accepted.is_some() || result == failure(Errno::FAULT);
-        let Some(listener) = self.ip_socket(tid, syscall.fd()).filter(|_| is_dequeued) else { return };
+        if !is_dequeued {
+            return;
+        }
+        let Some(listener) = self.ip_socket(tid, syscall.fd()) else { return };
         let pid = self.tasks[tid].pid;
         let network = self.network_mut();
         let Socket { is_v6, local, .. } = *network.socket(listener.cookie);
@@ -334,9 +363,9 @@ impl Supervisor {
         let peer = socket.encode(remote);
         network.sockets.insert(cookie, socket);
         let [_, address, length, ..] = syscall.args();
-        if address != NULL {
+        if let Some(room) = room {
             // `accept` has checked both pointers.
-            let _ = self.write_with_length(tid, address, length, &peer);
+            let _ = write_truncated(self.memory(tid), address, length, room, &peer);
         }
     }
 

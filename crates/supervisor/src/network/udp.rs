@@ -7,9 +7,10 @@
 //!
 //! A datagram for a closed port is answered with ICMP, and a connected sender gets `ECONNREFUSED`.
 //!
-//! Deliberately missing: multicast, broadcast, `SO_REUSEPORT`, ancillary data such as `IP_PKTINFO`,
-//! and segmentation offload. Asking for these is an error. Sending without any destination fails
-//! with `ENOTCONN` and not `EDESTADDRREQ`; after a disconnect, the datagram is silently lost.
+//! Deliberately missing: multicast and segmentation offload, whose socket options are rejected.
+//! `SO_BROADCAST`, `SO_REUSEPORT` and `IP_PKTINFO` are accepted but have no effect, and ancillary
+//! data is dropped. Sending without any destination fails with `ENOTCONN` and not `EDESTADDRREQ`;
+//! after a disconnect, the datagram is silently lost.
 
 use std::collections::VecDeque;
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -28,13 +29,13 @@ use smoltcp::wire::{
 };
 use splitbrain_core::addresses::is_ipv4_alias;
 
-use crate::abi::{Address, Iovec, Mmsghdr, Msghdr, NULL, field_address};
+use crate::abi::{Address, Iovec, MAX_MESSAGES, Mmsghdr, Msghdr, NULL, field_address};
 use crate::ids::Tid;
 use crate::network::Network;
 use crate::network::sockets::{IpSocket, Sockaddr, Socket, or_localhost};
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
-use crate::syscalls::read::recv_flags;
+use crate::syscalls::read::{ReadArgs, recv_flags};
 use crate::thread::Action::{PassThrough, Return, Rewrite};
 use crate::thread::{Handled, OnExit};
 
@@ -45,8 +46,8 @@ const MAX_QUEUED_IN_SOCKET: usize = 10;
 /// The default of `SO_RCVBUF`, beyond which datagrams are dropped, and Linux's overhead for each.
 const RECEIVE_BUFFER_BYTES: usize = 212_992;
 const OVERHEAD_BYTES: usize = 768;
-/// How many messages one `sendmmsg` can send.
-const MAX_MESSAGES: u64 = 1_024;
+/// The length to which Linux cuts the buffers of one syscall.
+const MAX_RW_COUNT: u64 = 0x7fff_f000;
 const HOP_LIMIT: u8 = 64;
 
 /// A datagram from this sender, or an ICMP error about one that the program has sent.
@@ -294,8 +295,17 @@ impl Supervisor {
     /// Lets a read proceed. On a UDP socket, keeps the kernel from reporting an `AF_UNIX` sender.
     pub fn receive_datagram(&mut self, tid: Tid, syscall: &Registers) -> Handled {
         let Some(socket) = self.udp_socket(tid, syscall) else { return Ok(PassThrough) };
-        // After this check, `EFAULT` from the kernel means that it has consumed a datagram.
-        self.check_read_args(tid, syscall)?;
+        // After these checks, `EFAULT` from the kernel means that it has consumed a datagram.
+        let ReadArgs { buffers, msg_name } = self.check_read_args(tid, syscall)?;
+        // Linux cuts a single buffer before it checks the range, except in `read`.
+        let max_length = if buffers.len() == 1 && syscall.number() != libc::SYS_read { MAX_RW_COUNT } else { u64::MAX };
+        for buffer in &buffers {
+            self.memory(tid).check_user_range(buffer.iov_base, buffer.iov_len.min(max_length))?;
+        }
+        // Unlike `recv`, these consume neither a datagram nor an error if they have no room.
+        if [libc::SYS_read, libc::SYS_readv].contains(&syscall.number()) && Iovec::total_length(&buffers) == 0 {
+            return Ok(PassThrough);
+        }
         let ([fd, message, ..], flags) = (syscall.args(), recv_flags(syscall));
         if flags & libc::MSG_ERRQUEUE != 0 {
             return Err(Errno::AGAIN);
@@ -311,16 +321,15 @@ impl Supervisor {
             endpoint.flush_backlog();
             return Err(errno);
         }
-        let (rewritten, msg_name) = match syscall.number() {
-            libc::SYS_recvfrom => (syscall.with_arg(4, NULL).with_arg(5, NULL), NULL),
+        let rewritten = match syscall.number() {
+            libc::SYS_recvfrom => syscall.with_arg(4, NULL).with_arg(5, NULL),
             libc::SYS_recvmsg | libc::SYS_recvmmsg => {
-                let header: Msghdr = self.memory(tid).read(message)?;
                 self.tasks.process_of(tid).memory.poke(field_address!(message, Msghdr, msg_name), &NULL);
                 // `recvmmsg` may return a single message.
                 let flags = (flags & !libc::MSG_WAITFORONE) as u64;
-                (syscall.replaced_by(libc::SYS_recvmsg, [fd, message, flags, 0, 0, 0]), header.msg_name)
+                syscall.replaced_by(libc::SYS_recvmsg, [fd, message, flags, 0, 0, 0])
             }
-            _ => (*syscall, NULL),
+            _ => *syscall,
         };
         Ok(Rewrite(rewritten, OnExit::ReportSender { msg_name }))
     }
@@ -343,7 +352,10 @@ impl Supervisor {
             _ => (NULL, NULL),
         };
         let has_datagram = result >= 0 || result == failure(Errno::FAULT);
-        let Some(socket) = self.udp_socket(tid, syscall).filter(|_| has_datagram) else { return Ok(result) };
+        if !has_datagram {
+            return Ok(result);
+        }
+        let Some(socket) = self.udp_socket(tid, syscall) else { return Ok(result) };
         let endpoint = self.network_mut().udp.get_mut(&socket.cookie).expect("the socket is bound");
         let sender = endpoint.senders.front().copied();
         if recv_flags(syscall) & libc::MSG_PEEK == 0 {
@@ -397,10 +409,10 @@ impl Supervisor {
         /// The default of `optmem_max`.
         const MAX_CONTROL_BYTES: u64 = 1 << 17;
         let memory = self.memory(tid);
+        let iovecs = memory.read_message_iovecs(header)?;
         let name_length = header.msg_namelen.min(Sockaddr::MAX_BYTES);
         let has_name = header.msg_name != NULL && name_length > 0;
         let name = has_name.then(|| Sockaddr::read(memory, header.msg_name, name_length.into())).transpose()?;
-        let iovecs = memory.read_iovecs(header.msg_iov, header.msg_iovlen)?;
         memory.read_bytes(header.msg_control, header.msg_controllen.min(MAX_CONTROL_BYTES) as usize)?;
         self.send_udp(tid, socket, name, &iovecs)
     }
@@ -462,7 +474,7 @@ pub fn sendmmsg(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> H
         let length = supervisor.send_message(tid, &socket, &header)?;
         supervisor.memory(tid).write(field_address!(message, Mmsghdr, msg_len), &length)
     };
-    let count = count.min(MAX_MESSAGES);
+    let count = u64::from(count as u32).min(MAX_MESSAGES);
     for sent in 0..count {
         if let Err(errno) = send_one(messages.wrapping_add(sent * size_of::<Mmsghdr>() as u64)) {
             // After a success the error is dropped. The program meets it when it sends the rest.

@@ -7,7 +7,7 @@ use nix::libc;
 use nix::sys::signal::kill;
 use rustix::io::Errno;
 
-use crate::abi::{NULL, Plain as _, Rusage, Sembuf, Siginfo, Timespec};
+use crate::abi::{NULL, Plain as _, Rusage, Sembuf, SiginfoHead, Timespec};
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
@@ -39,9 +39,12 @@ pub fn flock(_: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
 
 /// `semop` and `semtimedop`.
 pub fn semop(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    const SEMOPM: u64 = 500;
+    const SEMOPM: u32 = 500;
     let [semid, sops, nsops, timeout, ..] = syscall.args();
-    let operations: Vec<Sembuf> = supervisor.memory(tid).read_array(sops, nsops.min(SEMOPM) as usize)?;
+    let Ok(operations) = supervisor.memory(tid).read_array::<Sembuf>(sops, SEMOPM.min(nsops as u32) as usize) else {
+        // The kernel fails at once, and knows whether another error comes before `EFAULT`.
+        return Ok(PassThrough);
+    };
     if operations.iter().any(|operation| i32::from(operation.sem_flg) & libc::IPC_NOWAIT != 0) {
         return Ok(PassThrough);
     }
@@ -98,7 +101,7 @@ impl Supervisor {
             AttemptKind::Wait4 | AttemptKind::Waitid => 0,
             AttemptKind::Sigtimedwait => failure(Errno::AGAIN),
         };
-        let has_child = || self.memory(tid).read::<Siginfo>(syscall.args()[2]).is_ok_and(|info| info.si_pid != 0);
+        let has_child = || self.memory(tid).read::<SiginfoHead>(syscall.args()[2]).is_ok_and(|info| info.si_pid != 0);
         let is_empty = exit.result() == empty_result && !(kind == AttemptKind::Waitid && has_child());
         self.update_select_timeout(tid, &syscall, deadline);
         if !is_empty {

@@ -5,9 +5,9 @@
 
 use nix::libc;
 
-use crate::abi::{Address, NULL, Plain as _, Pollfd, Timespec, Timeval};
+use crate::abi::{Address, NULL, Plain as _, Pollfd, Timespec, Timeval, field_address};
 use crate::ids::{Fd, Tid};
-use crate::memory::access_ok;
+use crate::memory::{UserMemory, access_ok};
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
 use crate::streams::is_readable;
@@ -26,7 +26,8 @@ pub fn poll(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
     let single = if count == 1 { Some(supervisor.memory(tid).read::<Pollfd>(address)?) } else { None };
     // Runtimes poll one fd for `POLLIN` before they read it with a timeout.
     if let Some(pollfd) = single.filter(|pollfd| pollfd.events == libc::POLLIN) {
-        let with_revents = |revents| Patch { address, bytes: Pollfd { revents, ..pollfd }.to_bytes() };
+        let address = field_address!(address, Pollfd, revents);
+        let with_revents = |revents: i16| Patch { address, bytes: revents.to_bytes() };
         if Fd(pollfd.fd) == Fd::STDIN && supervisor.has_node_stdin(tid) {
             return supervisor.poll_stdin(tid, syscall, deadline, [with_revents(libc::POLLIN), with_revents(0)]);
         }
@@ -36,7 +37,7 @@ pub fn poll(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
             if is_readable(&duplicate) {
                 return Ok(PassThrough);
             }
-            supervisor.memory(tid).write(address, &Pollfd { revents: 0, ..pollfd })?;
+            supervisor.memory(tid).write(address, &0_i16)?;
             return Ok(Block(supervisor.readable(duplicate), deadline));
         }
     }
@@ -81,12 +82,16 @@ pub fn select(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     let fd_sets: Vec<_> =
         addresses.map(|address| Patch { address, bytes: memory.read_prefix(address, length) }).collect();
     let has_sigmask = syscall.number() == libc::SYS_pselect6 && sigmask != NULL;
+    // The kernel accesses at least one word of each set.
+    let is_writable = |memory: UserMemory<'_>, set: &Patch| {
+        set.bytes.len() >= size_of::<u64>() && memory.write_bytes(set.address, &set.bytes).is_ok()
+    };
     if !has_sigmask
         && selects_only_stdin(readfds, &fd_sets)
-        && fd_sets[1..].iter().all(|set| memory.check_writable(set.address, length).is_ok())
         && supervisor.has_node_stdin(tid)
+        && fd_sets[1..].iter().all(|set| is_writable(supervisor.memory(tid), set))
     {
-        let empty = Patch { address: readfds, bytes: vec![0; length] };
+        let empty = Patch { address: readfds, bytes: vec![0; fd_sets[0].bytes.len()] };
         return supervisor.poll_stdin(tid, syscall, deadline, [fd_sets[0].clone(), empty]);
     }
     let attempt = NonblockingAttempt { deadline, fd_sets, kind: NO_READY_FDS };

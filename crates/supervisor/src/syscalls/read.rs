@@ -10,7 +10,7 @@ use rustix::fs::{OFlags, fcntl_getfl};
 use rustix::io::Errno;
 use rustix::net::sockopt::{Timeout, socket_timeout};
 
-use crate::abi::{Msghdr, Plain as _, Pollfd, Timespec};
+use crate::abi::{Address, Iovec, Msghdr, NULL, Plain as _, Pollfd, Timespec};
 use crate::ids::{Fd, Tid};
 use crate::memory::access_ok;
 use crate::process::fdinfo_field;
@@ -20,6 +20,13 @@ use crate::streams::is_readable;
 use crate::thread::Action::{Block, PassThrough, Rewrite};
 use crate::thread::{Cause, Handled, OnExit, Resume};
 use crate::time::Nanoseconds;
+
+/// Where a read puts what it receives.
+pub struct ReadArgs {
+    pub buffers: Vec<Iovec>,
+    /// The `msg_name` of a `recvmsg` or `recvmmsg`; otherwise null.
+    pub msg_name: Address,
+}
 
 /// Returns whether [`read`] is the handler of a syscall.
 pub fn is_read(syscall: &Registers) -> bool {
@@ -115,20 +122,24 @@ impl Supervisor {
     }
 
     /// Checks the pointers that Linux checks before it waits for data, or consumes any.
-    pub fn check_read_args(&self, tid: Tid, syscall: &Registers) -> Result<(), Errno> {
+    pub fn check_read_args(&self, tid: Tid, syscall: &Registers) -> Result<ReadArgs, Errno> {
         let (memory, [_, pointer, count, _, timeout, _]) = (self.memory(tid), syscall.args());
         if syscall.number() == libc::SYS_recvmmsg {
             memory.read_optional::<Timespec>(timeout)?;
         }
-        match syscall.number() {
-            libc::SYS_read | libc::SYS_recvfrom => access_ok(pointer),
-            libc::SYS_readv => memory.read_iovecs(pointer, count).map(drop),
+        let (buffers, msg_name) = match syscall.number() {
+            libc::SYS_read | libc::SYS_recvfrom => {
+                access_ok(pointer)?;
+                (vec![Iovec { iov_base: pointer, iov_len: count }], NULL)
+            }
+            libc::SYS_readv => (memory.read_iovecs(pointer, count)?, NULL),
             libc::SYS_recvmsg | libc::SYS_recvmmsg => {
                 let message: Msghdr = memory.read(pointer)?;
-                memory.read_iovecs(message.msg_iov, message.msg_iovlen).map(drop)
+                (memory.read_message_iovecs(&message)?, message.msg_name)
             }
-            _ => Ok(()),
-        }
+            _ => (Vec::new(), NULL),
+        };
+        Ok(ReadArgs { buffers, msg_name })
     }
 
     /// Lets a read or accept proceed that will not block. On an IP socket it has to be rewritten,

@@ -11,7 +11,7 @@ use nix::sys::{ptrace, signal};
 use nix::unistd::getpgid;
 use rustix::io::Errno;
 
-use crate::abi::{Address, NULL, Siginfo, Timespec, field_address};
+use crate::abi::{Address, NULL, Siginfo, SiginfoHead, Timespec, field_address};
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::process::{fdinfo_field, has_handler};
 use crate::registers::{AfterHandler, Registers, failure};
@@ -288,8 +288,9 @@ impl Supervisor {
         // The kernel has ended the interrupted syscall, or will restart it with a new timeout.
         self.tasks[tid].interrupted = None;
         // Without `SA_SIGINFO` the kernel leaves the struct uninitialized.
-        if self.memory(tid).read::<Siginfo>(info).is_ok_and(|info| info.si_signo == signal.0) {
-            self.translate_si_pid(tid, info)?;
+        if self.memory(tid).read::<SiginfoHead>(info).is_ok_and(|info| info.si_signo == signal.0) {
+            // Without a syscall to fail, a fault has no one to go to. It must not end the supervisor.
+            let _ = self.translate_si_pid(tid, info);
         }
         Ok(())
     }
@@ -297,11 +298,11 @@ impl Supervisor {
     /// Replaces the real pid in a `siginfo` by the virtual one. Returns the real one.
     pub fn translate_si_pid(&self, tid: Tid, address: Address) -> Result<Pid, Errno> {
         let memory = self.memory(tid);
-        let info: Siginfo = memory.read(address)?;
+        let info: SiginfoHead = memory.read(address)?;
         let sender = Pid::from_raw(info.si_pid);
         // For timers, faults and `SIGIO`, another member of the union is in its place.
         if CODES_WITH_PID.contains(&info.si_code) || info.si_signo == libc::SIGCHLD {
-            memory.write(field_address!(address, Siginfo, si_pid), &self.tasks.virtual_pid(sender).0)?;
+            memory.write(field_address!(address, SiginfoHead, si_pid), &self.tasks.virtual_pid(sender).0)?;
         }
         Ok(sender)
     }

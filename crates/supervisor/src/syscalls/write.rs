@@ -9,7 +9,7 @@ use std::rc::Rc;
 
 use nix::libc;
 
-use crate::abi::{Iovec, Msghdr};
+use crate::abi::Iovec;
 use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -31,10 +31,7 @@ impl Supervisor {
         match syscall.number() {
             libc::SYS_write | libc::SYS_sendto => Some(vec![Iovec { iov_base: pointer, iov_len: count }]),
             libc::SYS_writev => memory.read_iovecs(pointer, count).ok(),
-            libc::SYS_sendmsg => {
-                let message: Msghdr = memory.read(pointer).ok()?;
-                memory.read_iovecs(message.msg_iov, message.msg_iovlen).ok()
-            }
+            libc::SYS_sendmsg => memory.read_message_iovecs(&memory.read(pointer).ok()?).ok(),
             _ => None,
         }
     }
