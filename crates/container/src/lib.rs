@@ -30,7 +30,7 @@ pub use command::{SANDBOX_COMMAND, SMALL_ALLOCATOR, TURN_SECONDS, name_this_proc
 pub use descriptors::{receive_descriptors, send_descriptors};
 pub use guard::{END, Guarded, JOIN_PROCESSOR, NOT_STARTED, PAUSE, die_of, guard, guard_with_network, not_started};
 pub use host_errors::{full_file_system, is_refusal, refusal};
-pub use name_server::{NAME_SERVER_SETTINGS, ORDER_OF_ADDRESSES, SOURCES_OF_NAMES, answer_packet};
+pub use name_server::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, answer_packet};
 pub use namespaces::{
     NetworkPlace, REFUSED, WENT_INTO_BACKGROUND, enter_private_folders, run_first_process, run_in_namespaces,
 };

@@ -21,11 +21,11 @@ use splitbrain_core::ip::{self, IpPacket};
 /// The address of the name server. No node has it.
 const NAME_SERVER: Ipv4Addr = Ipv4Addr::new(10, 192, 0, 53);
 /// What programs find as `/etc/resolv.conf`.
-pub const NAME_SERVER_SETTINGS: &str = "nameserver 10.192.0.53\n";
+pub const RESOLV_CONF: &str = "nameserver 10.192.0.53\n";
 /// What programs find as `/etc/nsswitch.conf`. That of the machine may name services which know nothing of nodes.
-pub const SOURCES_OF_NAMES: &str = "hosts: files dns\n";
+pub const NSSWITCH_CONF: &str = "hosts: files dns\n";
 /// What programs find as `/etc/gai.conf`: they prefer IPv4, which most servers here listen to.
-pub const ORDER_OF_ADDRESSES: &str = "precedence ::ffff:0:0/96 100\n";
+pub const GAI_CONF: &str = "precedence ::ffff:0:0/96 100\n";
 
 const PORT: u16 = 53;
 const HOP_LIMIT: u8 = 64;

@@ -9,7 +9,7 @@ use crate::time::{MICROSECOND, Nanoseconds, SECOND};
 pub(crate) type Address = u64;
 pub const NULL: Address = 0;
 /// The limit on the `iovec`s of one syscall, and on the messages of one `sendmmsg`.
-pub const MAX_MESSAGES: u64 = 1_024;
+pub const UIO_MAXIOV: u64 = 1_024;
 
 /// A value that occupies exactly `size_of::<Self>()` bytes of a tracee's memory, without padding.
 pub trait Plain: Copy {

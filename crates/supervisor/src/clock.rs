@@ -100,14 +100,14 @@ impl Clock {
     ///
     /// # Errors
     /// `EINVAL` if the date would fall behind `CLOCK_MONOTONIC`, which Linux does not allow.
-    pub fn step_to(&self, date: Nanoseconds) -> Result<DateStep, Errno> {
+    pub fn jump_to(&self, date: Nanoseconds) -> Result<ClockJump, Errno> {
         let new_origin = date.next_multiple_of(MICROSECOND).checked_sub(self.now);
         let new_origin = new_origin.filter(|origin| *origin >= UPTIME_SECONDS * SECOND).ok_or(Errno::INVAL)?;
-        Ok(DateStep { old_origin: self.date_at_start, new_origin, now: self.now })
+        Ok(ClockJump { old_origin: self.date_at_start, new_origin, now: self.now })
     }
 
-    pub fn step_date(&mut self, step: DateStep) {
-        self.date_at_start = step.new_origin;
+    pub fn apply_jump(&mut self, jump: ClockJump) {
+        self.date_at_start = jump.new_origin;
     }
 
     /// Returns the next value of the TSC, which runs at 2 GHz and never repeats.
@@ -185,13 +185,13 @@ fn round_up(time: Nanoseconds) -> Nanoseconds {
 
 /// A jump of `CLOCK_REALTIME`.
 #[derive(Clone, Copy, Debug)]
-pub struct DateStep {
+pub struct ClockJump {
     old_origin: Nanoseconds,
     new_origin: Nanoseconds,
     now: Nanoseconds,
 }
 
-impl DateStep {
+impl ClockJump {
     /// Moves a deadline so that it stays at its date. If the jump has skipped that, it is due now.
     pub fn shift(self, deadline: &mut Nanoseconds) {
         *deadline = deadline.saturating_add(self.old_origin).saturating_sub(self.new_origin).max(self.now);
@@ -239,14 +239,14 @@ mod tests {
     #[test]
     fn a_step_of_the_date_moves_only_realtime_and_its_deadlines() {
         let mut clock = clock_at(SECOND);
-        let step = clock.step_to((EPOCH_SECONDS + 11) * SECOND).unwrap();
-        clock.step_date(step);
+        let jump = clock.jump_to((EPOCH_SECONDS + 11) * SECOND).unwrap();
+        clock.apply_jump(jump);
         assert_eq!(clock.read(ClockId::REALTIME), (EPOCH_SECONDS + 11) * SECOND);
         assert_eq!(clock.read(ClockId::MONOTONIC), 1_001 * SECOND);
         let mut deadlines = [5 * SECOND, 30 * SECOND];
-        deadlines.iter_mut().for_each(|deadline| step.shift(deadline));
+        deadlines.iter_mut().for_each(|deadline| jump.shift(deadline));
         assert_eq!(deadlines, [SECOND, 20 * SECOND]);
-        assert_eq!(clock.step_to(1_000 * SECOND).unwrap_err(), Errno::INVAL);
+        assert_eq!(clock.jump_to(1_000 * SECOND).unwrap_err(), Errno::INVAL);
     }
 
     #[test]

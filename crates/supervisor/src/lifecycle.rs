@@ -10,9 +10,9 @@ use crate::ids::{Pid, Tid};
 use crate::network::Network;
 use crate::process::Process;
 use crate::registers::Registers;
-use crate::state::{End, Supervisor};
+use crate::state::{ExitReason, Supervisor};
 use crate::syscalls::futex::MATCH_ANY;
-use crate::thread::{Cause, OnExit, Resume, Thread};
+use crate::thread::{OnExit, Resume, Thread, WaitReason};
 use crate::tracing::{WaitStatus, wait_for};
 
 impl Supervisor {
@@ -43,7 +43,7 @@ impl Supervisor {
         }
         self.make_runnable(tid, Resume::Continue);
         if event == libc::PTRACE_EVENT_VFORK {
-            self.block(creator, syscall, Cause::Vfork { child: pid });
+            self.block(creator, syscall, WaitReason::Vfork { child: pid });
             return Ok(None);
         }
         Ok(Some(Resume::ToSyscallStop(syscall, OnExit::Return(virtual_tid.into()))))
@@ -61,7 +61,7 @@ impl Supervisor {
 
     /// Wakes the thread that has created this process with `vfork`, if any.
     pub fn release_vfork_parent(&mut self, pid: Pid) {
-        for tid in self.tasks.blocked_on(|cause| matches!(cause, Cause::Vfork { child } if *child == pid)) {
+        for tid in self.tasks.blocked_on(|reason| matches!(reason, WaitReason::Vfork { child } if *child == pid)) {
             let syscall = self.tasks[tid].wait().expect("the thread is blocked").syscall;
             self.make_runnable(tid, Resume::ToSyscallStop(syscall, OnExit::Return(self.tasks[pid].virtual_pid.into())));
         }
@@ -97,7 +97,7 @@ impl Supervisor {
     pub fn exit_group(&mut self, tid: Tid, code: u8) -> io::Result<()> {
         let pid = self.tasks[tid].pid;
         if self.program.pid == Some(pid) && !self.outlives_program() {
-            self.end = Some(End::Exited(code));
+            self.end = Some(ExitReason::Exited(code));
             return Ok(());
         }
         self.release_robust_futexes_of(pid);
@@ -111,7 +111,7 @@ impl Supervisor {
         let Some(&Thread { pid, .. }) = self.tasks.thread(tid) else { return };
         self.remove_thread(tid);
         if tid == Tid::leader_of(pid) {
-            self.on_process_exit(pid, End::of(status));
+            self.on_process_exit(pid, ExitReason::of(status));
         }
     }
 
@@ -134,11 +134,11 @@ impl Supervisor {
                 break status;
             }
         };
-        self.on_process_exit(pid, End::of(status));
+        self.on_process_exit(pid, ExitReason::of(status));
         Ok(())
     }
 
-    fn on_process_exit(&mut self, pid: Pid, end: End) {
+    fn on_process_exit(&mut self, pid: Pid, end: ExitReason) {
         if self.program.pid == Some(pid) {
             if !self.outlives_program() {
                 self.end = Some(end);

@@ -13,7 +13,7 @@ use splitbrain_core::wire::supervisor::SupervisorEvent;
 
 use crate::ids::Fd;
 use crate::network::{Network, NetworkConfig};
-use crate::state::{End, Supervisor};
+use crate::state::{ExitReason, Supervisor};
 use crate::streams::MAX_STARTUP_OUTPUT_BYTES;
 use crate::time::MICROSECOND;
 use crate::watchdog::cpu_limit_ms;
@@ -63,7 +63,10 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
     }
     let mut supervisor = match start(node, rng_seed) {
         Ok(supervisor) => supervisor,
-        Err(error) => return output.escape(&format!("the kernel does not let `master` control the program: {error}")),
+        Err(error) => {
+            return output
+                .report_unsupported(&format!("the kernel does not let `master` control the program: {error}"));
+        }
     };
     // The program may work until it needs its first line.
     supervisor.run_until_idle(now * MICROSECOND)?;
@@ -91,7 +94,7 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
         }
         output.send_packets(&mut supervisor);
         if !has_started && output.bytes.len() >= MAX_STARTUP_OUTPUT_BYTES {
-            return output.escape("it writes without end, and virtual time never passes");
+            return output.report_unsupported("it writes without end, and virtual time never passes");
         }
         output.report_events(&mut supervisor);
         let is_idle = supervisor.end.is_none() && !supervisor.run_queue.is_busy();
@@ -100,8 +103,8 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
         }
         match supervisor.end.take() {
             None => {}
-            Some(End::Unsupported(what)) if !has_started => {
-                return output.escape(&what);
+            Some(ExitReason::Unsupported(what)) if !has_started => {
+                return output.report_unsupported(&what);
             }
             Some(end) => return output.end(end),
         }
@@ -124,7 +127,7 @@ pub fn test_supervisor() -> io::Result<()> {
     let (mut supervisor, [input, output]) = Supervisor::new(0, 0, Draw::of(0), LIMIT_MS)?;
     supervisor.start_program(&["true".to_owned()], [input.into(), output.into()])?;
     let program = &supervisor.tasks[supervisor.program.pid.expect("the program has been started")];
-    program.duplicate_fd(Fd::STDIN).map(drop).ok_or_else(|| {
+    program.dup_fd(Fd::STDIN).map(drop).ok_or_else(|| {
         let advice = "in a container, allow it with `docker run --cap-add SYS_PTRACE`";
         io::Error::other(format!("not permitted to copy fds from other processes; {advice}"))
     })
@@ -200,25 +203,25 @@ impl Output {
     }
 
     /// Exits as the program has.
-    fn end(&mut self, end: End) -> io::Result<ExitCode> {
+    fn end(&mut self, end: ExitReason) -> io::Result<ExitCode> {
         match end {
-            End::Unsupported(what) => {
+            ExitReason::Unsupported(what) => {
                 self.send()?;
                 eprintln!("{what}");
                 Ok(ExitCode::FAILURE)
             }
-            End::Spinning(reason) => {
+            ExitReason::Spinning(reason) => {
                 let advice = "in virtual time no other thread runs meanwhile, so a loop that spins on a variable needs --time \
                      wall";
                 // A CPU limit asks for a result that does not depend on load, so real time is no fallback.
                 let may_run_otherwise = cpu_limit_ms().is_none();
                 self.give_up(&GiveUp { reason, advice: advice.to_owned(), may_run_otherwise })
             }
-            End::Exited(code) => {
+            ExitReason::Exited(code) => {
                 self.send()?;
                 Ok(ExitCode::from(code))
             }
-            End::Killed(signal) => {
+            ExitReason::Killed(signal) => {
                 self.send()?;
                 Ok(die_of(signal.0))
             }
@@ -251,7 +254,7 @@ impl Output {
     }
 
     /// Tells the master that the program cannot run in virtual time, and the user why.
-    fn escape(&mut self, reason: &str) -> io::Result<ExitCode> {
+    fn report_unsupported(&mut self, reason: &str) -> io::Result<ExitCode> {
         eprintln!("{reason}");
         self.bytes.clear();
         self.send_to_clock(r#"{"type":"shim"}"#);

@@ -12,7 +12,7 @@ use std::os::unix::fs::FileExt as _;
 use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
 use rustix::io::Errno;
 
-use crate::abi::{Address, Iovec, MAX_MESSAGES, Msghdr, NULL, Plain};
+use crate::abi::{Address, Iovec, Msghdr, NULL, Plain, UIO_MAXIOV};
 use crate::ids::{Pid, Tid};
 
 /// The memory of a stopped thread, as its syscalls can access it.
@@ -40,7 +40,7 @@ impl UserMemory<'_> {
     /// Reads and checks an array of `iovec`s, as the kernel's `import_iovec` does.
     pub fn read_iovecs(self, address: Address, count: u64) -> Result<Vec<Iovec>, Errno> {
         let count = count as u32;
-        if u64::from(count) > MAX_MESSAGES {
+        if u64::from(count) > UIO_MAXIOV {
             return Err(Errno::INVAL);
         }
         let iovecs: Vec<Iovec> = self.read_array(address, count as usize)?;
@@ -56,7 +56,7 @@ impl UserMemory<'_> {
         if header.msg_name != NULL && header.msg_namelen.cast_signed() < 0 {
             return Err(Errno::INVAL);
         }
-        if header.msg_iovlen > MAX_MESSAGES {
+        if header.msg_iovlen > UIO_MAXIOV {
             return Err(Errno::MSGSIZE);
         }
         self.read_iovecs(header.msg_iov, header.msg_iovlen)

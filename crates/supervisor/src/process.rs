@@ -75,7 +75,7 @@ impl Process {
     }
 
     /// Duplicates one of its fds into the supervisor, unless the kernel refuses.
-    pub fn duplicate_fd(&self, fd: Fd) -> Option<OwnedFd> {
+    pub fn dup_fd(&self, fd: Fd) -> Option<OwnedFd> {
         let pidfd = self.pidfd.as_ref().filter(|_| fd.0 >= 0)?;
         pidfd_getfd(pidfd, fd.0, PidfdGetfdFlags::empty()).ok()
     }

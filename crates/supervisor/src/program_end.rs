@@ -9,7 +9,7 @@ use splitbrain_container::WENT_INTO_BACKGROUND;
 use splitbrain_core::wire::supervisor::SupervisorEvent;
 
 use crate::ids::Pid;
-use crate::state::{End, StopRequest, Supervisor};
+use crate::state::{ExitReason, Supervisor, TerminationRequest};
 use crate::tracing::Signal;
 
 /// If a command of the script sends one of these, the program's exit is expected. Scripts use
@@ -26,7 +26,7 @@ impl Supervisor {
 
     /// Sends a signal to the program's process group, on behalf of the master.
     pub fn signal_program(&mut self, signal: Signal) -> io::Result<()> {
-        self.program.stop_request = Some(StopRequest::Master);
+        self.program.termination_request = Some(TerminationRequest::Master);
         let standard = signal::Signal::try_from(signal.0)?;
         for pid in self.program_group() {
             if signal == Signal::SIGKILL {
@@ -48,25 +48,25 @@ impl Supervisor {
     }
 
     /// Records a signal between processes, if a command of the script terminates the program by it.
-    pub fn note_stop_request(&mut self, sender: Pid, recipients: &[Pid], signal: Signal) {
+    pub fn note_termination_request(&mut self, sender: Pid, recipients: &[Pid], signal: Signal) {
         let is_command = |pid: &Pid| self.tasks.process(*pid).is_some_and(|process| process.command.is_some());
         if TERMINATING_SIGNALS.contains(&signal.0) && is_command(&sender) && !recipients.iter().all(is_command) {
-            self.program.stop_request.get_or_insert(StopRequest::Command);
+            self.program.termination_request.get_or_insert(TerminationRequest::Command);
         }
     }
 
     /// Reports the program's exit, if any. After `stop`, this waits until its process group is empty.
     pub fn report_program_exit(&mut self) {
         let Some(end) = &self.program.unreported_end else { return };
-        if self.program.stop_request == Some(StopRequest::Master) && !self.program_group().is_empty() {
+        if self.program.termination_request == Some(TerminationRequest::Master) && !self.program_group().is_empty() {
             return;
         }
         let wait_status = match end {
-            End::Exited(code) => libc::W_EXITCODE(i32::from(*code), 0),
-            End::Killed(signal) => libc::W_EXITCODE(0, signal.0),
-            End::Unsupported(_) | End::Spinning(_) => libc::W_EXITCODE(1, 0),
+            ExitReason::Exited(code) => libc::W_EXITCODE(i32::from(*code), 0),
+            ExitReason::Killed(signal) => libc::W_EXITCODE(0, signal.0),
+            ExitReason::Unsupported(_) | ExitReason::Spinning(_) => libc::W_EXITCODE(1, 0),
         };
-        let is_expected = self.program.stop_request.is_some();
+        let is_expected = self.program.termination_request.is_some();
         if !is_expected && self.has_daemonized(end) {
             eprintln!("{WENT_INTO_BACKGROUND}");
         }

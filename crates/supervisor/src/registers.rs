@@ -112,12 +112,12 @@ impl Registers {
     }
 
     /// Returns whether both have the same instruction pointer and stack pointer.
-    pub fn is_at_same_frame(&self, other: &Self) -> bool {
+    pub fn has_same_rip_and_rsp(&self, other: &Self) -> bool {
         (self.0.rip, self.0.rsp) == (other.0.rip, other.0.rsp)
     }
 
     pub fn is_same_syscall(&self, other: &Self) -> bool {
-        self.number() == other.number() && self.is_at_same_frame(other)
+        self.number() == other.number() && self.has_same_rip_and_rsp(other)
     }
 
     /// Moves back to the `syscall` instruction, so that the thread restarts the syscall.

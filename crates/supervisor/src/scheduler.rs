@@ -11,7 +11,7 @@ use crate::ids::{Pid, Tid};
 use crate::state::Supervisor;
 use crate::streams::{is_readable, is_writable};
 use crate::syscalls::read::{is_accept, is_read};
-use crate::thread::{Cause, OnExit, Resume, State, Wait};
+use crate::thread::{OnExit, Resume, State, Wait, WaitReason};
 use crate::time::{MICROSECOND, Nanoseconds};
 
 /// How far the clock may run ahead within a step. Runtimes sleep for microseconds to wait for
@@ -32,7 +32,7 @@ impl Supervisor {
     pub fn feed_stdin(&mut self, line: &str) {
         self.streams.feed(line.as_bytes());
         // A thread that busy-polls stdin would see the line at once.
-        for tid in self.tasks.blocked_on(|cause| matches!(cause, Cause::Throttled)) {
+        for tid in self.tasks.blocked_on(|reason| matches!(reason, WaitReason::Throttled)) {
             self.wake(tid, self.tasks[tid].wait().expect("the thread is blocked").timeout_result);
         }
     }
@@ -104,20 +104,20 @@ impl Supervisor {
     /// Returns the longest waiter whose fd may be ready.
     fn next_ready_waiter(&mut self) -> Option<Tid> {
         let generation = self.generation;
-        let candidates = self.tasks.blocked_on(|cause| match cause {
-            Cause::StdinRead | Cause::StdinPoll { .. } | Cause::Writable { .. } => true,
-            Cause::Readable { seen, .. } | Cause::Retry { seen, .. } => *seen != generation,
-            Cause::Futex { .. } | Cause::Sleep | Cause::Throttled | Cause::Connect { .. } => false,
-            Cause::GroupStop | Cause::Vfork { .. } => false,
+        let candidates = self.tasks.blocked_on(|reason| match reason {
+            WaitReason::StdinRead | WaitReason::StdinPoll { .. } | WaitReason::Writable { .. } => true,
+            WaitReason::Readable { seen, .. } | WaitReason::Retry { seen, .. } => *seen != generation,
+            WaitReason::Futex { .. } | WaitReason::Sleep | WaitReason::Throttled | WaitReason::Connect { .. } => false,
+            WaitReason::GroupStop | WaitReason::Vfork { .. } => false,
         });
         candidates.into_iter().find(|tid| {
-            match &mut self.tasks[*tid].wait_mut().expect("the thread is blocked").cause {
-                Cause::StdinRead | Cause::StdinPoll { .. } => self.streams.has_input(),
-                Cause::Readable { duplicate, seen } => {
+            match &mut self.tasks[*tid].wait_mut().expect("the thread is blocked").reason {
+                WaitReason::StdinRead | WaitReason::StdinPoll { .. } => self.streams.has_input(),
+                WaitReason::Readable { dup, seen } => {
                     *seen = generation;
-                    is_readable(duplicate)
+                    is_readable(dup)
                 }
-                Cause::Writable { duplicate, .. } => is_writable(duplicate),
+                WaitReason::Writable { dup, .. } => is_writable(dup),
                 _ => true,
             }
         })
@@ -127,19 +127,21 @@ impl Supervisor {
     fn retry(&mut self, tid: Tid) -> io::Result<()> {
         let Some(wait) = self.tasks[tid].wait().cloned() else { return Ok(()) };
         let syscall = wait.syscall;
-        let resume = match &wait.cause {
-            Cause::StdinPoll { ready } => {
+        let resume = match &wait.reason {
+            WaitReason::StdinPoll { ready } => {
                 self.finish_stdin_poll(tid, &wait, ready);
                 return Ok(());
             }
             // These have to pass through their handler again, which fills in the peer's address.
-            Cause::Readable { .. } if is_accept(&syscall) || is_read(&syscall) && self.reads_udp(tid, &syscall) => {
+            WaitReason::Readable { .. }
+                if is_accept(&syscall) || is_read(&syscall) && self.reads_udp(tid, &syscall) =>
+            {
                 self.restart(tid, wait);
                 return Ok(());
             }
             // The thread is still at the syscall's entry, and the syscall will not block now.
-            Cause::StdinRead | Cause::Readable { .. } => Resume::Continue,
-            Cause::Writable { written, .. } => {
+            WaitReason::StdinRead | WaitReason::Readable { .. } => Resume::Continue,
+            WaitReason::Writable { written, .. } => {
                 Resume::ToSyscallStop(syscall, OnExit::FinishWrite { written: *written })
             }
             _ => return self.repeat_attempt(tid, wait),
@@ -159,7 +161,7 @@ impl Supervisor {
             && self.tasks.thread(tid).is_some()
             && let Some(wait) = self.tasks[tid].wait_mut()
             && wait.syscall.is_same_syscall(&syscall)
-            && let Cause::Retry { seen, .. } = &mut wait.cause
+            && let WaitReason::Retry { seen, .. } = &mut wait.reason
         {
             (*seen, self.generation) = (generation, generation);
             self.clock.restore_poll_counts(poll_counts);
@@ -179,7 +181,7 @@ impl Supervisor {
         let timeouts = self.tasks.threads().filter_map(|(tid, thread)| {
             let wait = thread.wait()?;
             let deadline = wait.deadline?;
-            let is_ignored = matches!(wait.cause, Cause::Sleep) && self.is_idle_sysmon(thread.pid, tid);
+            let is_ignored = matches!(wait.reason, WaitReason::Sleep) && self.is_idle_sysmon(thread.pid, tid);
             (!is_ignored).then_some((deadline, wait.ticket, tid))
         });
         timeouts.min().map(|(deadline, _, tid)| (deadline, tid))
@@ -191,9 +193,9 @@ impl Supervisor {
         if !self.tasks[pid].is_go {
             return false;
         }
-        let is_parked = |wait: &Wait| match wait.cause {
-            Cause::Futex { .. } | Cause::Readable { .. } => true,
-            Cause::Retry { .. } => [libc::SYS_epoll_wait, libc::SYS_epoll_pwait].contains(&wait.syscall.number()),
+        let is_parked = |wait: &Wait| match wait.reason {
+            WaitReason::Futex { .. } | WaitReason::Readable { .. } => true,
+            WaitReason::Retry { .. } => [libc::SYS_epoll_wait, libc::SYS_epoll_pwait].contains(&wait.syscall.number()),
             _ => false,
         };
         // It is the first thread that the runtime creates.

@@ -46,7 +46,7 @@ impl Supervisor {
         let (streams, program_ends) = Streams::new()?;
         let virtual_pid = VirtualPid::of_main_process(node, incarnation);
         let supervisor = Self {
-            program: Program { virtual_pid, pid: None, pgid: None, unreported_end: None, stop_request: None },
+            program: Program { virtual_pid, pid: None, pgid: None, unreported_end: None, termination_request: None },
             tasks: Tasks::new(node),
             run_queue: RunQueue::default(),
             generation: Generation::default(),

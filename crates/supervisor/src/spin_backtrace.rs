@@ -46,9 +46,9 @@ impl Supervisor {
         } else {
             return Ok(None);
         }
-        self.watchdog.begin_backtrace_turn(tid);
+        self.watchdog.on_resume_for_backtrace(tid);
         let line = self.capture_backtrace(tid);
-        self.watchdog.end_turn();
+        self.watchdog.on_stop();
         line
     }
 

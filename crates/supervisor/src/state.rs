@@ -12,7 +12,7 @@ use crate::registers::Registers;
 use crate::run_queue::RunQueue;
 use crate::streams::Streams;
 use crate::tasks::Tasks;
-use crate::thread::{Cause, Generation, Resume, State, Wait};
+use crate::thread::{Generation, Resume, State, Wait, WaitReason};
 use crate::time::Nanoseconds;
 use crate::timers::Timers;
 use crate::tracing::{Signal, WaitStatus};
@@ -32,7 +32,7 @@ pub struct Supervisor {
     pub network: Option<Network>,
     pub watchdog: Arc<Watchdog>,
     /// Why the node cannot continue. The supervisor exits after this step.
-    pub end: Option<End>,
+    pub end: Option<ExitReason>,
 }
 
 /// The node's main process, as opposed to its children and to the script's commands.
@@ -43,13 +43,13 @@ pub(crate) struct Program {
     /// The process group in which it was started.
     pub pgid: Option<Pid>,
     /// How it has ended, until the master has been told.
-    pub unreported_end: Option<End>,
-    pub stop_request: Option<StopRequest>,
+    pub unreported_end: Option<ExitReason>,
+    pub termination_request: Option<TerminationRequest>,
 }
 
 /// Who has asked the program to exit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StopRequest {
+pub enum TerminationRequest {
     /// A command of the script, by a signal.
     Command,
     /// The master, which waits until no process of the program is left.
@@ -58,7 +58,7 @@ pub enum StopRequest {
 
 /// How a process has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum End {
+pub enum ExitReason {
     Exited(u8),
     Killed(Signal),
     /// It uses something that virtual time lacks. The text says what.
@@ -67,7 +67,7 @@ pub enum End {
     Spinning(String),
 }
 
-impl End {
+impl ExitReason {
     pub fn of(status: WaitStatus) -> Self {
         match status {
             WaitStatus::Signaled(_, signal) => Self::Killed(signal),
@@ -103,8 +103,8 @@ impl Supervisor {
     }
 
     /// Blocks a thread in a syscall without a timeout.
-    pub fn block(&mut self, tid: Tid, syscall: Registers, cause: Cause) {
-        self.block_until(tid, syscall, cause, None, 0);
+    pub fn block(&mut self, tid: Tid, syscall: Registers, reason: WaitReason) {
+        self.block_until(tid, syscall, reason, None, 0);
     }
 
     /// Blocks a thread in a syscall, which returns `timeout_result` at the deadline.
@@ -112,20 +112,20 @@ impl Supervisor {
         &mut self,
         tid: Tid,
         syscall: Registers,
-        cause: Cause,
+        reason: WaitReason,
         deadline: Option<Nanoseconds>,
         timeout_result: i64,
     ) {
-        if !matches!(cause, Cause::Throttled) {
+        if !matches!(reason, WaitReason::Throttled) {
             self.clock.count_block();
         }
         let ticket = self.run_queue.next_ticket();
-        self.tasks[tid].state = State::Blocked(Wait { syscall, cause, deadline, timeout_result, ticket });
+        self.tasks[tid].state = State::Blocked(Wait { syscall, reason, deadline, timeout_result, ticket });
     }
 
     /// Blocks a thread until something has happened, and then restarts its syscall.
     pub fn block_for_retry(&mut self, tid: Tid, syscall: Registers) {
-        self.block(tid, syscall, Cause::Retry { seen: self.generation, fd_sets: Vec::new() });
+        self.block(tid, syscall, WaitReason::Retry { seen: self.generation, fd_sets: Vec::new() });
     }
 
     /// Wakes a blocked thread, whose syscall returns `result`.
@@ -142,9 +142,9 @@ impl Supervisor {
 
     /// Restores the arguments of a blocked syscall. Returns how to resume the thread to restart it.
     pub fn prepare_restart(&mut self, tid: Tid, wait: Wait) -> Resume {
-        let patches = match &wait.cause {
-            Cause::Retry { fd_sets, .. } => fd_sets.as_slice(),
-            Cause::StdinPoll { ready } => std::slice::from_ref(ready),
+        let patches = match &wait.reason {
+            WaitReason::Retry { fd_sets, .. } => fd_sets.as_slice(),
+            WaitReason::StdinPoll { ready } => std::slice::from_ref(ready),
             _ => &[],
         };
         for patch in patches {

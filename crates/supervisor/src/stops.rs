@@ -10,10 +10,10 @@ use crate::abi::{Plain as _, Rusage};
 use crate::ids::{Pid, Tid};
 use crate::registers::{Registers, failure};
 use crate::run_queue::MAX_STOPS_PER_TURN;
-use crate::state::{End, Supervisor};
+use crate::state::{ExitReason, Supervisor};
 use crate::syscalls::handler_of;
 use crate::syscalls::read::is_read;
-use crate::thread::{Action, Cause, OnExit, Resume};
+use crate::thread::{Action, OnExit, Resume, WaitReason};
 use crate::time::Nanoseconds;
 use crate::tracing::{Signal, WaitStatus, wait_for};
 
@@ -83,7 +83,7 @@ impl Supervisor {
     /// Waits until the running thread stops or exits. After `execve`, its leader stops in its place.
     fn await_stop(&mut self, tid: Tid) -> io::Result<WaitStatus> {
         self.streams.expect_output();
-        self.watchdog.begin_turn(tid);
+        self.watchdog.on_resume(tid);
         let status = loop {
             let status = wait_for(None)?;
             match status {
@@ -94,7 +94,7 @@ impl Supervisor {
                 _ => self.tasks.note_early_stop(status.tid()),
             }
         };
-        self.watchdog.end_turn();
+        self.watchdog.on_stop();
         Ok(status)
     }
 
@@ -132,18 +132,20 @@ impl Supervisor {
                 rewritten.store(tid)?;
                 return Ok(Some(Resume::ToSyscallStop(syscall, on_exit)));
             }
-            Action::Block(cause, deadline) => self.block_or_yield(tid, syscall, cause, deadline),
-            Action::Throttle { until, result } => self.block_until(tid, syscall, Cause::Throttled, Some(until), result),
+            Action::Block(reason, deadline) => self.block_or_yield(tid, syscall, reason, deadline),
+            Action::Throttle { until, result } => {
+                self.block_until(tid, syscall, WaitReason::Throttled, Some(until), result);
+            }
             Action::Unsupported(what) => {
                 let reason = format!("the program uses {what}, which virtual time does not support; use --time wall");
-                self.end = Some(End::Unsupported(reason));
+                self.end = Some(ExitReason::Unsupported(reason));
             }
         }
         Ok(None)
     }
 
-    fn block_or_yield(&mut self, tid: Tid, syscall: Registers, cause: Cause, deadline: Option<Nanoseconds>) {
-        if matches!(cause, Cause::Sleep) && deadline.is_some_and(|deadline| deadline <= self.clock.now()) {
+    fn block_or_yield(&mut self, tid: Tid, syscall: Registers, reason: WaitReason, deadline: Option<Nanoseconds>) {
+        if matches!(reason, WaitReason::Sleep) && deadline.is_some_and(|deadline| deadline <= self.clock.now()) {
             return self.make_runnable(tid, Resume::WithRegisters(syscall.returning(0)));
         }
         let timeout_result = match syscall.number() {
@@ -151,7 +153,7 @@ impl Supervisor {
             _ if is_read(&syscall) => failure(Errno::AGAIN),
             _ => 0,
         };
-        self.block_until(tid, syscall, cause, deadline, timeout_result);
+        self.block_until(tid, syscall, reason, deadline, timeout_result);
     }
 
     /// Finishes a rewritten syscall. `syscall` has the registers with which the program made it.
@@ -167,13 +169,15 @@ impl Supervisor {
                 }
             }
             OnExit::RestoreMemory(patch) => self.tasks.process_of(tid).memory.poke_bytes(patch.address, &patch.bytes),
-            OnExit::MaskSysinfo { uptime_seconds } if result == 0 => self.mask_sysinfo(tid, &syscall, uptime_seconds),
+            OnExit::SanitizeSysinfo { uptime_seconds } if result == 0 => {
+                self.sanitize_sysinfo(tid, &syscall, uptime_seconds);
+            }
             OnExit::ZeroRusage(address) if result == 0 => {
                 if let Err(errno) = self.memory(tid).write_optional(address, &Rusage::zeroed()) {
                     exit = exit.returning(failure(errno));
                 }
             }
-            OnExit::MaskSysinfo { .. } | OnExit::ZeroRusage(_) => {}
+            OnExit::SanitizeSysinfo { .. } | OnExit::ZeroRusage(_) => {}
             OnExit::FillFile(content) => self.fill_file(tid, result, &content),
             OnExit::PatchCode { offset, code } => {
                 if let Ok(mapping) = u64::try_from(result) {
@@ -205,7 +209,7 @@ impl Supervisor {
         if registers.was_interrupted() {
             self.block_for_retry(tid, registers);
         } else if self.watchdog.was_over_limit() {
-            self.end = Some(End::Spinning(self.describe_spin(tid, registers)));
+            self.end = Some(ExitReason::Spinning(self.describe_spin(tid, registers)));
         } else {
             return Ok(Some(Resume::Continue));
         }

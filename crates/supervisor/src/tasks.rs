@@ -9,7 +9,7 @@ use nix::unistd::getpgid;
 
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::process::Process;
-use crate::thread::{Cause, Thread};
+use crate::thread::{Thread, WaitReason};
 
 /// All tracees. Index it with a [`Tid`] for a thread, or with a [`Pid`] for a process.
 ///
@@ -127,10 +127,10 @@ impl Tasks {
     }
 
     /// Returns the threads that are blocked for a matching cause, longest waiter first.
-    pub fn blocked_on(&self, matches: impl Fn(&Cause) -> bool) -> Vec<Tid> {
+    pub fn blocked_on(&self, matches: impl Fn(&WaitReason) -> bool) -> Vec<Tid> {
         let waits = self.threads.iter().filter_map(|(tid, thread)| Some((thread.wait()?, *tid)));
         let mut blocked: Vec<_> =
-            waits.filter(|(wait, _)| matches(&wait.cause)).map(|(wait, tid)| (wait.ticket, tid)).collect();
+            waits.filter(|(wait, _)| matches(&wait.reason)).map(|(wait, tid)| (wait.ticket, tid)).collect();
         blocked.sort_unstable();
         blocked.into_iter().map(|(_, tid)| tid).collect()
     }

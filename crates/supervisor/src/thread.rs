@@ -33,7 +33,7 @@ pub struct Thread {
 #[derive(Debug)]
 pub(crate) enum State {
     Runnable(Resume),
-    /// With [`Cause::Retry`] it is stopped after a syscall that found nothing. With most other
+    /// With [`WaitReason::Retry`] it is stopped after a syscall that found nothing. With most other
     /// causes it is stopped at the entry of a syscall that the kernel has not executed.
     Blocked(Wait),
 }
@@ -67,7 +67,7 @@ pub enum Action {
     /// It is emulated, and returns this result.
     Return(i64),
     /// The thread blocks. At the deadline the syscall times out as it would in the kernel.
-    Block(Cause, Option<Nanoseconds>),
+    Block(WaitReason, Option<Nanoseconds>),
     /// It is emulated, but the thread is busy-waiting, and gets the result only after a pause.
     Throttle { until: Nanoseconds, result: i64 },
     /// The program cannot continue in virtual time, because it uses this.
@@ -86,7 +86,7 @@ pub enum OnExit {
     /// Undo a change that was made to the program's memory for the kernel's sake.
     RestoreMemory(Patch),
     /// Replace the figures of `sysinfo` that differ between runs.
-    MaskSysinfo {
+    SanitizeSysinfo {
         uptime_seconds: u64,
     },
     /// Zero the `rusage` at this address, if the syscall has succeeded.
@@ -152,7 +152,7 @@ pub struct NonblockingAttempt {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AttemptKind {
     /// By this result, which is also that of a timeout.
-    EmptyIf(i64),
+    WouldBlockIf(i64),
     /// By the result 0. A positive one is a real pid.
     Wait4,
     /// By a `si_pid` of 0. Any other is a real pid.
@@ -165,7 +165,7 @@ pub enum AttemptKind {
 #[derive(Clone, Debug)]
 pub struct Wait {
     pub syscall: Registers,
-    pub cause: Cause,
+    pub reason: WaitReason,
     pub deadline: Option<Nanoseconds>,
     /// What the syscall returns at the deadline.
     pub timeout_result: i64,
@@ -174,7 +174,7 @@ pub struct Wait {
 
 /// What a blocked thread waits for, apart from its deadline and from signals.
 #[derive(Clone, Debug)]
-pub(crate) enum Cause {
+pub(crate) enum WaitReason {
     /// A wakeup of this futex whose bitset overlaps this one.
     Futex { key: FutexKey, bitset: u32 },
     /// Nothing else.
@@ -189,9 +189,9 @@ pub(crate) enum Cause {
     StdinPoll { ready: Patch },
     /// Data or events on an fd, of which the supervisor polls a duplicate. It was last found empty
     /// at generation `seen`.
-    Readable { duplicate: Rc<OwnedFd>, seen: Generation },
+    Readable { dup: Rc<OwnedFd>, seen: Generation },
     /// Room on an fd, for the rest of a write.
-    Writable { duplicate: Rc<OwnedFd>, written: u64 },
+    Writable { dup: Rc<OwnedFd>, written: u64 },
     /// Something that only the syscall itself can detect. It is restarted, with its `fd_sets`
     /// restored, once the generation differs from `seen`.
     Retry { seen: Generation, fd_sets: Vec<Patch> },

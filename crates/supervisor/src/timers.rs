@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 
-use crate::clock::DateStep;
+use crate::clock::ClockJump;
 use crate::ids::{Pid, Tid};
 use crate::time::{ClockId, Nanoseconds};
 use crate::tracing::Signal;
@@ -40,7 +40,7 @@ pub(crate) struct Timer {
     pub deadline: Nanoseconds,
     /// 0 for a timer that fires once.
     pub interval: Nanoseconds,
-    pub on_date_step: OnDateStep,
+    pub on_clock_jump: OnClockJump,
     /// For a timerfd, a duplicate of the eventfd that stands in for it.
     pub eventfd: Option<File>,
 }
@@ -54,7 +54,7 @@ pub(crate) enum Target {
 
 /// What happens to a timer when the program sets the date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum OnDateStep {
+pub enum OnClockJump {
     /// Nothing: the timer is relative, or its clock is monotonic.
     Ignore,
     /// It still expires at the date that it was given.
@@ -118,13 +118,13 @@ impl Timers {
         }
     }
 
-    pub fn any_cancels_on_date_step(&self) -> bool {
-        self.armed.iter().any(|timer| timer.on_date_step == OnDateStep::Cancel)
+    pub fn any_cancels_on_clock_jump(&self) -> bool {
+        self.armed.iter().any(|timer| timer.on_clock_jump == OnClockJump::Cancel)
     }
 
-    pub fn step_date(&mut self, step: DateStep) {
-        let timers = self.armed.iter_mut().filter(|timer| timer.on_date_step == OnDateStep::KeepDate);
-        timers.for_each(|timer| step.shift(&mut timer.deadline));
+    pub fn apply_jump(&mut self, jump: ClockJump) {
+        let timers = self.armed.iter_mut().filter(|timer| timer.on_clock_jump == OnClockJump::KeepDate);
+        timers.for_each(|timer| jump.shift(&mut timer.deadline));
     }
 
     /// Returns the id that the next POSIX timer will have.

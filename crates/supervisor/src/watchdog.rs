@@ -28,7 +28,7 @@ pub(crate) struct Watchdog {
     /// The tid of the running tracee, or [`NO_THREAD`].
     running: AtomicI32,
     /// How often a tracee has been resumed.
-    turns: AtomicU64,
+    resumes: AtomicU64,
     has_fired: AtomicBool,
     was_over_limit: AtomicBool,
     /// Whether [`BACKTRACE_CPU_MS`] is the limit.
@@ -44,18 +44,18 @@ impl Watchdog {
         watchdog
     }
 
-    pub fn begin_turn(&self, tid: Tid) {
-        self.turns.fetch_add(1, Ordering::Relaxed);
+    pub fn on_resume(&self, tid: Tid) {
+        self.resumes.fetch_add(1, Ordering::Relaxed);
         self.running.store(tid.as_raw(), Ordering::Release);
     }
 
     /// Begins the short, final turn in which a thread prints its backtrace.
-    pub fn begin_backtrace_turn(&self, tid: Tid) {
+    pub fn on_resume_for_backtrace(&self, tid: Tid) {
         self.is_printing_backtrace.store(true, Ordering::Relaxed);
-        self.begin_turn(tid);
+        self.on_resume(tid);
     }
 
-    pub fn end_turn(&self) {
+    pub fn on_stop(&self) {
         self.running.store(NO_THREAD, Ordering::Release);
     }
 
@@ -74,7 +74,7 @@ impl Watchdog {
         let (cpu_limit_ms, mut first_cpu_ms) = (cpu_limit_ms(), None);
         loop {
             thread::sleep(interval);
-            let seen = (self.running.load(Ordering::Acquire), self.turns.load(Ordering::Relaxed));
+            let seen = (self.running.load(Ordering::Acquire), self.resumes.load(Ordering::Relaxed));
             let (running, _) = seen;
             interval = if running == NO_THREAD { MAX_POLL_INTERVAL.min(interval * 2) } else { POLL_INTERVAL };
             if seen != last {

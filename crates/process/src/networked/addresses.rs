@@ -5,7 +5,7 @@ use std::fs;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
 
-use splitbrain_container::{NAME_SERVER_SETTINGS, ORDER_OF_ADDRESSES, RelayRoute, SOURCES_OF_NAMES};
+use splitbrain_container::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, RelayRoute};
 use splitbrain_core::addresses::{FIRST_RELAY, address_of, ipv6_of};
 use splitbrain_core::base::{NodeName, OutsideService, SystemError};
 
@@ -57,9 +57,9 @@ impl HostsFile {
             // The file is overwritten and not replaced, because it is mounted in each node.
             fs::write(&self.path, text)?;
             // These are mounted as well. They are where splitbrain-container looks for them.
-            fs::write(self.path.with_file_name("resolv.conf"), NAME_SERVER_SETTINGS)?;
-            fs::write(self.path.with_file_name("nsswitch.conf"), SOURCES_OF_NAMES)?;
-            fs::write(self.path.with_file_name("gai.conf"), ORDER_OF_ADDRESSES)
+            fs::write(self.path.with_file_name("resolv.conf"), RESOLV_CONF)?;
+            fs::write(self.path.with_file_name("nsswitch.conf"), NSSWITCH_CONF)?;
+            fs::write(self.path.with_file_name("gai.conf"), GAI_CONF)
         };
         write().map_err(SystemError::while_trying(attempt))
     }

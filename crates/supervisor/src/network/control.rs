@@ -15,7 +15,7 @@ use splitbrain_core::wire::supervisor::{CommandExit, SupervisorEvent, output_fil
 
 use crate::ids::Pid;
 use crate::lockstep::Output;
-use crate::state::{End, Supervisor};
+use crate::state::{ExitReason, Supervisor};
 use crate::tracing::Signal;
 
 /// A message from the master that is not a packet.
@@ -113,19 +113,19 @@ impl Supervisor {
     }
 
     /// Returns whether the program has exited with 0, and has left processes while no command runs.
-    pub fn has_daemonized(&self, end: &End) -> bool {
-        *end == End::Exited(0) && self.network().commands.is_empty() && !self.tasks.live_processes().is_empty()
+    pub fn has_daemonized(&self, end: &ExitReason) -> bool {
+        *end == ExitReason::Exited(0) && self.network().commands.is_empty() && !self.tasks.live_processes().is_empty()
     }
 
     /// Reports the exit of a process, if it is the first process of a command.
-    pub fn on_command_exit(&mut self, pid: Pid, end: &End) {
+    pub fn on_command_exit(&mut self, pid: Pid, end: &ExitReason) {
         let Some(network) = &mut self.network else { return };
         let Some(number) = network.commands.remove(&pid) else { return };
         let code = match end {
-            End::Exited(code) => i32::from(*code),
+            ExitReason::Exited(code) => i32::from(*code),
             // As in a shell.
-            End::Killed(signal) => 128 + signal.0,
-            End::Unsupported(_) | End::Spinning(_) => 1,
+            ExitReason::Killed(signal) => 128 + signal.0,
+            ExitReason::Unsupported(_) | ExitReason::Spinning(_) => 1,
         };
         let files = output_files(number).map(|name| File::open(network.config.output_directory.join(name)).ok());
         let files = files.into_iter().flatten().map(|file| {

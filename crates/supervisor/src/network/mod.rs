@@ -28,7 +28,7 @@ use smoltcp::iface::{Config, Interface, SocketHandle, SocketSet};
 use smoltcp::socket::tcp;
 use smoltcp::time::{Duration, Instant};
 use smoltcp::wire::{HardwareAddress, IpCidr, IpEndpoint, IpListenEndpoint};
-use splitbrain_container::{NAME_SERVER_SETTINGS, ORDER_OF_ADDRESSES, SOURCES_OF_NAMES};
+use splitbrain_container::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF};
 use splitbrain_core::addresses::{from_ipv4_alias, in_family, is_ipv4_alias};
 use splitbrain_core::gateway::Access;
 use splitbrain_core::ip::Segment;
@@ -49,7 +49,7 @@ const SYN_RETRIES: [u64; 10] = [1, 2, 3, 4, 5, 7, 11, 19, 35, 67];
 /// When Linux gives up on an unanswered SYN, and on unacknowledged data.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(131 * SPEEDUP);
 const SEND_TIMEOUT: Duration = Duration::from_secs(924 * SPEEDUP);
-/// The backlog of the hub.
+/// The backlog of the proxy listener.
 const BACKLOG: i32 = 4_096;
 /// The range of ephemeral ports.
 const FIRST_PORT: u16 = 32_768;
@@ -75,10 +75,10 @@ pub struct Network {
     pub config: NetworkConfig,
     nic: VirtualNic,
     interface: Interface,
-    stack: SocketSet<'static>,
+    tcp_sockets: SocketSet<'static>,
     /// The listening socket to which outgoing connections of the program really go.
-    hub: OwnedFd,
-    hub_name: Vec<u8>,
+    proxy_listener: OwnedFd,
+    proxy_listener_name: Vec<u8>,
     /// The program's sockets, by `SO_COOKIE`, which all duplicates of an fd share.
     sockets: BTreeMap<u64, sockets::Socket>,
     /// The program's listening sockets, by address and by whether they are `AF_INET6`.
@@ -112,7 +112,7 @@ struct Listener {
 pub(crate) struct Connection {
     tcp: SocketHandle,
     /// The supervisor's end of the program's socket.
-    end: OwnedFd,
+    proxy_fd: OwnedFd,
     local: SocketAddrV4,
     remote: SocketAddrV4,
     /// `None` until the program has accepted it.
@@ -140,7 +140,7 @@ pub struct Owner {
 enum Stage {
     /// The program has called `connect` at this time.
     Connecting(Nanoseconds),
-    Open,
+    Established,
 }
 
 /// A change of a connection that the program has to see.
@@ -160,10 +160,10 @@ impl Network {
     /// `seed` determines sequence numbers and ephemeral ports.
     pub fn new(config: NetworkConfig, seed: u64) -> io::Result<Self> {
         let address = config.address;
-        let hub = new_end()?;
-        let hub_name = format!("splitbrain-{}", std::process::id()).into_bytes();
-        bind(&hub, &SocketAddrUnix::new_abstract_name(&hub_name)?)?;
-        listen(&hub, BACKLOG)?;
+        let proxy_listener = new_proxy_socket()?;
+        let proxy_listener_name = format!("splitbrain-{}", std::process::id()).into_bytes();
+        bind(&proxy_listener, &SocketAddrUnix::new_abstract_name(&proxy_listener_name)?)?;
+        listen(&proxy_listener, BACKLOG)?;
         let mut nic =
             VirtualNic { address, hosts: config.hosts.clone(), rx_queue: VecDeque::new(), tx_queue: Vec::new() };
         let mut settings = Config::new(HardwareAddress::Ip);
@@ -179,9 +179,9 @@ impl Network {
             config,
             nic,
             interface,
-            stack: SocketSet::new(Vec::new()),
-            hub,
-            hub_name,
+            tcp_sockets: SocketSet::new(Vec::new()),
+            proxy_listener,
+            proxy_listener_name,
             sockets: BTreeMap::new(),
             listeners: BTreeMap::new(),
             connections: BTreeMap::new(),
@@ -207,7 +207,7 @@ impl Network {
 
     /// Returns when the stack's next timer expires.
     pub fn next_deadline(&mut self, now: Nanoseconds) -> Option<Nanoseconds> {
-        let next = self.interface.poll_at(instant(now), &self.stack)?;
+        let next = self.interface.poll_at(instant(now), &self.tcp_sockets)?;
         Some(u64::try_from(next.total_micros()).unwrap_or(0).div_ceil(SPEEDUP) * MICROSECOND)
     }
 
@@ -215,9 +215,9 @@ impl Network {
     pub fn resolver_file(&self, path: &[u8]) -> Option<Vec<u8>> {
         match path {
             b"/etc/hosts" => Some(fs::read(&self.config.hosts).unwrap_or_default()),
-            b"/etc/nsswitch.conf" => Some(SOURCES_OF_NAMES.into()),
-            b"/etc/gai.conf" => Some(ORDER_OF_ADDRESSES.into()),
-            b"/etc/resolv.conf" => Some(NAME_SERVER_SETTINGS.into()),
+            b"/etc/nsswitch.conf" => Some(NSSWITCH_CONF.into()),
+            b"/etc/gai.conf" => Some(GAI_CONF.into()),
+            b"/etc/resolv.conf" => Some(RESOLV_CONF.into()),
             _ => None,
         }
     }
@@ -244,7 +244,7 @@ impl Network {
         let before = self.listeners.len();
         self.listeners.retain(|_, listener| {
             let name = SocketAddrUnix::new_abstract_name(&listener.name).expect("the name has been bound before");
-            new_end().and_then(|end| bind(&end, &name)).is_err()
+            new_proxy_socket().and_then(|proxy_fd| bind(&proxy_fd, &name)).is_err()
         });
         if self.listeners.len() < before {
             self.report_listeners();
@@ -262,7 +262,7 @@ impl Network {
     pub fn exchange(&mut self, now: Nanoseconds) -> (bool, Vec<ConnectionEvent>) {
         let sent_before = self.nic.tx_queue.len();
         let (mut has_progressed, mut events) = (self.flush_connected_udp(), Vec::new());
-        has_progressed |= self.take_from_program();
+        has_progressed |= self.pump_tx();
         loop {
             let has_arrived = !self.nic.rx_queue.is_empty();
             while !self.nic.rx_queue.is_empty() {
@@ -272,13 +272,13 @@ impl Network {
                 }
                 let syn = self.nic.rx_queue.front().and_then(|packet| syn_in(packet));
                 syn.into_iter().for_each(|(from, to)| self.accept_syn(from, to));
-                self.interface.poll_ingress_single(instant(now), &mut self.nic, &mut self.stack);
+                self.interface.poll_ingress_single(instant(now), &mut self.nic, &mut self.tcp_sockets);
             }
             // A server may have written and closed before the handshake was complete.
-            has_progressed |= has_arrived && self.take_from_program();
-            has_progressed |= self.give_to_program(now, &mut events);
+            has_progressed |= has_arrived && self.pump_tx();
+            has_progressed |= self.pump_rx(now, &mut events);
             self.exchange_requests();
-            while self.interface.poll_egress(instant(now), &mut self.nic, &mut self.stack)
+            while self.interface.poll_egress(instant(now), &mut self.nic, &mut self.tcp_sockets)
                 != smoltcp::iface::PollResult::None
             {}
             if self.nic.rx_queue.is_empty() {
@@ -294,8 +294,8 @@ impl Network {
         let mut new = self.nic.tx_queue.split_off(first);
         new.retain(|packet| {
             let Some((from, to)) = syn_in(packet) else { return true };
-            let concerns = |connection: &&mut Connection| (connection.local, connection.remote) == (from, to);
-            let Some(connection) = connections.values_mut().find(concerns) else { return true };
+            let is_match = |connection: &&mut Connection| (connection.local, connection.remote) == (from, to);
+            let Some(connection) = connections.values_mut().find(is_match) else { return true };
             let Stage::Connecting(started) = connection.stage else { return true };
             let due = 1 + SYN_RETRIES.iter().filter(|after| now - started >= *after * SECOND).count();
             std::mem::replace(&mut connection.syns_sent, due) < due
@@ -309,10 +309,10 @@ impl Network {
             return;
         }
         let Some(key) = self.listener_for(to) else { return };
-        let Ok(end) = new_end() else { return };
+        let Ok(proxy_fd) = new_proxy_socket() else { return };
         let name =
             SocketAddrUnix::new_abstract_name(&self.listeners[&key].name).expect("the name has been bound before");
-        match connect(&end, &name) {
+        match connect(&proxy_fd, &name) {
             Ok(()) => {}
             // The backlog of the program is full. The SYN is lost, and will be retransmitted.
             Err(Errno::AGAIN) => return drop(self.nic.rx_queue.pop_front()),
@@ -320,7 +320,7 @@ impl Network {
         }
         let mut tcp = new_tcp();
         tcp.listen(IpListenEndpoint { addr: Some((*to.ip()).into()), port: to.port() }).expect("the port is not 0");
-        let id = self.add_connection(tcp, end, (to, from), Stage::Open);
+        let id = self.add_connection(tcp, proxy_fd, (to, from), Stage::Established);
         self.listeners.get_mut(&key).expect("the listener was just found").accept_queue.push_back(id);
     }
 
@@ -337,20 +337,20 @@ impl Network {
     fn add_connection(
         &mut self,
         mut tcp: tcp::Socket<'static>,
-        end: OwnedFd,
+        proxy_fd: OwnedFd,
         (local, remote): (SocketAddrV4, SocketAddrV4),
         stage: Stage,
     ) -> u64 {
         tcp.set_nagle_enabled(false);
-        let timeout = if stage == Stage::Open { SEND_TIMEOUT } else { CONNECT_TIMEOUT };
+        let timeout = if stage == Stage::Established { SEND_TIMEOUT } else { CONNECT_TIMEOUT };
         tcp.set_timeout(Some(timeout));
         self.last_connection += 1;
-        let tcp = self.stack.add(tcp);
+        let tcp = self.tcp_sockets.add(tcp);
         let (owner, filler, program_closed, fin_delivered) = (None, 0, false, false);
         let reports_success = true;
         let connection = Connection {
             tcp,
-            end,
+            proxy_fd,
             local,
             remote,
             owner,
@@ -368,31 +368,32 @@ impl Network {
     /// Starts the handshake for a socket of the program. Returns the id of the connection.
     fn open(
         &mut self,
-        duplicate: &OwnedFd,
+        dup: &OwnedFd,
         owner: Owner,
         ends: (SocketAddrV4, SocketAddrV4),
         now: Nanoseconds,
     ) -> Result<u64, Errno> {
         let (local, remote) = ends;
-        connect(duplicate, &SocketAddrUnix::new_abstract_name(&self.hub_name)?)?;
-        let end = accept_with(&self.hub, SocketFlags::CLOEXEC | SocketFlags::NONBLOCK)?;
+        connect(dup, &SocketAddrUnix::new_abstract_name(&self.proxy_listener_name)?)?;
+        let proxy_fd = accept_with(&self.proxy_listener, SocketFlags::CLOEXEC | SocketFlags::NONBLOCK)?;
         let mut tcp = new_tcp();
         let endpoint = |address: SocketAddrV4| IpEndpoint::from(address);
         tcp.connect(self.interface.context(), endpoint(remote), endpoint(local)).map_err(|_| Errno::ADDRNOTAVAIL)?;
-        let id = self.add_connection(tcp, end, ends, Stage::Connecting(now));
+        let id = self.add_connection(tcp, proxy_fd, ends, Stage::Connecting(now));
         self.connections.get_mut(&id).expect("the connection was just added").owner = Some(owner);
         Ok(id)
     }
 
     /// Passes what the program has written to the stack. Returns whether that has made room.
-    fn take_from_program(&mut self) -> bool {
+    fn pump_tx(&mut self) -> bool {
         let mut open: Vec<_> = self.connections.values_mut().filter(|connection| !connection.program_closed).collect();
         let mut pollfds: Vec<_> = open
             .iter()
             .map(|connection| {
                 // Before a connection is open, only a hangup matters.
-                let wanted = if connection.stage == Stage::Open { PollFlags::POLLIN } else { PollFlags::empty() };
-                PollFd::new(connection.end.as_fd(), wanted)
+                let wanted =
+                    if connection.stage == Stage::Established { PollFlags::POLLIN } else { PollFlags::empty() };
+                PollFd::new(connection.proxy_fd.as_fd(), wanted)
             })
             .collect();
         if pollfds.is_empty() || !poll(&mut pollfds, PollTimeout::ZERO).is_ok_and(|ready| ready > 0) {
@@ -401,13 +402,13 @@ impl Network {
         let mut has_progressed = false;
         let ready: Vec<_> = pollfds.iter().map(|pollfd| pollfd.any() == Some(true)).collect();
         for (connection, _) in open.iter_mut().zip(ready).filter(|(_, is_ready)| *is_ready) {
-            let tcp = self.stack.get_mut::<tcp::Socket<'_>>(connection.tcp);
-            if connection.stage != Stage::Open {
+            let tcp = self.tcp_sockets.get_mut::<tcp::Socket<'_>>(connection.tcp);
+            if connection.stage != Stage::Established {
                 tcp.abort();
                 connection.program_closed = true;
             }
             while tcp.can_send() {
-                let taken = tcp.send(|room| match recv(&connection.end, room, RecvFlags::DONTWAIT) {
+                let taken = tcp.send(|room| match recv(&connection.proxy_fd, room, RecvFlags::DONTWAIT) {
                     Ok((length, _)) => (length, Ok(length)),
                     Err(error) => (0, Err(error)),
                 });
@@ -415,7 +416,8 @@ impl Network {
                     Ok(0) => {
                         let cookie = connection.cookie();
                         let socket = cookie.and_then(|cookie| self.sockets.get(&cookie));
-                        match socket.is_some_and(|socket| socket.resets_on_close()) && has_closed(&connection.end) {
+                        match socket.is_some_and(|socket| socket.resets_on_close()) && has_closed(&connection.proxy_fd)
+                        {
                             true => tcp.abort(),
                             false => tcp.close(),
                         }
@@ -437,10 +439,10 @@ impl Network {
     }
 
     /// Passes received data and events to the program. Returns whether a socket has become readable.
-    fn give_to_program(&mut self, now: Nanoseconds, events: &mut Vec<ConnectionEvent>) -> bool {
+    fn pump_rx(&mut self, now: Nanoseconds, events: &mut Vec<ConnectionEvent>) -> bool {
         let (mut has_progressed, mut closed) = (false, Vec::new());
         for (id, connection) in &mut self.connections {
-            let tcp = self.stack.get_mut::<tcp::Socket<'_>>(connection.tcp);
+            let tcp = self.tcp_sockets.get_mut::<tcp::Socket<'_>>(connection.tcp);
             if let Stage::Connecting(started) = connection.stage {
                 let cookie = connection.cookie().expect("an outgoing connection has an owner");
                 match tcp.state() {
@@ -458,7 +460,7 @@ impl Network {
                     }
                     _ => {
                         tcp.set_timeout(Some(SEND_TIMEOUT));
-                        connection.stage = Stage::Open;
+                        connection.stage = Stage::Established;
                         connection.remove_filler();
                         events.push(ConnectionEvent::Handshake(cookie, None));
                     }
@@ -466,7 +468,7 @@ impl Network {
             }
             while tcp.can_recv() {
                 let flags = SendFlags::DONTWAIT | SendFlags::NOSIGNAL;
-                let given = tcp.recv(|bytes| match send(&connection.end, bytes, flags) {
+                let given = tcp.recv(|bytes| match send(&connection.proxy_fd, bytes, flags) {
                     Ok(length) => (length, Ok(length)),
                     Err(error) => (0, Err(error)),
                 });
@@ -489,7 +491,7 @@ impl Network {
             if is_empty && has_fin && !connection.fin_delivered {
                 connection.fin_delivered = true;
                 // This fails only if the program has closed its socket.
-                let _ = shutdown(&connection.end, Shutdown::Write);
+                let _ = shutdown(&connection.proxy_fd, Shutdown::Write);
                 has_progressed = true;
             }
             if state == tcp::State::Closed && is_empty {
@@ -502,12 +504,12 @@ impl Network {
             }
         }
         // A reset needs the supervisor's end of the socket, so that stays open until the events were handled.
-        closed.retain(|id| !events.iter().any(|event| self.concerns(*id, event)));
+        closed.retain(|id| !events.iter().any(|event| self.event_closes(*id, event)));
         closed.iter().for_each(|id| self.remove_connection(*id));
         has_progressed
     }
 
-    fn concerns(&self, id: u64, event: &ConnectionEvent) -> bool {
+    fn event_closes(&self, id: u64, event: &ConnectionEvent) -> bool {
         let cookie = self.connections[&id].cookie();
         match event {
             ConnectionEvent::Handshake(other, error) => error.is_some() && cookie == Some(*other),
@@ -517,9 +519,9 @@ impl Network {
 
     fn remove_connection(&mut self, id: u64) {
         if let Some(connection) = self.connections.remove(&id) {
-            self.stack.remove(connection.tcp);
+            self.tcp_sockets.remove(connection.tcp);
             // `getsockname` must keep working on a socket that is still open.
-            if has_closed(&connection.end)
+            if has_closed(&connection.proxy_fd)
                 && let Some(cookie) = connection.cookie()
             {
                 self.sockets.remove(&cookie);
@@ -534,17 +536,17 @@ impl Connection {
     }
 
     /// Fills the program's socket, so that it is not writable until it is connected.
-    fn fill(&mut self, duplicate: &OwnedFd) {
+    fn fill(&mut self, dup: &OwnedFd) {
         // The kernel reports a socket as writable while less than a quarter of its buffer is used.
         const BYTES: usize = 1 << 16;
         let flags = SendFlags::DONTWAIT | SendFlags::NOSIGNAL;
-        self.filler = send(duplicate, &[0; BYTES], flags).unwrap_or(0);
+        self.filler = send(dup, &[0; BYTES], flags).unwrap_or(0);
     }
 
     fn remove_filler(&mut self) {
         let mut bytes = vec![0; self.filler];
         while self.filler > 0
-            && let Ok((length @ 1.., _)) = recv(&self.end, &mut bytes[..self.filler], RecvFlags::DONTWAIT)
+            && let Ok((length @ 1.., _)) = recv(&self.proxy_fd, &mut bytes[..self.filler], RecvFlags::DONTWAIT)
         {
             self.filler -= length;
         }
@@ -557,16 +559,16 @@ fn new_tcp() -> tcp::Socket<'static> {
 }
 
 /// Returns a new socket that the supervisor connects with one of the program.
-fn new_end() -> Result<OwnedFd, Errno> {
+fn new_proxy_socket() -> Result<OwnedFd, Errno> {
     let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
     socket_with(AddressFamily::UNIX, SocketType::STREAM, flags, None)
 }
 
 /// Returns whether the program has closed its socket, and not just shut it down.
-fn has_closed(end: &OwnedFd) -> bool {
-    let mut end = [PollFd::new(end.as_fd(), PollFlags::empty())];
-    poll(&mut end, PollTimeout::ZERO).is_ok()
-        && end[0].revents().is_some_and(|found| found.contains(PollFlags::POLLHUP))
+fn has_closed(proxy_fd: &OwnedFd) -> bool {
+    let mut fds = [PollFd::new(proxy_fd.as_fd(), PollFlags::empty())];
+    poll(&mut fds, PollTimeout::ZERO).is_ok()
+        && fds[0].revents().is_some_and(|found| found.contains(PollFlags::POLLHUP))
 }
 
 /// Returns the source and destination of a packet if it is a SYN that opens a connection.

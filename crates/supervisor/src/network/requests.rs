@@ -111,7 +111,7 @@ impl Network {
         let (local, remote) = (SocketAddrV4::new(address, self.ephemeral_port()), SocketAddrV4::new(address, port));
         let context = self.interface.context();
         tcp.connect(context, IpEndpoint::from(remote), IpEndpoint::from(local)).expect("both ends have a port");
-        Transport::Connection { tcp: self.stack.add(tcp), unsent, received: Vec::new() }
+        Transport::Connection { tcp: self.tcp_sockets.add(tcp), unsent, received: Vec::new() }
     }
 
     /// Responds with an error to a message that cannot be executed.
@@ -125,25 +125,25 @@ impl Network {
 
     /// Closes a gateway's connection. It is removed when the program has closed it too.
     fn close(&mut self, tcp: SocketHandle) {
-        self.stack.get_mut::<tcp::Socket<'_>>(tcp).close();
+        self.tcp_sockets.get_mut::<tcp::Socket<'_>>(tcp).close();
         self.requests.closing.push(tcp);
     }
 
     /// Sends and receives on the gateway's connections, and collects complete responses.
     pub(super) fn exchange_requests(&mut self) {
         let Some(Access::Gateway(gateway, _)) = self.config.access else { return };
-        let (stack, Requests { open, closing, responses, .. }) = (&mut self.stack, &mut self.requests);
+        let (tcp_sockets, Requests { open, closing, responses, .. }) = (&mut self.tcp_sockets, &mut self.requests);
         closing.retain(|handle| {
-            let state = stack.get_mut::<tcp::Socket<'_>>(*handle).state();
+            let state = tcp_sockets.get_mut::<tcp::Socket<'_>>(*handle).state();
             let is_closed = matches!(state, tcp::State::Closed | tcp::State::TimeWait);
             if is_closed {
-                stack.remove(*handle);
+                tcp_sockets.remove(*handle);
             }
             !is_closed
         });
         open.retain(|client, OpenRequest { msg_id, operation, transport }| {
             let Transport::Connection { tcp, unsent, received } = transport else { return true };
-            let socket = stack.get_mut::<tcp::Socket<'_>>(*tcp);
+            let socket = tcp_sockets.get_mut::<tcp::Socket<'_>>(*tcp);
             let is_open = exchange_bytes(socket, unsent, received);
             let answer = (gateway.answer)(operation, Received { bytes: received, is_all: !is_open });
             let broken = || match unsent.is_empty() {

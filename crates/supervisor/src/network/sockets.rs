@@ -22,7 +22,7 @@ use crate::network::{ConnectionEvent, Listener, Network, Owner, Stage};
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
 use crate::thread::Action::{self, Block, PassThrough, Return, Rewrite};
-use crate::thread::{Cause, Handled, OnExit};
+use crate::thread::{Handled, OnExit, WaitReason};
 
 const WILDCARD: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
 /// The bits of a socket's type that are not flags.
@@ -33,7 +33,7 @@ const MAX_OPTION_BYTES: usize = 64;
 
 /// An IP socket that was looked up by an fd of the program.
 pub struct IpSocket {
-    pub duplicate: OwnedFd,
+    pub dup: OwnedFd,
     pub cookie: u64,
 }
 
@@ -195,8 +195,8 @@ pub fn connect(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Ha
     if let Some(connection) = network.connections.values_mut().find(|connection| connection.cookie() == Some(cookie)) {
         return match connection.stage {
             Stage::Connecting(_) => Err(Errno::ALREADY),
-            Stage::Open if std::mem::take(&mut connection.reports_success) => Ok(Return(0)),
-            Stage::Open => Err(Errno::ISCONN),
+            Stage::Established if std::mem::take(&mut connection.reports_success) => Ok(Return(0)),
+            Stage::Established => Err(Errno::ISCONN),
         };
     }
     let port = network.socket(cookie).local.map_or_else(|| network.ephemeral_port(), |local| local.port());
@@ -206,14 +206,14 @@ pub fn connect(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Ha
     if !to.ip().is_loopback() && !Ipv4Cidr::new(network.nic.address, 8).contains_addr(to.ip()) {
         return Err(Errno::NETUNREACH);
     }
-    let id = network.open(&socket.duplicate, owner, (local, to), now)?;
+    let id = network.open(&socket.dup, owner, (local, to), now)?;
     let connection = network.connections.get_mut(&id).expect("the connection was just opened");
-    if fcntl_getfl(&socket.duplicate).is_ok_and(|flags| flags.contains(OFlags::NONBLOCK)) {
-        connection.fill(&socket.duplicate);
+    if fcntl_getfl(&socket.dup).is_ok_and(|flags| flags.contains(OFlags::NONBLOCK)) {
+        connection.fill(&socket.dup);
         return Err(Errno::INPROGRESS);
     }
     connection.reports_success = false;
-    Ok(Block(Cause::Connect { cookie }, None))
+    Ok(Block(WaitReason::Connect { cookie }, None))
 }
 
 pub fn getsockname(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
@@ -233,7 +233,7 @@ fn get_name(
     let [_, address, length, ..] = syscall.args();
     let Some(socket) = supervisor.ip_socket(tid, syscall.fd()) else { return Ok(PassThrough) };
     let state = supervisor.network().socket(socket.cookie);
-    supervisor.write_with_length(tid, address, length, &state.encode(name_of(state)?))?;
+    supervisor.move_addr_to_user(tid, address, length, &state.encode(name_of(state)?))?;
     Ok(Return(0))
 }
 
@@ -299,19 +299,19 @@ impl Supervisor {
     /// Looks up an fd of a thread. Returns `None` unless the program takes it for an IP socket.
     pub fn ip_socket(&self, tid: Tid, fd: Fd) -> Option<IpSocket> {
         let network = self.network.as_ref()?;
-        let duplicate = self.tasks.process_of(tid).duplicate_fd(fd)?;
-        let cookie = socket_cookie(&duplicate).ok()?;
-        network.sockets.contains_key(&cookie).then_some(IpSocket { duplicate, cookie })
+        let dup = self.tasks.process_of(tid).dup_fd(fd)?;
+        let cookie = socket_cookie(&dup).ok()?;
+        network.sockets.contains_key(&cookie).then_some(IpSocket { dup, cookie })
     }
 
     /// Returns the fd that a syscall has returned, and the cookie of its socket.
     fn new_socket(&self, tid: Tid, result: i64) -> Option<(Fd, u64)> {
         let fd = Fd::from_result(result)?;
-        Some((fd, socket_cookie(self.tasks.process_of(tid).duplicate_fd(fd)?).ok()?))
+        Some((fd, socket_cookie(self.tasks.process_of(tid).dup_fd(fd)?).ok()?))
     }
 
     /// Writes as many bytes as the `socklen_t` at `length` allows, and stores the full length there.
-    pub fn write_with_length(&self, tid: Tid, buffer: Address, length: Address, bytes: &[u8]) -> Result<(), Errno> {
+    pub fn move_addr_to_user(&self, tid: Tid, buffer: Address, length: Address, bytes: &[u8]) -> Result<(), Errno> {
         let memory = self.memory(tid);
         write_truncated(memory, buffer, length, memory.read(length)?, bytes)
     }
@@ -377,7 +377,7 @@ impl Supervisor {
                     self.network_mut().remove_connection_of(cookie);
                 }
                 let is_connecting =
-                    |cause: &Cause| matches!(cause, Cause::Connect { cookie: other } if *other == cookie);
+                    |reason: &WaitReason| matches!(reason, WaitReason::Connect { cookie: other } if *other == cookie);
                 if let Some(tid) = self.tasks.blocked_on(is_connecting).first() {
                     self.wake(*tid, error.map_or(0, failure));
                 } else if let Some(socket) = self.network_mut().sockets.get_mut(&cookie) {
@@ -386,9 +386,9 @@ impl Supervisor {
             }
             ConnectionEvent::Reset(Owner { cookie, pid, fd }) => {
                 // The kernel reports `ECONNRESET` if the supervisor closes its end with unread data.
-                let duplicate = self.tasks.process(pid).and_then(|process| process.duplicate_fd(fd));
-                if let Some(duplicate) = duplicate.filter(|duplicate| socket_cookie(duplicate) == Ok(cookie)) {
-                    let _ = send(&duplicate, &[0], SendFlags::DONTWAIT | SendFlags::NOSIGNAL);
+                let dup = self.tasks.process(pid).and_then(|process| process.dup_fd(fd));
+                if let Some(dup) = dup.filter(|dup| socket_cookie(dup) == Ok(cookie)) {
+                    let _ = send(&dup, &[0], SendFlags::DONTWAIT | SendFlags::NOSIGNAL);
                 }
                 self.network_mut().remove_connection_of(cookie);
             }
@@ -429,7 +429,7 @@ impl Network {
             let address = SocketAddrV4::new(ip, if wanted.port() == 0 { self.ephemeral_port() } else { wanted.port() });
             let name = abstract_name(address, is_v6);
             // The name encodes the address, so the kernel detects conflicts.
-            match rustix::net::bind(&socket.duplicate, &SocketAddrUnix::new_abstract_name(&name)?) {
+            match rustix::net::bind(&socket.dup, &SocketAddrUnix::new_abstract_name(&name)?) {
                 Err(Errno::ADDRINUSE) if wanted.port() == 0 => {}
                 bound => break bound.map(|()| (address, name))?,
             }

@@ -1,9 +1,9 @@
 //! The program's UDP sockets.
 //!
-//! Each bound socket has a peer `AF_UNIX` socket in the supervisor, its end. A send with an address
-//! is emulated, and becomes a packet at once. One without goes through the kernel to the end. What
-//! arrives is written to the end, and `senders` remembers the source. Every read of a socket is
-//! intercepted, so that queue stays in step with the kernel's.
+//! Each bound socket has a peer `AF_UNIX` socket in the supervisor, its proxy. A send with an
+//! address is emulated, and becomes a packet at once. One without goes through the kernel to the
+//! proxy. What arrives is written to the proxy, and `senders` remembers the source. Every read of a
+//! socket is intercepted, so that queue stays in step with the kernel's.
 //!
 //! A datagram for a closed port is answered with ICMP, and a connected sender gets `ECONNREFUSED`.
 //!
@@ -29,7 +29,7 @@ use smoltcp::wire::{
 };
 use splitbrain_core::addresses::is_ipv4_alias;
 
-use crate::abi::{Address, Iovec, MAX_MESSAGES, Mmsghdr, Msghdr, NULL, field_address};
+use crate::abi::{Address, Iovec, Mmsghdr, Msghdr, NULL, UIO_MAXIOV, field_address};
 use crate::ids::Tid;
 use crate::network::Network;
 use crate::network::sockets::{IpSocket, Sockaddr, Socket, or_localhost};
@@ -59,8 +59,8 @@ struct Arrival {
 /// The supervisor's side of a bound UDP socket.
 pub struct UdpEndpoint {
     /// The supervisor's end of the program's socket, and its abstract name.
-    end: OwnedFd,
-    end_name: Vec<u8>,
+    proxy_fd: OwnedFd,
+    proxy_name: Vec<u8>,
     /// The abstract name of the program's socket.
     name: Vec<u8>,
     /// What the program's socket has no room for yet.
@@ -70,19 +70,19 @@ pub struct UdpEndpoint {
 }
 
 impl UdpEndpoint {
-    /// Creates the end for the program's socket with this name.
+    /// Creates the proxy for the program's socket with this name.
     fn new(name: Vec<u8>, cookie: u64) -> Result<Self, Errno> {
         let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
-        let end = socket_with(AddressFamily::UNIX, SocketType::DGRAM, flags, None)?;
-        let end_name = format!("splitbrain-{}-end-{cookie}", std::process::id()).into_bytes();
-        bind(&end, &SocketAddrUnix::new_abstract_name(&end_name)?)?;
-        let endpoint = Self { end, end_name, name, backlog: VecDeque::new(), senders: VecDeque::new() };
-        if endpoint.is_open() { Ok(endpoint) } else { Err(Errno::ADDRNOTAVAIL) }
+        let proxy_fd = socket_with(AddressFamily::UNIX, SocketType::DGRAM, flags, None)?;
+        let proxy_name = format!("splitbrain-{}-end-{cookie}", std::process::id()).into_bytes();
+        bind(&proxy_fd, &SocketAddrUnix::new_abstract_name(&proxy_name)?)?;
+        let endpoint = Self { proxy_fd, proxy_name, name, backlog: VecDeque::new(), senders: VecDeque::new() };
+        if endpoint.reconnect() { Ok(endpoint) } else { Err(Errno::ADDRNOTAVAIL) }
     }
 
-    /// Connects the end with the program's socket. Returns whether that is still open.
-    fn is_open(&self) -> bool {
-        SocketAddrUnix::new_abstract_name(&self.name).is_ok_and(|name| connect(&self.end, &name).is_ok())
+    /// Connects the proxy with the program's socket. Returns whether that is still open.
+    fn reconnect(&self) -> bool {
+        SocketAddrUnix::new_abstract_name(&self.name).is_ok_and(|name| connect(&self.proxy_fd, &name).is_ok())
     }
 
     /// Queues an arrival, or drops it if the receive buffer is full.
@@ -99,7 +99,7 @@ impl UdpEndpoint {
         while self.senders.len() < MAX_QUEUED_IN_SOCKET
             && let Some(arrival) = self.backlog.pop_front()
         {
-            match send(&self.end, &arrival.payload, SendFlags::DONTWAIT | SendFlags::NOSIGNAL) {
+            match send(&self.proxy_fd, &arrival.payload, SendFlags::DONTWAIT | SendFlags::NOSIGNAL) {
                 Ok(_) => self.senders.push_back(arrival.sender),
                 // Try again after the program's next read.
                 Err(Errno::AGAIN) if !self.senders.is_empty() => return self.backlog.push_front(arrival),
@@ -116,7 +116,7 @@ impl Network {
         self.flush_connected_udp();
         let (sockets, new) = (&mut self.sockets, UdpEndpoint::new(name, cookie)?);
         self.udp.retain(|cookie, endpoint| {
-            let is_open = endpoint.name != new.name && endpoint.is_open();
+            let is_open = endpoint.name != new.name && endpoint.reconnect();
             if !is_open {
                 sockets.remove(cookie);
             }
@@ -132,7 +132,7 @@ impl Network {
         for (cookie, endpoint) in &self.udp {
             let Socket { local: Some(local), remote: Some(remote), .. } = &self.sockets[cookie] else { continue };
             payload.resize(MAX_PAYLOAD_BYTES + 1, 0);
-            while let Ok((length, _)) = recv(&endpoint.end, &mut payload[..], RecvFlags::DONTWAIT) {
+            while let Ok((length, _)) = recv(&endpoint.proxy_fd, &mut payload[..], RecvFlags::DONTWAIT) {
                 taken.push((*local, *remote, payload[..length].to_vec()));
             }
         }
@@ -212,7 +212,7 @@ impl Network {
         let (from, to) = (SocketAddrV4::new(from, ports.src_port), SocketAddrV4::new(to, ports.dst_port));
         while let Some(cookie) = self.socket_for(from, to) {
             let endpoint = self.udp.get_mut(&cookie)?;
-            if endpoint.is_open() {
+            if endpoint.reconnect() {
                 endpoint.push(Arrival { sender: Ok(from), payload: datagram.payload().to_vec() });
                 return Some(true);
             }
@@ -316,7 +316,7 @@ impl Supervisor {
         let endpoint = network.udp.get_mut(&socket.cookie).expect("the socket is bound");
         if let Some(Err(errno)) = endpoint.senders.front().copied() {
             // Discard the empty datagram that stood for the error.
-            let _ = recv(&socket.duplicate, &mut [0; 1], RecvFlags::DONTWAIT);
+            let _ = recv(&socket.dup, &mut [0; 1], RecvFlags::DONTWAIT);
             endpoint.senders.pop_front();
             endpoint.flush_backlog();
             return Err(errno);
@@ -364,7 +364,7 @@ impl Supervisor {
         }
         let Ok(received) = u32::try_from(result) else { return Ok(result) };
         if let Some(Ok(sender)) = sender.filter(|_| address != NULL) {
-            self.write_with_length(tid, address, length, &self.network().socket(socket.cookie).encode(sender))?;
+            self.move_addr_to_user(tid, address, length, &self.network().socket(socket.cookie).encode(sender))?;
         }
         if syscall.number() == libc::SYS_recvmmsg {
             self.memory(tid).write(field_address!(message, Mmsghdr, msg_len), &received)?;
@@ -437,7 +437,7 @@ impl Network {
         self.flush_connected_udp();
         if let Some(remote) = remote {
             local = self.source(local, remote)?;
-            connect(&socket.duplicate, &SocketAddrUnix::new_abstract_name(&self.udp[&socket.cookie].end_name)?)?;
+            connect(&socket.dup, &SocketAddrUnix::new_abstract_name(&self.udp[&socket.cookie].proxy_name)?)?;
         }
         let state = self.socket_mut(socket.cookie);
         (state.local, state.remote) = (Some(local), remote);
@@ -474,7 +474,7 @@ pub fn sendmmsg(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> H
         let length = supervisor.send_message(tid, &socket, &header)?;
         supervisor.memory(tid).write(field_address!(message, Mmsghdr, msg_len), &length)
     };
-    let count = u64::from(count as u32).min(MAX_MESSAGES);
+    let count = u64::from(count as u32).min(UIO_MAXIOV);
     for sent in 0..count {
         if let Err(errno) = send_one(messages.wrapping_add(sent * size_of::<Mmsghdr>() as u64)) {
             // After a success the error is dropped. The program meets it when it sends the rest.

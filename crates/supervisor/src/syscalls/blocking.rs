@@ -12,7 +12,7 @@ use crate::ids::{Pid, Tid, VirtualPid};
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
 use crate::thread::Action::{self, PassThrough, Rewrite};
-use crate::thread::{AttemptKind, Cause, Handled, NonblockingAttempt, OnExit, Resume};
+use crate::thread::{AttemptKind, Handled, NonblockingAttempt, OnExit, Resume, WaitReason};
 use crate::time::{ClockId, Nanoseconds};
 
 const WNOHANG: u64 = libc::WNOHANG as u64;
@@ -34,7 +34,7 @@ pub fn flock(_: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
     if operation & LOCK_NB != 0 {
         return Ok(PassThrough);
     }
-    Ok(attempt(syscall.with_arg(1, operation | LOCK_NB), None, AttemptKind::EmptyIf(failure(Errno::AGAIN))))
+    Ok(attempt(syscall.with_arg(1, operation | LOCK_NB), None, AttemptKind::WouldBlockIf(failure(Errno::AGAIN))))
 }
 
 /// `semop` and `semtimedop`.
@@ -51,7 +51,7 @@ pub fn semop(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
     let deadline = supervisor.read_deadline(tid, if syscall.number() == libc::SYS_semop { NULL } else { timeout })?;
     let nonblocking =
         syscall.replaced_by(libc::SYS_semtimedop, [semid, sops, nsops, supervisor.zero_timeout(tid), 0, 0]);
-    Ok(attempt(nonblocking, deadline, AttemptKind::EmptyIf(failure(Errno::AGAIN))))
+    Ok(attempt(nonblocking, deadline, AttemptKind::WouldBlockIf(failure(Errno::AGAIN))))
 }
 
 /// `mq_timedsend` and `mq_timedreceive`, whose timeout is a date.
@@ -59,7 +59,7 @@ pub fn mq_timed(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> H
     let date = supervisor.memory(tid).read_optional::<Timespec>(syscall.args()[4])?;
     let deadline = date.map(|date| supervisor.clock.deadline_at(ClockId::REALTIME, date));
     let nonblocking = syscall.with_arg(4, supervisor.zero_timeout(tid));
-    Ok(attempt(nonblocking, deadline, AttemptKind::EmptyIf(failure(Errno::TIMEDOUT))))
+    Ok(attempt(nonblocking, deadline, AttemptKind::WouldBlockIf(failure(Errno::TIMEDOUT))))
 }
 
 pub fn wait4(supervisor: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
@@ -97,7 +97,7 @@ impl Supervisor {
         exit: Registers,
     ) -> Option<Resume> {
         let empty_result = match kind {
-            AttemptKind::EmptyIf(result) => result,
+            AttemptKind::WouldBlockIf(result) => result,
             AttemptKind::Wait4 | AttemptKind::Waitid => 0,
             AttemptKind::Sigtimedwait => failure(Errno::AGAIN),
         };
@@ -109,9 +109,15 @@ impl Supervisor {
             return Some(Resume::WithRegisters(finished.unwrap_or_else(|errno| exit.returning(failure(errno)))));
         }
         if deadline.is_none_or(|deadline| deadline > self.clock.now()) {
-            self.block_until(tid, syscall, Cause::Retry { seen: self.generation, fd_sets }, deadline, empty_result);
+            self.block_until(
+                tid,
+                syscall,
+                WaitReason::Retry { seen: self.generation, fd_sets },
+                deadline,
+                empty_result,
+            );
         } else if let Some(until) = self.clock.count_empty_polls(1) {
-            self.block_until(tid, syscall, Cause::Throttled, Some(until), empty_result);
+            self.block_until(tid, syscall, WaitReason::Throttled, Some(until), empty_result);
         } else {
             return Some(Resume::WithRegisters(exit));
         }

@@ -84,16 +84,16 @@ fn adjust(supervisor: &mut Supervisor, tid: Tid, clock: ClockId, address: Addres
 impl Supervisor {
     /// Sets the date for all processes of the node. Absolute timers and timeouts keep their dates.
     fn set_date(&mut self, date: Nanoseconds) -> Result<(), Errno> {
-        let step = self.clock.step_to(date)?;
-        if self.timers.any_cancels_on_date_step() {
+        let jump = self.clock.jump_to(date)?;
+        if self.timers.any_cancels_on_clock_jump() {
             return Err(Errno::PERM);
         }
-        self.clock.step_date(step);
-        self.timers.step_date(step);
+        self.clock.apply_jump(jump);
+        self.timers.apply_jump(jump);
         for thread in self.tasks.threads_mut() {
             let current = if let State::Blocked(wait) = &mut thread.state { Some(wait) } else { None };
             let waits = current.into_iter().chain(&mut thread.interrupted).filter(|wait| ends_at_date(&wait.syscall));
-            waits.filter_map(|wait| wait.deadline.as_mut()).for_each(|deadline| step.shift(deadline));
+            waits.filter_map(|wait| wait.deadline.as_mut()).for_each(|deadline| jump.shift(deadline));
         }
         for process in self.tasks.processes_mut() {
             process.load_vdso_reads();

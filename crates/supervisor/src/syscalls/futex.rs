@@ -13,7 +13,7 @@ use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::date::ends_at_date;
 use crate::thread::Action::{Block, PassThrough, Return, Unsupported};
-use crate::thread::{Cause, FutexKey, Handled, Wait};
+use crate::thread::{FutexKey, Handled, Wait, WaitReason};
 use crate::time::{ClockId, Nanoseconds};
 
 /// `FUTEX_BITSET_MATCH_ANY`.
@@ -39,7 +39,7 @@ pub fn futex(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
                 return Err(Errno::AGAIN);
             }
             let bitset = if command == libc::FUTEX_WAIT { MATCH_ANY } else { val3 };
-            Ok(Block(Cause::Futex { key, bitset }, deadline))
+            Ok(Block(WaitReason::Futex { key, bitset }, deadline))
         }
         libc::FUTEX_WAKE => Ok(Return(supervisor.wake_futex(&key, MATCH_ANY, val))),
         libc::FUTEX_WAKE_BITSET => Ok(Return(supervisor.wake_futex(&key, val3, val))),
@@ -60,7 +60,7 @@ pub fn futex(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
         libc::FUTEX_LOCK_PI | libc::FUTEX_LOCK_PI2 | libc::FUTEX_TRYLOCK_PI => match supervisor.try_lock_pi(tid, uaddr)
         {
             Err(Errno::AGAIN) if command != libc::FUTEX_TRYLOCK_PI => {
-                Ok(Block(Cause::Futex { key, bitset: MATCH_ANY }, deadline))
+                Ok(Block(WaitReason::Futex { key, bitset: MATCH_ANY }, deadline))
             }
             result => result.map(|()| Return(0)),
         },
@@ -137,8 +137,7 @@ impl Supervisor {
 
     /// Wakes up to `max` waiters whose bitset overlaps `wanted`. Returns how many.
     pub fn wake_futex(&mut self, futex: &FutexKey, wanted: u32, max: u32) -> i64 {
-        let matches =
-            |cause: &Cause| matches!(cause, Cause::Futex { key, bitset } if key == futex && bitset & wanted != 0);
+        let matches = |reason: &WaitReason| matches!(reason, WaitReason::Futex { key, bitset } if key == futex && bitset & wanted != 0);
         let mut waiters = self.tasks.blocked_on(matches);
         waiters.truncate(max as usize);
         waiters.iter().for_each(|tid| self.wake(*tid, 0));
@@ -146,7 +145,7 @@ impl Supervisor {
     }
 
     fn waiters_of(&self, futex: &FutexKey) -> Vec<Tid> {
-        self.tasks.blocked_on(|cause| matches!(cause, Cause::Futex { key, .. } if key == futex))
+        self.tasks.blocked_on(|reason| matches!(reason, WaitReason::Futex { key, .. } if key == futex))
     }
 
     /// Moves up to `max` waiters from one futex to another. Returns how many.
@@ -154,7 +153,7 @@ impl Supervisor {
         let mut waiters = self.waiters_of(from);
         waiters.truncate(max as usize);
         for tid in &waiters {
-            if let Some(Wait { cause: Cause::Futex { key, .. }, .. }) = self.tasks[*tid].wait_mut() {
+            if let Some(Wait { reason: WaitReason::Futex { key, .. }, .. }) = self.tasks[*tid].wait_mut() {
                 *key = to.clone();
             }
         }

@@ -31,7 +31,7 @@ use crate::network::{sockets, udp};
 use crate::random_device;
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::thread::{Action, Cause, Handled};
+use crate::thread::{Action, Handled, WaitReason};
 
 /// Decides what becomes of the syscall at whose entry a thread has stopped.
 type Handler = fn(&mut Supervisor, Tid, &Registers) -> Handled;
@@ -87,7 +87,7 @@ pub const SYSCALLS: &[Syscall] = &[
     always(libc::SYS_nanosleep, time::nanosleep),
     always(libc::SYS_clock_nanosleep, time::clock_nanosleep),
     always(libc::SYS_sched_yield, time::sched_yield),
-    always(libc::SYS_pause, |_, _, _| Ok(Action::Block(Cause::Sleep, None))),
+    always(libc::SYS_pause, |_, _, _| Ok(Action::Block(WaitReason::Sleep, None))),
     always(libc::SYS_alarm, timers::alarm),
     always(libc::SYS_setitimer, timers::setitimer),
     always(libc::SYS_getitimer, timers::getitimer),

@@ -13,10 +13,10 @@ use crate::state::Supervisor;
 use crate::streams::is_readable;
 use crate::syscalls::blocking::attempt;
 use crate::thread::Action::{Block, PassThrough, Return, Rewrite};
-use crate::thread::{AttemptKind, Cause, Handled, NonblockingAttempt, OnExit, Patch, Wait};
+use crate::thread::{AttemptKind, Handled, NonblockingAttempt, OnExit, Patch, Wait, WaitReason};
 use crate::time::Nanoseconds;
 
-const NO_READY_FDS: AttemptKind = AttemptKind::EmptyIf(0);
+const NO_READY_FDS: AttemptKind = AttemptKind::WouldBlockIf(0);
 /// How many fds of an `fd_set` are saved for a retry.
 const MAX_SELECT_FDS: usize = 65_536;
 
@@ -32,13 +32,13 @@ pub fn poll(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
             return supervisor.poll_stdin(tid, syscall, deadline, [with_revents(libc::POLLIN), with_revents(0)]);
         }
         if deadline.is_none_or(|deadline| deadline > supervisor.clock.now())
-            && let Some(duplicate) = supervisor.pollable_duplicate(tid, Fd(pollfd.fd))
+            && let Some(dup) = supervisor.pollable_dup(tid, Fd(pollfd.fd))
         {
-            if is_readable(&duplicate) {
+            if is_readable(&dup) {
                 return Ok(PassThrough);
             }
             supervisor.memory(tid).write(address, &0_i16)?;
-            return Ok(Block(supervisor.readable(duplicate), deadline));
+            return Ok(Block(supervisor.readable(dup), deadline));
         }
     }
     Ok(attempt(syscall.with_arg(2, 0), deadline, NO_READY_FDS))
@@ -60,9 +60,9 @@ pub fn epoll_wait(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) ->
         return Ok(attempt(syscall.with_arg(3, 1), deadline, NO_READY_FDS));
     }
     // An epoll fd is readable when it has events.
-    Ok(match supervisor.pollable_duplicate(tid, syscall.fd()) {
-        Some(duplicate) if is_readable(&duplicate) => PassThrough,
-        Some(duplicate) => Block(supervisor.readable(duplicate), deadline),
+    Ok(match supervisor.pollable_dup(tid, syscall.fd()) {
+        Some(dup) if is_readable(&dup) => PassThrough,
+        Some(dup) => Block(supervisor.readable(dup), deadline),
         None => attempt(syscall.with_arg(3, 0), deadline, NO_READY_FDS),
     })
 }
@@ -121,9 +121,9 @@ impl Supervisor {
         }
         self.memory(tid).write_bytes(empty.address, &empty.bytes)?;
         if deadline.is_none_or(|deadline| deadline > self.clock.now()) {
-            return Ok(Block(Cause::StdinPoll { ready }, deadline));
+            return Ok(Block(WaitReason::StdinPoll { ready }, deadline));
         }
-        Ok(self.clock.count_empty_polls(1).map_or(Return(0), |until| Block(Cause::Throttled, Some(until))))
+        Ok(self.clock.count_empty_polls(1).map_or(Return(0), |until| Block(WaitReason::Throttled, Some(until))))
     }
 
     /// Wakes a thread that polls stdin, now that a line has arrived.

@@ -29,7 +29,7 @@ pub fn getdents64(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) ->
     if !fs::read_link(format!("/proc/{}/fd/{fd}", tasks[tid].pid)).is_ok_and(|path| path.as_os_str() == "/proc") {
         return Ok(PassThrough);
     }
-    let Some(directory) = tasks.process_of(tid).duplicate_fd(fd) else { return Ok(PassThrough) };
+    let Some(directory) = tasks.process_of(tid).dup_fd(fd) else { return Ok(PassThrough) };
     let Ok(offset) = seek(&directory, SeekFrom::Current(0)) else { return Ok(PassThrough) };
     let entries = tasks.live_processes().into_iter().zip(1..).map(|(pid, next)| dirent(tasks[pid].virtual_pid, next));
     let entries: Vec<_> = entries.skip(offset as usize).take(length as usize / size_of::<Dirent64>()).collect();
@@ -86,7 +86,7 @@ impl Supervisor {
     pub fn process_proc_file(&self, real_path: &str) -> Option<Vec<u8>> {
         let read = || fs::read_to_string(real_path).unwrap_or_default();
         let text = match real_path.rsplit_once('/')?.1 {
-            "stat" => self.mask_stat(&read()).unwrap_or_default(),
+            "stat" => self.sanitize_stat(&read()).unwrap_or_default(),
             "status" => read().lines().map(|line| self.mask_status_line(line) + "\n").collect(),
             "statm" => mask_statm(&read()),
             _ => return None,
@@ -94,7 +94,7 @@ impl Supervisor {
         Some(text.into_bytes())
     }
 
-    fn mask_stat(&self, text: &str) -> Option<String> {
+    fn sanitize_stat(&self, text: &str) -> Option<String> {
         // The name, in parentheses, may contain anything.
         let (start, rest) = text.rsplit_once(") ")?;
         let (pid, name) = start.split_once(' ')?;

@@ -18,7 +18,7 @@ use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::streams::is_readable;
 use crate::thread::Action::{Block, PassThrough, Rewrite};
-use crate::thread::{Cause, Handled, OnExit, Resume};
+use crate::thread::{Handled, OnExit, Resume, WaitReason};
 use crate::time::Nanoseconds;
 
 /// Where a read puts what it receives.
@@ -55,7 +55,11 @@ pub fn read(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
     let metadata = if is_stdin { None } else { fs::metadata(format!("/proc/{tid}/fd/{fd}")).ok() };
     if is_stdin || metadata.as_ref().is_some_and(|file| supervisor.streams.is_stdin(file)) {
         let would_block = !supervisor.streams.has_input() && supervisor.streams.is_stdin_blocking();
-        return if would_block { block(supervisor, tid, syscall, Cause::StdinRead, None) } else { Ok(PassThrough) };
+        return if would_block {
+            block(supervisor, tid, syscall, WaitReason::StdinRead, None)
+        } else {
+            Ok(PassThrough)
+        };
     }
     if syscall.number() == libc::SYS_read
         && metadata.as_ref().is_some_and(|file| supervisor.random.is_random_file(file))
@@ -70,19 +74,19 @@ pub fn read(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
     if kind.is_none_or(|kind| kind.is_file() || kind.is_char_device() || kind.is_dir()) {
         return Ok(PassThrough);
     }
-    let Some(duplicate) = supervisor.pollable_duplicate(tid, fd) else {
+    let Some(dup) = supervisor.pollable_dup(tid, fd) else {
         // Let the thread itself poll the fd first.
         let pollfd = supervisor.write_scratch(tid, &Pollfd { fd: fd.0, events: libc::POLLIN, revents: 0 }.to_bytes());
         return Ok(Rewrite(syscall.replaced_by(libc::SYS_poll, [pollfd, 1, 0, 0, 0, 0]), OnExit::ReadIfReady));
     };
-    if fcntl_getfl(&duplicate).is_ok_and(|flags| flags.contains(OFlags::NONBLOCK)) || is_readable(&duplicate) {
+    if fcntl_getfl(&dup).is_ok_and(|flags| flags.contains(OFlags::NONBLOCK)) || is_readable(&dup) {
         return supervisor.read_without_blocking(tid, syscall);
     }
     // `SO_RCVTIMEO`.
-    let timeout = socket_timeout(&duplicate, Timeout::Recv).ok().flatten();
+    let timeout = socket_timeout(&dup, Timeout::Recv).ok().flatten();
     let timeout = timeout.map(|timeout| u64::try_from(timeout.as_nanos()).unwrap_or(Nanoseconds::MAX / 2));
     let deadline = timeout.map(|timeout| supervisor.clock.now() + timeout);
-    block(supervisor, tid, syscall, supervisor.readable(duplicate), deadline)
+    block(supervisor, tid, syscall, supervisor.readable(dup), deadline)
 }
 
 /// Blocks a read, unless the kernel will reject its arguments at once.
@@ -90,10 +94,10 @@ fn block(
     supervisor: &Supervisor,
     tid: Tid,
     syscall: &Registers,
-    cause: Cause,
+    reason: WaitReason,
     deadline: Option<Nanoseconds>,
 ) -> Handled {
-    Ok(if supervisor.check_read_args(tid, syscall).is_ok() { Block(cause, deadline) } else { PassThrough })
+    Ok(if supervisor.check_read_args(tid, syscall).is_ok() { Block(reason, deadline) } else { PassThrough })
 }
 
 /// `close`, `dup2` and `dup3` on fd 0.
@@ -112,13 +116,13 @@ impl Supervisor {
     }
 
     /// Returns a duplicate of an fd, if polling that tells whether the thread would block.
-    pub fn pollable_duplicate(&self, tid: Tid, fd: Fd) -> Option<OwnedFd> {
-        Some(self.tasks.process_of(tid)).filter(|process| !process.has_signalfd)?.duplicate_fd(fd)
+    pub fn pollable_dup(&self, tid: Tid, fd: Fd) -> Option<OwnedFd> {
+        Some(self.tasks.process_of(tid)).filter(|process| !process.has_signalfd)?.dup_fd(fd)
     }
 
     /// Returns the cause for waiting on an fd that has just been found empty.
-    pub fn readable(&self, duplicate: OwnedFd) -> Cause {
-        Cause::Readable { duplicate: Rc::new(duplicate), seen: self.generation }
+    pub fn readable(&self, dup: OwnedFd) -> WaitReason {
+        WaitReason::Readable { dup: Rc::new(dup), seen: self.generation }
     }
 
     /// Checks the pointers that Linux checks before it waits for data, or consumes any.

@@ -17,7 +17,7 @@ use crate::process::{fdinfo_field, has_handler};
 use crate::registers::{AfterHandler, Registers, failure};
 use crate::state::Supervisor;
 use crate::thread::Action::{self, PassThrough, Return, Rewrite};
-use crate::thread::{Cause, Handled, OnExit, Resume, Thread, Wait};
+use crate::thread::{Handled, OnExit, Resume, Thread, Wait, WaitReason};
 use crate::tracing::{Signal, blocked_signals};
 
 /// The values of `si_code` for which the kernel sets `si_pid`. For `SIGCHLD` it always does, and
@@ -143,7 +143,7 @@ impl Supervisor {
     /// Lets the kernel execute `rewritten`, which signals `recipients`, and prepares them for it.
     fn send_signal(&mut self, sender: Tid, rewritten: Registers, recipients: &[Pid], signal: Signal) -> Action {
         let sender = self.tasks[sender].pid;
-        self.note_stop_request(sender, recipients, signal);
+        self.note_termination_request(sender, recipients, signal);
         let killed: Vec<_> =
             recipients.iter().copied().filter(|pid| signal == Signal::SIGKILL && *pid != sender).collect();
         killed.iter().for_each(|pid| self.release_robust_futexes_of(*pid));
@@ -171,11 +171,11 @@ impl Supervisor {
     /// Wakes a thread, if it is blocked, so that the kernel can deliver a pending signal.
     pub fn interrupt(&mut self, tid: Tid) {
         let Some(wait) = self.tasks.thread(tid).and_then(Thread::wait).cloned() else { return };
-        match wait.cause {
+        match wait.reason {
             // These are uninterruptible.
-            Cause::Vfork { .. } | Cause::GroupStop => {}
-            Cause::Throttled => self.wake(tid, wait.timeout_result),
-            Cause::Writable { written: written @ 1.., .. } => self.wake(tid, written.cast_signed()),
+            WaitReason::Vfork { .. } | WaitReason::GroupStop => {}
+            WaitReason::Throttled => self.wake(tid, wait.timeout_result),
+            WaitReason::Writable { written: written @ 1.., .. } => self.wake(tid, written.cast_signed()),
             _ => self.restart(tid, wait),
         }
     }
@@ -201,10 +201,10 @@ impl Supervisor {
 
     /// Blocks a thread that has entered a group-stop, and makes its siblings follow.
     fn on_group_stop(&mut self, tid: Tid) -> io::Result<()> {
-        self.block(tid, Registers::of(tid)?, Cause::GroupStop);
+        self.block(tid, Registers::of(tid)?, WaitReason::GroupStop);
         let pid = self.tasks[tid].pid;
         let mut others = self.tasks.threads_of(pid);
-        others.retain(|tid| !matches!(self.tasks[*tid].wait(), Some(Wait { cause: Cause::GroupStop, .. })));
+        others.retain(|tid| !matches!(self.tasks[*tid].wait(), Some(Wait { reason: WaitReason::GroupStop, .. })));
         // The kernel notifies the parent when the last thread has stopped.
         if others.is_empty() {
             self.notify_parent(pid);
@@ -215,7 +215,8 @@ impl Supervisor {
 
     /// Resumes the stopped threads of a process, if `signal` is `SIGCONT`.
     fn end_group_stop(&mut self, pid: Pid, signal: Signal) {
-        for tid in self.tasks.blocked_on(|cause| signal == Signal::SIGCONT && matches!(cause, Cause::GroupStop)) {
+        for tid in self.tasks.blocked_on(|reason| signal == Signal::SIGCONT && matches!(reason, WaitReason::GroupStop))
+        {
             if self.tasks[tid].pid == pid {
                 self.make_runnable(tid, Resume::Continue);
             }
@@ -249,7 +250,7 @@ impl Supervisor {
     /// then chooses between `EINTR` and a restart, as it would without the supervisor.
     fn mark_syscall_interrupted(&mut self, tid: Tid, signal: Signal) -> io::Result<()> {
         let Some(wait) = self.tasks[tid].interrupted.take() else { return Ok(()) };
-        if !Registers::of(tid)?.is_at_same_frame(&wait.syscall.rewound()) {
+        if !Registers::of(tid)?.has_same_rip_and_rsp(&wait.syscall.rewound()) {
             return Ok(());
         }
         // Without a handler the signal would not have ended the sleep.

@@ -8,7 +8,7 @@ use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::thread::Action::{self, Block, Return, Rewrite, Throttle};
-use crate::thread::{Cause, Handled, OnExit};
+use crate::thread::{Handled, OnExit, WaitReason};
 use crate::time::{CLOCK_TICK, ClockId, Nanoseconds, SECOND};
 
 pub fn clock_gettime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
@@ -53,12 +53,12 @@ pub fn getrusage(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> 
 
 pub fn sysinfo(supervisor: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
     let uptime_seconds = supervisor.clock.read(ClockId::MONOTONIC) / SECOND;
-    Ok(Rewrite(*syscall, OnExit::MaskSysinfo { uptime_seconds }))
+    Ok(Rewrite(*syscall, OnExit::SanitizeSysinfo { uptime_seconds }))
 }
 
 pub fn nanosleep(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let duration = read_sleep_time(supervisor, tid, syscall.args()[0])?;
-    Ok(Block(Cause::Sleep, Some(supervisor.clock.deadline_after(duration))))
+    Ok(Block(WaitReason::Sleep, Some(supervisor.clock.deadline_after(duration))))
 }
 
 pub fn clock_nanosleep(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
@@ -68,7 +68,7 @@ pub fn clock_nanosleep(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
         0 => supervisor.clock.deadline_after(time),
         _ => supervisor.clock.deadline_at(ClockId::from_arg(clock), time),
     };
-    Ok(Block(Cause::Sleep, Some(deadline)))
+    Ok(Block(WaitReason::Sleep, Some(deadline)))
 }
 
 /// Fails unless `address` holds a valid `timespec`.
@@ -83,7 +83,7 @@ pub fn sched_yield(supervisor: &mut Supervisor, _: Tid, _: &Registers) -> Handle
     const POLLS_PER_YIELD: u64 = 50;
     Ok(match supervisor.clock.count_empty_polls(POLLS_PER_YIELD) {
         Some(until) => Throttle { until, result: 0 },
-        None => Block(Cause::Sleep, Some(supervisor.clock.now())),
+        None => Block(WaitReason::Sleep, Some(supervisor.clock.now())),
     })
 }
 
@@ -108,7 +108,7 @@ impl Supervisor {
     }
 
     /// Replaces the figures of a successful `sysinfo` that depend on the host's load.
-    pub fn mask_sysinfo(&self, tid: Tid, syscall: &Registers, uptime: u64) {
+    pub fn sanitize_sysinfo(&self, tid: Tid, syscall: &Registers, uptime: u64) {
         const FREE_BYTES: u64 = 1 << 30;
         let (memory, address) = (&self.tasks.process_of(tid).memory, syscall.args()[0]);
         let Some(real) = memory.peek::<Sysinfo>(address) else { return };

@@ -20,13 +20,13 @@ use crate::streams::is_readable;
 use crate::thread::Action::{Return, Rewrite, Unsupported};
 use crate::thread::{Handled, OnExit};
 use crate::time::{ClockId, SECOND};
-use crate::timers::{EventfdId, OnDateStep, PosixTimer, Setting, Target, Timer, TimerId};
+use crate::timers::{EventfdId, OnClockJump, PosixTimer, Setting, Target, Timer, TimerId};
 use crate::tracing::{Signal, set_siginfo};
 
 pub fn alarm(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let target = Target::Signal(supervisor.tasks[tid].pid, TimerId::ITIMER, Signal::SIGALRM);
     let setting = Setting { value: u64::from(syscall.args()[0] as u32) * SECOND, interval: 0 };
-    let old = supervisor.set_timer(target, setting, OnDateStep::Ignore, None);
+    let old = supervisor.set_timer(target, setting, OnClockJump::Ignore, None);
     Ok(Return(old.value.div_ceil(SECOND).cast_signed()))
 }
 
@@ -35,7 +35,7 @@ pub fn setitimer(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> 
     let [which, new, old_address, ..] = syscall.args();
     let new = supervisor.memory(tid).read_optional(new)?.unwrap_or_else(Itimerval::zeroed);
     let setting = Setting { value: new.it_value.to_nanoseconds(), interval: new.it_interval.to_nanoseconds() };
-    let old = supervisor.set_timer(itimer(supervisor, tid, which)?, setting, OnDateStep::Ignore, None);
+    let old = supervisor.set_timer(itimer(supervisor, tid, which)?, setting, OnClockJump::Ignore, None);
     supervisor.memory(tid).write_optional(old_address, &itimerval_of(old))?;
     Ok(Return(0))
 }
@@ -88,9 +88,9 @@ pub fn timer_settime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers)
     let new = supervisor.memory(tid).read_optional(new)?.ok_or(Errno::INVAL)?;
     let (target, clock) = posix_timer(supervisor, tid, syscall)?;
     let absolute = (flags & libc::TIMER_ABSTIME as u64 != 0).then_some(clock);
-    let on_date_step =
-        if absolute.is_some_and(ClockId::is_realtime) { OnDateStep::KeepDate } else { OnDateStep::Ignore };
-    let old = supervisor.set_timer(target, setting_of(supervisor, new, absolute), on_date_step, None);
+    let on_clock_jump =
+        if absolute.is_some_and(ClockId::is_realtime) { OnClockJump::KeepDate } else { OnClockJump::Ignore };
+    let old = supervisor.set_timer(target, setting_of(supervisor, new, absolute), on_clock_jump, None);
     supervisor.memory(tid).write_optional(old_address, &itimerspec_of(old))?;
     Ok(Return(0))
 }
@@ -118,21 +118,21 @@ pub fn timerfd_settime(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
     let [_, flags, new, old_address, ..] = syscall.args();
     let new = supervisor.memory(tid).read(new)?;
     let id = eventfd_id(tid.as_pid(), syscall.fd()).ok_or(Errno::INVAL)?;
-    let Some(mut eventfd) = supervisor.tasks.process_of(tid).duplicate_fd(syscall.fd()).map(File::from) else {
+    let Some(mut eventfd) = supervisor.tasks.process_of(tid).dup_fd(syscall.fd()).map(File::from) else {
         return Ok(Unsupported("timerfd on a host that denies the pidfd_getfd syscall"));
     };
     let absolute = supervisor.timers.timerfd_clock(id).filter(|_| flags & libc::TFD_TIMER_ABSTIME as u64 != 0);
-    let on_date_step = match absolute.is_some_and(ClockId::is_realtime) {
-        true if flags & libc::TFD_TIMER_CANCEL_ON_SET as u64 != 0 => OnDateStep::Cancel,
-        true => OnDateStep::KeepDate,
-        false => OnDateStep::Ignore,
+    let on_clock_jump = match absolute.is_some_and(ClockId::is_realtime) {
+        true if flags & libc::TFD_TIMER_CANCEL_ON_SET as u64 != 0 => OnClockJump::Cancel,
+        true => OnClockJump::KeepDate,
+        false => OnClockJump::Ignore,
     };
     if is_readable(&eventfd) {
         // Setting a timerfd discards the expirations that were not read.
         let _ = eventfd.read(&mut [0; size_of::<u64>()]);
     }
     let setting = setting_of(supervisor, new, absolute);
-    let old = supervisor.set_timer(Target::Timerfd(id), setting, on_date_step, Some(eventfd));
+    let old = supervisor.set_timer(Target::Timerfd(id), setting, on_clock_jump, Some(eventfd));
     supervisor.memory(tid).write_optional(old_address, &itimerspec_of(old))?;
     Ok(Return(0))
 }
@@ -172,13 +172,25 @@ fn eventfd_id(pid: Pid, fd: Fd) -> Option<EventfdId> {
 
 impl Supervisor {
     /// Arms a timer, or disarms it if the value is 0. Returns its previous setting.
-    fn set_timer(&mut self, target: Target, new: Setting, on_date_step: OnDateStep, eventfd: Option<File>) -> Setting {
+    fn set_timer(
+        &mut self,
+        target: Target,
+        new: Setting,
+        on_clock_jump: OnClockJump,
+        eventfd: Option<File>,
+    ) -> Setting {
         let now = self.clock.now();
         let old = self.timers.setting(target, now);
         match new {
             Setting { value: 0, .. } => self.timers.disarm(target),
             Setting { value, interval } => {
-                self.timers.arm(Timer { target, deadline: now.saturating_add(value), interval, on_date_step, eventfd });
+                self.timers.arm(Timer {
+                    target,
+                    deadline: now.saturating_add(value),
+                    interval,
+                    on_clock_jump,
+                    eventfd,
+                });
             }
         }
         old

@@ -14,7 +14,7 @@ use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::streams::is_writable;
-use crate::thread::{Cause, OnExit, Resume};
+use crate::thread::{OnExit, Resume, WaitReason};
 
 impl Supervisor {
     /// Returns how much an interrupted write has written; `None` if the thread is not in a write, or
@@ -65,11 +65,11 @@ impl Supervisor {
     pub fn enter_write(&mut self, tid: Tid, syscall: Registers, written: u64) -> io::Result<Option<Resume>> {
         // The full pipe may be stdout.
         self.streams.drain_output()?;
-        match self.tasks.process_of(tid).duplicate_fd(syscall.fd()) {
-            Some(duplicate) if !self.streams.is_over_output_limit() && is_writable(&duplicate) => {
+        match self.tasks.process_of(tid).dup_fd(syscall.fd()) {
+            Some(dup) if !self.streams.is_over_output_limit() && is_writable(&dup) => {
                 return Ok(Some(Resume::ToSyscallStop(syscall, OnExit::FinishWrite { written })));
             }
-            Some(duplicate) => self.block(tid, syscall, Cause::Writable { duplicate: Rc::new(duplicate), written }),
+            Some(dup) => self.block(tid, syscall, WaitReason::Writable { dup: Rc::new(dup), written }),
             // We cannot poll this fd: return the short count.
             None if written > 0 => return Ok(Some(Resume::WithRegisters(syscall.returning(written.cast_signed())))),
             None => self.block_for_retry(tid, syscall),
