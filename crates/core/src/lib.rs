@@ -1,5 +1,5 @@
 //! The types that all parts of splitbrain share: node names, virtual time, values, blocks, the node protocol, faults
-//! and trace events. It leaves out everything that acts on them: no protocol, no simulation, no process and no socket.
+//! and trace events. It leaves out the protocols and the simulation, starts no process and opens no socket.
 //!
 //! A module imports only modules that are declared before it.
 

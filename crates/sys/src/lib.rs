@@ -1,7 +1,7 @@
-//! All unsafe code of splitbrain, behind a safe API: `fork`, and four `ptrace` requests.
+//! All unsafe code of splitbrain, behind a safe API: `fork`, and four `ptrace` requests. It leaves out all policy,
+//! and every syscall for which `nix` or `rustix` has a safe wrapper that suffices.
 //!
-//! Every function is sound for all arguments, and every unsafe block says why. The crate has no policy, and no syscall
-//! for which `nix` or `rustix` has a safe wrapper that suffices. Nothing here depends on the CPU architecture.
+//! Every function is sound for all arguments, and every unsafe block says why. Nothing here depends on the CPU architecture.
 
 mod fork;
 pub mod ptrace;

@@ -1,4 +1,5 @@
-//! The ways in which a node can violate the node protocol, each with the line that shows it.
+//! The ways in which a node can violate the node protocol, each with the line that shows it. These errors end the
+//! run, so no golden file has their texts, and they may be reworded.
 
 use std::fmt;
 
