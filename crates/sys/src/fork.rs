@@ -2,7 +2,6 @@
 
 use std::{fs, io};
 
-use nix::libc;
 use nix::sched::{CloneFlags, unshare};
 use nix::unistd::ForkResult;
 
@@ -11,21 +10,10 @@ use nix::unistd::ForkResult;
 /// # Errors
 /// The process has several threads, their number cannot be determined, or the kernel refuses.
 pub fn fork() -> io::Result<ForkResult> {
-    if !libc_knows_one_thread() {
-        expect_one_thread(fs::read("/proc/self/status"))?;
-    }
+    expect_one_thread(fs::read("/proc/self/status"))?;
     // SAFETY: `fork` copies only the calling thread, so the child must not use locks or data that another thread was
     // changing. There is no other thread, and only this one could have started one since the check.
     Ok(unsafe { nix::unistd::fork() }?)
-}
-
-/// Returns whether glibc knows that no thread was ever started. Unlike `/proc`, it does not count the threads of an
-/// emulator such as qemu-user, which share no lock with the program. Other C libraries lack the flag.
-fn libc_knows_one_thread() -> bool {
-    // SAFETY: the name is a C string, and `RTLD_DEFAULT` is a valid handle.
-    let flag = unsafe { libc::dlsym(libc::RTLD_DEFAULT, c"__libc_single_threaded".as_ptr()) }.cast::<u8>();
-    // SAFETY: glibc documents the symbol as a `char` that any thread may read without synchronization.
-    !flag.is_null() && unsafe { flag.read() } != 0
 }
 
 /// Fails unless this process has one thread. `status` is the content of `/proc/self/status`.
@@ -54,6 +42,7 @@ mod tests {
     use std::sync::mpsc;
     use std::thread;
 
+    use nix::libc;
     use nix::sys::wait::{WaitStatus, waitpid};
     use test_needs::needs;
 
