@@ -13,7 +13,7 @@ use splitbrain_sim::cluster::{Host, InMemory, Interruption, NodeFiles, NodeStart
 use crate::library::script::ScriptRun;
 
 /// The length of a trace from which on further events are left out. A failing test must not run out of memory.
-const MOST_TRACE_BYTES: usize = 32 * 1024 * 1024;
+const MAX_TRACE_BYTES: usize = 32 * 1024 * 1024;
 
 impl ScriptRun {
     /// Returns the source of this run's drawing. `is_same` tells by the transcript of the second execution whether that
@@ -67,12 +67,12 @@ impl ScriptRun {
     }
 }
 
-/// A trace in memory that drops all lines behind [`MOST_TRACE_BYTES`]. Each write is a whole line.
+/// A trace in memory that drops all lines behind [`MAX_TRACE_BYTES`]. Each write is a whole line.
 struct BoundedTrace(Memory);
 
 impl Write for BoundedTrace {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        if self.0.length() < MOST_TRACE_BYTES { self.0.write(line) } else { Ok(line.len()) }
+        if self.0.length() < MAX_TRACE_BYTES { self.0.write(line) } else { Ok(line.len()) }
     }
 
     fn flush(&mut self) -> io::Result<()> {

@@ -10,14 +10,14 @@ use rustix::net::{
 };
 
 /// The largest number of file descriptors in one message.
-pub const MOST_DESCRIPTORS: usize = 4;
+pub const MAX_DESCRIPTORS: usize = 4;
 
-/// Sends `text`, which must not be empty, and with it at most `MOST_DESCRIPTORS` file descriptors.
+/// Sends `text`, which must not be empty, and with it at most `MAX_DESCRIPTORS` file descriptors.
 ///
 /// # Errors
 /// The other end is closed.
 pub fn send_descriptors(socket: &impl AsFd, files: &[BorrowedFd<'_>], text: &[u8]) -> io::Result<()> {
-    let mut space = [std::mem::MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(MOST_DESCRIPTORS))];
+    let mut space = [std::mem::MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(MAX_DESCRIPTORS))];
     let mut rights = SendAncillaryBuffer::new(&mut space);
     assert!(files.is_empty() || rights.push(SendAncillaryMessage::ScmRights(files)), "there is room for them");
     retry_on_intr(|| sendmsg(socket, &[IoSlice::new(text)], &mut rights, SendFlags::NOSIGNAL))?;
@@ -30,7 +30,7 @@ pub fn send_descriptors(socket: &impl AsFd, files: &[BorrowedFd<'_>], text: &[u8
 /// # Errors
 /// The socket fails.
 pub fn receive_descriptors(socket: &impl AsFd, text: &mut [u8]) -> io::Result<(usize, Vec<OwnedFd>)> {
-    let mut space = [std::mem::MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(MOST_DESCRIPTORS))];
+    let mut space = [std::mem::MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(MAX_DESCRIPTORS))];
     let mut rights = RecvAncillaryBuffer::new(&mut space);
     let received =
         retry_on_intr(|| recvmsg(socket, &mut [IoSliceMut::new(text)], &mut rights, RecvFlags::CMSG_CLOEXEC))?;

@@ -13,7 +13,7 @@ use splitbrain_core::base::wrap::wrapped;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::columns::{HEARTBEAT_HINT, columns};
-use crate::{Diagram, DiagramLength, MOST_PICTURE_HEIGHT, NoteKind, View, page, past, picture};
+use crate::{Diagram, DiagramLength, MAX_PICTURE_HEIGHT, NoteKind, View, page, past, picture};
 
 /// The width of the text, in characters.
 const WIDTH: usize = 120;
@@ -63,7 +63,7 @@ impl Drawing {
     pub fn picture(&self) -> Result<String, String> {
         picture(&self.diagram, &self.title, &self.view).map_err(|height| {
             format!(
-                "the SVG diagram would be {height} pixels high, but the limit is {MOST_PICTURE_HEIGHT}; use `page` to \
+                "the SVG diagram would be {height} pixels high, but the limit is {MAX_PICTURE_HEIGHT}; use `page` to \
                  see the whole run, or `why` to see a part"
             )
         })

@@ -51,7 +51,7 @@ struct FaultInForce {
 
 /// The most sets of links with which one fault is drawn; the last of them stays until the fault is over. A fault for the
 /// next message of every link would have as many as there are links.
-const MOST_PARTS: usize = 32;
+const MAX_PARTS: usize = 32;
 
 impl LinkFaultReader {
     /// Takes a change that has come before an event.
@@ -64,7 +64,7 @@ impl LinkFaultReader {
         } else {
             links.extend(change.links.links());
         }
-        if parts.len() >= MOST_PARTS && !links.is_empty() {
+        if parts.len() >= MAX_PARTS && !links.is_empty() {
             return;
         }
         let mut text = change.text.clone();

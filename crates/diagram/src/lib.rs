@@ -35,7 +35,7 @@ pub use faults::DrawnFault;
 pub use findings::{DrawnFinding, Judgement};
 pub use html::{PAGE_MARK, document, escaped};
 pub use page::page;
-pub use picture::{MOST_PICTURE_HEIGHT, PICTURE_MARK, is_far_too_high, picture};
+pub use picture::{MAX_PICTURE_HEIGHT, PICTURE_MARK, is_far_too_high, picture};
 pub use reading::{NO_ANSWER, read_diagram};
 pub use states::read_states;
 pub use timeline::{TimedOutcome, Timeline};

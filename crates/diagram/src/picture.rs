@@ -18,7 +18,7 @@ use crate::words::{body_in_words, clipped, in_rows};
 use crate::{Diagram, DrawnFault, DrawnMessage, Fate, TimePoint};
 
 /// The greatest height of a picture, in pixels. Nobody finds anything in a higher one, and viewers fail to draw it.
-pub const MOST_PICTURE_HEIGHT: usize = 10_000;
+pub const MAX_PICTURE_HEIGHT: usize = 10_000;
 
 /// The text among the first bytes of every picture. Only a file that has it is replaced by another picture.
 pub const PICTURE_MARK: &str = "<!-- drawn by splitbrain -->";
@@ -41,7 +41,7 @@ const STYLE: &str = include_str!("page/picture.css");
 /// Draws a diagram.
 ///
 /// # Errors
-/// If the picture would be higher than [`MOST_PICTURE_HEIGHT`]. The error is that height.
+/// If the picture would be higher than [`MAX_PICTURE_HEIGHT`]. The error is that height.
 pub fn picture(diagram: &Diagram, title: &str, view: &View) -> Result<String, usize> {
     let layout = Layout::of(diagram, view);
     // A label of the last node needs a whole column on its right.
@@ -49,7 +49,7 @@ pub fn picture(diagram: &Diagram, title: &str, view: &View) -> Result<String, us
     let verdict = in_rows(&diagram.verdict(), width / (LETTER + 1), VERDICT_ROWS);
     let top = (verdict.len() + 3) * (TEXT_LINE + 3);
     let height = top + layout.height + ROW;
-    if height > MOST_PICTURE_HEIGHT {
+    if height > MAX_PICTURE_HEIGHT {
         return Err(height);
     }
     let mut canvas =
@@ -84,7 +84,7 @@ pub fn is_far_too_high(mut beginning: Diagram, view: &View) -> bool {
     // A message that is under way may arrive outside of the view.
     beginning.messages.retain(|message| message.fate != Fate::Open);
     // Later events let a few labels share their rows. The factor is a wide margin for that.
-    Layout::of(&beginning, view).height > 2 * MOST_PICTURE_HEIGHT
+    Layout::of(&beginning, view).height > 2 * MAX_PICTURE_HEIGHT
 }
 
 /// The elements of a picture so far.

@@ -106,7 +106,7 @@ impl ProgramSchedule {
         let servers = joined_servers(&script.statements);
         // Each schedule has a seed of its own.
         let statements = script.statements.iter().filter(|statement| statement.command.name != "seed");
-        let lines: Vec<_> = statements.clone().map(|statement| without_seed(statement)).collect();
+        let lines: Vec<_> = statements.clone().map(without_seed).collect();
         let statements: Vec<_> = statements.collect();
         let starts = |one: &&Statement| ["cluster", "nodes", "joinServer"].contains(&one.command.name);
         let Some(started) = statements.iter().rposition(starts) else {

@@ -7,7 +7,7 @@ use nix::unistd::Pid;
 use splitbrain_core::base::thread_status::ThreadStatus;
 
 /// The most processes of one node that are examined.
-const MOST_PROCESSES: usize = 100;
+const MAX_PROCESSES: usize = 100;
 /// The processor time from which on a thread counts as computing. A thread that only starts on a busy machine has less.
 const LEAST_PROCESSOR_MS: u64 = 50;
 
@@ -19,7 +19,7 @@ pub(super) fn computes_below(guard: Pid) -> bool {
 /// Returns the directories in `/proc` of the threads of all processes below `parent`.
 pub(super) fn threads_below(parent: Pid) -> Vec<PathBuf> {
     let (mut processes, mut threads) = (vec![parent.to_string()], Vec::new());
-    for index in 0..MOST_PROCESSES {
+    for index in 0..MAX_PROCESSES {
         let Some(process) = processes.get(index) else { break };
         for thread in fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten() {
             let children = fs::read_to_string(thread.path().join("children")).unwrap_or_default();

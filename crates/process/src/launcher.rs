@@ -29,7 +29,7 @@ use crate::wall_clock_host::WallClockHost;
 use crate::watchdog::Watchdog;
 
 /// The longest text in which a guard says why it could not enter its folders.
-const MOST_REASON_BYTES: usize = 1024;
+const MAX_REASON_BYTES: usize = 1024;
 
 /// Everything that it takes to start the process of one node, once or several times.
 pub(super) struct Launcher {
@@ -160,7 +160,7 @@ impl Launcher {
         let (child, socket) = spawn_with_socket(command, kept_tmp).map_err(self.not_started())?;
         // This comes before the wait, so that an interruption or an early return ends the guard.
         let pipes = self.take_over(child, NodeProcess::Guard)?;
-        let mut reason = [0; MOST_REASON_BYTES];
+        let mut reason = [0; MAX_REASON_BYTES];
         let (length, files) = receive_descriptors(&socket, &mut reason).map_err(self.not_started())?;
         if length == 0 {
             return Err(self.not_started()(io::Error::other("it has exited")));

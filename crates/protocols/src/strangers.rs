@@ -21,7 +21,7 @@ use crate::{PROTOCOLS, Protocol};
 
 const SERVERS: usize = 3;
 /// The number of outputs that one message must stay below.
-const MOST_OUTPUTS: usize = 200;
+const MAX_OUTPUTS: usize = 200;
 
 struct Server {
     machine: Box<dyn AnyMachine>,
@@ -197,7 +197,7 @@ fn whatever_a_stranger_sends_no_server_fails() {
                 let payload = Payload::text(&kind, &message.to_string());
                 match cluster.give(at, AnyInput::Message { from, payload: &payload }) {
                     Ok(count) => {
-                        assert!(count < MOST_OUTPUTS, "{count} outputs come of {message}");
+                        assert!(count < MAX_OUTPUTS, "{count} outputs come of {message}");
                         taken += 1;
                     }
                     Err(_) => refused += 1,

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use crate::quoting::begins_comment;
-use crate::words::BLANKS;
+use crate::words::SPACES;
 
 /// The top-level keys of a script in YAML, in the order in which their commands are executed.
 pub(super) const SECTIONS: [&str; 3] = ["cluster", "network", "steps"];
@@ -32,12 +32,12 @@ impl Notation {
     pub fn of(text: &str) -> Self {
         let text = text.trim_start_matches('\u{feff}');
         let significant = |line: &&str| !line.is_empty() && !begins_comment(line);
-        let first = text.lines().map(|line| line.trim_matches(BLANKS)).find(significant).unwrap_or_default();
-        let is_marker = ["---", "...", "-", "?"].contains(&first.split(BLANKS).next().unwrap_or_default());
+        let first = text.lines().map(|line| line.trim_matches(SPACES)).find(significant).unwrap_or_default();
+        let is_marker = ["---", "...", "-", "?"].contains(&first.split(SPACES).next().unwrap_or_default());
         let has_indicator = ["{", "[", "&", "!!", "%YAML", "%TAG"].iter().any(|start| first.starts_with(start));
         // A key that a line of a script could begin with, too, needs a section after it.
         let has_section = || text.lines().filter_map(key_of).any(|key| SECTIONS.contains(&key));
-        let is_plain = |key: &str| !key.contains(BLANKS) && !is_console(key);
+        let is_plain = |key: &str| !key.contains(SPACES) && !is_console(key);
         let has_key = key_of(first).is_some_and(|key| is_plain(key) || has_section());
         if is_marker || has_indicator || has_key { Self::Yaml } else { Self::Lines }
     }
@@ -66,9 +66,9 @@ impl fmt::Display for Notation {
 
 /// Returns the YAML key with which a line begins, without quotes.
 fn key_of(line: &str) -> Option<&str> {
-    let ends_key = |(at, _): &(usize, _)| line[at + 1..].chars().next().is_none_or(|next| BLANKS.contains(&next));
+    let ends_key = |(at, _): &(usize, _)| line[at + 1..].chars().next().is_none_or(|next| SPACES.contains(&next));
     let (end, _) = line.match_indices(':').find(ends_key)?;
-    Some(line[..end].trim_matches(BLANKS).trim_matches(['"', '\''])).filter(|key| !key.is_empty())
+    Some(line[..end].trim_matches(SPACES).trim_matches(['"', '\''])).filter(|key| !key.is_empty())
 }
 
 /// Returns whether a word may be meant as the console of a node: `c1`, `2`, `Server1`.

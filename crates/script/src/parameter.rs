@@ -154,8 +154,8 @@ impl Parameter {
         if self.is_optional { format!("[{}]", shown.trim_matches(['(', ')'])) } else { shown }
     }
 
-    /// Returns the name of the parameter in a mistake about its absence. Choices are listed without their arguments,
-    /// which the usage line below the mistake has.
+    /// Returns the name of the parameter in an error about its absence. Choices are listed without their arguments,
+    /// which the usage line below the error has.
     pub(super) fn called(&self) -> String {
         match (self.place, self.syntax) {
             (ArgumentPosition::Key(_), _) => self.before().concat() + &self.shown(),

@@ -37,7 +37,7 @@ use crate::remarks::{LineRemarks, Remarks};
 use crate::source::{LinesBeforeTyping, Source};
 use crate::source_line::{LineOrigin, SourceLine};
 use crate::table::{FoundCommand, ParsedCommand, Script, Statement, Table};
-use crate::words::{BLANKS, TypedCommand, command_name, command_separator};
+use crate::words::{SPACES, TypedCommand, command_name, command_separator};
 use crate::yaml;
 
 /// The deepest nesting of commands in one line.
@@ -541,7 +541,7 @@ impl<A> LineParser<A> {
 /// Returns the comment of a line without a command, without its mark, or `Some(None)` for a blank line. `None` if the
 /// line may have a command.
 fn remark(line: &str) -> Option<Option<&str>> {
-    match line.trim_matches(BLANKS) {
+    match line.trim_matches(SPACES) {
         "" => Some(None),
         text if begins_comment(text)
             && !text.contains(is_control_except_tab)

@@ -28,7 +28,7 @@ pub(super) struct TypedCommand<'l> {
 /// Returns the first word of the command that begins at or after the byte `at` of a line. `None` if only a comment or
 /// nothing follows.
 pub(super) fn command_name(line: &str, at: usize) -> Option<Word<'_>> {
-    let start = line.len() - line[at..].trim_start_matches(BLANKS).len();
+    let start = line.len() - line[at..].trim_start_matches(SPACES).len();
     let rest = &line[start..];
     if rest.is_empty() || begins_comment(rest) {
         return None;
@@ -236,7 +236,7 @@ impl<'l> Words<'l> {
         self.skip_blanks();
         let glued = self.at == after && !self.rest().is_empty();
         if glued || !self.at_end() {
-            self.note(WordError::SurplusAfterParenthesis, self.at..self.line.trim_end_matches(BLANKS).len());
+            self.note(WordError::SurplusAfterParenthesis, self.at..self.line.trim_end_matches(SPACES).len());
         }
     }
 
@@ -295,7 +295,7 @@ impl<'l> Words<'l> {
         };
         self.note(error, start + range.start..start + range.end);
         // The end of an invalid literal is unknown, so nothing after it can be parsed.
-        self.at = self.line.trim_end_matches(BLANKS).len();
+        self.at = self.line.trim_end_matches(SPACES).len();
         self.form = Form::Closed;
         None
     }
@@ -321,7 +321,7 @@ impl<'l> Words<'l> {
     fn word_length(&self) -> usize {
         let rest = self.rest();
         match self.form {
-            Form::Plain => rest.find(BLANKS),
+            Form::Plain => rest.find(SPACES),
             Form::List | Form::ListAfterComma | Form::Closed => rest.find([' ', '\t', ',', ')']),
         }
         .unwrap_or(rest.len())
@@ -355,7 +355,7 @@ impl<'l> Words<'l> {
             }
         }
         self.at = self.line.len();
-        self.note(WordError::MissingQuote, start..self.line.trim_end_matches(BLANKS).len());
+        self.note(WordError::MissingQuote, start..self.line.trim_end_matches(SPACES).len());
         text
     }
 
@@ -366,7 +366,7 @@ impl<'l> Words<'l> {
     }
 
     fn skip_blanks(&mut self) {
-        self.at = self.line.len() - self.rest().trim_start_matches(BLANKS).len();
+        self.at = self.line.len() - self.rest().trim_start_matches(SPACES).len();
     }
 
     fn rest(&self) -> &'l str {
@@ -395,7 +395,7 @@ const MARKS_OF_LITERALS: [char; 9] = ['\'', '"', ',', '(', ')', '[', ']', '{', '
 
 /// Returns whether one pair of parentheses encloses the whole text, except for a comment after it.
 pub(super) fn is_in_parentheses(text: &str) -> bool {
-    let text = text.trim_start_matches(BLANKS);
+    let text = text.trim_start_matches(SPACES);
     let (mut at, mut depth) = (0, 0_usize);
     while let Some(letter) = text[at..].chars().next().filter(|_| text.starts_with('(')) {
         let mut length = letter.len_utf8();
@@ -411,7 +411,7 @@ pub(super) fn is_in_parentheses(text: &str) -> bool {
         }
         at += length;
         if depth == 0 {
-            let behind = text[at..].trim_start_matches(BLANKS);
+            let behind = text[at..].trim_start_matches(SPACES);
             return behind.is_empty() || begins_comment(behind);
         }
     }
@@ -442,4 +442,4 @@ pub(super) fn command_separator(line: &str) -> Option<Range<usize>> {
 }
 
 /// The characters that separate words.
-pub(super) const BLANKS: [char; 2] = [' ', '\t'];
+pub(super) const SPACES: [char; 2] = [' ', '\t'];

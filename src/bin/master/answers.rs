@@ -11,7 +11,7 @@ use splitbrain_protocols::Consistency;
 
 /// The number of checks of the time limit after which the search is given up. The search makes one check for several
 /// thousand steps, so this is about 100,000 steps, and the same on every machine.
-const MOST_BUDGET_CHECKS: u32 = 25;
+const MAX_BUDGET_CHECKS: u32 = 25;
 /// The memory that the search may use, in bytes.
 const BYTES: usize = 1 << 26;
 
@@ -42,7 +42,7 @@ fn judge_own_keys(calls: &[Call]) -> HistoryVerdict {
     let foreign: BTreeSet<_> = calls.iter().filter(is_foreign).map(|call| call.operation().key()).collect();
     let own: Vec<_> = calls.iter().filter(|call| !foreign.contains(call.operation().key())).cloned().collect();
     let looks = Cell::new(0);
-    let is_over = || looks.replace(looks.get() + 1) >= MOST_BUDGET_CHECKS;
+    let is_over = || looks.replace(looks.get() + 1) >= MAX_BUDGET_CHECKS;
     let judged = judge(&own, &Question::default(), &Budget { bytes: BYTES, is_over: &is_over });
     judged.expect("all of these are operations on keys")
 }

@@ -16,7 +16,7 @@ use crate::common::{Failure, print_for_reader, tell};
 use crate::search_progress::ProgressLine;
 
 /// The most seeds of one script.
-const MOST_SEEDS: u64 = 1_000;
+const MAX_SEEDS: u64 = 1_000;
 
 impl From<GradeError> for Failure {
     fn from(error: GradeError) -> Self {
@@ -91,8 +91,8 @@ fn time_left(seconds: u64) -> String {
 fn course(arguments: &GradeArguments) -> Result<Course, Failure> {
     let GradeArguments { scripts, snapshots, program, .. } = arguments;
     let (first, last) = arguments.seeds;
-    if last - first >= MOST_SEEDS {
-        return Err(Failure::Mistake(format!("error: --seeds: too many seeds; the maximum is {MOST_SEEDS}")));
+    if last - first >= MAX_SEEDS {
+        return Err(Failure::Mistake(format!("error: --seeds: too many seeds; the maximum is {MAX_SEEDS}")));
     }
     let shared = arguments.share.iter().map(|folder| existing("--share", folder)).collect::<Result<_, _>>()?;
     let goldens = snapshots.as_deref().map(|folder| existing("--snapshots", folder)).transpose()?;

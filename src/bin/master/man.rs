@@ -52,7 +52,7 @@ fn is_foreign(path: &Path) -> bool {
     fs::symlink_metadata(path).is_ok_and(|found| !found.is_file() || !may_be_replaced(path, MARK))
 }
 
-/// Replaces the characters outside ASCII with escapes, because groff does not read UTF-8 by itself.
+/// Replaces the characters outside ASCII with escapes, because groff does not read UTF-8 by default.
 fn in_ascii(roff: &str) -> String {
     let escape = |character: char| match character.is_ascii() {
         true => character.to_string(),

@@ -11,7 +11,7 @@ use splitbrain_core::base::{NodeName, ShellCommand, SystemError, Time, Verdict};
 use splitbrain_core::trace::{Memory, Sink, TraceError, TraceLines};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_diagram::{
-    Diagram, DiagramLength, DrawnOperation, Judgement, MOST_PICTURE_HEIGHT, PAGE_MARK, PICTURE_MARK, Tone, View,
+    Diagram, DiagramLength, DrawnOperation, Judgement, MAX_PICTURE_HEIGHT, PAGE_MARK, PICTURE_MARK, Tone, View,
     columns, comparison_page, message_types, page, past, picture, read_diagram, read_states, side_by_side, visible,
 };
 use splitbrain_explore::planted::PlantedBug;
@@ -114,7 +114,7 @@ fn too_high(height: impl std::fmt::Display) -> Failure {
     let hint =
         "use --html FILE for the whole run, or select a part with --why, --around, --from, --to, --node or --type";
     Failure::Mistake(format!(
-        "error: the SVG diagram would be {height} pixels high, but the limit is {MOST_PICTURE_HEIGHT}; {hint}"
+        "error: the SVG diagram would be {height} pixels high, but the limit is {MAX_PICTURE_HEIGHT}; {hint}"
     ))
 }
 
@@ -194,7 +194,7 @@ fn draw(
         }
     };
     if watch.is_some_and(|watch| watch.is_too_high()) {
-        return Err(too_high(format_args!("more than {MOST_PICTURE_HEIGHT}")));
+        return Err(too_high(format_args!("more than {MAX_PICTURE_HEIGHT}")));
     }
     let mut diagram = read_diagram(open_trace(&trace)?).map_err(|error| match error {
         TraceError::OutOfMemory { .. } => Failure::Environment(SystemError {

@@ -28,7 +28,7 @@ pub struct Setup<S> {
     pub spawner: S,
 }
 
-/// Carries a script out; it must be without mistakes.
+/// Runs a script, which must be valid.
 pub fn run<R: Observer + 'static>(
     text: &str,
     setup: Setup<impl Spawner + 'static>,

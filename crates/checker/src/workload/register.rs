@@ -96,7 +96,7 @@ impl Workload for Registers {
                     let broken = operations.iter().find(|call| call.begun == registers[index].begun);
                     let text = explain(key, &operations, broken.expect("one of these was checked"));
                     // The exhibit takes further searches, and only those of the first problems are kept.
-                    let is_kept = report.problems.len() < Problem::MOST_SHOWN;
+                    let is_kept = report.problems.len() < Problem::MAX_SHOWN;
                     let problem =
                         if is_kept { impossible_answer(&registers, index, &budget) } else { Problem::default() };
                     report

@@ -12,11 +12,11 @@ use crate::base::text::beginning;
 /// The most bytes at the beginning of a file that are searched.
 const SEARCHED_BYTES: u64 = 8 << 20;
 /// The most lines of one report that are read.
-const MOST_REPORT_LINES: usize = 200;
+const MAX_REPORT_LINES: usize = 200;
 /// The most lines of a message between the name of an exception and its first frame, in JavaScript and Java.
-const MOST_MESSAGE_LINES: usize = 12;
+const MAX_MESSAGE_LINES: usize = 12;
 /// The most characters of an exception's name and message that are kept.
-const MOST_CHARACTERS: usize = 200;
+const MAX_CHARACTERS: usize = 200;
 /// Parts of the paths of standard libraries and installed packages.
 const LIBRARY_FOLDERS: [&str; 9] = [
     "/lib/python",
@@ -48,13 +48,13 @@ pub fn exception_in_file(log: &Path) -> Option<String> {
 pub fn exception_in(log: &str) -> Option<String> {
     let lines: Vec<&str> = log.lines().map(without_margin).collect();
     (0..lines.len()).find_map(|start| {
-        let report = &lines[start..lines.len().min(start + MOST_REPORT_LINES)];
+        let report = &lines[start..lines.len().min(start + MAX_REPORT_LINES)];
         let Exception { what, place } = python(report)
             .or_else(|| go(report))
             .or_else(|| rust(report))
             .or_else(|| ruby(report))
             .or_else(|| java_or_javascript(&lines[..start], report))?;
-        let what = beginning(&what, MOST_CHARACTERS);
+        let what = beginning(&what, MAX_CHARACTERS);
         Some(place.map_or_else(|| what.clone(), |place| format!("{what} ({place})")))
     })
 }
@@ -181,7 +181,7 @@ fn ruby(report: &[&str]) -> Option<Exception> {
 /// Reads a report whose first frame is the first line of `frames`. The exception is among the last lines of `before`.
 fn java_or_javascript(before: &[&str], frames: &[&str]) -> Option<Exception> {
     frame_after_at(frames[0])?;
-    let head = || before.iter().rev().take(MOST_MESSAGE_LINES).take_while(|line| frame_after_at(line).is_none());
+    let head = || before.iter().rev().take(MAX_MESSAGE_LINES).take_while(|line| frame_after_at(line).is_none());
     let what = head().find_map(|line| thrown(line))?;
     let in_frames = frames.iter().map_while(|line| frame_after_at(line)).find_map(place_of_frame);
     // Node.js prints the place of a syntax error above it, and only its own frames below.

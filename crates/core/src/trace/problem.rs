@@ -36,7 +36,7 @@ pub struct Problem {
 
 impl Problem {
     /// The most problems of one finding that are shown and saved.
-    pub const MOST_SHOWN: usize = 10;
+    pub const MAX_SHOWN: usize = 10;
 
     /// Returns a problem that consists in the answers to these calls.
     pub fn of(wrong: impl IntoIterator<Item = u64>, text: String) -> Self {

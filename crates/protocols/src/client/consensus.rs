@@ -31,7 +31,7 @@ const DOUBLINGS: u32 = 3;
 const ANSWER_TIME_FACTOR: u64 = 2;
 /// Measured answers count as no slower than this many times the usual wait. One that was late because a leader was lost
 /// says little about the next one.
-const MOST_USUAL_WAITS: u64 = 8;
+const MAX_USUAL_WAITS: u64 = 8;
 
 /// A client session.
 ///
@@ -140,7 +140,7 @@ impl ConsensusSession {
         if let Some(span) = &mut self.answer_time {
             // Slow answers are forgotten gradually, because a single fast one may be an exception.
             let recent = Span(span.0 / 4 * 3);
-            *span = recent.max(now - self.began).min(self.retry_after.times(MOST_USUAL_WAITS));
+            *span = recent.max(now - self.began).min(self.retry_after.times(MAX_USUAL_WAITS));
         }
     }
 
@@ -316,9 +316,6 @@ mod tests {
         let mut faster = answered_after(10, slow);
         assert_eq!(waits_ms(&mut faster)[0], 1500);
         let late = answered_after(60_000, begun(ConsensusSession::numbered(&setup(), 7)));
-        assert_eq!(
-            late.next_attempt - late.began,
-            Span::milliseconds(ANSWER_TIME_FACTOR * MOST_USUAL_WAITS * RETRY_MS)
-        );
+        assert_eq!(late.next_attempt - late.began, Span::milliseconds(ANSWER_TIME_FACTOR * MAX_USUAL_WAITS * RETRY_MS));
     }
 }

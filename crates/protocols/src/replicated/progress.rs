@@ -21,10 +21,10 @@ pub struct Progress {
 /// Pieces of more bytes are long: on a slow link, repeated copies of one would delay all other messages.
 const LONG_PIECE_BYTES: usize = 4 * 1024;
 /// How often a long piece is due again in consecutive rounds. After that the interval doubles each time, up to
-/// [`MOST_ROUNDS`].
+/// [`MAX_ROUNDS`].
 const QUICK_REPEATS: u32 = 6;
 /// The most rounds between two repetitions of a long piece.
-const MOST_ROUNDS: u32 = 64;
+const MAX_ROUNDS: u32 = 64;
 
 impl Progress {
     /// Creates the progress of a follower that has acknowledged a log of length `acknowledged`, and is sent the entries
@@ -68,7 +68,7 @@ impl Progress {
             self.rounds_left -= 1;
         } else if self.awaits_long_piece {
             self.repeats += 1;
-            let doublings = self.repeats.saturating_sub(QUICK_REPEATS).min(MOST_ROUNDS.ilog2());
+            let doublings = self.repeats.saturating_sub(QUICK_REPEATS).min(MAX_ROUNDS.ilog2());
             self.rounds_left = (1 << doublings) - 1;
         }
         self.acknowledged_before = is_behind.then_some(self.acknowledged);

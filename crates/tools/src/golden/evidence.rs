@@ -14,9 +14,9 @@ use crate::console::{KeptRecords, server_logs, show_command};
 const SERVERS_SHOWN: usize = 8;
 const LINES_SHOWN: usize = 10;
 /// How many runs get a page: the first ones in the order of the cases.
-pub(super) const MOST_PAGES: usize = 20;
+pub(super) const MAX_PAGES: usize = 20;
 /// The size of all pages of runs together, in bytes.
-pub(super) const MOST_PAGE_BYTES: usize = 20_000_000;
+pub(super) const MAX_PAGE_BYTES: usize = 20_000_000;
 
 /// What explains a case that did not pass.
 #[derive(Clone, Debug, Default)]
@@ -56,10 +56,10 @@ pub type RunPage = Result<String, MissingPage>;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MissingPage {
     /// Too many earlier cases did not pass.
-    #[error("only the first {MOST_PAGES} runs get an HTML report")]
+    #[error("only the first {MAX_PAGES} runs get an HTML report")]
     TooMany,
     /// The page does not fit beside those of earlier cases.
-    #[error("the HTML reports would exceed their total limit of {} MB", MOST_PAGE_BYTES / 1_000_000)]
+    #[error("the HTML reports would exceed their total limit of {} MB", MAX_PAGE_BYTES / 1_000_000)]
     TooLarge,
     /// `master show` failed.
     #[error("`master show` {0}")]

@@ -13,7 +13,7 @@ use splitbrain_core::base::{Verdict, beginning};
 
 use crate::golden::case::Case;
 use crate::golden::cause::cause;
-use crate::golden::evidence::{MOST_PAGE_BYTES, MOST_PAGES, MissingPage, RunPage};
+use crate::golden::evidence::{MAX_PAGE_BYTES, MAX_PAGES, MissingPage, RunPage};
 use crate::golden::outcome::CaseOutcome;
 use crate::golden::run::{RunStarter, end_in_words};
 
@@ -30,7 +30,7 @@ pub(super) struct PageDrawer {
 impl PageDrawer {
     /// Draws the record of the case at `position`.
     ///
-    /// Cases finish in any order, so a few more than [`MOST_PAGES`] may be drawn. The first ones always are, and the
+    /// Cases finish in any order, so a few more than [`MAX_PAGES`] may be drawn. The first ones always are, and the
     /// report drops the others.
     pub(super) fn draw(
         &self,
@@ -38,12 +38,12 @@ impl PageDrawer {
         (position, case): (usize, &Case),
         (record, outcome): (&Path, &CaseOutcome),
     ) -> RunPage {
-        if self.add(position) >= MOST_PAGES {
+        if self.add(position) >= MAX_PAGES {
             return Err(MissingPage::TooMany);
         }
         let cause = beginning(&cause(outcome).unwrap_or_default().replace('\0', ""), CAUSE_LETTERS);
         match show(starter, record, [format!("--title={}", case.name), format!("--failed-test={cause}")]) {
-            Ok(page) if page.len() > MOST_PAGE_BYTES => Err(MissingPage::TooLarge),
+            Ok(page) if page.len() > MAX_PAGE_BYTES => Err(MissingPage::TooLarge),
             Ok(page) => Ok(page),
             // The path of the record is different each time.
             Err(reason) => Err(MissingPage::NotDrawn(reason.replace(&record.display().to_string(), &case.name))),

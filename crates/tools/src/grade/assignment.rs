@@ -14,7 +14,7 @@ use crate::grade::marks::{Points, SubmissionMarks};
 use crate::grade::reports::submission_files;
 
 /// The most points of one script.
-const MOST_POINTS: u64 = 10_000;
+const MAX_POINTS: u64 = 10_000;
 
 /// A script as it is run on each submission.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -156,10 +156,10 @@ fn points_of(name: &str, text: &str) -> Result<Points, GradeError> {
             [value, word, ..] if is_keyword(word) && is_number(value) => value,
             _ => continue,
         };
-        let Some(points) = parse_decimal(value, Points::PLACES).filter(|points| *points <= MOST_POINTS * Points::ONE.0)
+        let Some(points) = parse_decimal(value, Points::PLACES).filter(|points| *points <= MAX_POINTS * Points::ONE.0)
         else {
             return mistake(format_args!(
-                "{name}:{number}: points must be a number from 0 to {MOST_POINTS}, as in `# points 2.5`"
+                "{name}:{number}: points must be a number from 0 to {MAX_POINTS}, as in `# points 2.5`"
             ));
         };
         if found.replace(Points(points)).is_some() {

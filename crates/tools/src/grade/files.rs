@@ -12,9 +12,9 @@ use splitbrain_container::NOBODY;
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
 /// The most bytes of a submission, also after its build. Each node gets a copy, in memory.
-const MOST_BYTES: u64 = 512 << 20;
+const MAX_BYTES: u64 = 512 << 20;
 /// The deepest nesting of its folders.
-const MOST_DEPTH: usize = 64;
+const MAX_DEPTH: usize = 64;
 /// The unit in which files take room.
 const PAGE_BYTES: u64 = 4_096;
 
@@ -30,8 +30,8 @@ pub(super) struct FileList {
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ListError {
     #[error(
-        "the submission has more than {} MB of files, or more than {MOST_DEPTH} levels of directories",
-        MOST_BYTES >> 20
+        "the submission has more than {} MB of files, or more than {MAX_DEPTH} levels of directories",
+        MAX_BYTES >> 20
     )]
     TooLarge,
     #[error("could not read the submission: {0}")]
@@ -54,7 +54,7 @@ impl FileList {
                 let metadata = fs::symlink_metadata(folder.join(&path))?;
                 let length = if metadata.is_file() { metadata.len() } else { 0 };
                 list.bytes = list.bytes.saturating_add(length.max(1).next_multiple_of(PAGE_BYTES));
-                if list.bytes > MOST_BYTES || path.iter().count() > MOST_DEPTH {
+                if list.bytes > MAX_BYTES || path.iter().count() > MAX_DEPTH {
                     return Err(ListError::TooLarge);
                 }
                 unread.extend(metadata.is_dir().then(|| path.clone()));

@@ -55,24 +55,24 @@ pub struct GradeArguments {
     #[arg(long, short, value_name = "N", allow_negative_numbers = true, value_parser = whole_number::<NonZeroUsize>(1..=1_024))]
     pub jobs: Option<NonZeroUsize>,
     /// CPU time limit per node.
-    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = whole_number::<u64>(1..=MOST_OF_LIMIT))]
+    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = whole_number::<u64>(1..=MAX_OF_LIMIT))]
     pub cpu_limit: u64,
     /// Memory limit per node.
-    #[arg(long, value_name = "MB", default_value_t = 512, value_parser = whole_number::<u64>(1..=MOST_OF_LIMIT))]
+    #[arg(long, value_name = "MB", default_value_t = 512, value_parser = whole_number::<u64>(1..=MAX_OF_LIMIT))]
     pub memory_limit: u64,
     /// Maximum number of simultaneous processes and threads per node.
-    #[arg(long, value_name = "N", default_value_t = 200, value_parser = whole_number::<u64>(8..=MOST_OF_LIMIT))]
+    #[arg(long, value_name = "N", default_value_t = 200, value_parser = whole_number::<u64>(8..=MAX_OF_LIMIT))]
     pub process_limit: u64,
     /// Maximum total size of the messages that each node sends. The same limit applies to each node's standard error.
-    #[arg(long, value_name = "MB", default_value_t = 32, value_parser = whole_number::<u64>(1..=MOST_OF_LIMIT))]
+    #[arg(long, value_name = "MB", default_value_t = 32, value_parser = whole_number::<u64>(1..=MAX_OF_LIMIT))]
     pub output_limit: u64,
     /// Maximum amount of data that each node may write to files.
-    #[arg(long, value_name = "MB", default_value_t = 128, value_parser = whole_number::<u64>(1..=MOST_OF_LIMIT))]
+    #[arg(long, value_name = "MB", default_value_t = 128, value_parser = whole_number::<u64>(1..=MAX_OF_LIMIT))]
     pub disk_limit: u64,
 }
 
 /// The greatest number of seconds, megabytes or processes in a limit of `master grade`.
-const MOST_OF_LIMIT: u64 = 1_000_000;
+const MAX_OF_LIMIT: u64 = 1_000_000;
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum OnOrOff {

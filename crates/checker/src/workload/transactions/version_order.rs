@@ -28,7 +28,7 @@ pub(super) struct Writer {
 /// The result of the search.
 pub(super) enum Search {
     Found,
-    /// The search took more steps than [`MOST_STEPS`].
+    /// The search took more steps than [`MAX_STEPS`].
     TooLong,
     /// Whichever of two writers of a key comes first, a cycle follows.
     Contradiction {
@@ -45,7 +45,7 @@ pub(super) struct Case {
 }
 
 /// How many dependencies the search may visit. A right history of a hundred thousand transactions stays below that.
-const MOST_STEPS: u64 = 1_000_000_000;
+const MAX_STEPS: u64 = 1_000_000_000;
 /// After sorting the writers of a key, the search decides up to `1 + writers / WRITERS_FOR_A_DECISION` pairs. Unit tests
 /// use a small value, so that their short histories have several decisions after one sort.
 const WRITERS_FOR_A_DECISION: usize = if cfg!(test) { 2 } else { 32 };
@@ -172,7 +172,7 @@ impl Decisions<'_> {
             pairs.len() - 1
         });
         loop {
-            if self.graph.steps > MOST_STEPS {
+            if self.graph.steps > MAX_STEPS {
                 return Err(Dead::TooLong);
             }
             let pair = &self.pairs[index];

@@ -22,7 +22,7 @@ use crate::replicated::{ReplicatedRecord as _, split_at_height};
 /// In a larger cluster, servers that hear their leader send heartbeats only to the leader, because their number would
 /// otherwise grow with the square of the cluster. When the leader is lost they ask all servers, one round later than in
 /// a smaller cluster.
-const MOST_THAT_ASK_ALL: usize = 10;
+const MAX_THAT_ASK_ALL: usize = 10;
 
 impl PaxosServer {
     /// Sends the heartbeats of a round, and sets the timer that ends it.
@@ -60,7 +60,7 @@ impl PaxosServer {
         }
         // Silence in the first round only shows that the others started later.
         self.has_heard_nobody = self.heard.is_empty() && !self.asks_only_leader && self.election.round() > 1;
-        self.asks_only_leader = self.members.count() > MOST_THAT_ASK_ALL && self.has_heard_leader();
+        self.asks_only_leader = self.members.count() > MAX_THAT_ASK_ALL && self.has_heard_leader();
         self.heard.clear();
         self.begin_round(outputs);
         Ok(())

@@ -18,7 +18,7 @@ use splitbrain_core::machine::Payload;
 use crate::cluster::protocol_error::Quoted;
 
 /// The most types of messages that are remembered for one sender.
-const MOST_TYPES: usize = 64;
+const MAX_TYPES: usize = 64;
 /// A storm is this many messages of one type from one server within [`STORM_WINDOW`], and at least
 /// [`STORM_PER_REQUEST`] for each request of a client in that time.
 const STORM_MESSAGES: u64 = 2_000;
@@ -105,7 +105,7 @@ impl Conduct {
         let Some(program) = self.programs.get_mut(&to) else { return };
         self.window_requests += u64::from(from.kind == NodeKind::Client);
         let types = program.received.entry(from).or_default();
-        if types.len() < MOST_TYPES && !types.contains(kind) {
+        if types.len() < MAX_TYPES && !types.contains(kind) {
             types.insert(kind.to_owned());
         }
     }
@@ -121,7 +121,7 @@ impl Conduct {
             return;
         }
         let counts = &mut program.sent_in_window;
-        if counts.len() < MOST_TYPES && !counts.contains_key(kind) {
+        if counts.len() < MAX_TYPES && !counts.contains_key(kind) {
             counts.insert(kind.to_owned(), 0);
         }
         let Some(count) = counts.get_mut(kind) else { return };
@@ -137,7 +137,7 @@ impl Conduct {
     pub(super) fn wrong_source(&self, (from, to): (NodeName, NodeName), payload: &Payload) -> Option<NodeName> {
         let source = payload.speaker()?;
         let types = self.programs.get(&from)?.received.get(&source);
-        let is_passed_on = types.is_some_and(|types| types.len() == MOST_TYPES || types.contains(payload.kind()));
+        let is_passed_on = types.is_some_and(|types| types.len() == MAX_TYPES || types.contains(payload.kind()));
         let is_for_client = source.kind == NodeKind::Client && to != from;
         (!is_passed_on && !is_for_client).then_some(source)
     }

@@ -444,8 +444,8 @@ fn report_problems(experiment: &mut Experiment, name: &str, problems: &[Problem]
 /// Returns the text of the finding for these problems, of which only the first are shown.
 fn in_lines(name: &str, problems: &[Problem]) -> String {
     let shown =
-        problems.iter().take(Problem::MOST_SHOWN).map(|problem| format!("\n  {}", problem.text.replace('\n', "\n  ")));
-    let more = problems.len().saturating_sub(Problem::MOST_SHOWN);
+        problems.iter().take(Problem::MAX_SHOWN).map(|problem| format!("\n  {}", problem.text.replace('\n', "\n  ")));
+    let more = problems.len().saturating_sub(Problem::MAX_SHOWN);
     let more = if more > 0 { format!("\n  and {more} more") } else { String::new() };
     format!("{name} is not valid:{}{more}", shown.collect::<String>())
 }

@@ -11,9 +11,9 @@ use splitbrain_core::trace::Sink;
 use crate::cluster::{RunError, SimulatedCluster};
 
 /// The most different exceptions that are told in a run.
-const MOST_EXCEPTIONS: usize = 3;
+const MAX_EXCEPTIONS: usize = 3;
 /// The most findings for which hints are looked for. Each look reads the logs of all servers.
-const MOST_LOOKS: usize = 10;
+const MAX_LOOKS: usize = 10;
 
 /// A hint about a bug in a program.
 struct Hint {
@@ -43,7 +43,7 @@ impl Hints {
     /// Returns the new hints as further lines of a finding, and why requests seem to have no answers if a hint says so.
     pub fn for_finding(&mut self, cluster: &SimulatedCluster) -> (String, Option<String>) {
         self.looks += 1;
-        if self.looks > MOST_LOOKS {
+        if self.looks > MAX_LOOKS {
             return (String::new(), None);
         }
         let mut hints = self.take_mistakes(cluster);
@@ -80,7 +80,7 @@ impl Hints {
     fn take_mistakes(&mut self, cluster: &SimulatedCluster) -> Vec<Hint> {
         let mut hints = Vec::new();
         for (server, exception) in cluster.conduct().exceptions() {
-            if self.told_exceptions.len() < MOST_EXCEPTIONS && self.told_exceptions.insert(exception.to_string()) {
+            if self.told_exceptions.len() < MAX_EXCEPTIONS && self.told_exceptions.insert(exception.to_string()) {
                 hints.push(Hint { text: format!("{server} logged an exception: {exception}"), cause: None });
             }
         }

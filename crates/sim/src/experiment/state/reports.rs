@@ -341,7 +341,7 @@ impl Experiment {
             line,
             text,
             kind: &kind,
-            problems: &problems[..problems.len().min(Problem::MOST_SHOWN)],
+            problems: &problems[..problems.len().min(Problem::MAX_SHOWN)],
         })
     }
 

@@ -14,7 +14,7 @@ pub struct HoleFault {
 
 /// The characters after which a field may end with a hole.
 const SEPARATORS: [char; 2] = [':', '='];
-const BLANKS: [char; 2] = [' ', '\t'];
+const SPACES: [char; 2] = [' ', '\t'];
 /// The character that makes plain text of the hole or `#` after it.
 const ESCAPE: char = '\\';
 
@@ -57,7 +57,7 @@ impl Pattern {
                 rest = rest.strip_prefix(text.as_str())?;
                 continue;
             }
-            let (field, behind) = rest.split_at(rest.find(BLANKS).unwrap_or(rest.len()));
+            let (field, behind) = rest.split_at(rest.find(SPACES).unwrap_or(rest.len()));
             // A hole must match at least one character.
             if field.is_empty() {
                 return None;
@@ -144,8 +144,8 @@ fn without_hash_escape(line: &str) -> &str {
 fn parts(line: &str) -> impl Iterator<Item = &str> {
     let mut rest = line;
     std::iter::from_fn(move || {
-        let is_blank = BLANKS.contains(&rest.chars().next()?);
-        let end = rest.find(|letter| BLANKS.contains(&letter) != is_blank).unwrap_or(rest.len());
+        let is_blank = SPACES.contains(&rest.chars().next()?);
+        let end = rest.find(|letter| SPACES.contains(&letter) != is_blank).unwrap_or(rest.len());
         let (part, behind) = rest.split_at(end);
         rest = behind;
         Some(part)

@@ -17,7 +17,7 @@ use splitbrain_host::whole_file::{expect_writable, may_be_replaced, write_whole}
 use crate::golden::case::Case;
 use crate::golden::cause::cause;
 use crate::golden::difference::{DiffSide, visible};
-use crate::golden::evidence::{MOST_PAGE_BYTES, MOST_PAGES, MissingPage, RunPage};
+use crate::golden::evidence::{MAX_PAGE_BYTES, MAX_PAGES, MissingPage, RunPage};
 use crate::golden::folder::entries;
 use crate::golden::outcome::{CaseOutcome, UNANSWERED};
 use crate::golden::report::description::{Detail, commands, details, headline, stray_files, totals};
@@ -25,7 +25,7 @@ use crate::golden::report::{ReportError, Reporter};
 use crate::golden::suite::Summary;
 
 /// The size of the details of all failures in the index, in bytes. Failures beyond it are only listed.
-const MOST_DETAIL_BYTES: usize = 2_000_000;
+const MAX_DETAIL_BYTES: usize = 2_000_000;
 /// How many characters of the name of a case are in the name of its page.
 const NAME_LENGTH: usize = 80;
 
@@ -72,7 +72,7 @@ impl HtmlReporter {
         let id = format!("failure-{}", self.failed.len() + 1);
         let section = section(outcome, &id, &link);
         let (status, name) = (status.words(), escaped(&case.name));
-        let name = if self.sections.len() + section.len() <= MOST_DETAIL_BYTES {
+        let name = if self.sections.len() + section.len() <= MAX_DETAIL_BYTES {
             self.sections.push_str(&section);
             format!("<a href=\"#{id}\">{name}</a>")
         } else {
@@ -107,8 +107,8 @@ impl HtmlReporter {
 
     /// Returns what is left out, and why.
     fn omissions(&self) -> impl Iterator<Item = String> {
-        let pages = format!("the limit is {MOST_PAGES} reports and {} MB in total", MOST_PAGE_BYTES / 1_000_000);
-        let details = format!("this report is limited to {} MB of details", MOST_DETAIL_BYTES / 1_000_000);
+        let pages = format!("the limit is {MAX_PAGES} reports and {} MB in total", MAX_PAGE_BYTES / 1_000_000);
+        let details = format!("this report is limited to {} MB of details", MAX_DETAIL_BYTES / 1_000_000);
         [(self.folder.left_out, "HTML reports", "run", pages), (self.without_details, "details", "failure", details)]
             .into_iter()
             .filter(|(count, ..)| *count > 0)
@@ -245,8 +245,8 @@ impl PageFolder {
     fn add(&mut self, case: &Case, page: &RunPage) -> Result<Result<String, MissingPage>, SystemError> {
         self.runs += 1;
         let missing = match page {
-            _ if self.runs > MOST_PAGES => MissingPage::TooMany,
-            Ok(page) if self.bytes + page.len() > MOST_PAGE_BYTES => MissingPage::TooLarge,
+            _ if self.runs > MAX_PAGES => MissingPage::TooMany,
+            Ok(page) if self.bytes + page.len() > MAX_PAGE_BYTES => MissingPage::TooLarge,
             Ok(page) => {
                 let name = page_name(self.runs, case);
                 write_whole(&self.path.join(&name), page)?;
@@ -282,7 +282,7 @@ mod tests {
     fn a_page_that_does_not_fit_leaves_its_room_to_later_ones() {
         let temporary = tempfile::tempdir().unwrap();
         let mut folder = PageFolder::open(temporary.path().to_owned()).unwrap();
-        folder.bytes = MOST_PAGE_BYTES - 10;
+        folder.bytes = MAX_PAGE_BYTES - 10;
         let case = Case::new(Path::new("scripts"), Path::new("snapshots"), Path::new("a/b #1.txt"));
         let added = [6, 5, 4].map(|length| folder.add(&case, &Ok("x".repeat(length))).unwrap());
         let name = |number| Ok(format!("failure-0{number}-a-b-1.html"));

@@ -18,9 +18,9 @@ use crate::golden::report::description::{Detail, commands, details, headline, st
 use crate::golden::suite::Summary;
 
 /// The size of the whole file, in bytes. GitHub shows nothing of a larger one.
-const MOST_FILE_BYTES: usize = 1024 * 1024;
+const MAX_FILE_BYTES: usize = 1024 * 1024;
 /// The size of one summary, in bytes. A step of a job may run several suites.
-const MOST_SUMMARY_BYTES: usize = 256 * 1024;
+const MAX_SUMMARY_BYTES: usize = 256 * 1024;
 /// The room for the line that says what is left out, in bytes.
 const LAST_LINE_BYTES: usize = 100;
 
@@ -82,7 +82,7 @@ impl Reporter for MarkdownReporter {
             return Ok(());
         }
         let section = section(outcome);
-        if self.bytes + section.len() <= MOST_SUMMARY_BYTES {
+        if self.bytes + section.len() <= MAX_SUMMARY_BYTES {
             self.bytes += section.len();
             self.sections.push(section);
         } else {
@@ -93,7 +93,7 @@ impl Reporter for MarkdownReporter {
 
     fn end(&mut self, summary: &Summary) -> Result<(), SystemError> {
         let taken = self.file.metadata().map_or(0, |found| usize::try_from(found.len()).unwrap_or(usize::MAX));
-        let text = self.text(summary, MOST_FILE_BYTES.saturating_sub(taken).min(MOST_SUMMARY_BYTES));
+        let text = self.text(summary, MAX_FILE_BYTES.saturating_sub(taken).min(MAX_SUMMARY_BYTES));
         let written = self.file.write_all(text.as_bytes());
         written.map_err(SystemError::while_trying(|| format!("write {}", self.path.display())))
     }

@@ -20,7 +20,7 @@ use crate::grade::reports::words::{
 /// The version of `grades.json`.
 const GRADES_VERSION: u32 = 1;
 /// How many characters of a line are in `classroom.json`. The whole file must fit into one environment variable.
-const MOST_CLASSROOM_CHARACTERS: usize = 400;
+const MAX_CLASSROOM_CHARACTERS: usize = 400;
 
 #[derive(Serialize)]
 struct SavedGradebook<'a> {
@@ -153,7 +153,7 @@ fn rounded_shares(marks: &SubmissionMarks) -> Vec<Points> {
 /// Returns one line for the log of a workflow. There `##[` begins a command anywhere in a line, and a command can
 /// report points.
 fn log_text(text: &str) -> String {
-    beginning(&visible(text).replace("##[", "## ["), MOST_CLASSROOM_CHARACTERS)
+    beginning(&visible(text).replace("##[", "## ["), MAX_CLASSROOM_CHARACTERS)
 }
 
 fn no_grade_message(marks: &SubmissionMarks) -> String {
