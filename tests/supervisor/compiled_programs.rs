@@ -85,6 +85,19 @@ fn a_bad_pointer_fails_as_on_linux() {
     assert_eq!(String::from_utf8_lossy(&supervised.stdout), native, "{}", golden(&supervised));
 }
 
+/// After `pthread_exit` in `main`, the other threads go on, and can join the main thread.
+#[needs(cc, namespaces, ptrace)]
+#[test]
+fn threads_outlive_the_main_thread() {
+    let folder = tempfile::tempdir().unwrap();
+    let program = build(folder.path(), &["cc", "-pthread", "tests/supervisor/main_thread_exits.c"]);
+    let commands = format!("exec s1 \"{program}\"\nexec s1 \"{program} raw\"\n");
+    let script = format!("run \"sleep 600\" network=ip\ncluster servers=1\n{commands}");
+    let supervised = Run::start(&["--time", "virtual"], script).end();
+    assert!(supervised.status.success(), "{}", golden(&supervised));
+    assert_eq!(String::from_utf8_lossy(&supervised.stdout), "joined\nread x\n".repeat(2), "{}", golden(&supervised));
+}
+
 /// Such a timer expired each millisecond until the run ended, and each time the node took a step.
 #[needs(cc, ptrace)]
 #[test]

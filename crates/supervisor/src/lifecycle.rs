@@ -71,23 +71,20 @@ impl Supervisor {
     pub fn exit_thread(&mut self, tid: Tid) -> io::Result<()> {
         self.release_robust_futexes(tid);
         let Thread { pid, clear_child_tid, .. } = self.tasks[tid];
-        let is_cleared =
-            clear_child_tid != NULL && self.memory(tid).check_writable(clear_child_tid, size_of::<u32>()).is_ok();
+        // The joiner must find the word cleared. The kernel would not do that in time for a leader.
+        let is_cleared = clear_child_tid != NULL && self.memory(tid).write(clear_child_tid, &0_u32).is_ok();
         let key = is_cleared.then(|| self.shared_futex_key(tid, clear_child_tid));
-        ptrace::cont(tid.as_pid(), None)?;
         self.remove_thread(tid);
-        if self.tasks.threads_of(pid).is_empty() {
-            return self.await_exit(pid);
-        }
-        // The kernel reports the exit of the leader only after that of all other threads.
         if tid != Tid::leader_of(pid) {
+            ptrace::cont(tid.as_pid(), None)?;
             wait_for(Some(tid))?;
         }
+        // The leader stays stopped until the last thread has exited, because `pidfd_getfd` needs its fd table.
+        if self.tasks.threads_of(pid).is_empty() {
+            ptrace::cont(pid, None)?;
+            return self.await_exit(pid);
+        }
         if let Some(key) = key {
-            // The joiner must find the word cleared, and nothing tells us when the kernel does that.
-            while self.tasks[pid].memory.peek::<u32>(clear_child_tid).is_some_and(|word| word != 0) {
-                std::thread::yield_now();
-            }
             self.wake_futex(&key, MATCH_ANY, 1);
         }
         Ok(())
