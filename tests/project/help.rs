@@ -123,8 +123,29 @@ fn the_manual_is_embedded_except_for_generated_pages_and_those_for_developers() 
         let is_embedded = |name: &&str| !["architecture", "cli", "commands", "performance"].contains(name);
         if let Some(name) = file.strip_suffix(".md").filter(is_embedded) {
             assert!(contents.contains(&format!("\n{name} ")), "add {name} to src/bin/master/manual.rs");
-            assert!(help(&["help", "manual", file]).starts_with(&fs::read_to_string(&path).unwrap()), "{name}");
+            let page = fs::read_to_string(&path).unwrap();
+            let page: String = page.split_inclusive('\n').filter(|line| !line.starts_with("<!--")).collect();
+            assert!(help(&["help", "manual", file]).starts_with(&page), "{name}");
         }
+    }
+}
+
+#[test]
+fn links_of_the_manual_and_nested_subcommands_are_help_topics() {
+    for (typed, same) in [
+        ("help manual scripts.md#output", "help manual scripts"),
+        ("help manual cli.md#master-test", "help"),
+        ("help manual commands.md", "help commands"),
+        ("help faults", "help manual faults"),
+        ("help explore merge", "explore merge -h"),
+        ("help maelstrom test", "maelstrom test -h"),
+    ] {
+        let [typed_help, same_help] = [typed, same].map(|line| help(&line.split(' ').collect::<Vec<_>>()));
+        assert_eq!(
+            typed_help.lines().take(3).collect::<Vec<_>>(),
+            same_help.lines().take(3).collect::<Vec<_>>(),
+            "{typed}"
+        );
     }
 }
 

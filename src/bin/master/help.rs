@@ -17,9 +17,15 @@ pub fn help(topic: Option<&str>, name: &str) -> Result<Verdict, Failure> {
         Some("commands") if name.is_empty() => Some(reference()),
         Some("commands") => reference_of(name),
         Some("manual") if name.is_empty() => Some(manual::contents()),
+        // The manual links to these two pages, which are generated from the help.
+        Some("manual") if manual::name_in(name) == "cli" => return help(None, ""),
+        Some("manual") if manual::name_in(name) == "commands" => Some(reference()),
         Some("manual") => Some(manual::page(name)?),
         Some("yaml") => Some(reference_of_yaml()),
-        Some(topic) => subcommand_help(topic).or_else(|| reference_of_topic(topic)).or_else(|| reference_of(topic)),
+        Some(topic) => subcommand_help(topic, name)
+            .or_else(|| reference_of_topic(topic))
+            .or_else(|| reference_of(topic))
+            .or_else(|| manual::page(topic).ok()),
     };
     match (text, topic) {
         (Some(text), _) => print(format!("{}\n", text.trim_end())),
@@ -36,11 +42,13 @@ pub fn help(topic: Option<&str>, name: &str) -> Result<Verdict, Failure> {
     }
 }
 
-fn subcommand_help(name: &str) -> Option<String> {
+/// Returns the help of a subcommand, or of its own subcommand `inner` if it has that.
+fn subcommand_help(name: &str, inner: &str) -> Option<String> {
     let mut arguments = MasterArguments::command();
     // Without `build`, the usage line would lack the name of the program.
     arguments.build();
-    arguments.find_subcommand_mut(name).map(|command| command.render_help().to_string())
+    let command = arguments.find_subcommand(name)?;
+    Some(command.find_subcommand(inner).unwrap_or(command).clone().render_help().to_string())
 }
 
 /// Prints the bugs that `--plant` accepts, each with what it does wrong.

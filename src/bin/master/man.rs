@@ -29,7 +29,7 @@ const TEXT_WIDTH: usize = 71;
 /// Writes all pages into a directory, which is created if necessary. If a file is in the way, nothing is written.
 pub fn man(directory: &Path) -> Result<Verdict, Failure> {
     let pages: Vec<_> = pages().into_iter().map(|(name, text)| (directory.join(format!("{name}.1")), text)).collect();
-    if directory.exists() && !directory.is_dir() {
+    if directory.symlink_metadata().is_ok() && !directory.is_dir() {
         let text = format!("error: `{}` is not a directory; name a directory for the man pages", directory.display());
         return Err(Failure::Mistake(text));
     }

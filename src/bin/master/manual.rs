@@ -42,9 +42,8 @@ const PAGES: &[(&str, &str)] = pages![
 
 /// Explains the links in a page, which are written for a reader of the repository.
 const FOOTER: &str = "\
-To follow a link to NAME.md, run `master help manual NAME`. For cli.md, use
---help, and for commands.md, `master help commands`. Other links lead to files
-in the source repository of splitbrain.";
+To follow a link to NAME.md, run `master help manual NAME`. Other links and
+the files of examples are in the source repository of splitbrain.";
 
 /// Returns the names of all pages.
 pub fn names() -> impl Iterator<Item = &'static str> {
@@ -58,10 +57,17 @@ pub fn contents() -> String {
     format!("Pages of the manual. Use `master help manual NAME` to print one, as Markdown.\n\n{}", in_columns(&rows))
 }
 
-/// Returns a page. The name may have the extension that it has in links.
+/// Returns the name of the page that a link such as `scripts.md#output` leads to.
+pub fn name_in(link: &str) -> &str {
+    let file = link.split_once('#').map_or(link, |(file, _)| file);
+    file.strip_suffix(".md").unwrap_or(file)
+}
+
+/// Returns a page, without the comments for contributors. The name may be written as in a link.
 pub fn page(name: &str) -> Result<String, Failure> {
-    let stem = name.strip_suffix(".md").unwrap_or(name);
+    let stem = name_in(name);
     if let Some((_, text)) = PAGES.iter().find(|(known, _)| *known == stem) {
+        let text: String = text.split_inclusive('\n').filter(|line| !line.starts_with("<!--")).collect();
         return Ok(format!("{text}\n---\n{FOOTER}"));
     }
     let near = nearest(stem, names()).map_or_else(String::new, |near| format!("did you mean `{near}`? "));
