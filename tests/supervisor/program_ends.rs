@@ -59,13 +59,17 @@ fn folder() -> TempDir {
     folder
 }
 
-/// Returns what a script prints, in virtual time if this machine has that, and checks that it prints the same by the wall
-/// clock.
+/// Returns what a script prints, in virtual time if this machine has that, and checks that it prints the same in real time.
 fn said_in_both_times(script: &str) -> String {
+    said_in_both_times_after(script, |said| said)
+}
+
+/// Like [`said_in_both_times`], but `normalize` first removes from each output what may differ in real time.
+fn said_in_both_times_after(script: &str, normalize: fn(String) -> String) -> String {
     let folder = folder();
-    let said = |time| golden(&Run::start_in(folder.path(), &["--time", time], script).end());
-    let (first, by_the_wall) = (said("auto"), said("wall"));
-    assert_eq!(first.replace(" --time auto", ""), by_the_wall.replace(" --time wall", ""));
+    let said = |time| normalize(golden(&Run::start_in(folder.path(), &["--time", time], script).end()));
+    let (first, in_real_time) = (said("auto"), said("wall"));
+    assert_eq!(first.replace(" --time auto", ""), in_real_time.replace(" --time wall", ""));
     first
 }
 
@@ -130,7 +134,9 @@ exec c1 "python3 ask.py s3 greet"
 restart s3
 exec c1 "python3 ask.py s3 greet"
 "#;
-    insta::assert_snapshot!(said_in_both_times(script));
+    // In real time the command of line 11 may exit before the server does.
+    let normalize = |said: String| said.replace("standard input:12: s3 exited", "standard input:11: s3 exited");
+    insta::assert_snapshot!(said_in_both_times_after(script, normalize));
 }
 
 #[test]
