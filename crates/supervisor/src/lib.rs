@@ -8,7 +8,7 @@
 //! at the same times produce the same outputs.
 //!
 //! # The path of a syscall
-//! `stops.rs` looks it up in the table of `syscalls/mod.rs`, whose handler returns an `Action` or
+//! `stops.rs` looks it up in the table of `syscalls/mod.rs`, whose handler returns a `SyscallAction` or
 //! an errno. A thread that has to block stays in its ptrace stop, with a `Wait` that holds its
 //! registers. `scheduler.rs` wakes it when the cause is gone or the deadline has come.
 //!

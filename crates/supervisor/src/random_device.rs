@@ -11,7 +11,7 @@ use crate::ids::{Fd, Tid};
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::symbols::offset_of_function;
-use crate::thread::Action::{PassThrough, Rewrite};
+use crate::thread::SyscallAction::{PassThrough, Rewrite};
 use crate::thread::{Handled, OnExit};
 
 const LIBRARY: &str = "/libstdc++.so.";

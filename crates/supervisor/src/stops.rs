@@ -13,7 +13,7 @@ use crate::run_queue::MAX_STOPS_PER_TURN;
 use crate::state::{ExitReason, Supervisor};
 use crate::syscalls::handler_of;
 use crate::syscalls::read::is_read;
-use crate::thread::{Action, OnExit, Resume, WaitReason};
+use crate::thread::{OnExit, Resume, SyscallAction, WaitReason};
 use crate::time::Nanoseconds;
 use crate::tracing::{Signal, WaitStatus, wait_for};
 
@@ -114,29 +114,29 @@ impl Supervisor {
             let Some(handler) = handler_of(syscall.number()) else { return Ok(Some(Resume::Continue)) };
             (handler(self, tid, &syscall), restarted)
         };
-        let mut action = action.unwrap_or_else(|errno| Action::Return(failure(errno)));
+        let mut action = action.unwrap_or_else(|errno| SyscallAction::Return(failure(errno)));
         // A restarted syscall keeps its original deadline.
         match (&mut action, restarted) {
-            (Action::Block(_, deadline), Some(wait)) => *deadline = wait.deadline,
-            (Action::Rewrite(_, OnExit::CheckAttempt(attempt)), Some(wait)) => attempt.deadline = wait.deadline,
+            (SyscallAction::Block(_, deadline), Some(wait)) => *deadline = wait.deadline,
+            (SyscallAction::Rewrite(_, OnExit::CheckAttempt(attempt)), Some(wait)) => attempt.deadline = wait.deadline,
             _ => {}
         }
         self.apply(tid, syscall, action)
     }
 
-    fn apply(&mut self, tid: Tid, syscall: Registers, action: Action) -> io::Result<Option<Resume>> {
+    fn apply(&mut self, tid: Tid, syscall: Registers, action: SyscallAction) -> io::Result<Option<Resume>> {
         match action {
-            Action::PassThrough => return Ok(Some(Resume::Continue)),
-            Action::Return(result) => return Ok(Some(Resume::WithRegisters(syscall.returning(result)))),
-            Action::Rewrite(rewritten, on_exit) => {
+            SyscallAction::PassThrough => return Ok(Some(Resume::Continue)),
+            SyscallAction::Return(result) => return Ok(Some(Resume::WithRegisters(syscall.returning(result)))),
+            SyscallAction::Rewrite(rewritten, on_exit) => {
                 rewritten.store(tid)?;
                 return Ok(Some(Resume::ToSyscallStop(syscall, on_exit)));
             }
-            Action::Block(reason, deadline) => self.block_or_yield(tid, syscall, reason, deadline),
-            Action::Throttle { until, result } => {
+            SyscallAction::Block(reason, deadline) => self.block_or_yield(tid, syscall, reason, deadline),
+            SyscallAction::Throttle { until, result } => {
                 self.block_until(tid, syscall, WaitReason::Throttled, Some(until), result);
             }
-            Action::Unsupported(what) => {
+            SyscallAction::Unsupported(what) => {
                 let reason = format!("the program uses {what}, which virtual time does not support; use --time wall");
                 self.end = Some(ExitReason::Unsupported(reason));
             }

@@ -53,12 +53,12 @@ pub enum Resume {
 
 /// The result of a syscall handler. With an error the kernel skips the syscall, and the program
 /// gets that errno.
-pub type Handled = Result<Action, Errno>;
+pub type Handled = Result<SyscallAction, Errno>;
 
 /// What a handler decides to do with a syscall.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "an action is applied at once, and never stored")]
-pub enum Action {
+pub enum SyscallAction {
     /// The kernel executes it unchanged.
     PassThrough,
     /// The kernel executes it with these registers. At its exit the program's arguments are

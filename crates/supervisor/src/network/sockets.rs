@@ -21,7 +21,7 @@ use crate::network::udp::check_option;
 use crate::network::{ConnectionEvent, Listener, Network, Owner, Stage};
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
-use crate::thread::Action::{self, Block, PassThrough, Return, Rewrite};
+use crate::thread::SyscallAction::{self, Block, PassThrough, Return, Rewrite};
 use crate::thread::{Handled, OnExit, WaitReason};
 
 const WILDCARD: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
@@ -325,7 +325,7 @@ impl Supervisor {
     }
 
     /// Lets an `accept` proceed. On an IP socket, keeps the kernel from reporting an `AF_UNIX` peer.
-    pub fn accept(&self, tid: Tid, syscall: &Registers) -> Action {
+    pub fn accept(&self, tid: Tid, syscall: &Registers) -> SyscallAction {
         let [_, address, length, ..] = syscall.args();
         let Some(listener) = self.ip_socket(tid, syscall.fd()) else { return PassThrough };
         let (memory, size) = (self.memory(tid), self.network().socket(listener.cookie).encode(WILDCARD).len());

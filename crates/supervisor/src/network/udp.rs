@@ -36,7 +36,7 @@ use crate::network::sockets::{IpSocket, Sockaddr, Socket, or_localhost};
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
 use crate::syscalls::read::{ReadArgs, recv_flags};
-use crate::thread::Action::{PassThrough, Return, Rewrite};
+use crate::thread::SyscallAction::{PassThrough, Return, Rewrite};
 use crate::thread::{Handled, OnExit};
 
 /// The largest UDP payload in IPv4.

@@ -11,14 +11,14 @@ use crate::abi::{NULL, Plain as _, Rusage, Sembuf, SiginfoHead, Timespec};
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
-use crate::thread::Action::{self, PassThrough, Rewrite};
+use crate::thread::SyscallAction::{self, PassThrough, Rewrite};
 use crate::thread::{AttemptKind, Handled, NonblockingAttempt, OnExit, Resume, WaitReason};
 use crate::time::{ClockId, Nanoseconds};
 
 const WNOHANG: u64 = libc::WNOHANG as u64;
 
 /// Lets the kernel execute `nonblocking` in place of the program's syscall.
-pub fn attempt(nonblocking: Registers, deadline: Option<Nanoseconds>, kind: AttemptKind) -> Action {
+pub fn attempt(nonblocking: Registers, deadline: Option<Nanoseconds>, kind: AttemptKind) -> SyscallAction {
     Rewrite(nonblocking, OnExit::CheckAttempt(NonblockingAttempt { deadline, fd_sets: Vec::new(), kind }))
 }
 

@@ -11,7 +11,7 @@ use crate::abi::{Address, Plain as _, Timespec, Timeval, Timex, Timezone};
 use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::thread::Action::Return;
+use crate::thread::SyscallAction::Return;
 use crate::thread::{Handled, State};
 use crate::time::{ClockId, MICROSECOND, Nanoseconds, SECOND};
 

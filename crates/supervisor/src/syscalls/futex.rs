@@ -12,7 +12,7 @@ use crate::process::{Mapping, mapping_at};
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::date::ends_at_date;
-use crate::thread::Action::{Block, PassThrough, Return, Unsupported};
+use crate::thread::SyscallAction::{Block, PassThrough, Return, Unsupported};
 use crate::thread::{FutexKey, Handled, Wait, WaitReason};
 use crate::time::{ClockId, Nanoseconds};
 

@@ -31,7 +31,7 @@ use crate::network::{sockets, udp};
 use crate::random_device;
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::thread::{Action, Handled, WaitReason};
+use crate::thread::{Handled, SyscallAction, WaitReason};
 
 /// Decides what becomes of the syscall at whose entry a thread has stopped.
 type Handler = fn(&mut Supervisor, Tid, &Registers) -> Handled;
@@ -68,7 +68,7 @@ const fn enosys(number: i64) -> Syscall {
 
 /// A syscall that never returns. `stops.rs` handles it before it consults the table.
 const fn exit(number: i64) -> Syscall {
-    always(number, |_, _, _| Ok(Action::PassThrough))
+    always(number, |_, _, _| Ok(SyscallAction::PassThrough))
 }
 
 /// The syscalls at which every program stops.
@@ -87,7 +87,7 @@ pub const SYSCALLS: &[Syscall] = &[
     always(libc::SYS_nanosleep, time::nanosleep),
     always(libc::SYS_clock_nanosleep, time::clock_nanosleep),
     always(libc::SYS_sched_yield, time::sched_yield),
-    always(libc::SYS_pause, |_, _, _| Ok(Action::Block(WaitReason::Sleep, None))),
+    always(libc::SYS_pause, |_, _, _| Ok(SyscallAction::Block(WaitReason::Sleep, None))),
     always(libc::SYS_alarm, timers::alarm),
     always(libc::SYS_setitimer, timers::setitimer),
     always(libc::SYS_getitimer, timers::getitimer),
@@ -98,7 +98,7 @@ pub const SYSCALLS: &[Syscall] = &[
     always(libc::SYS_timer_settime, timers::timer_settime),
     always(libc::SYS_timer_gettime, timers::timer_gettime),
     always(libc::SYS_timer_delete, timers::timer_delete),
-    always(libc::SYS_timer_getoverrun, |_, _, _| Ok(Action::Return(0))),
+    always(libc::SYS_timer_getoverrun, |_, _, _| Ok(SyscallAction::Return(0))),
     // Blocking.
     always(libc::SYS_futex, futex::futex),
     always(libc::SYS_set_robust_list, futex::set_robust_list),

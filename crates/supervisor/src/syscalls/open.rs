@@ -15,7 +15,7 @@ use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::procfs::MAX_PATH_BYTES;
 use crate::syscalls::random::random_file;
-use crate::thread::Action::{self, PassThrough, Rewrite};
+use crate::thread::SyscallAction::{self, PassThrough, Rewrite};
 use crate::thread::{FileContent, Handled, OnExit};
 
 /// The JVM names a file here after its pid, which JVMs of concurrent runs would share.
@@ -57,7 +57,7 @@ fn create_substitute(
     syscall: &Registers,
     path_index: usize,
     content: FileContent,
-) -> Action {
+) -> SyscallAction {
     /// A sandbox denies `memfd_create`, to the supervisor as well as to its program.
     static HAS_MEMFD: LazyLock<bool> = LazyLock::new(|| memfd_create("probe", MemfdFlags::CLOEXEC).is_ok());
     let [path, flags] = [path_index, path_index + 1].map(|index| syscall.args()[index]);

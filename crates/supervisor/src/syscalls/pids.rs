@@ -6,7 +6,7 @@ use crate::abi::{CapHeader, Plain as _, field_address};
 use crate::ids::{Tid, VirtualPid};
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::thread::Action::{PassThrough, Return, Rewrite};
+use crate::thread::SyscallAction::{PassThrough, Return, Rewrite};
 use crate::thread::{Handled, OnExit, Patch};
 
 /// As an argument, 0 means the caller.

@@ -12,7 +12,7 @@ use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
 use crate::streams::is_readable;
 use crate::syscalls::blocking::attempt;
-use crate::thread::Action::{Block, PassThrough, Return, Rewrite};
+use crate::thread::SyscallAction::{Block, PassThrough, Return, Rewrite};
 use crate::thread::{AttemptKind, Handled, NonblockingAttempt, OnExit, Patch, Wait, WaitReason};
 use crate::time::Nanoseconds;
 

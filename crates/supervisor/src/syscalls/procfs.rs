@@ -12,7 +12,7 @@ use crate::abi::{Dirent64, Plain as _};
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::thread::Action::{PassThrough, Return, Rewrite};
+use crate::thread::SyscallAction::{PassThrough, Return, Rewrite};
 use crate::thread::{Handled, OnExit};
 use crate::time::{CLOCK_TICK, ClockId, SECOND, UPTIME_SECONDS};
 

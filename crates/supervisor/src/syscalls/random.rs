@@ -7,7 +7,7 @@ use crate::ids::Tid;
 use crate::random::Random;
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::thread::Action::Return;
+use crate::thread::SyscallAction::Return;
 use crate::thread::{FileContent, Handled};
 
 /// The most that one syscall returns.

@@ -17,7 +17,7 @@ use crate::process::fdinfo_field;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::streams::is_readable;
-use crate::thread::Action::{Block, PassThrough, Rewrite};
+use crate::thread::SyscallAction::{Block, PassThrough, Rewrite};
 use crate::thread::{Handled, OnExit, Resume, WaitReason};
 use crate::time::Nanoseconds;
 

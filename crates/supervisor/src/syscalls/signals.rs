@@ -16,7 +16,7 @@ use crate::ids::{Pid, Tid, VirtualPid};
 use crate::process::{fdinfo_field, has_handler};
 use crate::registers::{AfterHandler, Registers, failure};
 use crate::state::Supervisor;
-use crate::thread::Action::{self, PassThrough, Return, Rewrite};
+use crate::thread::SyscallAction::{self, PassThrough, Return, Rewrite};
 use crate::thread::{Handled, OnExit, Resume, Thread, Wait, WaitReason};
 use crate::tracing::{Signal, blocked_signals};
 
@@ -141,7 +141,7 @@ pub fn set_owner(supervisor: &mut Supervisor, _: Tid, syscall: &Registers) -> Ha
 
 impl Supervisor {
     /// Lets the kernel execute `rewritten`, which signals `recipients`, and prepares them for it.
-    fn send_signal(&mut self, sender: Tid, rewritten: Registers, recipients: &[Pid], signal: Signal) -> Action {
+    fn send_signal(&mut self, sender: Tid, rewritten: Registers, recipients: &[Pid], signal: Signal) -> SyscallAction {
         let sender = self.tasks[sender].pid;
         self.note_termination_request(sender, recipients, signal);
         let killed: Vec<_> =

@@ -7,7 +7,7 @@ use crate::abi::{Address, Plain as _, Rusage, Sysinfo, Timespec, Timeval, Timezo
 use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::thread::Action::{self, Block, Return, Rewrite, Throttle};
+use crate::thread::SyscallAction::{self, Block, Return, Rewrite, Throttle};
 use crate::thread::{Handled, OnExit, WaitReason};
 use crate::time::{CLOCK_TICK, ClockId, Nanoseconds, SECOND};
 
@@ -35,7 +35,7 @@ pub fn time(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
 }
 
 /// Returns `result`, after a pause until the given time if the clock demands one.
-fn return_after(pause: Option<Nanoseconds>, result: i64) -> Action {
+fn return_after(pause: Option<Nanoseconds>, result: i64) -> SyscallAction {
     pause.map_or(Return(result), |until| Throttle { until, result })
 }
 

@@ -17,7 +17,7 @@ use crate::process::fdinfo_field;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::streams::is_readable;
-use crate::thread::Action::{Return, Rewrite, Unsupported};
+use crate::thread::SyscallAction::{Return, Rewrite, Unsupported};
 use crate::thread::{Handled, OnExit};
 use crate::time::{ClockId, SECOND};
 use crate::timers::{EventfdId, OnClockJump, PosixTimer, Setting, Target, Timer, TimerId};
