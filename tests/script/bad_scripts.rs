@@ -483,6 +483,12 @@ fn jumps_of_a_clock_that_are_none() {
 }
 
 #[test]
+fn invalid_dates() {
+    let dates = ["today", "31.01.2030", "2030-01-31T12:00", "2030-02-30", "1969-01-01", "2030-01-31 12:00:00"];
+    insta::assert_snapshot!(dates.map(|date| refused(format!("date {date}\n"))).concat());
+}
+
+#[test]
 fn clocks_of_nobody() {
     let script = "clock\nclock 7 rate 2\nclock c1 jump +5s\nclock rate 2\nclock(1, rate)\nclok 1 rate 2\n";
     insta::assert_snapshot!(refused(format!("{NODES}{script}")));

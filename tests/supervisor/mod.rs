@@ -2,6 +2,8 @@
 
 mod any_program;
 #[cfg(target_arch = "x86_64")]
+mod clocks;
+#[cfg(target_arch = "x86_64")]
 mod compiled_programs;
 mod names;
 mod node_commands;

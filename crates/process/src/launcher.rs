@@ -198,13 +198,13 @@ impl Launcher {
 
     /// Returns the command line of the supervisor, without what is to run there.
     fn supervisor(&self) -> impl Iterator<Item = OsString> {
-        let Beginning { now, seed, incarnation } = self.beginning;
+        let Beginning { now, date, seed, incarnation } = self.beginning;
         // The supervisor ends a program that computes for ever before the master does, because it can say where.
         let step_limit = self.watchdog.limit().mul_f32(0.8).as_millis();
         let words = format!(
             "/proc/self/exe node --parent 0 supervise --node {} --now {} --seed {seed} --incarnation {} \
-             --step-limit {step_limit}",
-            self.name, now.0, incarnation.0
+             --step-limit {step_limit} --date {} --date-offset {}",
+            self.name, now.0, incarnation.0, date.start, date.offset
         );
         words.split(' ').map(OsString::from).collect::<Vec<_>>().into_iter()
     }

@@ -2,9 +2,9 @@
 //! themselves or through a shim.
 
 use serde_json::json;
-use splitbrain_core::base::{Incarnation, NodeName, limits};
+use splitbrain_core::base::{Incarnation, NodeDate, NodeName, limits};
 use splitbrain_core::wire::control::{Init, InitOk, Inspect, InspectOk, LOCKSTEP};
-use splitbrain_core::wire::envelope::{FIRST_CLIENT, MASTER, StepHeader, write_line};
+use splitbrain_core::wire::envelope::{FIRST_CLIENT, MASTER, StepHeader, add_date, write_line};
 use splitbrain_core::wire::json::write_json;
 use splitbrain_core::wire::supervisor::SupervisorEvent;
 use splitbrain_protocols::Consistency;
@@ -123,9 +123,14 @@ impl ProcessHost {
         }
     }
 
+    /// Returns the date for the line of a step. For any node but a supervisor it is the default, which is not written.
+    fn date_in(&self, header: StepHeader) -> NodeDate {
+        if self.is_supervised() { header.date } else { NodeDate::default() }
+    }
+
     /// Returns the line with `init` for a program with a shim or a supervisor. These read their own fields in the
     /// envelope, and give the program the body.
-    fn init_with_offer(&self, StepHeader { now, step }: StepHeader, init: &Init) -> Vec<u8> {
+    fn init_with_offer(&self, StepHeader { now, step, .. }: StepHeader, init: &Init) -> Vec<u8> {
         let offer = json!({"lockstep": LOCKSTEP, "seed": init.seed, "incarnation": init.incarnation});
         let (node, body, now) = (init.node_id, init_of_maelstrom(init), now.0);
         let source = if self.timekeeping == Timekeeping::Supervised { FIRST_CLIENT } else { MASTER };
@@ -235,7 +240,9 @@ impl ProcessHost {
 impl Host for ProcessHost {
     fn step(&mut self, header: StepHeader, input: StepInput<'_>, output: &mut StepOutput) -> Result<(), ProtocolError> {
         output.clear();
+        let date = self.date_in(header);
         input.write(&mut output.line, self.name, header);
+        add_date(&mut output.line, date);
         if let StepInput::Init(_) = input {
             self.pipes.begin_init(self.timekeeping);
         }
@@ -249,7 +256,11 @@ impl Host for ProcessHost {
                     self.pipes.send_rest(rest)?;
                 }
             }
-            StepInput::Init(init) if self.has_speaker() => self.pipes.send(&self.init_with_offer(header, init))?,
+            StepInput::Init(init) if self.has_speaker() => {
+                let mut line = self.init_with_offer(header, init);
+                add_date(&mut line, date);
+                self.pipes.send(&line)?;
+            }
             _ => self.pipes.send(&output.line)?,
         }
         let result = match input {
@@ -289,7 +300,9 @@ impl Host for ProcessHost {
             // its standard input would wait although it has an input.
             return false;
         }
+        let date = self.date_in(header);
         input.write(&mut self.ahead.lines, self.name, header);
+        add_date(&mut self.ahead.lines, date);
         true
     }
 
@@ -309,6 +322,10 @@ impl Host for ProcessHost {
 
     fn speaks_node_protocol(&self) -> bool {
         !self.has_speaker()
+    }
+
+    fn is_supervised(&self) -> bool {
+        self.timekeeping == Timekeeping::Supervised || self.events.is_some()
     }
 
     fn is_ready(&self) -> bool {

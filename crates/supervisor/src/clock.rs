@@ -5,9 +5,10 @@
 //! a pause that keeps growing. It touches no tracee.
 
 use rustix::io::Errno;
+use splitbrain_core::base::{Date, NodeDate};
 
 use crate::abi::Timespec;
-use crate::time::{ClockId, EPOCH_SECONDS, MICROSECOND, MILLISECOND, Nanoseconds, SECOND, UPTIME_SECONDS};
+use crate::time::{ClockId, MICROSECOND, MILLISECOND, Nanoseconds, SECOND, UPTIME_SECONDS};
 use crate::vdso::VdsoClock;
 
 /// How many empty polls, or reads of the clock, are free before they count as busy-waiting.
@@ -18,13 +19,15 @@ const NANOSECONDS_PER_NODE: Nanoseconds = 40;
 /// The clock of a node.
 ///
 /// 1. `now` never decreases.
-/// 2. `now` and `date_at_start` are whole microseconds, which is the master's unit. The nanoseconds
+/// 2. `now` and `date_origin` are whole microseconds, which is the master's unit. The nanoseconds
 ///    below that tell successive reads apart.
 #[derive(Debug)]
 pub(crate) struct Clock {
     now: Nanoseconds,
-    /// `CLOCK_REALTIME` when `now` was 0. It changes when the program sets the date.
-    date_at_start: Nanoseconds,
+    /// `CLOCK_REALTIME` minus `now`. It changes when the script or the program sets the date.
+    date_origin: Nanoseconds,
+    /// The date that the master has told last. `date_origin` includes its jumps.
+    master_date: NodeDate,
     /// Where this node's share of each microsecond starts.
     node_offset: Nanoseconds,
     /// The last value of the TSC.
@@ -47,12 +50,24 @@ impl Clock {
     pub fn new(node: u64) -> Self {
         Self {
             now: 0,
-            date_at_start: EPOCH_SECONDS * SECOND,
+            date_origin: Date::default().unix_seconds() * SECOND,
+            master_date: NodeDate::default(),
             node_offset: node % (MICROSECOND / NANOSECONDS_PER_NODE) * NANOSECONDS_PER_NODE,
             tsc: 0,
             polls: PollCounts::default(),
             throttled_reads: 0,
         }
+    }
+
+    /// Sets the date with which the node starts, before any process runs.
+    pub fn set_initial_date(&mut self, date: NodeDate) {
+        self.master_date = date;
+        self.date_origin = moved_origin(self.start_date(), date.offset);
+    }
+
+    /// Returns the date at which the run began. No jump changes it.
+    pub fn start_date(&self) -> Nanoseconds {
+        self.master_date.start.unix_seconds() * SECOND
     }
 
     pub fn now(&self) -> Nanoseconds {
@@ -70,7 +85,7 @@ impl Clock {
     }
 
     fn origin_of(&self, clock: ClockId) -> Nanoseconds {
-        if clock.is_realtime() { self.date_at_start } else { UPTIME_SECONDS * SECOND }
+        if clock.is_realtime() { self.date_origin } else { UPTIME_SECONDS * SECOND }
     }
 
     /// Returns how long it is until `deadline`; 0 if that has passed.
@@ -103,11 +118,21 @@ impl Clock {
     pub fn jump_to(&self, date: Nanoseconds) -> Result<ClockJump, Errno> {
         let new_origin = date.next_multiple_of(MICROSECOND).checked_sub(self.now);
         let new_origin = new_origin.filter(|origin| *origin >= UPTIME_SECONDS * SECOND).ok_or(Errno::INVAL)?;
-        Ok(ClockJump { old_origin: self.date_at_start, new_origin, now: self.now })
+        Ok(ClockJump { old_origin: self.date_origin, new_origin, now: self.now })
+    }
+
+    /// Notes the date in a step that begins at `time`. If the script has made it jump, advances to
+    /// `time`, and returns the jump. It adds to a date that the program has set.
+    pub fn take_master_jump(&mut self, time: Nanoseconds, date: NodeDate) -> Option<ClockJump> {
+        let by = date.offset.saturating_sub(std::mem::replace(&mut self.master_date, date).offset);
+        (by != 0).then(|| {
+            self.advance_to(time);
+            ClockJump { old_origin: self.date_origin, new_origin: moved_origin(self.date_origin, by), now: self.now }
+        })
     }
 
     pub fn apply_jump(&mut self, jump: ClockJump) {
-        self.date_at_start = jump.new_origin;
+        self.date_origin = jump.new_origin;
     }
 
     /// Returns the next value of the TSC, which runs at 2 GHz and never repeats.
@@ -129,7 +154,7 @@ impl Clock {
             max_reads: FREE_POLLS,
             node_offset: self.node_offset,
             blocks: self.polls.blocks,
-            is_date_set: self.date_at_start != EPOCH_SECONDS * SECOND,
+            date_origin: self.date_origin,
         }
     }
 
@@ -179,6 +204,12 @@ impl Clock {
     }
 }
 
+/// Moves an origin of `CLOCK_REALTIME`, but not beyond the dates that Linux accepts.
+fn moved_origin(origin: Nanoseconds, microseconds: i64) -> Nanoseconds {
+    let moved = origin.saturating_add_signed(microseconds.saturating_mul(MICROSECOND.cast_signed()));
+    moved.clamp(NodeDate::ORIGINS.start() * SECOND, NodeDate::ORIGINS.end() * SECOND)
+}
+
 fn round_up(time: Nanoseconds) -> Nanoseconds {
     time.div_ceil(MICROSECOND).saturating_mul(MICROSECOND)
 }
@@ -194,7 +225,14 @@ pub struct ClockJump {
 impl ClockJump {
     /// Moves a deadline so that it stays at its date. If the jump has skipped that, it is due now.
     pub fn shift(self, deadline: &mut Nanoseconds) {
-        *deadline = deadline.saturating_add(self.old_origin).saturating_sub(self.new_origin).max(self.now);
+        if *deadline != Nanoseconds::MAX {
+            *deadline = deadline.saturating_add(self.old_origin).saturating_sub(self.new_origin).max(self.now);
+        }
+    }
+
+    /// Returns by how much the new date is past that of a deadline which has not been shifted.
+    pub fn overshoot(self, deadline: Nanoseconds) -> Nanoseconds {
+        self.now.saturating_add(self.new_origin).saturating_sub(deadline.saturating_add(self.old_origin))
     }
 }
 
@@ -203,6 +241,8 @@ mod tests {
     use nix::libc;
 
     use super::*;
+
+    const EPOCH_SECONDS: u64 = 946_684_800;
 
     fn clock_at(time: Nanoseconds) -> Clock {
         let mut clock = Clock::new(0);
@@ -247,6 +287,22 @@ mod tests {
         deadlines.iter_mut().for_each(|deadline| jump.shift(deadline));
         assert_eq!(deadlines, [SECOND, 20 * SECOND]);
         assert_eq!(clock.jump_to(1_000 * SECOND).unwrap_err(), Errno::INVAL);
+    }
+
+    #[test]
+    fn jumps_of_the_script_add_to_the_date_of_the_program_and_stop_at_the_boot() {
+        let date = |seconds: i64| NodeDate { start: "1971-01-01".parse().unwrap(), offset: seconds * 1_000_000 };
+        let mut clock = Clock::new(0);
+        clock.set_initial_date(date(-5));
+        assert_eq!(clock.read(ClockId::REALTIME), 31_535_995 * SECOND);
+        assert!(clock.take_master_jump(SECOND, date(-5)).is_none());
+        clock.apply_jump(clock.jump_to(2_000 * SECOND).unwrap());
+        for (offset, shown) in [(5, 2_011), (-5_000, 1_001)] {
+            let jump = clock.take_master_jump(SECOND, date(offset)).unwrap();
+            clock.apply_jump(jump);
+            assert_eq!(clock.read(ClockId::REALTIME), shown * SECOND);
+        }
+        assert_eq!([clock.read(ClockId::MONOTONIC), clock.start_date()], [1_001 * SECOND, 31_536_000 * SECOND]);
     }
 
     #[test]

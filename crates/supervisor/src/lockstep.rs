@@ -7,7 +7,7 @@ use std::process::{ExitCode, Stdio};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use splitbrain_container::die_of;
-use splitbrain_core::base::{Draw, NodeName, beginning, limits};
+use splitbrain_core::base::{Draw, NodeDate, NodeName, beginning, limits};
 use splitbrain_core::wire::envelope::{CLOCK, GiveUp, MASTER};
 use splitbrain_core::wire::supervisor::SupervisorEvent;
 
@@ -26,6 +26,8 @@ struct Line<'a> {
     /// The node's clock in microseconds, and the number of the step; absent from queries.
     now: Option<u64>,
     step: Option<u64>,
+    #[serde(default)]
+    date: NodeDate,
     #[serde(borrow)]
     body: &'a RawValue,
 }
@@ -37,6 +39,8 @@ pub struct SupervisedNode {
     pub name: NodeName,
     /// When the program starts, in microseconds.
     pub now: u64,
+    /// The date at which the run began, and the node's jumps so far.
+    pub date: NodeDate,
     /// The seed of the run.
     pub seed: u64,
     /// How often the node has been restarted.
@@ -73,17 +77,18 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
     let mut has_started = false;
     for line in io::stdin().lock().lines() {
         let line = line?;
-        let Line { src, dest, now, step, body } = serde_json::from_str(&line)?;
+        let Line { src, dest, now, step, date, body } = serde_json::from_str(&line)?;
         let Some(step) = step else {
             output.reject_query(body)?;
             continue;
         };
+        let now = now.unwrap_or(0);
+        supervisor.follow_date(now * MICROSECOND, date);
         if supervisor.network.is_some() {
             supervisor.on_control_message(src, body, &mut output)?;
         } else if src != CLOCK {
             supervisor.feed_stdin(&format!("{{\"src\":\"{src}\",\"dest\":\"{dest}\",\"body\":{body}}}\n"));
         }
-        let now = now.unwrap_or(0);
         let deadline = supervisor.run_until_idle(now * MICROSECOND)?;
         output.bytes.append(&mut supervisor.streams.take_output()?);
         supervisor.log_late_output()?;
@@ -138,6 +143,7 @@ fn start(node: &SupervisedNode, rng_seed: Draw) -> io::Result<Supervisor> {
     let SupervisedNode { name, incarnation, step_limit, argv, network, .. } = node;
     let (mut supervisor, [input, output]) =
         Supervisor::new(u64::from(name.number), *incarnation, rng_seed, *step_limit)?;
+    supervisor.clock.set_initial_date(node.date);
     if let Some(config) = network {
         supervisor.network = Some(Network::new(config.clone(), rng_seed.below(u64::MAX))?);
         if !argv.is_empty() {

@@ -11,8 +11,6 @@ pub const SECOND: Nanoseconds = 1_000_000_000;
 /// The unit of `times` and of `/proc/PID/stat`: `USER_HZ` is 100.
 pub const CLOCK_TICK: Nanoseconds = SECOND / 100;
 
-/// `CLOCK_REALTIME` at the start of every run: the first second of 2000.
-pub const EPOCH_SECONDS: u64 = 946_684_800;
 /// `CLOCK_MONOTONIC` at the start of every run. It is not 0, because programs subtract from it.
 pub const UPTIME_SECONDS: u64 = 1_000;
 

@@ -1,9 +1,11 @@
 //! The table of a node's timers: interval timers, POSIX timers and timerfds.
 //!
-//! It holds state only. `syscalls/timers.rs` has the syscalls, and delivers the expirations.
+//! `syscalls/timers.rs` has the syscalls, and delivers the expirations. Only a jump of the date makes a
+//! timerfd readable here.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
+use std::io::Write as _;
 
 use crate::clock::ClockJump;
 use crate::ids::{Pid, Tid};
@@ -18,6 +20,10 @@ pub struct Timers {
     /// The timer with the id 1 comes first.
     posix_timers: Vec<PosixTimer>,
     timerfd_clocks: BTreeMap<EventfdId, ClockId>,
+    /// The timerfds that a jump of the date has cancelled, until they are read or set.
+    cancelled: BTreeSet<EventfdId>,
+    /// The periodic timers that are due because of a jump, with how much of the next interval it has skipped.
+    skipped: Vec<(Target, Nanoseconds)>,
 }
 
 /// The id that `timer_create` returns.
@@ -52,14 +58,14 @@ pub(crate) enum Target {
     Timerfd(EventfdId),
 }
 
-/// What happens to a timer when the program sets the date.
+/// What happens to a timer when the date jumps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnClockJump {
     /// Nothing: the timer is relative, or its clock is monotonic.
     Ignore,
     /// It still expires at the date that it was given.
     KeepDate,
-    /// It has asked to be cancelled, with `TFD_TIMER_CANCEL_ON_SET`.
+    /// It keeps its date, and the next read fails with `ECANCELED`: `TFD_TIMER_CANCEL_ON_SET`.
     Cancel,
 }
 
@@ -90,6 +96,10 @@ impl Timers {
 
     pub fn disarm(&mut self, target: Target) {
         self.armed.retain(|timer| timer.target != target);
+        self.take_skipped(target);
+        if let Target::Timerfd(id) = target {
+            self.take_cancelled(id);
+        }
     }
 
     /// Disarms the timers that signal a process. Its timerfds may be open in other processes.
@@ -112,19 +122,45 @@ impl Timers {
 
     /// Moves a timer that has fired on by its interval, or disarms it if it has none.
     pub fn rearm(&mut self, target: Target) {
+        let skipped = self.take_skipped(target);
         match self.armed.iter_mut().find(|timer| timer.target == target) {
-            Some(timer) if timer.interval > 0 => timer.deadline = timer.deadline.saturating_add(timer.interval),
-            _ => self.disarm(target),
+            Some(timer) if timer.interval > 0 => {
+                timer.deadline = timer.deadline.saturating_add(timer.interval - skipped)
+            }
+            _ => self.armed.retain(|timer| timer.target != target),
         }
     }
 
-    pub fn any_cancels_on_clock_jump(&self) -> bool {
-        self.armed.iter().any(|timer| timer.on_clock_jump == OnClockJump::Cancel)
+    fn take_skipped(&mut self, target: Target) -> Nanoseconds {
+        self.skipped.extract_if(.., |(other, _)| *other == target).last().map_or(0, |(_, skipped)| skipped)
     }
 
+    /// Keeps absolute timers at their dates. A periodic one keeps its phase, and as a timerfd it
+    /// counts the expirations that the jump has skipped.
     pub fn apply_jump(&mut self, jump: ClockJump) {
-        let timers = self.armed.iter_mut().filter(|timer| timer.on_clock_jump == OnClockJump::KeepDate);
-        timers.for_each(|timer| jump.shift(&mut timer.deadline));
+        for timer in self.armed.iter_mut().filter(|timer| timer.on_clock_jump != OnClockJump::Ignore) {
+            let overshoot = jump.overshoot(timer.deadline);
+            jump.shift(&mut timer.deadline);
+            let mut count = 0;
+            if timer.interval > 0 && overshoot > 0 {
+                count = overshoot / timer.interval;
+                self.skipped.push((timer.target, overshoot % timer.interval));
+            }
+            if let (OnClockJump::Cancel, Target::Timerfd(id)) = (timer.on_clock_jump, timer.target) {
+                self.cancelled.insert(id);
+                count += 1;
+            }
+            if let Some(mut eventfd) = timer.eventfd.as_ref().filter(|_| count > 0) {
+                // This fails only if the counter is at its maximum.
+                let _ = eventfd.write_all(&count.to_le_bytes());
+            }
+        }
+    }
+
+    /// Returns whether a jump has cancelled a timerfd since it was last read or set. If so, a read
+    /// has to empty its eventfd, and fail with `ECANCELED`.
+    pub fn take_cancelled(&mut self, id: EventfdId) -> bool {
+        self.cancelled.remove(&id)
     }
 
     /// Returns the id that the next POSIX timer will have.
@@ -146,5 +182,56 @@ impl Timers {
 
     pub fn timerfd_clock(&self, id: EventfdId) -> Option<ClockId> {
         self.timerfd_clocks.get(&id).copied()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Read as _, pipe};
+    use std::os::fd::OwnedFd;
+
+    use super::*;
+    use crate::clock::Clock;
+    use crate::time::SECOND;
+
+    const ID: EventfdId = EventfdId(7);
+
+    /// Arms a timerfd for 10 s, and moves the date ahead. Returns the timers, and what was written to the eventfd.
+    fn after_jump(on_clock_jump: OnClockJump, interval: Nanoseconds, by: Nanoseconds) -> (Timers, Option<u64>) {
+        let ((mut reader, writer), clock, mut timers) = (pipe().unwrap(), Clock::new(0), Timers::default());
+        let eventfd = Some(File::from(OwnedFd::from(writer)));
+        timers.arm(Timer { target: Target::Timerfd(ID), deadline: 10 * SECOND, interval, on_clock_jump, eventfd });
+        timers.apply_jump(clock.jump_to(clock.start_date() + by).unwrap());
+        timers.armed[0].eventfd = None;
+        let mut count = [0; 8];
+        (timers, reader.read_exact(&mut count).ok().map(|()| u64::from_le_bytes(count)))
+    }
+
+    fn next_seconds(timers: &Timers) -> Option<u64> {
+        timers.next().map(|timer| timer.deadline / SECOND)
+    }
+
+    #[test]
+    fn a_periodic_timer_keeps_its_phase_and_counts_what_a_jump_skips() {
+        let (mut timers, count) = after_jump(OnClockJump::KeepDate, 10 * SECOND, 43 * SECOND);
+        assert_eq!((next_seconds(&timers), count), (Some(0), Some(3)));
+        for seconds in [7, 17] {
+            timers.rearm(Target::Timerfd(ID));
+            assert_eq!(next_seconds(&timers), Some(seconds));
+        }
+        let (timers, count) = after_jump(OnClockJump::Ignore, 10 * SECOND, 43 * SECOND);
+        assert_eq!((next_seconds(&timers), count), (Some(10), None));
+    }
+
+    #[test]
+    fn a_timerfd_is_cancelled_until_it_is_read_or_set() {
+        let (mut timers, count) = after_jump(OnClockJump::Cancel, 0, SECOND);
+        assert_eq!((next_seconds(&timers), count), (Some(9), Some(1)));
+        timers.rearm(Target::Timerfd(ID));
+        assert_eq!([timers.take_cancelled(ID), timers.take_cancelled(ID)], [true, false]);
+        let (mut timers, _) = after_jump(OnClockJump::Cancel, 0, SECOND);
+        timers.disarm(Target::Timerfd(ID));
+        assert!(!timers.take_cancelled(ID));
+        assert!(!after_jump(OnClockJump::KeepDate, 0, SECOND).0.take_cancelled(ID));
     }
 }

@@ -8,7 +8,7 @@ use object::{Object as _, ObjectSymbol as _};
 
 use crate::abi::{Address, field_address, plain_structs};
 use crate::memory::AddressSpace;
-use crate::time::{EPOCH_SECONDS, MICROSECOND, Nanoseconds, SECOND, UPTIME_SECONDS};
+use crate::time::{MICROSECOND, Nanoseconds, SECOND, UPTIME_SECONDS};
 
 const MAX_VDSO_BYTES: usize = 1 << 14;
 
@@ -16,12 +16,13 @@ plain_structs! {
     /// What the replacements read. Their code has the offsets of these fields.
     pub struct VdsoData {
         pub monotonic_seconds: u64,
-        pub nanoseconds: u64,
+        pub monotonic_nanoseconds: u64,
         pub reads: u64,
         pub max_reads: u64,
         pub node_offset: u64,
         pub realtime_seconds: u64,
-        pub microseconds: u64,
+        pub realtime_nanoseconds: u64,
+        pub realtime_microseconds: u64,
     }
 }
 
@@ -44,14 +45,14 @@ const CLOCK_GETTIME: &[u8] = &[
     0x48, 0x3d, 0xe7, 0x03, 0x00, 0x00, // cmp rax, 999
     0x76, 0x05, //                         jbe below
     0xb8, 0xe7, 0x03, 0x00, 0x00, //       mov eax, 999
-    0x49, 0x03, 0x40, 0x08, //             below: add rax, [r8+8]
-    0x48, 0x89, 0x46, 0x08, //             mov [rsi+8], rax
-    0xb8, 0x21, 0x09, 0x00, 0x00, //       mov eax, 0x921      realtime clocks
-    0x0f, 0xa3, 0xf8, //                   bt eax, edi
-    0x49, 0x8b, 0x00, //                   mov rax, [r8]       monotonic_seconds
+    0xb9, 0x21, 0x09, 0x00, 0x00, //       below: mov ecx, 0x921   realtime clocks
+    0x0f, 0xa3, 0xf9, //                   bt ecx, edi
     0x73, 0x04, //                         jnc known
-    0x49, 0x8b, 0x40, 0x28, //             mov rax, [r8+40]    realtime_seconds
-    0x48, 0x89, 0x06, //                   known: mov [rsi], rax
+    0x49, 0x83, 0xc0, 0x28, //             add r8, 40          from monotonic_ to realtime_
+    0x49, 0x03, 0x40, 0x08, //             known: add rax, [r8+8]  nanoseconds
+    0x48, 0x89, 0x46, 0x08, //             mov [rsi+8], rax
+    0x49, 0x8b, 0x00, //                   mov rax, [r8]       seconds
+    0x48, 0x89, 0x06, //                   mov [rsi], rax
     0x31, 0xc0, //                         xor eax, eax
     0xc3, //                               ret
     0xb8, 0xe4, 0x00, 0x00, 0x00, //       slow: mov eax, 228
@@ -70,7 +71,7 @@ const GETTIMEOFDAY: &[u8] = &[
     0x49, 0x89, 0x40, 0x10, //       mov [r8+16], rax
     0x49, 0x8b, 0x40, 0x28, //       mov rax, [r8+40]    realtime_seconds
     0x48, 0x89, 0x07, //             mov [rdi], rax
-    0x49, 0x8b, 0x40, 0x30, //       mov rax, [r8+48]    microseconds
+    0x49, 0x8b, 0x40, 0x38, //       mov rax, [r8+56]    realtime_microseconds
     0x48, 0x89, 0x47, 0x08, //       mov [rdi+8], rax
     0x31, 0xc0, //                   xor eax, eax
     0x48, 0x85, 0xf6, //             test rsi, rsi
@@ -137,9 +138,8 @@ pub struct VdsoClock {
     pub node_offset: Nanoseconds,
     /// How often threads had blocked when `max_reads` was set.
     pub blocks: u64,
-    /// Whether the program has set the date. The vDSO knows only the initial one, so it then makes
-    /// a syscall for each read.
-    pub is_date_set: bool,
+    /// `CLOCK_REALTIME` minus `now`.
+    pub date_origin: Nanoseconds,
 }
 
 impl VdsoClock {
@@ -155,15 +155,16 @@ impl VdsoClock {
     }
 
     pub fn store(&self, memory: &AddressSpace, address: Address) {
-        let (seconds, nanoseconds) = (self.now / SECOND, self.now % SECOND);
+        let date = self.now.saturating_add(self.date_origin);
         let data = VdsoData {
-            monotonic_seconds: seconds + UPTIME_SECONDS,
-            nanoseconds,
+            monotonic_seconds: self.now / SECOND + UPTIME_SECONDS,
+            monotonic_nanoseconds: self.now % SECOND,
             reads: self.reads,
-            max_reads: if self.is_date_set { 0 } else { self.max_reads },
+            max_reads: self.max_reads,
             node_offset: self.node_offset,
-            realtime_seconds: seconds + EPOCH_SECONDS,
-            microseconds: nanoseconds / MICROSECOND,
+            realtime_seconds: date / SECOND,
+            realtime_nanoseconds: date % SECOND,
+            realtime_microseconds: date % SECOND / MICROSECOND,
         };
         memory.poke(address, &data);
     }

@@ -90,6 +90,8 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
             let seed = read(&words.value_of("--seed")?)?;
             let incarnation = read(&words.value_of("--incarnation")?)?;
             let step_limit = read(&words.value_of("--step-limit")?)?;
+            let start = read(&words.value_of("--date")?)?;
+            let date = splitbrain_core::base::NodeDate { start, offset: read(&words.value_of("--date-offset")?)? };
             let network = match words.optional("--address")? {
                 Some(address) => Some(supervisor::NetworkConfig {
                     address: read(&address)?,
@@ -101,7 +103,16 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
                 None => None,
             };
             let argv = words.command()?;
-            return supervisor::supervise(&SupervisedNode { name, now, seed, incarnation, step_limit, argv, network });
+            return supervisor::supervise(&SupervisedNode {
+                name,
+                now,
+                date,
+                seed,
+                incarnation,
+                step_limit,
+                argv,
+                network,
+            });
         }
         #[cfg(target_arch = "x86_64")]
         "test-supervisor" => supervisor::test_supervisor()?,

@@ -3,6 +3,7 @@
 import ctypes
 import errno
 import os
+import select
 import signal
 import struct
 import sys
@@ -136,6 +137,7 @@ if sys.argv[1] == "supervisor":
     other_syscalls_set_the_date()
     for step in 4, -5, 1000:
         only_absolute_timers_follow_the_date(step)
-    timerfd(3, 2_000_000_000)
-    assert syscall(ADJTIMEX, timex(ADJ_SETOFFSET, 1)) == -errno.EPERM
+    cancelled = timerfd(3, 2_000_000_000)
+    assert syscall(ADJTIMEX, timex(ADJ_SETOFFSET, 1)) == 0
+    assert select.select([cancelled], [], [], 0)[0]
 print("all checks have passed", file=sys.stderr)

@@ -77,7 +77,8 @@ fn a_program_for_maelstrom_in_virtual_time() {
     assert_refuses_what_needs_reports(MAELSTROM, "virtual");
     assert_wipes_maelstrom_program("virtual");
     let output = run(&format!("{MAELSTROM}clock s1 jump +60s\nclock s1 rate 2\nwait 61s\n{PROBE}"), "virtual");
-    assert_says(&output, 0, "\"minutes\":3");
+    // The probe reads the monotonic clock, which follows only the rate.
+    assert_says(&output, 0, "\"minutes\":2");
 }
 
 #[needs(python3)]

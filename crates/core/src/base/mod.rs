@@ -2,7 +2,9 @@
 //!
 //! Nothing here imports another module.
 
+pub mod certificate_errors;
 pub mod clock_rate;
+pub mod date;
 pub mod dice;
 pub mod draw;
 pub mod identity;
@@ -21,6 +23,7 @@ pub mod verdict;
 pub mod wrap;
 
 pub use clock_rate::ClockRate;
+pub use date::{Date, NodeDate};
 pub use dice::Dice;
 pub use draw::Draw;
 pub use identity::{Incarnation, NodeKind, NodeName, NotANodeName};

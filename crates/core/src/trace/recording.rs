@@ -50,7 +50,7 @@ impl RecordingLines {
     /// Begins the recording of a node.
     #[must_use]
     pub fn new(node: NodeName) -> Self {
-        Self { node, step: StepHeader { now: Time(0), step: 0 }, event: 0, line: JsonLine::default() }
+        Self { node, step: StepHeader::new(Time(0), 0), event: 0, line: JsonLine::default() }
     }
 
     /// Returns the first line.
@@ -66,7 +66,7 @@ impl RecordingLines {
     /// Returns the line for the first input.
     pub fn started(&mut self, start: &MachineStart) -> &[u8] {
         let MachineStart { at, protocol, revision, setup, session, records } = start;
-        self.step = StepHeader { now: *at, step: 1 };
+        self.step = StepHeader::new(*at, 1);
         let line = self.begin("started").field("incarnation", setup.incarnation).field("protocol", protocol);
         let line = line.field_if_any("revision", *revision).field("setup", setup).field_if_any("session", *session);
         line.field("records", records).end()
@@ -74,7 +74,7 @@ impl RecordingLines {
 
     /// Returns the line for a later input, which `write` writes as a line of the node protocol.
     pub fn step(&mut self, now: Time, write: impl FnOnce(&mut Vec<u8>, NodeName, StepHeader)) -> &[u8] {
-        self.step = StepHeader { now, step: self.step.step + 1 };
+        self.step = StepHeader::new(now, self.step.step + 1);
         let mut input = Vec::new();
         write(&mut input, self.node, self.step);
         self.begin("step").line("line", &input).end()

@@ -11,8 +11,8 @@ use memchr::memmem;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use crate::base::{NodeName, Span, Time};
-use crate::wire::json::{ObjectWriter, parse_whole, split_near, write_number};
+use crate::base::{NodeDate, NodeName, Span, Time};
+use crate::wire::json::{ObjectWriter, parse_whole, split_near, write_json, write_number};
 use crate::wire::state::StateChange;
 
 /// The name of the pseudo-node for time. It receives `set_timer`, `cancel_timer` and `done`, and sends `timer`.
@@ -32,6 +32,9 @@ pub struct LineToNode<'a> {
     pub now: Option<Time>,
     /// The number of the step, from 1 in each incarnation; absent from inspections.
     pub step: Option<u64>,
+    /// The date of a node under the supervisor; absent from the lines of other nodes, and if it is the default.
+    #[serde(default)]
+    pub date: NodeDate,
     /// The message. If [`LineToNode::read_common`] parsed the line, the text up to the last brace, whose JSON is not
     /// checked yet.
     #[serde(borrow, deserialize_with = "raw_text")]
@@ -55,7 +58,7 @@ impl<'a> LineToNode<'a> {
         let body = rest.strip_prefix(r#""body":"#)?.strip_suffix('}').filter(|body| body.starts_with('{'))?;
         let (now, step) = (Some(Time(now.parse().ok()?)), Some(step.parse().ok()?));
         // An escape in the sender's name would have to be decoded: the JSON parser does that.
-        (!src.contains('\\')).then_some(Self { src: Cow::Borrowed(src), now, step, body })
+        (!src.contains('\\')).then_some(Self { src: Cow::Borrowed(src), now, step, date: NodeDate::default(), body })
     }
 }
 
@@ -192,13 +195,37 @@ impl Done {
     }
 }
 
-/// The two fields that make a line to a node a step.
+/// The fields that make a line to a node a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StepHeader {
     /// The node's clock.
     pub now: Time,
     /// The number of the step.
     pub step: u64,
+    /// The node's date. Only a supervisor is told of it, by [`add_date`].
+    pub date: NodeDate,
+}
+
+impl StepHeader {
+    /// Returns the header for a node without a date.
+    #[must_use]
+    pub fn new(now: Time, step: u64) -> Self {
+        Self { now, step, date: NodeDate::default() }
+    }
+}
+
+/// Adds the field `date` to the envelope of the last line in `lines`, unless the date is the default.
+///
+/// # Panics
+/// If `lines` does not end with an envelope and a newline.
+pub fn add_date(lines: &mut Vec<u8>, date: NodeDate) {
+    if date != NodeDate::default() {
+        assert!(lines.ends_with(b"}\n"), "the line is complete");
+        lines.truncate(lines.len() - 2);
+        lines.extend_from_slice(br#","date":"#);
+        write_json(lines, &date);
+        lines.extend_from_slice(b"}\n");
+    }
 }
 
 /// The sender or the recipient of a line.
@@ -296,7 +323,7 @@ mod tests {
     #[test]
     fn a_step_goes_down_with_time_and_number() {
         let mut line = Vec::new();
-        let header = StepHeader { now: Time(150_000), step: 41 };
+        let header = StepHeader::new(Time(150_000), 41);
         write_step(&mut line, "s2", NodeName::server(1), header, |out| out.extend_from_slice(b"{}"));
         assert_eq!(
             String::from_utf8(line).unwrap(),
@@ -308,7 +335,7 @@ mod tests {
     #[test]
     fn a_step_is_read_as_it_is_written() {
         let mut line = Vec::new();
-        let header = StepHeader { now: Time(7), step: 2 };
+        let header = StepHeader::new(Time(7), 2);
         write_step(&mut line, "s2", NodeName::server(1), header, |out| {
             out.extend_from_slice(br#"{"type":"x","a":"}"}"#);
         });
@@ -317,7 +344,7 @@ mod tests {
         assert!(LineToNode::read_common(line.trim_end()).is_some() && LineToNode::read_common(&loose).is_none());
         for line in [line.trim_end(), &loose] {
             let read = LineToNode::read_common(line).map_or_else(|| serde_json::from_str(line), Ok);
-            let LineToNode { src, now, step, body } = read.unwrap();
+            let LineToNode { src, now, step, body, .. } = read.unwrap();
             assert_eq!((&*src, now, step), ("s2", Some(Time(7)), Some(2)), "{line}");
             assert_eq!(body.replace(" : ", ":"), r#"{"type":"x","a":"}"}"#);
         }
@@ -326,6 +353,18 @@ mod tests {
         {
             assert!(LineToNode::read_common(line).is_none(), "{line}");
         }
+    }
+
+    #[test]
+    fn a_date_is_added_unless_it_is_the_default() {
+        let mut line = Vec::new();
+        write_step(&mut line, "s2", NodeName::server(1), StepHeader::new(Time(7), 2), |out| out.extend(b"{}"));
+        let date = NodeDate { start: "2030-01-31".parse().unwrap(), offset: -5 };
+        add_date(&mut line, NodeDate::default());
+        add_date(&mut line, date);
+        let line = String::from_utf8(line).unwrap();
+        assert!(line.ends_with("\"body\":{},\"date\":{\"start\":\"2030-01-31\",\"offset\":-5}}\n"), "{line}");
+        assert_eq!(serde_json::from_str::<LineToNode<'_>>(&line).unwrap().date, date);
     }
 
     #[test]

@@ -52,6 +52,9 @@ two_texts! {
         ClockInRealTime(node: NodeName) =>
             frozen("`clock` did nothing: {node} runs in real time, and reads the clock of the host")
             message("`clock` had no effect: {node} runs in real time and reads the host's clock")
+        DateIgnored(server: NodeName) =>
+            frozen("`date` has no effect on {server}, which does not run under the supervisor in virtual time")
+            message("`date` has no effect on {server}, which does not run under the supervisor in virtual time")
         DiskExit(node: NodeName, cause: DiskExitCause) =>
             frozen("{} ended by itself, {}", node.in_words(), cause.frozen())
             message("{} exited {cause}", node.in_words())

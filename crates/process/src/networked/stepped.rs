@@ -78,6 +78,10 @@ impl Host for SteppedHost {
         false
     }
 
+    fn is_supervised(&self) -> bool {
+        true
+    }
+
     fn is_ready(&self) -> bool {
         self.readiness.is_ready()
     }

@@ -153,7 +153,7 @@ impl LineNode {
         let malformed = |reason: String| NodeError::malformed(line, reason);
         let malformed_json = |error: serde_json::Error| malformed(error.to_string());
         let kind = kind_of(down.body).map_err(malformed_json)?;
-        let header = down.now.zip(down.step).map(|(now, step)| StepHeader { now, step });
+        let header = down.now.zip(down.step).map(|(now, step)| StepHeader::new(now, step));
         self.output.clear();
         let Some(name) = self.name else {
             if kind != "init" {

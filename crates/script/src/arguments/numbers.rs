@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use splitbrain_core::base::offset::NotAnOffset;
-use splitbrain_core::base::{ClockRate, Offset, Span, decimal, limits, parse_decimal};
+use splitbrain_core::base::{ClockRate, Date, Offset, Span, decimal, limits, parse_decimal};
 
 use crate::arguments::kind::{ReadValue, parameter_kinds, with_text};
 use crate::arguments::reader::ArgumentReader;
@@ -46,6 +46,8 @@ parameter_kinds! {
     };
     /// A length of time with a sign, such as `+5s` or `-200ms`.
     Jump: Offset, Word => |reader, _, word| reader.jump(word);
+    /// A date in UTC, such as `2030-01-31` or `2030-01-31T12:00:00Z`.
+    CalendarDate: Date, Word => |reader, _, word| reader.scalar(word, word.text.parse::<Date>(), "is not a valid date");
     /// A percentage from `0%` to `100%`, with at most four decimal places, in millionths.
     Percent: u64, Word => |reader, _, word| match Percent::parse(word.text) {
         Some(millionths) => Some((millionths, Percent::text(millionths))),

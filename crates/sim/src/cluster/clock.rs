@@ -7,12 +7,17 @@
 //! 1. Between two changes the clock never goes back.
 //! 2. The clock shows whole microseconds. The fraction that it does not show is less than one.
 //!
+//! A node under the supervisor also has a date. There a jump moves only the date, as under Linux, and a rate applies to
+//! both.
+//!
 //! Deliberately missing: timers, which `simulation/timers.rs` moves.
 
-use splitbrain_core::base::{ClockRate, Offset, Span, Time};
+use splitbrain_core::base::{ClockRate, NodeDate, Offset, Span, Time};
 use splitbrain_core::fault::{ClockFault, TrackedFault, UnusedFault};
+use splitbrain_core::wire::envelope::StepHeader;
 use splitbrain_core::wording::NoEffect;
 
+use crate::cluster::hosts::Host;
 use crate::cluster::queue::DueTime;
 
 /// The number of parts of a microsecond. Rates are in millionths.
@@ -106,6 +111,11 @@ impl Clock {
 #[derive(Debug, Default)]
 pub struct NodeClock {
     clock: Clock,
+    date: NodeDate,
+    /// Whether the node sees `date`, which then takes the jumps.
+    has_date: bool,
+    /// The date in the node's last step.
+    shown_date: NodeDate,
     /// By how much jumps back have delayed timers, less what later jumps ahead have made up for.
     delay_of_timers: Span,
     /// The faults that have made the clock wrong, and when, as long as no step and no timer has depended on it.
@@ -113,10 +123,39 @@ pub struct NodeClock {
 }
 
 impl NodeClock {
-    /// Returns whether the clock shows the master's time, and will continue to do so.
+    /// Creates a correct clock.
+    #[must_use]
+    pub fn new(date: NodeDate) -> Self {
+        Self { date, shown_date: date, ..Self::default() }
+    }
+
+    /// Returns whether the clock shows the master's time and date, and will continue to do so.
     #[must_use]
     pub fn is_true(&self) -> bool {
-        self.clock.is_true()
+        self.clock.is_true() && self.date.offset == 0
+    }
+
+    /// Returns the date, which only a node under the supervisor sees.
+    #[must_use]
+    pub fn date(&self) -> NodeDate {
+        self.date
+    }
+
+    /// Returns whether jumps move the date, and not the clock.
+    #[must_use]
+    pub fn has_date(&self) -> bool {
+        self.has_date
+    }
+
+    /// Decides what later jumps move, when the node has started.
+    pub fn follow(&mut self, host: &dyn Host) {
+        self.has_date = host.is_supervised();
+    }
+
+    /// Returns whether the date has jumped since the node's last step.
+    #[must_use]
+    pub fn has_unseen_date_jump(&self) -> bool {
+        self.date != self.shown_date
     }
 
     /// Returns whether timers may take another time than they were set for. A clock that only shows another time than
@@ -146,12 +185,13 @@ impl NodeClock {
     }
 
     /// Returns what the clock shows to the node in a step. If that is wrong, the faults have had an effect.
-    pub fn show(&mut self, master: Time) -> Time {
+    pub fn show(&mut self, master: Time, step: u64) -> StepHeader {
         let now = self.clock.reading(master);
-        if now != master {
+        if now != master || self.date.offset != 0 {
             self.unseen.clear();
         }
-        now
+        self.shown_date = self.date;
+        StepHeader { now, step, date: self.date }
     }
 
     /// Records that a timer of the node is due at another time than by a correct clock. The faults have had an effect
@@ -163,15 +203,19 @@ impl NodeClock {
     /// Changes the clock. Returns the earlier faults that can no longer have an effect.
     pub fn set_fault(&mut self, fault: ClockFault, line: usize, master: Time) -> Vec<UnusedFault> {
         let new = TrackedFault::new(line);
-        let before = self.clock;
-        self.clock = before.after(fault, master);
+        let (before, date_before) = (self.clock.rebased(master), self.date);
+        match fault {
+            ClockFault::Jump { offset } if self.has_date => self.date = self.date.after(offset),
+            ClockFault::Jump { .. } | ClockFault::Rate { .. } => self.clock = self.clock.after(fault, master),
+        }
         let (old, new_reading) = (before.reading(master), self.clock.reading(master));
-        self.delay_of_timers =
-            Span((self.delay_of_timers + (old - new_reading)).0.saturating_sub((new_reading - old).0));
-        if self.clock == before.rebased(master) {
+        let delay = (self.delay_of_timers + (old - new_reading)).0.saturating_sub((new_reading - old).0);
+        // A date that jumps back delays the timers that wait for a date.
+        self.delay_of_timers = Span(delay.saturating_add_signed(date_before.offset - self.date.offset));
+        if self.clock.rebased(master) == before && self.date == date_before {
             return Vec::from_iter(new.unused("clock", NoEffect::ClockUnchanged));
         }
-        let is_true = self.clock.is_true();
+        let is_true = self.is_true();
         // A rate that is replaced at the same instant has had no effect. After that the clock still shows what it has
         // gained or lost.
         let is_replaced = |(_, old, at): &mut (TrackedFault, ClockFault, Time)| {

@@ -296,15 +296,15 @@ fn program_of(protocol: Option<String>, run: Option<Vec<String>>, spawner: &dyn 
 
 /// Returns what the line with `init`, the first of a node, says of its beginning.
 fn beginning_in(line: &str) -> serde_json::Result<Beginning> {
-    let LineToNode { now, body, .. } = serde_json::from_str(line)?;
+    let LineToNode { now, date, body, .. } = serde_json::from_str(line)?;
     let Init { seed, incarnation, .. } = serde_json::from_str(body)?;
-    Ok(Beginning { now: now.unwrap_or(Time(0)), seed, incarnation })
+    Ok(Beginning { now: now.unwrap_or(Time(0)), date, seed, incarnation })
 }
 
 /// Reads the line of a step, and passes its input to `take`. The error says why the line is no step.
 fn with_input<T>(line: &str, take: impl FnOnce(StepHeader, StepInput<'_>) -> T) -> Result<T, String> {
     let down: LineToNode<'_> = serde_json::from_str(line).map_err(|error| error.to_string())?;
-    let header = down.now.zip(down.step).map(|(now, step)| StepHeader { now, step }).ok_or(
+    let header = down.now.zip(down.step).map(|(now, step)| StepHeader { now, step, date: down.date }).ok_or(
         "the line is not a valid \
         step",
     )?;

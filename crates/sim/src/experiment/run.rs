@@ -25,7 +25,7 @@ use crate::experiment::execution::{WaitEnd, execute, settle, wait_until};
 use crate::experiment::inspection::names;
 use crate::experiment::output::{PlainOutput, SnapshotOutput, Warnings, shows_warnings_twice};
 use crate::experiment::state::{
-    DEFAULT_SEED, Evidence, Experiment, Hints, ScriptFinding, Settings, UnansweredOperations,
+    DEFAULT_SEED, Evidence, Experiment, Hints, ScriptFinding, Settings, UnansweredOperations, certificate_hint,
 };
 use crate::experiment::summary::LinkFaults;
 use crate::experiment::transcript::Transcript;
@@ -476,20 +476,21 @@ impl Runner {
     /// Returns why the run cannot continue, in words for the user, with the command that was being executed.
     #[must_use]
     pub fn explain(&self, error: &RunError) -> String {
-        let flood = match error {
+        let cluster = &self.experiment.cluster;
+        let hint = match error {
             RunError::Limit(_) | RunError::Interrupted | RunError::Cancelled => {
-                let cluster = &self.experiment.cluster;
                 cluster.flood().or_else(|| cluster.conduct().storm().map(MessageStorm::with_hint))
             }
-            RunError::Node(_) | RunError::System(_) => None,
+            RunError::Node(_) => cluster.node_with_certificate_error().map(|node| certificate_hint(cluster, node)),
+            RunError::System(_) => None,
         };
-        let flood = flood.map_or_else(String::new, |flood| format!("\n  {flood}"));
+        let hint = hint.map_or_else(String::new, |hint| format!("\n  {hint}"));
         match self.experiment.current() {
             Some((line, text)) => {
                 let text = Quoted::new(text.as_bytes());
-                format!("{error}{flood}\n  while executing {}:{line}: {text}", self.script_name)
+                format!("{error}{hint}\n  while executing {}:{line}: {text}", self.script_name)
             }
-            None => format!("{error}{flood}\n  at the end of the run"),
+            None => format!("{error}{hint}\n  at the end of the run"),
         }
     }
 

@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use client_links::ClientLinks;
 pub use evidence::Evidence;
-pub use hints::Hints;
+pub use hints::{Hints, certificate_hint};
 pub use node_commands::{CommandEnd, CommandOrder, CommandTicket, EndedCommand, NodeCommands, StartedCommands};
 pub use operations::{NamedOperation, OperationCommand, OperationTicket, PendingOperations};
 pub use reports::{BufferedOutput, CommandOutput, ExpectedFailure, FailureReport, ScriptFinding};
@@ -191,7 +191,16 @@ impl Experiment {
         if was_virtual && !is_networked && self.cluster.goes_by_wall_clock() {
             self.warn(&RunWarning::SwitchToRealTime(node))?;
         }
+        self.warn_of_ignored_date(node)?;
         self.learn_agreement()
+    }
+
+    /// Warns once if the script has set the date, and a server that has just started does not see it.
+    fn warn_of_ignored_date(&mut self, node: NodeName) -> Result<(), RunError> {
+        let is_ignored = node.is_server() && self.cluster.is_alive(node) && !self.cluster.is_supervised(node);
+        let Some(line) = self.settings.date_line.take_if(|_| is_ignored) else { return Ok(()) };
+        let warning = &RunWarning::DateIgnored(node);
+        self.cluster.record(ScriptEvent::Warning { line, warning, details: "", is_undecided: false })
     }
 
     /// Returns the configuration that a server gets when it starts.

@@ -1,22 +1,21 @@
-//! The syscalls that set the node's date, which is `CLOCK_REALTIME`. None of them reaches the
-//! kernel, so they behave alike for root and for other users.
+//! Sets the node's date, which is `CLOCK_REALTIME`, for the script or for a syscall. None of these
+//! syscalls reaches the kernel, so they behave alike for root and for other users.
 //!
-//! Deliberately missing: slewing, the kernel's time zone, and `TFD_TIMER_CANCEL_ON_SET`. A syscall
-//! that would need them fails with `EPERM`, as it does without `CAP_SYS_TIME`.
+//! Deliberately missing: slewing, and the kernel's time zone. A syscall that would need them fails
+//! with `EPERM`, as it does without `CAP_SYS_TIME`.
 
 use nix::libc;
 use rustix::io::Errno;
+use splitbrain_core::base::NodeDate;
 
 use crate::abi::{Address, Plain as _, Timespec, Timeval, Timex, Timezone};
+use crate::clock::ClockJump;
 use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::thread::SyscallAction::Return;
 use crate::thread::{Handled, State};
 use crate::time::{ClockId, MICROSECOND, Nanoseconds, SECOND};
-
-/// The first second that Linux refuses as a date: 30 years before its 64-bit nanoseconds overflow.
-const MAX_SECONDS: u64 = 8_277_292_036;
 
 pub fn clock_settime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [clock, time, ..] = syscall.args();
@@ -82,12 +81,19 @@ fn adjust(supervisor: &mut Supervisor, tid: Tid, clock: ClockId, address: Addres
 }
 
 impl Supervisor {
-    /// Sets the date for all processes of the node. Absolute timers and timeouts keep their dates.
-    fn set_date(&mut self, date: Nanoseconds) -> Result<(), Errno> {
-        let jump = self.clock.jump_to(date)?;
-        if self.timers.any_cancels_on_clock_jump() {
-            return Err(Errno::PERM);
+    /// Follows the jumps of the script, before a step that begins at `time`.
+    pub fn follow_date(&mut self, time: Nanoseconds, date: NodeDate) {
+        if let Some(jump) = self.clock.take_master_jump(time, date) {
+            self.jump(jump);
         }
+    }
+
+    fn set_date(&mut self, date: Nanoseconds) -> Result<(), Errno> {
+        self.clock.jump_to(date).map(|jump| self.jump(jump))
+    }
+
+    /// Moves the date for all processes of the node. Absolute timers and timeouts keep their dates.
+    fn jump(&mut self, jump: ClockJump) {
         self.clock.apply_jump(jump);
         self.timers.apply_jump(jump);
         for thread in self.tasks.threads_mut() {
@@ -95,12 +101,12 @@ impl Supervisor {
             let waits = current.into_iter().chain(&mut thread.interrupted).filter(|wait| ends_at_date(&wait.syscall));
             waits.filter_map(|wait| wait.deadline.as_mut()).for_each(|deadline| jump.shift(deadline));
         }
+        let date_origin = self.clock.for_vdso().date_origin;
         for process in self.tasks.processes_mut() {
             process.load_vdso_reads();
-            process.vdso_clock.is_date_set = true;
+            process.vdso_clock.date_origin = date_origin;
             process.store_vdso_clock();
         }
-        Ok(())
     }
 }
 
@@ -132,5 +138,5 @@ fn nanoseconds_of(seconds: i64, fraction: i64, unit: Nanoseconds) -> Result<i128
 }
 
 fn valid_date(date: i128) -> Result<Nanoseconds, Errno> {
-    u64::try_from(date).ok().filter(|date| date / SECOND < MAX_SECONDS).ok_or(Errno::INVAL)
+    u64::try_from(date).ok().filter(|date| date / SECOND <= *NodeDate::ORIGINS.end()).ok_or(Errno::INVAL)
 }

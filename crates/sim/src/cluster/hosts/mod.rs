@@ -33,7 +33,7 @@ use std::any::Any;
 use std::path::Path;
 
 use nix::poll::PollFd;
-use splitbrain_core::base::{Incarnation, NodeKind, NodeName, SystemError, Time};
+use splitbrain_core::base::{Incarnation, NodeDate, NodeKind, NodeName, SystemError, Time};
 use splitbrain_core::gateway::Access;
 use splitbrain_core::trace::NodeProgram;
 use splitbrain_core::wire::control::{Inspect, InspectOk};
@@ -86,6 +86,11 @@ pub trait Host {
     /// their files, and carry out a request again that comes again.
     fn speaks_node_protocol(&self) -> bool {
         true
+    }
+
+    /// Returns whether the node runs under the supervisor, where it has a date beside its monotonic clock.
+    fn is_supervised(&self) -> bool {
+        false
     }
 
     /// Returns whether the node has answered `init`, or met its readiness conditions.
@@ -373,8 +378,10 @@ pub struct NodeStart<'a> {
 /// What a program can find out before it gets `init`.
 #[derive(Clone, Copy, Debug)]
 pub struct Beginning {
-    /// The virtual time at which the program starts.
+    /// What the node's clock shows when the program starts.
     pub now: Time,
+    /// The node's date, if it runs under the supervisor.
+    pub date: NodeDate,
     /// The seed of all randomness in the program.
     pub seed: u64,
     /// How often the node was started before.

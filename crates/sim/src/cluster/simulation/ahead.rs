@@ -13,7 +13,6 @@ use std::collections::BTreeMap;
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::machine::AnyInput;
-use splitbrain_core::wire::envelope::StepHeader;
 use splitbrain_protocols::node::StepInput;
 
 use crate::cluster::queue::{DeferredControl, EventKey, QueuedEvent};
@@ -86,7 +85,7 @@ impl SimulatedCluster {
                 if inputs.given > 0 && node.pending_crash.is_some() || node.as_wall_clock_program().is_some() {
                     continue;
                 }
-                let header = StepHeader { now: node.clock.show(self.now), step: node.steps + 1 + inputs.given };
+                let header = node.clock.show(self.now, node.steps + 1 + inputs.given);
                 let host = node.host.as_mut().expect("it runs");
                 if !host.give_ahead(header, StepInput::Input(input)) {
                     continue;

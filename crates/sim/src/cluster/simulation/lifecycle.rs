@@ -128,14 +128,15 @@ impl SimulatedCluster {
                 let (program_has_ended, end_is_expected) = (false, false);
                 SimulatedNode { incarnation, steps: 0, inputs_ahead: 0, program_has_ended, end_is_expected, ..node }
             }
-            None => SimulatedNode::new(match self.prepared_disks.remove(&name) {
-                Some(disk) => disk,
-                None => self.new_disk(name)?,
-            }),
+            None => {
+                let disk = self.prepared_disks.remove(&name).map_or_else(|| self.new_disk(name), Ok)?;
+                SimulatedNode::new(disk, self.initial_date())
+            }
         };
         assert!(!node.is_alive(), "{name} is alive");
         self.members.extend(&config.members);
-        let beginning = self.beginning(node.incarnation);
+        let (now, date) = (node.clock.reading(self.now), node.clock.date());
+        let beginning = Beginning { now, date, ..self.beginning(node.incarnation) };
         let host = self.spawner.spawn(NodeStart { name, program, files: node.disk.files(), lines, beginning });
         node.host = Some(host.map_err(|error| self.start_failure(error))?);
         node.program = Some(program.clone());
@@ -162,6 +163,7 @@ impl SimulatedCluster {
         }
         let node = self.node(name);
         node.reports_writes = node.host.as_ref().map_or(node.reports_writes, |host| host.speaks_node_protocol());
+        node.host.iter().for_each(|host| node.clock.follow(&**host));
         node.reads_host_clock = node.as_wall_clock_program().is_some();
         // By the wall clock, a start is probed for readiness. The first program that cannot run in virtual time changes
         // the whole run over.
@@ -174,8 +176,9 @@ impl SimulatedCluster {
         result
     }
 
+    /// Returns the beginning of a node whose clock is correct.
     pub(super) fn beginning(&self, incarnation: Incarnation) -> Beginning {
-        Beginning { now: self.now, seed: self.seed, incarnation }
+        Beginning { now: self.now, date: self.initial_date(), seed: self.seed, incarnation }
     }
 
     /// Replaces the placeholders in a text of the user's by those of a server: `{name}`, and for servers with a network

@@ -8,7 +8,7 @@
 //! - `ahead.rs` gives nodes inputs early, so that several nodes work at the same time.
 //! - `messages.rs` sends, loses and delivers messages, and `held.rs` has those that are held. `links.rs` sets the
 //!   faults of links.
-//! - `timers.rs` has timers, which follow the clocks of their nodes.
+//! - `timers.rs` has timers, which follow the clocks of their nodes. `dates.rs` has the dates of supervised nodes.
 //! - `lifecycle.rs` starts and ends nodes, and `pauses.rs` pauses them. `watches.rs` triggers the commands of `when`.
 //! - `operations.rs` has the operations of clients. `endpoints.rs` has the clients and services that the master is
 //!   itself.
@@ -30,6 +30,7 @@
 
 mod ahead;
 mod conduct;
+mod dates;
 mod endpoints;
 mod held;
 mod inspection;

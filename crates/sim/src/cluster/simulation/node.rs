@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use splitbrain_core::base::{Incarnation, NodeName, Time};
+use splitbrain_core::base::{Incarnation, NodeDate, NodeName, Time};
 use splitbrain_core::fault::{TrackedFault, UnusedFault};
 use splitbrain_core::trace::Death;
 use splitbrain_core::wire::disk::DiskSpace;
@@ -89,7 +89,7 @@ pub struct DiskExit {
 
 impl SimulatedNode {
     /// Creates a node that was never started.
-    pub fn new(disk: NodeDisk) -> Self {
+    pub fn new(disk: NodeDisk, date: NodeDate) -> Self {
         Self {
             incarnation: Incarnation(0),
             host: None,
@@ -101,7 +101,7 @@ impl SimulatedNode {
             timers: BTreeMap::new(),
             digest: None,
             status: ReportedStatus::default(),
-            clock: NodeClock::default(),
+            clock: NodeClock::new(date),
             known_disk_space: disk.room(),
             disk,
             pending_crash: None,

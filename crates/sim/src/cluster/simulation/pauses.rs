@@ -56,6 +56,7 @@ impl SimulatedCluster {
         program.and_then(|program| program.process()).into_iter().for_each(HostedProcess::resume);
         let timers = self.queue.resume(name, self.now);
         self.node(name).timers.extend(timers);
+        self.announce_date_jump(name);
         self.record(Event::Node(name, NodeEvent::Resumed))?;
         if self.node(name).disk.room() == DiskSpace::Space {
             // The disk may have been full before the pause. The node must know that it has space again before it

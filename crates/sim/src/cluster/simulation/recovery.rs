@@ -43,7 +43,7 @@ impl SimulatedCluster {
         let init = Init { disk: DiskSpace::Space, ..self.init(name, incarnation, config) };
         let (lines, beginning) = (LineCapture::Unwanted, self.beginning(incarnation));
         let mut host = InMemory.spawn(NodeStart { name, program, files: &files, lines, beginning })?;
-        let header = StepHeader { now: Time(0), step: 1 };
+        let header = StepHeader::new(Time(0), 1);
         let begun = host.step(header, StepInput::Init(&init), &mut StepOutput::default());
         let read = begun.and_then(|()| self.read_part(&mut *host, Part::Log, |answer| answer.log));
         Ok(Some(match read {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use splitbrain_core::base::{Incarnation, NodeMap, NodeName, Span, SystemError, Time};
+use splitbrain_core::base::{Date, Incarnation, NodeMap, NodeName, Span, SystemError, Time};
 use splitbrain_core::trace::{Connections, Event, Leader, MessageCounts, Observer, Trace};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_core::wire::{Digest, ServerRole};
@@ -42,6 +42,7 @@ pub struct ClusterSettings {
 /// A cluster: its nodes, their network, and the event queue that drives them.
 pub struct SimulatedCluster {
     pub(super) seed: u64,
+    pub(super) start_date: Date,
     /// The rules that built-in servers follow.
     pub revision: Revision,
     /// Whether a server was started whose behaviour depends on `revision`.
@@ -127,6 +128,7 @@ impl SimulatedCluster {
         let wall_clock = spawner.run_begins_by_wall_clock().then(|| WallClockRun::from(Time(0)));
         Self {
             seed,
+            start_date: Date::default(),
             revision: Revision::default(),
             depends_on_revision: false,
             spawner,

@@ -159,8 +159,11 @@ impl SimulatedCluster {
         // `show` counts as an effect of the clock's faults. A program that runs by the wall clock does not see this
         // clock, so they have none.
         let is_told = node.as_wall_clock_program().is_none();
-        let now = if is_told { node.clock.show(now) } else { node.clock.reading(now) };
-        let header = StepHeader { now, step: node.steps };
+        let header = if is_told {
+            node.clock.show(now, node.steps)
+        } else {
+            StepHeader::new(node.clock.reading(now), node.steps)
+        };
         let state = if matches!(input, StepInput::Init(_)) { NodeState::Starting } else { NodeState::Running };
         let mut output = self.step_output.take().unwrap_or_default();
         let node = self.node(name);

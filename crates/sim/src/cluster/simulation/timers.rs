@@ -40,6 +40,7 @@ impl SimulatedCluster {
             *key = self.queue.move_timer(*key, |deadline| node.clock.due_time(deadline, now));
         }
         self.record(Event::Node(name, NodeEvent::ClockFault(fault)))?;
+        self.announce_date_jump(name);
         Ok(unused)
     }
 

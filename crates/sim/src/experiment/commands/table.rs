@@ -17,6 +17,7 @@ pub static TABLE: LazyLock<Table<Rc<dyn Command>>> = LazyLock::new(|| {
     Table::new(vec![
         entry::<settings::ChooseProtocols>(Topic::Start),
         entry::<settings::SetSeed>(Topic::Start),
+        entry::<time::SetDate>(Topic::Start),
         entry::<settings::RunProgram>(Topic::Start),
         entry::<services::AllowServices>(Topic::Start),
         entry::<clusters::Cluster>(Topic::Start),

@@ -1,8 +1,8 @@
-//! `wait`, which lets virtual time pass, and `clock`, which changes the clock of a node.
+//! `wait`, which lets virtual time pass, `clock`, which changes the clock of a node, and `date`.
 
 use splitbrain_core::fault::ClockFault;
 use splitbrain_core::wording::RunWarning;
-use splitbrain_script::{Choice, Choices, CommandInfo, Duration, Factor, Jump, Nodes, Phase, arguments};
+use splitbrain_script::{CalendarDate, Choice, Choices, CommandInfo, Duration, Factor, Jump, Nodes, Phase, arguments};
 
 use crate::cluster::RunError;
 use crate::experiment::command::{Command, Statement};
@@ -40,8 +40,10 @@ impl Command for SetClock {
                       times normal speed, where FACTOR is between 0.001 and 1000. `rate 1` restores normal speed, but \
                       the clock stays as far ahead or behind as it already is. `jump +5s` moves the clock forward, and \
                       overdue timers fire immediately. `jump -200ms` moves the clock back (never below 0), so timers \
-                      fire later. If the change affects none of the node's timers and the node never runs after the \
-                      change, a warning reports that the change had no effect.",
+                      fire later. For a program under the supervisor (a Maelstrom or `network=ip` program in virtual \
+                      time), `jump` moves only the date, as under Linux: monotonic clocks and relative timers are \
+                      unaffected, and the date can go back to 1970. If the change affects none of the node's timers \
+                      and the node never runs after the change, a warning reports that the change had no effect.",
             example: "clock 1 rate 1.5",
             scripts: &[
                 "process/a-fast-clock-asks-again-sooner-and-gives-up-sooner",
@@ -60,6 +62,34 @@ impl Command for SetClock {
             let unused = experiment.cluster.set_clock_fault(node, self.change, statement.place.line)?;
             experiment.warn_of_unused(unused)?;
         }
+        Ok(())
+    }
+}
+
+arguments! {
+    /// `date DATE`
+    pub struct SetDate { date: CalendarDate }
+}
+
+impl Command for SetDate {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "date",
+            phase: Phase::Setting,
+            summary: "Set the date at which the run begins, for example so that TLS certificates are valid.",
+            details: "The default is 2000-01-01. DATE is a day such as 2030-01-31, which means midnight UTC, or a time \
+                      such as 2030-01-31T12:00:00Z, in the years 1971 to 2199. A certificate is usually valid from the \
+                      second at which it was made, so choose a later day. Only programs under the supervisor \
+                      (Maelstrom and `network=ip` programs in virtual time) have this date. Any other server causes a \
+                      warning.",
+            example: "date 2030-01-31",
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        experiment.cluster.set_start_date(self.date);
+        experiment.settings.date_line = Some(statement.place.line);
         Ok(())
     }
 }

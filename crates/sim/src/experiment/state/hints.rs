@@ -22,6 +22,15 @@ struct Hint {
     cause: Option<String>,
 }
 
+/// Returns the hint for a node that has found a certificate not valid at its date.
+pub fn certificate_hint(cluster: &SimulatedCluster, node: NodeName) -> String {
+    format!(
+        "{node} reported a certificate that is not valid yet or has expired; the nodes' date starts at {}, so begin \
+         the script with `date YYYY-MM-DD`, naming a day after the certificate was made and before it expires",
+        cluster.start_date()
+    )
+}
+
 /// The hints that were told, and where further ones go.
 #[derive(Default)]
 pub struct Hints {
@@ -30,6 +39,7 @@ pub struct Hints {
     looks: usize,
     told_exceptions: BTreeSet<String>,
     has_told_answer: bool,
+    has_told_date: bool,
     has_told_silence: bool,
     has_told_storm: bool,
 }
@@ -41,13 +51,19 @@ impl Hints {
     }
 
     /// Returns the new hints as further lines of a finding, and why requests seem to have no answers if a hint says so.
-    pub fn for_finding(&mut self, cluster: &SimulatedCluster) -> (String, Option<String>) {
+    /// `certificate_error` is the node whose last command has rejected a certificate for its dates, if there is one.
+    pub fn for_finding(
+        &mut self,
+        cluster: &SimulatedCluster,
+        certificate_error: Option<NodeName>,
+    ) -> (String, Option<String>) {
         self.looks += 1;
         if self.looks > MAX_LOOKS {
             return (String::new(), None);
         }
         let mut hints = self.take_mistakes(cluster);
         hints.extend(self.take_silence(cluster).map(|text| Hint { cause: Some(text.clone()), text }));
+        hints.extend(self.take_date(cluster, certificate_error).map(|text| Hint { text, cause: None }));
         let lines = hints.iter().map(|hint| format!("\n  {}", hint.text)).collect();
         (lines, hints.into_iter().find_map(|hint| hint.cause))
     }
@@ -88,6 +104,17 @@ impl Hints {
         let answer = answer.filter(|_| !std::mem::replace(&mut self.has_told_answer, true));
         hints.extend(answer.map(|(text, body)| Hint { text: format!("{text}: {body}"), cause: Some(text.clone()) }));
         hints
+    }
+
+    /// Returns a hint about the date, if a command or a log says that a certificate is not valid at it.
+    fn take_date(&mut self, cluster: &SimulatedCluster, of_command: Option<NodeName>) -> Option<String> {
+        if self.has_told_date {
+            return None;
+        }
+        let node =
+            of_command.filter(|node| cluster.is_supervised(*node)).or_else(|| cluster.node_with_certificate_error())?;
+        self.has_told_date = true;
+        Some(certificate_hint(cluster, node))
     }
 
     /// Returns a hint about servers that owe an answer and have sent nothing at all, unless an exception explains that.

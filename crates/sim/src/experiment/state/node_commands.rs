@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use splitbrain_core::base::certificate_errors::has_validity_error;
 use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
 use splitbrain_core::trace::{Event, NodeEvent};
 
@@ -59,7 +60,9 @@ pub struct CommandOrder<'a> {
 pub struct NodeCommands {
     started: u64,
     running: BTreeMap<CommandTicket, RunningCommand>,
-    ended: BTreeMap<CommandTicket, EndedCommand>,
+    ended: BTreeMap<CommandTicket, (NodeName, EndedCommand)>,
+    /// The node of the last result that was taken, if that says that a certificate is not valid at the node's date.
+    certificate_error: Option<NodeName>,
 }
 
 struct RunningCommand {
@@ -123,7 +126,7 @@ impl NodeCommands {
             let code = if let CommandEnd::Exited(code) = end { Some(code) } else { None };
             let output = &(result.output.clone() + &result.errors);
             cluster.record(Event::Node(node, NodeEvent::CommandEnded { number: ticket.0, code, output }))?;
-            self.ended.insert(ticket, EndedCommand { end, output: result.output, errors: result.errors });
+            self.ended.insert(ticket, (node, EndedCommand { end, output: result.output, errors: result.errors }));
         }
         Ok(were_any)
     }
@@ -135,6 +138,14 @@ impl NodeCommands {
 
     /// Takes the result of a command, if it has ended.
     pub fn take(&mut self, ticket: CommandTicket) -> Option<EndedCommand> {
-        self.ended.remove(&ticket)
+        let (node, ended) = self.ended.remove(&ticket)?;
+        self.certificate_error =
+            (has_validity_error(&ended.output) || has_validity_error(&ended.errors)).then_some(node);
+        Some(ended)
+    }
+
+    /// Returns the node of the last result, once, if that says that a certificate is not valid at the node's date.
+    pub fn take_certificate_error(&mut self) -> Option<NodeName> {
+        self.certificate_error.take()
     }
 }

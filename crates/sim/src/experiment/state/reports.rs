@@ -324,11 +324,12 @@ impl Experiment {
     /// [Reports](Self::report_finding) a finding of any kind.
     pub fn report(&mut self, report: FailureReport<'_>) -> Result<(), RunError> {
         let FailureReport { check, kind, text, frozen, problems } = report;
+        let certificate_error = self.node_commands.take_certificate_error();
         if self.expects_failure() {
             return self.fail_as_expected(&frozen);
         }
         self.raise_verdict(Verdict::Failed);
-        let (hints, cause) = self.hints.for_finding(&self.cluster);
+        let (hints, cause) = self.hints.for_finding(&self.cluster, certificate_error);
         let text = &(text + &hints);
         let line = self.current_line();
         let (first, evidence) = text.split_once('\n').unwrap_or((text, ""));

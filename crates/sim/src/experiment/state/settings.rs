@@ -15,6 +15,8 @@ pub const DEFAULT_SEED: u64 = 1;
 pub struct Settings {
     /// The seed of the command line.
     pub chosen_seed: Option<u64>,
+    /// The line of the `date` command, until the user is warned of a server that ignores it.
+    pub date_line: Option<usize>,
     /// The protocol of the command line.
     chosen_protocol: Option<&'static Protocol>,
     pub server_program: ServerProgram,
@@ -43,6 +45,7 @@ impl Settings {
         let first = protocol.unwrap_or(&PROTOCOLS[0]);
         Self {
             chosen_seed: seed,
+            date_line: None,
             chosen_protocol: protocol,
             server_program: ServerProgram::Protocol(first),
             protocols: vec![first],

@@ -1,0 +1,213 @@
+//! Calendar dates in UTC: the one at which a run begins, and the one of a node under the supervisor.
+//!
+//! Deliberately missing: time zones, leap seconds, and the date of the host, with which no run would repeat.
+
+use std::fmt;
+use std::ops::RangeInclusive;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+use crate::base::offset::Offset;
+
+const SECONDS_PER_DAY: u64 = 86_400;
+const MICROSECONDS_PER_SECOND: i64 = 1_000_000;
+/// The years in which a run may begin.
+const YEARS: RangeInclusive<u64> = 1971..=2199;
+
+/// A date at which a run may begin, in whole seconds. Its text is `2030-01-31` or `2030-01-31T12:00:00Z`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Date(u64);
+
+impl Date {
+    /// Returns the seconds since the start of 1970.
+    #[must_use]
+    pub const fn unix_seconds(self) -> u64 {
+        self.0
+    }
+}
+
+impl Default for Date {
+    /// Returns the first second of 2000.
+    fn default() -> Self {
+        Self(946_684_800)
+    }
+}
+
+/// The date of a node under the supervisor. The node shows `start`, plus `offset`, plus the time on its clock.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeDate {
+    /// The date at which the run began.
+    pub start: Date,
+    /// The sum of the node's jumps, in microseconds.
+    pub offset: i64,
+}
+
+impl NodeDate {
+    /// The bounds of `start` plus `offset`, in seconds since the start of 1970. Linux refuses a date before the boot,
+    /// which is 1,000 s before the run, and one within 30 years of the overflow of its nanoseconds.
+    pub const ORIGINS: RangeInclusive<u64> = 1_000..=8_277_292_035;
+
+    /// Returns the date after a jump, which stops at the bounds of [`Self::ORIGINS`].
+    #[must_use]
+    pub fn after(self, jump: Offset) -> Self {
+        let offset = match jump {
+            Offset::Ahead(span) => self.offset.saturating_add_unsigned(span.0),
+            Offset::Back(span) => self.offset.saturating_sub_unsigned(span.0),
+        };
+        let offset_of = |origin: u64| (origin.cast_signed() - self.start.0.cast_signed()) * MICROSECONDS_PER_SECOND;
+        Self { offset: offset.clamp(offset_of(*Self::ORIGINS.start()), offset_of(*Self::ORIGINS.end())), ..self }
+    }
+}
+
+/// The reason why a text is no date.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NotADate {
+    /// The text has neither of the two forms.
+    #[error("expected a day such as 2030-01-31, or a time in UTC such as 2030-01-31T12:00:00Z")]
+    Shape,
+    /// The text names the date of the host.
+    #[error("runs must not depend on the host's clock; write a fixed date, such as the output of `date -u +%FT%TZ`")]
+    OfHost,
+    /// The year is out of range.
+    #[error("expected a year from {} to {}", YEARS.start(), YEARS.end())]
+    Year,
+    /// The month or the day does not exist.
+    #[error("the calendar has no such day; the order is year, month, day")]
+    Day,
+    /// The time of day does not exist.
+    #[error("expected a time from 00:00:00 to 23:59:59")]
+    Time,
+}
+
+impl FromStr for Date {
+    type Err = NotADate;
+
+    fn from_str(text: &str) -> Result<Self, NotADate> {
+        if ["now", "today", "tomorrow"].contains(&text) {
+            return Err(NotADate::OfHost);
+        }
+        let (day, time) = text.split_once('T').unwrap_or((text, "00:00:00Z"));
+        let [year, month, day] = fields(day, '-', [4, 2, 2]).ok_or(NotADate::Shape)?;
+        let time = time.strip_suffix('Z').and_then(|time| fields(time, ':', [2, 2, 2]));
+        let [hour, minute, second] = time.ok_or(NotADate::Shape)?;
+        if !YEARS.contains(&year) {
+            return Err(NotADate::Year);
+        }
+        if !(1..=12).contains(&month) || !(1..=days_in_month(year, month)).contains(&day) {
+            return Err(NotADate::Day);
+        }
+        if hour > 23 || minute > 59 || second > 59 {
+            return Err(NotADate::Time);
+        }
+        Ok(Self((days_before(year, month) + day - 1) * SECONDS_PER_DAY + (hour * 60 + minute) * 60 + second))
+    }
+}
+
+/// Writes the canonical text, which has no time at midnight.
+impl fmt::Display for Date {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (days, seconds) = (self.0 / SECONDS_PER_DAY, self.0 % SECONDS_PER_DAY);
+        // No year is shorter than 365 days, so the search starts at or after the right one.
+        let months = (1970..=1970 + days / 365).rev().flat_map(|year| (1..=12).rev().map(move |month| (year, month)));
+        let mut begun = months.filter(|(year, month)| days_before(*year, *month) <= days);
+        let (year, month) = begun.next().expect("no date is before 1970");
+        write!(formatter, "{year}-{month:02}-{:02}", days - days_before(year, month) + 1)?;
+        if seconds > 0 {
+            write!(formatter, "T{:02}:{:02}:{:02}Z", seconds / 3_600, seconds / 60 % 60, seconds % 60)?;
+        }
+        Ok(())
+    }
+}
+
+impl TryFrom<String> for Date {
+    type Error = NotADate;
+
+    fn try_from(text: String) -> Result<Self, NotADate> {
+        text.parse()
+    }
+}
+
+impl From<Date> for String {
+    fn from(date: Date) -> Self {
+        date.to_string()
+    }
+}
+
+/// Parses three numbers that have exactly these counts of digits.
+fn fields(text: &str, separator: char, widths: [usize; 3]) -> Option<[u64; 3]> {
+    let mut parts = text.split(separator);
+    let [first, second, third] = widths.map(|width| {
+        let digits = parts.next().filter(|part| part.len() == width && part.bytes().all(|byte| byte.is_ascii_digit()));
+        digits?.parse().ok()
+    });
+    parts.next().is_none().then_some([first?, second?, third?])
+}
+
+fn leap_years_through(year: u64) -> u64 {
+    year / 4 - year / 100 + year / 400
+}
+
+fn days_in_month(year: u64, month: u64) -> u64 {
+    match month {
+        2 => 28 + leap_years_through(year) - leap_years_through(year - 1),
+        4 | 6 | 9 | 11 => 30,
+        _ => 31,
+    }
+}
+
+/// Returns the days from the start of 1970 to the start of a month.
+fn days_before(year: u64, month: u64) -> u64 {
+    let leap_days = leap_years_through(year - 1) - leap_years_through(1969);
+    (year - 1970) * 365 + leap_days + (1..month).map(|month| days_in_month(year, month)).sum::<u64>()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::time::Span;
+
+    /// The numbers are those of `date -u -d TEXT +%s`.
+    #[test]
+    fn a_date_and_its_text_are_one() {
+        for (text, seconds) in [
+            ("1971-01-01", 31_536_000),
+            ("2000-01-01", Date::default().0),
+            ("2000-02-29T23:59:59Z", 951_868_799),
+            ("2038-01-19T03:14:08Z", 1 << 31),
+            ("2100-03-01", 4_107_542_400),
+            ("2199-12-31T23:59:59Z", 7_258_118_399),
+        ] {
+            assert_eq!((text.parse(), Date(seconds).to_string().as_str()), (Ok(Date(seconds)), text));
+        }
+        for date in (31_536_000..7_258_118_400).step_by(1_000_003).map(Date) {
+            assert_eq!(date.to_string().parse(), Ok(date));
+        }
+    }
+
+    #[test]
+    fn what_is_no_date_is_refused() {
+        let shapes = ["", "2030", "2030-1-1", "+030-01-01", "2030-01-01-01", "2030-01-01T", "2030-01-01T12:00:00"];
+        for (texts, reason) in [
+            (&shapes[..], NotADate::Shape),
+            (&["2030-01-01T12:00Z", "2030-01-01T12:00:00+01:00", "2030-é-01"], NotADate::Shape),
+            (&["today", "now"], NotADate::OfHost),
+            (&["0000-01-01", "1970-12-31", "2200-01-01"], NotADate::Year),
+            (&["2030-00-01", "2030-13-01", "2030-01-00", "2030-04-31", "2100-02-29"], NotADate::Day),
+            (&["2030-01-01T24:00:00Z", "2030-01-01T00:60:00Z", "2030-01-01T00:00:60Z"], NotADate::Time),
+        ] {
+            texts.iter().for_each(|text| assert_eq!(text.parse::<Date>(), Err(reason), "{text}"));
+        }
+    }
+
+    #[test]
+    fn jumps_add_up_and_stop_at_the_bounds_of_linux() {
+        let origin = |date: NodeDate| date.start.0.cast_signed() + date.offset / MICROSECONDS_PER_SECOND;
+        let back = NodeDate::default().after(Offset::Back(Span::seconds(5)));
+        assert_eq!(origin(back), 946_684_795);
+        assert_eq!(back.after(Offset::Ahead(Span::seconds(5))), NodeDate::default());
+        assert_eq!(origin(back.after(Offset::Back(Span(u64::MAX)))), 1_000);
+        assert_eq!(origin(back.after(Offset::Ahead(Span(u64::MAX)))), 8_277_292_035);
+    }
+}
