@@ -1,6 +1,8 @@
 //! Operating system services that `master`, `server` and `client` share: termination signals, the limit on open files,
-//! and atomic file replacement. It leaves out child processes, which are in splitbrain-container and splitbrain-process.
+//! file modes and atomic file replacement. It leaves out child processes, which are in splitbrain-container and
+//! splitbrain-process.
 
+pub mod fixed_modes;
 pub mod open_files;
 pub mod signals;
 pub mod whole_file;

@@ -1,7 +1,7 @@
 //! Starts the process of a node that reads and writes lines: one of splitbrain's own, or a program of the user's.
 
 use std::ffi::{OsStr, OsString};
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File};
 use std::io;
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::net::UnixStream;
@@ -16,6 +16,7 @@ use splitbrain_container::{
     FOLDER_OF_NODES, Guarded, SMALL_ALLOCATOR, node_command, receive_descriptors, send_descriptors,
 };
 use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_host::fixed_modes;
 use splitbrain_protocols::node::DATA_FOLDER;
 use splitbrain_sim::cluster::{Beginning, Interruption, ServerProgram, fill_in};
 
@@ -179,7 +180,7 @@ impl Launcher {
     }
 
     fn open_log(&self) -> Result<File, SystemError> {
-        let open = OpenOptions::new().create(true).append(true).open(&self.log);
+        let open = fixed_modes::append(&self.log);
         open.map_err(SystemError::while_trying(|| format!("open the log {}", self.log.display())))
     }
 
@@ -277,7 +278,7 @@ impl Launcher {
     /// The folder cannot be emptied.
     pub fn forget_files(&self) -> Result<(), SystemError> {
         let Some(data) = &self.data else { return Ok(()) };
-        let emptied = fs::remove_dir_all(data).and_then(|()| fs::create_dir(data));
+        let emptied = fs::remove_dir_all(data).and_then(|()| fixed_modes::create_dir_all(data));
         emptied.map_err(SystemError::while_trying(|| format!("empty the directory {}", data.display())))
     }
 

@@ -7,7 +7,7 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::fs::{self, File, Metadata, OpenOptions};
+use std::fs::{self, File, Metadata};
 use std::io::{self, Write as _};
 use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
@@ -17,6 +17,7 @@ use std::time::SystemTime;
 
 use splitbrain_container::PRIVATE_DIRECTORIES;
 use splitbrain_core::base::{NodeName, counted};
+use splitbrain_host::fixed_modes;
 
 /// The file in the directory of all nodes that has the warnings about saved files, one per line.
 pub const SAVED_FILES: &str = "saved-files";
@@ -156,7 +157,7 @@ impl NodeDirectories {
         // This is no warning of the script, because it depends on the files of this host.
         eprintln!("warning: {warning}");
         // An error is ignored: the warning is on standard error too.
-        let file = OpenOptions::new().create(true).append(true).open(&self.warnings);
+        let file = fixed_modes::append(&self.warnings);
         let _ = file.and_then(|mut file| writeln!(file, "{warning}"));
     }
 }

@@ -5,7 +5,7 @@
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt as _;
@@ -18,7 +18,7 @@ use splitbrain_container::{FOLDER_OF_NODES, node_command};
 use splitbrain_core::addresses::address_of;
 use splitbrain_core::base::{NodeKind, NodeName, SystemError};
 use splitbrain_core::gateway::{Access, ClientCommands};
-use splitbrain_host::open_files;
+use splitbrain_host::{fixed_modes, open_files};
 use splitbrain_protocols::node::DATA_FOLDER;
 use splitbrain_sim::cluster::{
     Beginning, Host, Interruption, LineCapture, NetworkedProgram, NodeFiles, NodeStart, Ports, ReadinessProbe,
@@ -514,7 +514,7 @@ impl Processes {
         let data = self.data_of(name);
         make_folder(&data)?;
         let log = self.folder_of(name).join("log");
-        let open = OpenOptions::new().create(true).append(true).open(&log);
+        let open = fixed_modes::append(&log);
         let log = open.map_err(SystemError::while_trying(|| format!("open the log {}", log.display())))?;
         let mut command = node_command(&self.executable, std::process::id());
         fix_environment(&mut command);
@@ -545,5 +545,6 @@ impl Processes {
 }
 
 fn make_folder(path: &Path) -> Result<(), SystemError> {
-    fs::create_dir_all(path).map_err(SystemError::while_trying(|| format!("create the directory {}", path.display())))
+    fixed_modes::create_dir_all(path)
+        .map_err(SystemError::while_trying(|| format!("create the directory {}", path.display())))
 }

@@ -6,10 +6,10 @@
 
 use std::cell::Cell;
 use std::ffi::OsString;
-use std::fs;
 use std::path::PathBuf;
 
 use splitbrain_core::base::SystemError;
+use splitbrain_host::fixed_modes;
 
 const PYTHON: (&str, &str) = ("sitecustomize.py", include_str!("shim/sitecustomize.py"));
 const NODE: (&str, &str) = ("shim.js", include_str!("shim/shim.js"));
@@ -33,9 +33,9 @@ impl ShimFiles {
     pub fn environment(&self) -> Result<[(&'static str, OsString); 3], SystemError> {
         if !self.are_written.get() {
             let attempt = || format!("write to the directory {}", self.folder.display());
-            fs::create_dir_all(&self.folder).map_err(SystemError::while_trying(attempt))?;
+            fixed_modes::create_dir_all(&self.folder).map_err(SystemError::while_trying(attempt))?;
             for (name, text) in [PYTHON, NODE] {
-                fs::write(self.folder.join(name), text).map_err(SystemError::while_trying(attempt))?;
+                fixed_modes::write(&self.folder.join(name), text).map_err(SystemError::while_trying(attempt))?;
             }
             self.are_written.set(true);
         }

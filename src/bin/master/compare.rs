@@ -93,7 +93,7 @@ fn carry_out_once(
 ) -> Result<ProtocolResult, SystemError> {
     let nodes = tempfile::tempdir().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
     let _removal = remove_at_exit(nodes.path(), interruption);
-    let nodes = nodes.path().to_owned();
+    let nodes = nodes.path().join("nodes");
     let (statistics, said) = (Statistics::default(), Memory::default());
     let options = RunOptions {
         seed: arguments.seed,

@@ -271,7 +271,7 @@ impl Explored<'_> {
         let Self::Protocol { servers, folder } = self else { return Ok(()) };
         let nodes = folder_in(folder)?;
         let is_same = || {
-            let processes = processes(nodes.path().to_owned(), &WallLimits::default(), interruption);
+            let processes = processes(nodes.path().join("nodes"), &WallLimits::default(), interruption);
             is_same_on_processes(&found.script, *servers, processes, interruption)
         };
         // A thread that starts processes is bound to one processor together with them. A separate thread starts these,
@@ -308,7 +308,7 @@ fn program_runner(
     prepare: &dyn Fn(Processes) -> Processes,
 ) -> Result<RunnerInFolder, SystemError> {
     let nodes = folder_in(outer)?;
-    let processes = prepare(processes(nodes.path().to_owned(), &WallLimits::default(), interruption));
+    let processes = prepare(processes(nodes.path().join("nodes"), &WallLimits::default(), interruption));
     Ok((ProgramRunner::new(processes, interruption), nodes))
 }
 

@@ -14,6 +14,7 @@ use splitbrain_container::{Guarded, NetworkPlace, SharedFolders};
 #[cfg(target_arch = "x86_64")]
 use splitbrain_core::gateway::{Access, ClientCommands, Gateway};
 use splitbrain_explore::planted::PlantedBug;
+use splitbrain_host::fixed_modes;
 use splitbrain_protocols::{Consistency, Protocol, node};
 #[cfg(target_arch = "x86_64")]
 use splitbrain_supervisor as supervisor;
@@ -31,6 +32,10 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
     let role: String = read(&words.next()?)?;
     if ["server", "client", "guard"].contains(&role.as_str()) {
         container::name_this_process();
+    }
+    // These are the first processes of a node. The job of `master grade` writes results for the user, and keeps its umask.
+    if ["server", "client", "guard", "guard-with-network", "within"].contains(&role.as_str()) {
+        fixed_modes::reset_umask();
     }
     match role.as_str() {
         "server" => {

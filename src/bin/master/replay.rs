@@ -26,7 +26,7 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, Failure> {
         let nodes =
             tempfile::tempdir().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
         let _removal = remove_at_exit(nodes.path(), &interruption);
-        let folder = nodes.path().to_owned();
+        let folder = nodes.path().join("nodes");
         let mut spawner = spawner(arguments.in_process, folder, &arguments.limits, (time, &interruption));
         Ok::<_, Failure>(cluster::replay(file, assumed, &mut *spawner, &interruption, &mut |_, _, _, _| {}))
     };

@@ -1,13 +1,13 @@
 //! The hosts file with which nodes find each other, and the addresses of services outside.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
 
 use splitbrain_container::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, RelayRoute};
 use splitbrain_core::addresses::{FIRST_RELAY, address_of, ipv6_of};
 use splitbrain_core::base::{NodeName, OutsideService, SystemError};
+use splitbrain_host::fixed_modes;
 
 /// The file `/etc/hosts` of the nodes, which all of them share.
 pub struct HostsFile {
@@ -51,15 +51,15 @@ impl HostsFile {
         let text = "127.0.0.1 localhost\n".to_owned() + &nodes.chain(outside).collect::<String>();
         let attempt = || format!("write the file {}", self.path.display());
         if let Some(folder) = self.path.parent() {
-            fs::create_dir_all(folder).map_err(SystemError::while_trying(attempt))?;
+            fixed_modes::create_dir_all(folder).map_err(SystemError::while_trying(attempt))?;
         }
         let write = || {
             // The file is overwritten and not replaced, because it is mounted in each node.
-            fs::write(&self.path, text)?;
+            fixed_modes::write(&self.path, &text)?;
             // These are mounted as well. They are where splitbrain-container looks for them.
-            fs::write(self.path.with_file_name("resolv.conf"), RESOLV_CONF)?;
-            fs::write(self.path.with_file_name("nsswitch.conf"), NSSWITCH_CONF)?;
-            fs::write(self.path.with_file_name("gai.conf"), GAI_CONF)
+            fixed_modes::write(&self.path.with_file_name("resolv.conf"), RESOLV_CONF)?;
+            fixed_modes::write(&self.path.with_file_name("nsswitch.conf"), NSSWITCH_CONF)?;
+            fixed_modes::write(&self.path.with_file_name("gai.conf"), GAI_CONF)
         };
         write().map_err(SystemError::while_trying(attempt))
     }

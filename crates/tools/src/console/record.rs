@@ -25,6 +25,7 @@ pub use kept::{BadLimit, KeptRecords};
 use splitbrain_checker::history::History;
 use splitbrain_core::base::{ShellCommand, SystemError, Verdict, limits};
 use splitbrain_core::trace::{Observer, Sink, TraceLines};
+use splitbrain_host::fixed_modes;
 use splitbrain_sim::experiment::{PlainOutput, SnapshotOutput, Transcript};
 use tempfile::TempDir;
 
@@ -79,6 +80,7 @@ impl RunRecord {
         kept.iter().for_each(KeptRecords::make_room);
         let (folder, temporary) = folder::prepare(place)?;
         folder::make(&folder.join(folder::NODES))?;
+        fixed_modes::reset_directory(&folder.join(folder::NODES));
         let mut files = BTreeMap::new();
         for name in FILES {
             // The script is needed to repeat the run, so it is kept in full.

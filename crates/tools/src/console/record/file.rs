@@ -13,6 +13,7 @@ use std::rc::Rc;
 use memchr::memmem::Finder;
 use splitbrain_core::base::{SystemError, counted};
 use splitbrain_core::trace::Sink;
+use splitbrain_host::fixed_modes;
 
 /// The size of the buffer of each file, in bytes.
 const GATHERED_BYTES: usize = 64 * 1024;
@@ -59,6 +60,7 @@ impl RecordFile {
     pub fn create(path: &Path, beginning: u64) -> Result<Self, SystemError> {
         let file = File::create_new(path)
             .map_err(SystemError::while_trying(|| format!("create the record file {}", path.display())))?;
+        fixed_modes::reset_file(path);
         let contents = Contents {
             file: BufWriter::with_capacity(GATHERED_BYTES, file),
             room: beginning,
