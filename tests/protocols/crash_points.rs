@@ -71,7 +71,7 @@ impl Observer for Witness {
     fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         let mut seen = self.seen.borrow_mut();
         match event {
-            Event::Script(ScriptEvent::Command { text }) => {
+            Event::Script(ScriptEvent::Command { text, .. }) => {
                 seen.is_printing = text.starts_with("printStore");
                 if seen.is_printing {
                     seen.stores.push(Vec::new());

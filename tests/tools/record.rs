@@ -5,6 +5,7 @@
 mod folder;
 mod formats;
 mod histories;
+mod host_data;
 mod messages;
 mod what_stays;
 

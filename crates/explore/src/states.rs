@@ -249,8 +249,15 @@ mod tests {
             |term| StateChange { term: Some(term), role: Some(ServerRole::Leader), ..StateChange::default() };
         let (seven, nine) = (with_term(7), with_term(9));
         let messages = StepMessages::default();
-        let step =
-            |changes| NodeEvent::Step { now: Time(0), messages: &messages, line: b"", outputs: b"", changes, log: "" };
+        let step = |changes| NodeEvent::Step {
+            now: Time(0),
+            messages: &messages,
+            line: b"",
+            outputs: b"",
+            changes,
+            log: "",
+            log_bytes: None,
+        };
         let first = states(&[(0, step(&seven))]);
         assert_eq!(first.len(), 4, "one, two and three servers, and a leader");
         assert_eq!(states(&[(2, step(&nine))]), first);

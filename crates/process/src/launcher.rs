@@ -158,9 +158,10 @@ impl Launcher {
         command: Command,
         kept_tmp: Option<&OwnedFd>,
     ) -> Result<Option<(NodePipes, [OwnedFd; 3])>, SystemError> {
+        let log_length = self.log_length();
         let (child, socket) = spawn_with_socket(command, kept_tmp).map_err(self.not_started())?;
         // This comes before the wait, so that an interruption or an early return ends the guard.
-        let pipes = self.take_over(child, NodeProcess::Guard)?;
+        let pipes = self.take_over(child, NodeProcess::Guard, log_length)?;
         let mut reason = [0; MAX_REASON_BYTES];
         let (length, files) = receive_descriptors(&socket, &mut reason).map_err(self.not_started())?;
         if length == 0 {
@@ -189,12 +190,21 @@ impl Launcher {
     }
 
     fn spawn(&self, mut command: Command, kind: fn(Pid) -> NodeProcess) -> Result<NodePipes, SystemError> {
-        self.take_over(command.spawn().map_err(self.not_started())?, kind)
+        let log_length = self.log_length();
+        self.take_over(command.spawn().map_err(self.not_started())?, kind, log_length)
     }
 
-    /// Takes over the pipes of a process that was started.
-    fn take_over(&self, child: Child, kind: fn(Pid) -> NodeProcess) -> Result<NodePipes, SystemError> {
-        NodePipes::new(child, (self.name, kind), self.log.clone(), Rc::clone(&self.watchdog), self.interruption.clone())
+    /// Returns the length of the log, which holds the lines of earlier incarnations.
+    pub fn log_length(&self) -> u64 {
+        fs::metadata(&self.log).map_or(0, |log| log.len())
+    }
+
+    /// Takes over the pipes of a process that was started when the log had `log_length` bytes.
+    fn take_over(&self, child: Child, kind: fn(Pid) -> NodeProcess, log_length: u64) -> Result<NodePipes, SystemError> {
+        let (watchdog, interruption) = (Rc::clone(&self.watchdog), self.interruption.clone());
+        let mut pipes = NodePipes::new(child, (self.name, kind), self.log.clone(), watchdog, interruption)?;
+        pipes.log_length = log_length;
+        Ok(pipes)
     }
 
     /// Returns the command line of the supervisor, without what is to run there.

@@ -62,6 +62,8 @@ pub struct NodePipes {
     pub stderr: PathBuf,
     /// The open log, after what [`NodePipes::read_log`] has returned so far.
     log: Option<File>,
+    /// The length of the log at the end of the last step, or at the start of the process.
+    pub log_length: u64,
     /// The beginning of the last line that the node was given, which errors quote. Empty before the first line.
     given: Vec<u8>,
     /// The length of that whole line.
@@ -101,6 +103,7 @@ impl NodePipes {
             line: Vec::new(),
             stderr,
             log: None,
+            log_length: 0,
             given: Vec::new(),
             given_length: 0,
             watchdog,
@@ -509,18 +512,24 @@ impl NodePipes {
         result
     }
 
-    /// Appends to `text` what a program of the user's has written to its standard error since the last call.
-    pub fn read_log(&mut self, text: &mut String) {
+    /// Appends to `text` what a user program has written to its standard error since the last call. Of a
+    /// long text, later calls return the rest. Returns the offsets between which the log has grown, if it has.
+    pub fn read_log(&mut self, text: &mut String) -> Option<[u64; 2]> {
         if self.process.is_ours() {
-            return;
+            return None;
         }
+        // Errors are ignored: the log is only shown to people, and does not change the run.
         if self.log.is_none() {
-            self.log = File::open(&self.stderr).ok();
+            let mut log = File::open(&self.stderr).ok()?;
+            log.seek(SeekFrom::Start(self.log_length)).ok()?;
+            self.log = Some(log);
         }
-        let mut bytes = Vec::new();
-        // An error is ignored: the log is only shown to people, and does not change the run.
-        let _ = self.log.as_ref().map(|log| log.take(STDERR_TAIL_BYTES).read_to_end(&mut bytes));
+        let (log, mut bytes) = (self.log.as_ref()?, Vec::new());
+        log.take(STDERR_TAIL_BYTES).read_to_end(&mut bytes).ok().filter(|length| *length > 0)?;
         text.push_str(&String::from_utf8_lossy(&bytes));
+        let end = log.metadata().ok()?.len();
+        let start = std::mem::replace(&mut self.log_length, end);
+        (start < end).then_some([start, end])
     }
 
     /// Returns the last lines of the log that stand behind the byte `start`.

@@ -466,7 +466,7 @@ impl Processes {
             };
             place.extend(options.into_iter().flat_map(|(option, value)| [option.to_owned(), value]));
         }
-        let log_start = fs::metadata(&launcher.log).map_or(0, |log| log.len());
+        let log_start = launcher.log_length();
         let folder = program.folder.as_ref().filter(|_| name.is_server()).map(fill_in);
         let (shared, kept_tmp) =
             (self.shared_folders(folder.as_deref()), self.directories.get(&name).and_then(NodeDirectories::tmp));

@@ -279,7 +279,7 @@ impl Host for ProcessHost {
             Ok(()) | Err(_) => {}
         }
         if self.wants_log {
-            self.pipes.read_log(&mut output.log);
+            output.log_bytes = self.pipes.read_log(&mut output.log);
         }
         result.map_err(|error| match error {
             // The pipes do not know which lines the node had put out before the timeout.

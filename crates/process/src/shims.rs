@@ -6,6 +6,7 @@
 
 use std::cell::Cell;
 use std::ffi::OsString;
+use std::fs;
 use std::path::PathBuf;
 
 use splitbrain_core::base::SystemError;

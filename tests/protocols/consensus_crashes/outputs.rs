@@ -42,7 +42,7 @@ impl Collector {
 impl Observer for Collector {
     fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         match event {
-            Event::Script(ScriptEvent::Command { text }) => self.orders += u32::from(text.starts_with("crash ")),
+            Event::Script(ScriptEvent::Command { text, .. }) => self.orders += u32::from(text.starts_with("crash ")),
             Event::Node(node, NodeEvent::Step { outputs, .. }) if node.is_server() && self.orders == 1 => {
                 self.steps.borrow_mut().0.push(kinds(outputs));
             }

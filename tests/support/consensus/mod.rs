@@ -344,7 +344,7 @@ impl Observer for Witness {
     fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         let mut seen = self.0.borrow_mut();
         match event {
-            Event::Script(ScriptEvent::Command { text }) => seen.begin_command(text),
+            Event::Script(ScriptEvent::Command { text, .. }) => seen.begin_command(text),
             Event::Script(ScriptEvent::Printed { text }) => seen.print(text),
             Event::Operation(client, event) => match event {
                 OperationEvent::Invoked(operation) => seen.begin(*client, operation),

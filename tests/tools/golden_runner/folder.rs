@@ -94,9 +94,9 @@ impl Folder {
         let (mut out, err) = (text(&output.stdout), text(&output.stderr));
         for record in self.records() {
             // The records of runs that did not pass stay, and are named; of the runner itself nothing does.
-            let command = format!("master show {}", record.display());
-            assert!(out.contains(&command) || output.stdout.is_empty(), "{record:?} is left behind\n{out}");
-            out = out.replace(&command, "master show [record]");
+            let path = record.display().to_string();
+            assert!(out.contains(&path) || output.stdout.is_empty(), "{record:?} is left behind\n{out}");
+            out = out.replace(&path, "[record]");
             fs::remove_dir_all(&record).unwrap();
         }
         Said { code, out, err }

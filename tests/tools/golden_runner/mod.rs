@@ -1,6 +1,7 @@
 //! `master test` through the real binary, on scripts and goldens of its own.
 
 mod accepting;
+mod divergence;
 mod ending;
 pub mod folder;
 mod kinds;

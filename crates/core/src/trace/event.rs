@@ -149,6 +149,8 @@ pub enum MessageEnd {
 pub enum ScriptEvent<'a> {
     /// A command begins.
     Command {
+        /// The line of the script.
+        line: usize,
         /// The command, with its name as typed and its arguments in canonical form.
         text: &'a str,
     },
@@ -214,7 +216,7 @@ pub enum ScriptEvent<'a> {
 impl ScriptEvent<'_> {
     fn visit<'v, V: FieldVisitor>(&self, visitor: &'v mut V) -> &'v mut V {
         match self {
-            Self::Command { text } => visitor.kind(0, "command").text("text", text),
+            Self::Command { line, text } => visitor.kind(0, "command").text("text", text).saved("script_line", line),
             Self::RoleResolved { role, servers } => {
                 let visitor = visitor.kind(22, "cast").text("role", role).saved("servers", servers);
                 servers.iter().fold(visitor, |visitor, server| visitor.hashed(server))
@@ -319,6 +321,8 @@ pub enum NodeEvent<'a> {
         changes: &'a StateChange,
         /// What the node wrote to its standard error.
         log: &'a str,
+        /// The offsets between which the log file has grown in the step.
+        log_bytes: Option<[u64; 2]>,
     },
 }
 
@@ -363,7 +367,7 @@ impl NodeEvent<'_> {
                 visitor.saved_if_any("code", *code).text("output", output)
             }
             // `now` is a field of `line`, and `changes` are in the last of the outputs, so neither is saved again.
-            Self::Step { now: _, messages, line, outputs, changes: _, log } => {
+            Self::Step { now: _, messages, line, outputs, changes: _, log, log_bytes } => {
                 let StepMessages { received, first_sent, leave_at, form } = messages;
                 let visitor = visitor.kind(8, "step").text("node", node).saved_if_any("message", *received);
                 let visitor = visitor.saved_if_any("first_sent", *first_sent);
@@ -376,7 +380,7 @@ impl NodeEvent<'_> {
                     }
                 };
                 // The log is not hashed, because a program may write the time of day into it.
-                visitor.saved_if_any("log", (!log.is_empty()).then_some(log))
+                visitor.saved_if_any("log", (!log.is_empty()).then_some(log)).saved_if_any("log_bytes", *log_bytes)
             }
         }
     }

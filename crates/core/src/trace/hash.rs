@@ -94,7 +94,15 @@ mod tests {
         let step = |line, outputs| {
             Event::Node(
                 NodeName::server(1),
-                NodeEvent::Step { now: Time(0), messages: &messages, line, outputs, changes: &changes, log: "" },
+                NodeEvent::Step {
+                    now: Time(0),
+                    messages: &messages,
+                    line,
+                    outputs,
+                    changes: &changes,
+                    log: "",
+                    log_bytes: None,
+                },
             )
         };
         let runs = [

@@ -127,6 +127,8 @@ pub struct StepOutput {
     pub lines: Vec<u8>,
     /// The standard error output of a program of the user's. Empty if lines are not recorded.
     pub log: String,
+    /// The offsets between which the log file has grown in the step.
+    pub log_bytes: Option<[u64; 2]>,
 }
 
 impl StepOutput {
@@ -137,6 +139,7 @@ impl StepOutput {
         self.line.clear();
         self.lines.clear();
         self.log.clear();
+        self.log_bytes = None;
     }
 
     /// Writes the lines with which the node `name` answers `input`, which came from `source`.

@@ -112,6 +112,8 @@ pub struct ScriptOutcome {
     /// Whether the run could differ under another [`Revision`] of the built-in protocols, and for no other reason.
     /// A run in real time can differ at random.
     pub depends_on_revision: bool,
+    /// Whether the run has used real time, from its beginning or later.
+    pub uses_real_time: bool,
 }
 
 /// Runs a whole script, and reports every error to the user. `observers` also get the events of the trace.
@@ -432,6 +434,7 @@ impl Runner {
             server_messages: self.cluster().server_messages(),
             tested_services: self.tested_services(),
             depends_on_revision: self.cluster().depends_on_revision && !self.cluster().goes_by_wall_clock(),
+            uses_real_time: self.cluster().goes_by_wall_clock(),
         };
         match result {
             Ok(()) => {

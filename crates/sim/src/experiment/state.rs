@@ -105,7 +105,7 @@ impl Experiment {
     /// Records in the trace that a command begins.
     pub fn begin_command(&mut self, statement: &Statement) -> Result<(), RunError> {
         let text = statement.canonical();
-        self.cluster.record(ScriptEvent::Command { text: &text })?;
+        self.cluster.record(ScriptEvent::Command { line: statement.place.line, text: &text })?;
         self.set_current(Some((statement.place.line, text)));
         Ok(())
     }

@@ -43,7 +43,7 @@ impl Transcript {
 
     fn write_script(&mut self, at: Time, event: &ScriptEvent<'_>) -> Result<(), SystemError> {
         match event {
-            ScriptEvent::Command { text } => self.sink.line(format_args!("{at} {text}")),
+            ScriptEvent::Command { text, .. } => self.sink.line(format_args!("{at} {text}")),
             ScriptEvent::Settled => self.conclude(),
             ScriptEvent::Printed { text } | ScriptEvent::Answered { text } => self.detail('|', text),
             ScriptEvent::Snapshot { text, .. } if self.snapshots == SnapshotOutput::Printed => {

@@ -17,8 +17,8 @@ pub use prompt::prompt;
 pub(crate) use prompt::{complete_with, help_topic};
 pub use prose::{erase_progress, fitted, show_progress};
 pub use record::{
-    BadLimit, HISTORY, KeptRecord, KeptRecords, RecordDestination, RecordError, RunRecord, TRACE, saved_files,
-    server_logs, show_command,
+    BadLimit, HISTORY, KeptRecord, KeptRecords, RecordDestination, RecordError, RunRecord, TRACE, command_outputs,
+    node_log, node_logs, saved_files, server_logs, show_command,
 };
 pub use terminal::{Printer, Terminal, redirect_output_to_terminal};
 pub use width::{terminal_width, width};

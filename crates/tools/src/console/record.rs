@@ -20,7 +20,9 @@ use std::path::{Path, PathBuf};
 
 use file::RecordFile;
 use folder::{FILES, SCRIPT, STDOUT, TRANSCRIPT};
-pub use folder::{HISTORY, RecordDestination, RecordError, TRACE, saved_files, server_logs};
+pub use folder::{
+    HISTORY, RecordDestination, RecordError, TRACE, command_outputs, node_log, node_logs, saved_files, server_logs,
+};
 pub use kept::{BadLimit, KeptRecords};
 use splitbrain_checker::history::History;
 use splitbrain_core::base::{ShellCommand, SystemError, Verdict, limits};

@@ -13,6 +13,7 @@ use crate::console::{KeptRecords, saved_files};
 use crate::golden::case::{Case, TRANSCRIPT, can_fail, has_checks, has_network, runs_program};
 use crate::golden::comparison::{self, accepted, compare, expect_own, kind_of};
 use crate::golden::discovery::ScriptSelection;
+use crate::golden::divergence::{Divergence, RunPair};
 use crate::golden::earlier_rules::{ComparedRun, EarlierRules};
 use crate::golden::evidence::RunEvidence;
 use crate::golden::folder::{LockedGolden, golden_files, interrupted};
@@ -54,6 +55,15 @@ pub(super) enum Progress {
     Finished(usize, Box<CaseOutcome>),
 }
 
+/// The records of the runs of a case.
+struct CaseRecords {
+    first: TempDir,
+    /// The record of a repeated run that differs from the first.
+    differing: Option<TempDir>,
+    /// Whether the outcome is about the repeated run.
+    is_about_repeated: bool,
+}
+
 impl CaseRunner<'_> {
     /// Runs and compares one case. `position` is its place among all cases.
     pub(super) fn run(&self, case: &Case, position: usize) -> CaseOutcome {
@@ -72,12 +82,8 @@ impl CaseRunner<'_> {
             repeat: self.with_case(ShellCommand::new("master -v"), case).to_string(),
         };
         match self.run_and_compare(&mut outcome) {
-            Ok(record) if outcome.status.needs_evidence() && !self.starter.processes.is_shutting_down() => {
-                outcome.evidence.page =
-                    self.pages.map(|pages| pages.draw(self.starter, (position, case), (record.path(), &outcome)));
-                // An interruption may have come during the drawing, and then no report would name a kept record.
-                let kept = self.kept.filter(|_| !self.starter.processes.is_shutting_down());
-                outcome.evidence.add_record(record.path(), &outcome.stderr, kept);
+            Ok(records) if !self.starter.processes.is_shutting_down() => {
+                self.add_evidence(&mut outcome, position, &records)
             }
             Ok(_) => {}
             Err(failure) => {
@@ -88,23 +94,60 @@ impl CaseRunner<'_> {
         outcome
     }
 
-    /// Returns the record of the run that the outcome is about.
-    fn run_and_compare(&self, outcome: &mut CaseOutcome) -> Result<TempDir, SystemError> {
+    /// Adds what the records say about a case that did not pass, and keeps those that explain something.
+    fn add_evidence(&self, outcome: &mut CaseOutcome, position: usize, records: &CaseRecords) {
+        let (first, differing) = (records.first.path(), records.differing.as_ref().map(TempDir::path));
+        let record = differing.filter(|_| records.is_about_repeated).unwrap_or(first);
+        if outcome.status.needs_evidence() {
+            outcome.evidence.page =
+                self.pages.map(|pages| pages.draw(self.starter, (position, &outcome.case), (record, outcome)));
+            outcome.evidence.add_logs(record, &outcome.stderr);
+        }
+        // An interruption may have come during the drawing, and then no report would name a kept record.
+        let Some(kept) = self.kept.filter(|_| !self.starter.processes.is_shutting_down()) else { return };
+        match differing {
+            Some(differing) => outcome.evidence.keep_both([first, differing], record, kept),
+            None if outcome.status.needs_evidence() => outcome.evidence.keep(record, kept),
+            None => {}
+        }
+    }
+
+    fn run_and_compare(&self, outcome: &mut CaseOutcome) -> Result<CaseRecords, SystemError> {
         let mut first = self.run_once(outcome, Revision::Latest)?;
         outcome.end = Some(first.end);
         outcome.run.clone_from(&first.outcome);
         let files = self.compared_files(outcome, &mut first)?;
+        let mut differing = None;
         for number in 2..=self.repeat.get() {
             let mut run = self.run_once(outcome, Revision::Latest)?;
             let again = self.compared_files(outcome, &mut run)?;
             outcome.findings = variations(&outcome.case, number, [(first.end, &files), (run.end, &again)])?;
+            let records = [first.record.path(), run.record.path()];
+            let outcomes = [first.outcome.as_ref(), run.outcome.as_ref()];
+            let pair = RunPair { script: &outcome.case.script, number, records, outcomes };
             if !outcome.findings.is_empty() {
+                outcome.evidence.divergence = Some(pair.explain());
                 outcome.status = CaseStatus::NotDeterministic;
                 // The standard error of a failed run explains more than that of one that passed.
-                let told = if first.end.success() { run } else { first };
-                outcome.stderr = stderr_of_script(&told);
-                outcome.repeat = self.command(&outcome.case).option("--repeat", self.repeat.to_string()).to_string();
-                return Ok(told.record);
+                let is_about_repeated = first.end.success();
+                outcome.stderr = stderr_of_script(if is_about_repeated { &run } else { &first });
+                outcome.repeat = self.repeating_command(&outcome.case);
+                return Ok(CaseRecords { first: first.record, differing: Some(run.record), is_about_repeated });
+            }
+            // The first run with other events is reported, or else the first with other output.
+            let known = outcome.evidence.divergence.as_ref().map(Divergence::is_in_events);
+            if known != Some(true)
+                && !self.starter.processes.is_shutting_down()
+                && let Some(found) = pair.compare().filter(|found| known.is_none() || found.is_in_events())
+            {
+                (outcome.evidence.divergence, differing) = (Some(found), Some(run.record));
+            }
+        }
+        // This is no failure: golden files may allow for random values, and a program may log its real path.
+        if let Some(summary) = outcome.evidence.divergence.as_ref().map(|divergence| divergence.summary.clone()) {
+            outcome.add_notice(&summary);
+            if first.end.success() {
+                outcome.repeat = self.repeating_command(&outcome.case);
             }
         }
         outcome.status = CaseStatus::of_end(first.end);
@@ -126,7 +169,7 @@ impl CaseRunner<'_> {
             outcome.evidence.new_types = first.sent.and_then(|sent| explain_count(difference, &sent));
         }
         outcome.evidence.moment = moment_of_difference(outcome, &files);
-        Ok(first.record)
+        Ok(CaseRecords { first: first.record, differing, is_about_repeated: false })
     }
 
     /// Lets the case pass with a notice if it passes under an earlier revision. Otherwise the outcome stays that of the
@@ -308,6 +351,10 @@ impl CaseRunner<'_> {
         let folders = folders.filter(|(_, folder, default)| *folder != Path::new(default));
         let test = folders.fold(ShellCommand::new("master test"), |test, (name, folder, _)| test.option(name, folder));
         self.with_case(test.flag("--no-earlier-rules", self.earlier_rules == EarlierRules::Refused), case)
+    }
+
+    fn repeating_command(&self, case: &Case) -> String {
+        self.command(case).option("--repeat", self.repeat.to_string()).to_string()
     }
 
     /// Adds the options of the runs and the arguments of the case to a command.

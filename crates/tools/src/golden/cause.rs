@@ -25,7 +25,9 @@ pub(super) fn cause(outcome: &CaseOutcome) -> Option<String> {
         return None;
     }
     let told = cause_from_run(outcome).map(|cause| cause.text);
-    told.or_else(|| outcome.findings.iter().map(cause_of_finding).next())
+    let cause = told.or_else(|| outcome.findings.iter().map(cause_of_finding).next())?;
+    let divergence = outcome.evidence.divergence.as_ref().filter(|_| outcome.status == CaseStatus::NotDeterministic);
+    Some(divergence.map_or_else(|| cause.clone(), |divergence| format!("{cause}; {}", divergence.summary)))
 }
 
 /// Returns why a case did not pass, in several lines, the cause first. If the run itself names the cause, the
@@ -35,6 +37,7 @@ pub(super) fn explanation(outcome: &CaseOutcome) -> String {
     let told = cause_from_run(outcome);
     let is_new = |finding: &&Finding| told.is_none() || finding.what.difference().is_none();
     let found: String = findings.iter().filter(is_new).map(in_lines).collect();
+    let found = found + &outcome.evidence.divergence.as_ref().map(ToString::to_string).unwrap_or_default();
     match &told {
         Some(cause) => with_cause_first(stderr, cause) + &found,
         None => found + stderr,
@@ -220,6 +223,7 @@ mod tests {
             server_messages: 0,
             tested_services: [].into(),
             depends_on_revision: false,
+            uses_real_time: false,
         }
     }
 

@@ -316,7 +316,7 @@ pub(super) fn escaped(line: &str) -> String {
 }
 
 /// Returns the first characters of a long line, and those around the position `seen`.
-fn shortened(line: &str, seen: usize) -> String {
+pub(super) fn shortened(line: &str, seen: usize) -> String {
     let count = line.chars().count();
     let start = if seen < WIDTH { HEAD } else { seen - BEFORE };
     let end = count.min(start + WIDTH - HEAD);

@@ -2,13 +2,14 @@
 //! servers' logs.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use splitbrain_core::base::counted;
+use splitbrain_core::base::{ShellCommand, counted};
 use splitbrain_core::wording::log_in_words;
 use splitbrain_process::last_lines;
 
 use crate::console::{KeptRecords, server_logs, show_command};
+use crate::golden::divergence::Divergence;
 
 /// How much of the logs is shown: a report has many cases.
 const SERVERS_SHOWN: usize = 8;
@@ -31,21 +32,43 @@ pub struct RunEvidence {
     pub moment: Option<String>,
     /// The types of messages that may be new, if the transcript differs only in that it counts more messages.
     pub new_types: Option<BTreeSet<String>>,
+    /// Where a repeated run first differs from the first run. A case that passed may have this too.
+    pub(super) divergence: Option<Divergence>,
+    /// The records of these two runs, if they were kept.
+    pub(super) records: Option<[PathBuf; 2]>,
 }
 
 impl RunEvidence {
-    /// Reads the logs in the record of a run, and keeps the record. `stderr` is what the run said itself.
-    pub(super) fn add_record(&mut self, record: &Path, stderr: &str, kept: Option<&KeptRecords>) {
+    /// Reads the logs in the record of a run. `stderr` is what the run said itself.
+    pub(super) fn add_logs(&mut self, record: &Path, stderr: &str) {
         self.logs = ends_of_logs(record, stderr);
-        let keep = |kept: &KeptRecords| kept.make_room_for(record).and_then(|()| kept.take(record));
-        self.show = match kept.map(keep) {
-            Some(Ok(record)) => Some(show_command(&record)),
-            Some(Err(error)) => {
-                self.logs.push_str(&format!("warning: {error}\n"));
-                None
+    }
+
+    /// Keeps the record of a run.
+    pub(super) fn keep(&mut self, record: &Path, kept: &KeptRecords) {
+        match kept.make_room_for(record).and_then(|()| kept.take(record)) {
+            Ok(record) => self.show = Some(show_command(&record)),
+            Err(error) => self.logs.push_str(&format!("warning: {error}\n")),
+        }
+    }
+
+    /// Keeps the records of two runs that differ. `shown` is the one that the outcome is about.
+    pub(super) fn keep_both(&mut self, records: [&Path; 2], shown: &Path, kept: &KeptRecords) {
+        match kept.take_both(records) {
+            Ok(both) => {
+                self.show = Some(show_command(&both[usize::from(shown != records[0])]));
+                self.records = Some(both);
             }
-            None => None,
-        };
+            // There may still be room for one.
+            Err(_) => self.keep(shown, kept),
+        }
+    }
+
+    /// Returns the commands that show the kept records, each with its label.
+    pub(super) fn show_commands(&self) -> impl Iterator<Item = (&'static str, String)> {
+        let both = |[one, other]: &[PathBuf; 2]| ShellCommand::new("master show").path(one).path(other).to_string();
+        let compare = self.records.as_ref().map(|records| ("compare", both(records)));
+        self.show.clone().map(|show| ("show", show)).into_iter().chain(compare)
     }
 }
 

@@ -25,6 +25,7 @@ mod cause;
 mod comparison;
 mod difference;
 mod discovery;
+mod divergence;
 mod earlier_rules;
 mod evidence;
 mod folder;

@@ -124,8 +124,8 @@ pub struct CaseOutcome {
     pub evidence: RunEvidence,
     /// The verdict and the findings of the first run. `None` if the script was not executed.
     pub run: Option<ScriptOutcome>,
-    /// One line about a case that passes only under an earlier revision of the protocols, or whose nodes have moved
-    /// files of the user's.
+    /// One line about a case that passes only under an earlier revision of the protocols, whose nodes have moved the
+    /// user's files, or whose repeated runs differ in what is not compared.
     pub notice: Option<String>,
     /// The command that accepts the output as golden files, if that is possible.
     pub accept: Option<String>,

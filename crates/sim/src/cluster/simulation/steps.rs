@@ -250,7 +250,11 @@ impl SimulatedCluster {
         let now = node.clock.reading(now);
         // The step is recorded first, because its outputs lead to events of their own.
         let StepOutput { line, lines, changes, log, .. } = &*output;
-        self.record(Event::Node(name, NodeEvent::Step { now, messages, line, outputs: lines, changes, log }))?;
+        let log_bytes = output.log_bytes;
+        self.record(Event::Node(
+            name,
+            NodeEvent::Step { now, messages, line, outputs: lines, changes, log, log_bytes },
+        ))?;
         let end = crash.map_or(effects.len(), |(_, place)| place);
         // The first line of the first step is `init_ok`, which is not among the effects.
         let first_line = usize::from(state == NodeState::Starting);

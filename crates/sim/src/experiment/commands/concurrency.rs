@@ -147,8 +147,8 @@ pub fn run_block(experiment: &mut Experiment) -> Result<(), RunError> {
         run_triggered_commands(experiment)?;
     }
     // There is no `end` if the input at a prompt ends inside the block.
-    if let Some((_, text)) = &end {
-        experiment.cluster.record(ScriptEvent::Command { text })?;
+    if let Some((line, text)) = &end {
+        experiment.cluster.record(ScriptEvent::Command { line: *line, text })?;
     }
     for output in outputs {
         match output {

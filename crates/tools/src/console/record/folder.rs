@@ -30,7 +30,8 @@ pub(super) const NODES: &str = "nodes";
 /// The names of a node's log and of the folders for its disk, for `{data}`, and for the results of commands, in the folder
 /// of the node.
 pub(super) const NODE_LOG: &str = "log";
-pub(super) const NODE_FOLDERS: [&str; 3] = ["data", "files", "commands"];
+pub(super) const NODE_FOLDERS: [&str; 3] = ["data", "files", COMMANDS];
+const COMMANDS: &str = "commands";
 
 /// The place for the record of a run.
 #[derive(Clone, Debug)]
@@ -226,11 +227,34 @@ pub(super) fn node_folders(path: &Path) -> Result<Vec<PathBuf>, SystemError> {
 /// Returns the logs of the servers in a record, in the order of their names.
 #[must_use]
 pub fn server_logs(record: &Path) -> BTreeMap<NodeName, PathBuf> {
-    let log = |node: PathBuf| {
-        let name: NodeName = node.file_name()?.to_str()?.parse().ok()?;
-        name.is_server().then(|| (name, node.join(NODE_LOG)))
-    };
+    node_logs(record).into_iter().filter(|(name, _)| name.is_server()).collect()
+}
+
+/// Returns the logs of all nodes in a record.
+#[must_use]
+pub fn node_logs(record: &Path) -> BTreeMap<NodeName, PathBuf> {
+    let log = |node: PathBuf| Some((node.file_name()?.to_str()?.parse().ok()?, node.join(NODE_LOG)));
     node_folders(record).into_iter().flatten().filter_map(log).collect()
+}
+
+/// Returns the path of a node's log in a record.
+#[must_use]
+pub fn node_log(record: &Path, node: NodeName) -> PathBuf {
+    record.join(NODES).join(node.to_string()).join(NODE_LOG)
+}
+
+/// Returns the files with the output of commands in a record, relative to it, each with its node and the number that
+/// its command has in the node's input. Earlier commands come first.
+#[must_use]
+pub fn command_outputs(record: &Path) -> Vec<(u64, NodeName, PathBuf)> {
+    let mut outputs = Vec::new();
+    for node in node_logs(record).into_keys() {
+        let directory = Path::new(NODES).join(node.to_string()).join(COMMANDS);
+        let output = |name: String| Some((name.split_once('.')?.0.parse().ok()?, node, directory.join(&name)));
+        outputs.extend(entries(&record.join(&directory)).into_iter().flatten().filter_map(output));
+    }
+    outputs.sort();
+    outputs
 }
 
 /// Returns the warnings in a record about files of the user's that nodes have moved, one per line.

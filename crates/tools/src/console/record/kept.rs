@@ -95,8 +95,22 @@ impl KeptRecords {
     /// # Errors
     /// The record is larger than all may be, or the file system fails.
     pub fn make_room_for(&self, record: &Path) -> Result<(), SystemError> {
+        self.make_room_for_one_of(record, 1)
+    }
+
+    /// Keeps two complete records, and returns their new paths. Each gets half of the room, so that the second does not
+    /// displace the first.
+    ///
+    /// # Errors
+    /// A record is too large, or the file system fails.
+    pub fn take_both(&self, [one, other]: [&Path; 2]) -> Result<[PathBuf; 2], SystemError> {
+        [one, other].into_iter().try_for_each(|record| self.make_room_for_one_of(record, 2))?;
+        Ok([self.take(one)?, self.take(other)?])
+    }
+
+    fn make_room_for_one_of(&self, record: &Path, records: u64) -> Result<(), SystemError> {
         let make_room = || {
-            let bytes = self.shrink(record)?;
+            let bytes = self.shrink(record, records)?;
             // The time of a record is the time of keeping, whenever its run began.
             let now = Timespec { tv_sec: 0, tv_nsec: UTIME_NOW };
             utimensat(CWD, record, &Timestamps { last_access: now, last_modification: now }, AtFlags::empty())?;
@@ -139,9 +153,9 @@ impl KeptRecords {
     }
 
     /// Makes a record small enough to be kept, if it is not: disks of nodes go first, then the beginnings of their
-    /// logs. Returns its size.
-    fn shrink(&self, record: &Path) -> io::Result<u64> {
-        let most = self.room(size_of(record) + self.entries().iter().map(|entry| entry.bytes).sum::<u64>());
+    /// logs. It shares the room with others if there are several `records`. Returns its size.
+    fn shrink(&self, record: &Path, records: u64) -> io::Result<u64> {
+        let most = self.room(size_of(record) + self.entries().iter().map(|entry| entry.bytes).sum::<u64>()) / records;
         for make_smaller in [remove_disks, cut_logs] {
             if size_of(record) > most {
                 make_smaller(record)?;
@@ -290,6 +304,19 @@ mod tests {
         let refused = keep(&records, temporary.path(), 5).unwrap_err().to_string();
         assert_eq!(refused, "the record is 6 MB, but the limit is 4 MB; use --out to save it elsewhere");
         assert!(first.exists(), "nothing is removed in vain");
+    }
+
+    #[test]
+    fn the_second_of_two_records_does_not_displace_the_first() {
+        let temporary = tempfile::tempdir().unwrap();
+        let running = ["one", "other"].map(|name| temporary.path().join(name));
+        for record in &running {
+            fs::create_dir_all(record.join("nodes/s1/data")).unwrap();
+            fs::write(record.join("trace.jsonl"), "x").unwrap();
+            fs::write(record.join("nodes/s1/data/disk"), vec![b'x'; 2_000_000]).unwrap();
+        }
+        let kept = records(temporary.path(), "3").take_both([&running[0], &running[1]]).unwrap();
+        assert!(kept.iter().all(|record| record.join("trace.jsonl").exists()));
     }
 
     #[test]

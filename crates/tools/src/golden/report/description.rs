@@ -9,7 +9,8 @@ use splitbrain_core::base::limits::UNREFERENCED_SHOWN;
 use splitbrain_core::base::{Shard, ShellCommand, Verdict, counted, shell_word};
 
 use crate::golden::difference::{DiffSide, visible_text};
-use crate::golden::outcome::{CaseOutcome, Finding, UNANSWERED};
+use crate::golden::divergence::Section;
+use crate::golden::outcome::{CaseOutcome, CaseStatus, Finding, UNANSWERED};
 use crate::golden::suite::{SuiteEnd, Summary};
 
 /// How many lines of standard error are shown, from its beginning and from its end.
@@ -33,7 +34,12 @@ pub(super) enum Detail {
 /// Returns the details of a failure, in reading order.
 pub(super) fn details(outcome: &CaseOutcome) -> Vec<Detail> {
     let CaseOutcome { findings, stderr, evidence, .. } = outcome;
-    let output = [without_middle(visible_text(stderr)), visible_text(&evidence.logs)].concat();
+    // The ends of the logs say less than their lines at the first difference.
+    let is_located = outcome.status == CaseStatus::NotDeterministic
+        && evidence.records.is_some()
+        && evidence.divergence.as_ref().is_some_and(|divergence| divergence.origin.is_some());
+    let logs = if is_located { Vec::new() } else { visible_text(&evidence.logs) };
+    let output = [without_middle(visible_text(stderr)), logs].concat();
     let mut details = Vec::from_iter((!output.is_empty()).then_some(Detail::Output(output)));
     for Finding { path, what } in findings.iter().filter(|finding| !finding.what.is_change()) {
         details.push(Detail::Sentence(format!("{}: {}", path.display(), what.sentence())));
@@ -42,7 +48,17 @@ pub(super) fn details(outcome: &CaseOutcome) -> Vec<Detail> {
     // The standard error of a run that did not pass mentions unanswered operations itself.
     let unanswered = outcome.unanswered().filter(|_| stderr.is_empty());
     details.extend(unanswered.map(|unanswered| Detail::Sentence(format!("{UNANSWERED}{unanswered}"))));
+    for Section { sentence, rows } in evidence.divergence.iter().flat_map(|divergence| &divergence.sections) {
+        details.push(Detail::Sentence(sentence.clone()));
+        details.extend((!rows.is_empty()).then(|| Detail::Difference(rows.clone())));
+    }
     details
+}
+
+/// Returns the command that prints the causes of differing runs, with its label, if runs differ.
+pub(super) fn help_command(outcome: &CaseOutcome) -> Option<(&'static str, &'static str)> {
+    const HELP: &str = "master help manual virtual-time # see \"What is not deterministic\"";
+    outcome.evidence.divergence.as_ref().map(|_| ("help", HELP))
 }
 
 /// Replaces the lines in the middle of a long text by their number.

@@ -20,7 +20,7 @@ use crate::golden::difference::{DiffSide, visible};
 use crate::golden::evidence::{MAX_PAGE_BYTES, MAX_PAGES, MissingPage, RunPage};
 use crate::golden::folder::entries;
 use crate::golden::outcome::{CaseOutcome, UNANSWERED};
-use crate::golden::report::description::{Detail, commands, details, headline, stray_files, totals};
+use crate::golden::report::description::{Detail, commands, details, headline, help_command, stray_files, totals};
 use crate::golden::report::{ReportError, Reporter};
 use crate::golden::suite::Summary;
 
@@ -162,7 +162,10 @@ fn section(outcome: &CaseOutcome, id: &str, link: &str) -> String {
     }
     let command =
         |(label, command)| format!("<dt>{label}</dt><dd><code class=\"text\">{}</code></dd>\n", escaped(command));
-    format!("{html}<dl>\n{}</dl>\n</section>\n", commands(outcome).map(command).collect::<String>())
+    format!(
+        "{html}<dl>\n{}</dl>\n</section>\n",
+        commands(outcome).chain(help_command(outcome)).map(command).collect::<String>()
+    )
 }
 
 /// Returns the link to the file with the page of a run, or the reason why there is none.

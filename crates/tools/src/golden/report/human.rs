@@ -15,7 +15,7 @@ use crate::golden::message_count::in_words;
 use crate::golden::outcome::{CaseOutcome, CaseStatus, Finding, UNANSWERED};
 use crate::golden::report::Reporter;
 use crate::golden::report::description::{
-    Detail, LEFT_OUT, UNREFERENCED, commands, details, left_out_scripts, totals, unreferenced_goldens,
+    Detail, LEFT_OUT, UNREFERENCED, commands, details, help_command, left_out_scripts, totals, unreferenced_goldens,
 };
 use crate::golden::suite::Summary;
 use crate::golden::wall_time::in_seconds;
@@ -59,9 +59,10 @@ impl HumanReporter {
         Self { width, ..self }
     }
 
-    /// Returns the details of a failure.
+    /// Returns the details of a failure, or of repeated runs that passed and still differ.
     fn problem(&self, outcome: &CaseOutcome) -> String {
-        let mut lines = vec![format!("{BOLD}{}: {}{BOLD:#}", outcome.status.words(), outcome.case.shown())];
+        let heading = if outcome.status.is_passed() { "notice".to_owned() } else { outcome.status.words() };
+        let mut lines = vec![format!("{BOLD}{heading}: {}{BOLD:#}", outcome.case.shown())];
         let margin = format!("  {FAINT}|{FAINT:#} ");
         for detail in details(outcome) {
             match detail {
@@ -70,8 +71,10 @@ impl HumanReporter {
                 Detail::Difference(rows) => lines.extend(rows.iter().map(|(side, row)| coloured(*side, row))),
             }
         }
-        let show = outcome.evidence.show.as_deref().map(|show| ("show", show));
-        lines.extend(commands(outcome).chain(show).map(|(label, command)| format!("  {label}: {command}")));
+        let row = |(label, command): (&str, &str)| format!("  {label}: {command}");
+        lines.extend(commands(outcome).map(row));
+        lines.extend(outcome.evidence.show_commands().map(|(label, command)| row((label, &command))));
+        lines.extend(help_command(outcome).map(row));
         lines.join("\n")
     }
 
@@ -138,7 +141,7 @@ impl Reporter for HumanReporter {
         for Finding { path, what } in findings.iter().filter(|finding| finding.what.is_change()) {
             self.out.line(format_args!("{:STATUS_WIDTH$} {} {}", "", what.sentence(), path.display()))?;
         }
-        if !status.is_passed() {
+        if !status.is_passed() || outcome.evidence.divergence.is_some() {
             self.problems.push(self.problem(outcome));
             self.new_types.extend(outcome.evidence.new_types.clone());
         }

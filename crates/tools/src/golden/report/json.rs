@@ -8,6 +8,8 @@ use serde::Serialize;
 use splitbrain_core::base::SystemError;
 use splitbrain_core::trace::Sink;
 
+use crate::golden::divergence::Origin;
+use crate::golden::evidence::RunEvidence;
 use crate::golden::outcome::{CaseOutcome, Finding, FindingKind};
 use crate::golden::report::Reporter;
 use crate::golden::suite::{SuiteEnd, Summary};
@@ -51,6 +53,8 @@ enum Object<'a> {
         accept: Option<&'a str>,
         repeat: &'a str,
         show: Option<&'a str>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        divergence: Option<Box<DivergenceObject>>,
     },
     Summary {
         scripts: usize,
@@ -62,6 +66,23 @@ enum Object<'a> {
         wall_us: u128,
         exit_code: u8,
     },
+}
+
+#[derive(Serialize)]
+struct DivergenceObject {
+    run: u32,
+    #[serde(flatten)]
+    origin: Option<Origin>,
+    text: String,
+    records: Vec<String>,
+}
+
+impl DivergenceObject {
+    fn of(evidence: &RunEvidence) -> Option<Self> {
+        let divergence = evidence.divergence.as_ref()?;
+        let records = evidence.records.iter().flatten().map(|record| record.display().to_string()).collect();
+        Some(Self { run: divergence.run, origin: divergence.origin, text: divergence.to_string(), records })
+    }
 }
 
 #[derive(Serialize)]
@@ -115,6 +136,7 @@ impl Reporter for JsonReporter {
             accept: accept.as_deref(),
             repeat,
             show: evidence.show.as_deref(),
+            divergence: DivergenceObject::of(evidence).map(Box::new),
         })
     }
 

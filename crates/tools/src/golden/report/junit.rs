@@ -8,7 +8,7 @@ use splitbrain_host::whole_file::{expect_writable, make_folder_of, may_be_replac
 use crate::golden::case::Case;
 use crate::golden::cause::cause;
 use crate::golden::outcome::{CaseOutcome, Finding};
-use crate::golden::report::description::commands;
+use crate::golden::report::description::{commands, help_command};
 use crate::golden::report::xml::Element;
 use crate::golden::report::{ReportError, Reporter};
 use crate::golden::suite::Summary;
@@ -65,6 +65,9 @@ impl Reporter for JunitReporter {
         let (folder, name) = case.name.rsplit_once('/').unwrap_or(("", &case.name));
         let mut children = vec![properties(outcome)];
         children.extend(self.count(status.verdict()).map(|element| problem(element, outcome)));
+        if status.is_passed() && evidence.divergence.is_some() {
+            children.push(Element::text("system-out", &divergence_and_commands(outcome)));
+        }
         let said = format!("{stderr}{}", evidence.logs);
         if !status.is_passed() && !said.is_empty() {
             children.push(Element::text("system-err", &said));
@@ -133,7 +136,15 @@ fn problem(element: &'static str, outcome: &CaseOutcome) -> Element {
     // Many readers of reports show only the message, so it contains the cause.
     let words = outcome.status.words();
     let message = cause(outcome).map_or_else(|| words.clone(), |cause| format!("{words}: {cause}"));
-    text.extend(outcome.evidence.show.iter().map(|show| format!("show: {show}\n")));
-    text.extend(commands(outcome).map(|(label, command)| format!("{label}: {command}\n")));
+    text.push_str(&divergence_and_commands(outcome));
     Element::text(element, &text).attribute("message", message).attribute("type", outcome.status.name())
+}
+
+/// Returns where repeated runs first differ, if they do, and the commands that help with the case.
+fn divergence_and_commands(outcome: &CaseOutcome) -> String {
+    let mut text = outcome.evidence.divergence.as_ref().map(ToString::to_string).unwrap_or_default();
+    text.extend(outcome.evidence.show_commands().map(|(label, command)| format!("{label}: {command}\n")));
+    let commands = commands(outcome).chain(help_command(outcome));
+    text.extend(commands.map(|(label, command)| format!("{label}: {command}\n")));
+    text
 }

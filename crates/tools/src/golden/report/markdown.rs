@@ -14,7 +14,7 @@ use crate::golden::cause::cause;
 use crate::golden::difference::{escaped, visible};
 use crate::golden::outcome::CaseOutcome;
 use crate::golden::report::Reporter;
-use crate::golden::report::description::{Detail, commands, details, headline, stray_files, totals};
+use crate::golden::report::description::{Detail, commands, details, headline, help_command, stray_files, totals};
 use crate::golden::suite::Summary;
 
 /// The size of the whole file, in bytes. GitHub shows nothing of a larger one.
@@ -116,7 +116,11 @@ fn section(outcome: &CaseOutcome) -> String {
         });
     }
     text.push('\n');
-    text.extend(commands(outcome).map(|(label, command)| format!("- {label}: {}\n", code(command))));
+    text.extend(
+        commands(outcome)
+            .chain(help_command(outcome))
+            .map(|(label, command)| format!("- {label}: {}\n", code(command))),
+    );
     text + "\n</details>\n"
 }
 

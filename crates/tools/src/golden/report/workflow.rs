@@ -13,7 +13,7 @@ use crate::golden::case::Case;
 use crate::golden::cause::explanation;
 use crate::golden::outcome::CaseOutcome;
 use crate::golden::report::Reporter;
-use crate::golden::report::description::commands;
+use crate::golden::report::description::{commands, help_command};
 use crate::golden::suite::Summary;
 
 /// The longest message, in UTF-16 units. GitHub omits the rest of a longer one.
@@ -78,7 +78,9 @@ impl Reporter for WorkflowReporter {
         let line = line_named(case, stderr).map(|line| format!(",line={line}")).unwrap_or_default();
         let protocol = case.protocol.map(|protocol| format!(" under {}", protocol.name)).unwrap_or_default();
         let title = property(&format!("{}{protocol}", status.words()));
-        let commands = evidence.show.as_deref().map(|show| ("show", show)).into_iter().chain(commands(outcome));
+        let shows: Vec<_> = evidence.show_commands().collect();
+        let shows = shows.iter().map(|(label, command)| (*label, command.as_str()));
+        let commands = shows.chain(commands(outcome)).chain(help_command(outcome));
         self.annotate(Annotation {
             path: case.script.clone(),
             properties: format!("{line},title={title}"),

@@ -1,0 +1,100 @@
+//! What `--repeat` says about two runs that differ. The programs differ by a counter in the working directory.
+
+use serde_json::Value;
+use test_needs::needs;
+
+use super::folder::Folder;
+
+/// Sets `$n` to the number of the run.
+const COUNT: &str = "echo >> count; n=$(wc -l < count)\n";
+
+/// Returns a directory in which two servers run `s1` and `s2` as shell scripts, followed by `commands`.
+fn cluster(s1: &str, s2: &str, commands: &str) -> Folder {
+    let script = format!("run \"bash {{name}}.sh\" network=ip\ncluster servers=2 clients=1\n{commands}");
+    let folder = Folder::with(&[("a.txt", &script)]);
+    folder.write("s1.sh", format!("{s1}\nexec sleep 100\n"));
+    folder.write("s2.sh", format!("{COUNT}{s2}\nexec sleep 100\n"));
+    folder.write("snapshots/a/transcript.txt", "# printed lines only\n");
+    folder
+}
+
+fn divergence(folder: &Folder, repeat: &str) -> Value {
+    let out = folder.test(&["--repeat", repeat, "--format", "json"]).out;
+    serde_json::from_str::<Value>(out.lines().next().unwrap()).unwrap()["divergence"].take()
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn a_packet_is_shown_with_its_node_and_the_log_that_differs_earlier() {
+    let s2 = r#"echo starting; sleep 1; printf 'drew \033[1m%s\377\n' $n
+        for i in 1 2 3 4 5 6; do sleep 0.25; echo tick $i; done
+        sleep 1; echo sending; echo "<value> $n" > /dev/udp/10.0.0.1/9; sleep 1; echo sent"#;
+    let folder = cluster("", s2, "wait 2s\nwait 3s\nexec c1 \"wc -l count\"\n");
+    let said = folder.test(&["--repeat", "2", "--junit", "report.xml"]);
+    insta::assert_snapshot!(said.golden());
+    let report = folder.read("report.xml");
+    for part in
+        ["; run 1 and run 2 first differ in event", "&lt;value&gt; 2", r"\u{1b}[1m2\xff", "compare: master show"]
+    {
+        assert!(report.contains(part), "{part}\n{report}");
+    }
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn other_events_are_a_notice_if_the_golden_files_match() {
+    // Only the third run wakes earlier. Its log differs too, and that of the second run.
+    let folder = cluster("", "echo run $n; sleep $((n == 3 ? 1 : 2))", "wait 3s\n");
+    let said = folder.test(&["--repeat", "3", "--junit", "report.xml"]);
+    insta::assert_snapshot!(said.golden());
+    assert!(folder.read("report.xml").contains("<system-out>run 1 and run 3 first differ in event"));
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn a_log_line_has_its_time_after_a_restart_and_a_long_output() {
+    let s1 = "test -e $SPLITBRAIN_DATA/mark || { touch $SPLITBRAIN_DATA/mark; echo first; exec sleep 100; }
+        sleep 1; printf '%0200000d\\n' 0; wc -l < count; sleep 1; echo later";
+    let folder = cluster(s1, "", "wait 1s\nkill s1\nrestart s1\nwait 3s\n");
+    let found = divergence(&folder, "2");
+    assert_eq!((&found["source"], &found["node"]), (&"log".into(), &"s1".into()), "{found}");
+    assert_eq!((found["at"].as_u64().map(|at| at / 100_000), found["script_line"].as_u64()), (Some(20), Some(6)));
+    assert!(found["text"].as_str().unwrap().len() < 2_000, "{found}");
+    assert_eq!(found["records"].as_array().unwrap().len(), 2);
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn the_output_of_a_command_is_compared_even_if_the_trace_omits_it() {
+    let folder = cluster("", "", "wait 1s\nexpect exec c1 \"sh -c 'wc -l count >&2; echo ok'\" == ok\n");
+    let found = divergence(&folder, "2");
+    assert_eq!((&found["source"], &found["node"]), (&"event".into(), &"c1".into()), "{found}");
+    let long = "echo ok; (seq 300000; wc -l count; seq 300000) >&2";
+    let folder = cluster("", "", &format!("wait 1s\nexpect exec c1 \"sh -c '{long}'\" == ok\n"));
+    let found = divergence(&folder, "2");
+    assert_eq!((&found["source"], &found["script_line"]), (&"command".into(), &4.into()), "{found}");
+    assert!(found["text"].as_str().unwrap().ends_with("  | 300000\n> | 2 count\n  | 1\n  | 2\n"), "{found}");
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn equal_runs_leave_no_notice_and_no_record() {
+    let folder = cluster("echo hello", "", "wait 1s\n");
+    let said = folder.test(&["--repeat", "2"]);
+    assert!(said.code == 0 && !said.out.contains("notice") && !folder.has_temporary(), "{said:?}");
+}
+
+#[needs(namespaces)]
+#[test]
+fn events_in_real_time_are_not_compared() {
+    let folder = cluster("", "", "");
+    // An external service makes the run use real time.
+    let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = service.local_addr().unwrap().port();
+    let script = format!("run \"sleep 100\" network=ip outside=db:{port}=127.0.0.1:{port}\ncluster servers=1\n");
+    folder.write("scripts/a.txt", format!("{script}wait 10ms\n"));
+    assert_eq!(divergence(&folder, "2"), Value::Null);
+    folder.write("scripts/a.txt", format!("{script}exec s1 \"sh -c 'echo >> count; wc -l count'\"\n"));
+    let found = divergence(&folder, "2");
+    assert_eq!(found["text"], "run 1 and run 2 used real time, in which no two runs have the same events\n");
+}

@@ -1,0 +1,78 @@
+//! Neither the caller's umask nor a path of the host reaches a node or a record.
+
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::Value;
+use test_needs::needs;
+
+use super::Place;
+
+const SCRIPT: &str = r#"run "sh -c 'echo {data}; exec sleep 100'" network=ip
+cluster servers=1 clients=1
+exec s1 "stat -c %a /run/splitbrain /run/splitbrain/nodes {data}/.. {data} {data}/../log {data}/../commands"
+exec s1 "chmod 700 {data}"
+kill s1
+restart s1
+exec s1 "stat -c %a {data}"
+exec s1 "chmod 755 {data}"
+exec c1 "true"
+"#;
+
+/// Runs a script under a umask, and returns its standard output.
+fn run(place: &Place, umask: &str, script: &str) -> String {
+    place.write("script.txt", script);
+    let mut shell = Command::new("sh");
+    shell.args(["-c", &format!("umask {umask}; exec \"$0\" script.txt --out out"), env!("CARGO_BIN_EXE_master")]);
+    let output = shell.current_dir(place.path("")).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+fn mode(path: &Path) -> u32 {
+    path.metadata().unwrap().permissions().mode() & 0o777
+}
+
+fn assert_nothing_of_the_host(directory: &Path, place: &Path) {
+    for path in directory.read_dir().unwrap().map(|entry| entry.unwrap().path()) {
+        assert_eq!(mode(&path), if path.is_dir() { 0o755 } else { 0o644 }, "{path:?}");
+        if path.is_dir() {
+            assert_nothing_of_the_host(&path, place);
+        } else {
+            let text = String::from_utf8_lossy(&std::fs::read(&path).unwrap()).into_owned();
+            assert!(!text.contains(place.to_str().unwrap()), "{path:?}");
+        }
+    }
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn a_node_sees_the_same_modes_under_any_umask() {
+    for (umask, top) in [("077", 0o700), ("000", 0o777)] {
+        let place = Place::new();
+        assert_eq!(run(&place, umask, SCRIPT), "755\n755\n755\n755\n644\n755\n700\n");
+        assert_eq!(mode(&place.path("out")), top);
+        assert_nothing_of_the_host(&place.path("out"), place.0.path());
+    }
+}
+
+#[test]
+fn the_disks_of_built_in_servers_do_not_depend_on_the_umask() {
+    let place = Place::new();
+    run(&place, "077", "cluster servers=1 clients=1\nput c1 a 1\n");
+    assert_nothing_of_the_host(&place.path("out"), place.0.path());
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn the_steps_of_a_restarted_node_have_each_log_line_once() {
+    let place = Place::new();
+    run(&place, "022", SCRIPT);
+    let trace = std::fs::read_to_string(place.path("out/trace.jsonl")).unwrap();
+    let events = trace.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let logs =
+        events.filter(|event| event["log"].is_string()).map(|step| format!("{} {}", step["log_bytes"], step["log"]));
+    let line = r#""/run/splitbrain/nodes/s1/files\n""#;
+    assert_eq!(logs.collect::<Vec<_>>(), [format!("[0,31] {line}"), format!("[31,62] {line}")]);
+}
