@@ -1,0 +1,3 @@
+# Runs one command of ZooKeeper's shell. Usage: client.sh SERVER COMMAND...
+# The shell prints some results to standard error.
+exec java -Xmx64m -cp /usr/share/java/zookeeper.jar org.apache.zookeeper.ZooKeeperMain -server "$@" 2>&1
