@@ -6,5 +6,6 @@ cp -f ejabberd.yml "$data" || exit
 export HOME="$data" EJABBERD_CONFIG_PATH="$data/ejabberd.yml" EJABBERD_LOG_PATH="$data/ejabberd.log"
 export ERL_LIBS="/usr/lib/$(uname -m)-linux-gnu"
 cd "$data" || exit
+# With prevent_overlapping_partitions, a late report of a lost connection can disconnect a node that has just returned.
 exec erl -noinput -sname "ejabberd@$name" -setcookie c -start_epmd false -erl_epmd_port 4370 \
-  -kernel net_ticktime 8 -mnesia dir "\"$data/db\"" -s ejabberd
+  -kernel net_ticktime 8 -kernel prevent_overlapping_partitions false -mnesia dir "\"$data/db\"" -s ejabberd
