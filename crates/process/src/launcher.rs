@@ -20,6 +20,7 @@ use splitbrain_host::fixed_modes;
 use splitbrain_protocols::node::DATA_FOLDER;
 use splitbrain_sim::cluster::{Beginning, Interruption, ServerProgram, fill_in};
 
+use crate::file_times::FileTimes;
 use crate::hash_seed::hash_seed;
 use crate::node_process::NodeProcess;
 use crate::pipes::NodePipes;
@@ -43,6 +44,7 @@ pub(super) struct Launcher {
     /// The program `master`.
     pub executable: PathBuf,
     pub shims: Rc<ShimFiles>,
+    pub file_times: Rc<FileTimes>,
     pub timekeeping: ProgramTimekeeping,
     pub watchdog: Rc<Watchdog>,
     pub interruption: Interruption,
@@ -217,7 +219,8 @@ impl Launcher {
              --step-limit {step_limit} --date {} --date-offset {}",
             self.name, now.0, incarnation.0, date.start, date.offset
         );
-        words.split(' ').map(OsString::from).collect::<Vec<_>>().into_iter()
+        let file_times = ["--file-times".into(), self.file_times.path().into()];
+        words.split(' ').map(OsString::from).chain(file_times).collect::<Vec<_>>().into_iter()
     }
 
     /// Starts a program that runs by the wall clock. The master's thread leaves its processor, because such programs

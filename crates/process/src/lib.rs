@@ -23,6 +23,7 @@
 //!   has moved into its temporary directories.
 
 mod activity;
+mod file_times;
 mod hash_seed;
 mod idle;
 mod launcher;

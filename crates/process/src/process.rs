@@ -25,6 +25,7 @@ use splitbrain_sim::cluster::{
     ReadinessSigns, ServerProgram, Spawner, Transport, fill_in_with_network,
 };
 
+use crate::file_times::FileTimes;
 use crate::idle::IdleNodes;
 use crate::launcher::{Confinement, Launcher, PrivateFolders, fix_environment};
 use crate::listener::listener_below;
@@ -49,6 +50,7 @@ pub struct Processes {
     watchdog: Option<Rc<Watchdog>>,
     interruption: Interruption,
     shims: Rc<ShimFiles>,
+    file_times: Rc<FileTimes>,
     timekeeping: ProgramTimekeeping,
     /// The processes that [`Spawner::prepare`] has started, and how, until their nodes are spawned.
     prepared: BTreeMap<NodeName, (Timekeeping, NodePipes)>,
@@ -98,6 +100,7 @@ impl Processes {
             watchdog: None,
             interruption,
             shims: Rc::new(ShimFiles::new(absolute.join("shims"))),
+            file_times: Rc::new(FileTimes::new(absolute.join("file-times"))),
             timekeeping: ProgramTimekeeping::default(),
             prepared: BTreeMap::new(),
             prepared_with_network: BTreeMap::new(),
@@ -164,9 +167,11 @@ impl Processes {
             // searches that run side by side on this machine begin with different processors.
             stay_on_processor(worker + std::process::id() as usize);
         }
+        self.file_times.remove();
         self.forget_nodes().map_err(SystemError::while_trying(|| format!("empty {}", self.nodes.display())))?;
         Ok(Self {
             shims: Rc::clone(&self.shims),
+            file_times: Rc::clone(&self.file_times),
             timekeeping: self.timekeeping.clone(),
             idle: self.idle.clone(),
             planted_bug: self.planted_bug,
@@ -240,6 +245,7 @@ impl Processes {
             data,
             executable: self.executable.clone(),
             shims: Rc::clone(&self.shims),
+            file_times: Rc::clone(&self.file_times),
             timekeeping: self.timekeeping.clone(),
             watchdog: self.watchdog()?,
             interruption: self.interruption.clone(),

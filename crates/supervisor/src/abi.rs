@@ -8,6 +8,7 @@ use crate::time::{MICROSECOND, Nanoseconds, SECOND};
 /// An address in the memory of a tracee.
 pub(crate) type Address = u64;
 pub const NULL: Address = 0;
+pub const PAGE_BYTES: u64 = 4_096;
 /// The limit on the `iovec`s of one syscall, and on the messages of one `sendmmsg`.
 pub const UIO_MAXIOV: u64 = 1_024;
 
@@ -256,14 +257,6 @@ plain_structs! {
         pub sem_flg: i16,
     }
 
-    /// The first fields of `struct clone_args`.
-    pub struct CloneArgs {
-        pub flags: u64,
-        pub pidfd: Address,
-        pub child_tid: Address,
-        pub parent_tid: Address,
-    }
-
     /// `struct robust_list_head`.
     pub struct RobustListHead {
         pub next: Address,
@@ -277,13 +270,105 @@ plain_structs! {
         pub pid: i32,
     }
 
-    /// `struct linux_dirent64`, with room for a pid as its name.
-    pub struct Dirent64 {
-        pub d_ino: u64,
-        pub d_off: i64,
-        pub d_reclen: u16,
-        pub d_type: u8,
-        pub d_name: [u8; 13],
+    /// `struct flock`.
+    pub struct Flock {
+        pub l_type: i16,
+        pub l_whence: i16,
+        pub padding: u32,
+        pub l_start: i64,
+        pub l_len: i64,
+        pub l_pid: i32,
+        pub end_padding: u32,
+    }
+
+    /// `struct stat`.
+    pub struct Stat {
+        pub st_dev: u64,
+        pub st_ino: u64,
+        pub st_nlink: u64,
+        pub st_mode: u32,
+        pub st_uid: u32,
+        pub st_gid: u32,
+        pub padding: u32,
+        pub st_rdev: u64,
+        pub st_size: u64,
+        pub st_blksize: u64,
+        pub st_blocks: u64,
+        pub st_atim: Timespec,
+        pub st_mtim: Timespec,
+        pub st_ctim: Timespec,
+        pub unused: [u64; 3],
+    }
+
+    /// `struct statx`. A `statx_timestamp` has the bytes of a `timespec`.
+    pub struct Statx {
+        pub stx_mask: u32,
+        pub stx_blksize: u32,
+        pub stx_attributes: u64,
+        pub stx_nlink: u32,
+        pub stx_uid: u32,
+        pub stx_gid: u32,
+        pub stx_mode: u32,
+        pub stx_ino: u64,
+        pub stx_size: u64,
+        pub stx_blocks: u64,
+        pub stx_attributes_mask: u64,
+        pub stx_atime: Timespec,
+        pub stx_btime: Timespec,
+        pub stx_ctime: Timespec,
+        pub stx_mtime: Timespec,
+        /// The major and minor numbers.
+        pub stx_rdev: [u32; 2],
+        pub stx_dev: [u32; 2],
+        pub stx_mnt_id: u64,
+        pub spare: [u64; 13],
+    }
+
+    /// `struct statfs`.
+    pub struct Statfs {
+        pub f_type: u64,
+        pub f_bsize: u64,
+        pub f_blocks: u64,
+        pub f_bfree: u64,
+        pub f_bavail: u64,
+        pub f_files: u64,
+        pub f_ffree: u64,
+        pub f_fsid: u64,
+        pub f_namelen: u64,
+        pub f_frsize: u64,
+        pub f_flags: u64,
+        pub f_spare: [u64; 4],
+    }
+
+    /// `struct iocb`: a request for asynchronous I/O.
+    pub struct Iocb {
+        pub aio_data: u64,
+        pub aio_key: u32,
+        pub aio_rw_flags: u32,
+        pub aio_lio_opcode: u16,
+        pub aio_reqprio: i16,
+        pub aio_fildes: i32,
+        pub aio_buf: Address,
+        pub aio_nbytes: u64,
+        pub aio_offset: i64,
+        pub aio_reserved2: u64,
+        pub aio_flags: u32,
+        pub aio_resfd: i32,
+    }
+
+    /// `struct io_event`.
+    pub struct IoEvent {
+        pub data: u64,
+        pub obj: Address,
+        pub res: i64,
+        pub res2: i64,
+    }
+
+    /// `struct cmsghdr`.
+    pub struct Cmsghdr {
+        pub cmsg_len: u64,
+        pub cmsg_level: i32,
+        pub cmsg_type: i32,
     }
 
     /// `Elf64_auxv_t`: an entry of the auxiliary vector.
@@ -370,6 +455,12 @@ mod tests {
         assert_layout!(SockaddrIn6, libc::sockaddr_in6: sin6_port, sin6_addr, sin6_scope_id);
         assert_layout!(Linger, libc::linger: l_linger);
         assert_layout!(Sembuf, libc::sembuf: sem_flg);
+        assert_layout!(Flock, libc::flock: l_start, l_pid);
+        assert_layout!(Stat, libc::stat: st_nlink, st_mode, st_gid, st_rdev, st_blocks);
+        assert_layout!(Statx, libc::statx: stx_mode, stx_ino, stx_atime, stx_btime, stx_mtime, stx_mnt_id);
+        assert_layout!(Statfs, libc::statfs: f_files, f_namelen, f_frsize);
+        assert_layout!(Iocb, libc::iocb: aio_lio_opcode, aio_fildes, aio_offset, aio_flags, aio_resfd);
+        assert_layout!(Cmsghdr, libc::cmsghdr: cmsg_level, cmsg_type);
     }
 
     #[test]

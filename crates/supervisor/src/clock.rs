@@ -79,13 +79,17 @@ impl Clock {
         self.now = self.now.max(time.next_multiple_of(MICROSECOND));
     }
 
-    /// Returns what a clock shows. All virtual time counts as CPU time.
+    /// Returns what a clock shows, unless it counts CPU time.
     pub fn read(&self, clock: ClockId) -> Nanoseconds {
-        self.now.saturating_add(if clock.is_cpu_time() { 0 } else { self.origin_of(clock) })
+        self.now.saturating_add(self.origin_of(clock))
     }
 
     fn origin_of(&self, clock: ClockId) -> Nanoseconds {
         if clock.is_realtime() { self.date_origin } else { UPTIME_SECONDS * SECOND }
+    }
+
+    pub fn has_passed(&self, deadline: Option<Nanoseconds>) -> bool {
+        deadline.is_some_and(|deadline| deadline <= self.now)
     }
 
     /// Returns how long it is until `deadline`; 0 if that has passed.
@@ -238,8 +242,6 @@ impl ClockJump {
 
 #[cfg(test)]
 mod tests {
-    use nix::libc;
-
     use super::*;
 
     const EPOCH_SECONDS: u64 = 946_684_800;
@@ -263,7 +265,6 @@ mod tests {
         let clock = clock_at(SECOND);
         assert_eq!(clock.read(ClockId::REALTIME), 946_684_801 * SECOND);
         assert_eq!(clock.read(ClockId::MONOTONIC), 1_001 * SECOND);
-        assert_eq!(clock.read(ClockId(libc::CLOCK_THREAD_CPUTIME_ID)), SECOND);
     }
 
     #[test]

@@ -1,32 +1,38 @@
 //! Prepares a process after `execve`, before its first instruction: seeds `AT_RANDOM`, patches the
-//! vDSO, and reserves a scratch area on the stack.
+//! vDSO, traps `cpuid`, and reserves a scratch area on the stack.
 
+use std::rc::Rc;
 use std::{fs, io};
 
 use nix::libc;
 
 use crate::abi::{Address, AuxvEntry, NULL};
 use crate::ids::{Pid, Tid};
+use crate::instructions::trap_cpuid_and_jump;
 use crate::memory::AddressSpace;
 use crate::process::{SCRATCH_BYTES, VDSO_DATA_OFFSET, is_go};
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::thread::Thread;
-use crate::vdso::{VdsoClock, patch_vdso};
+use crate::vdso::{VdsoClock, add_to_vdso, patch_vdso};
+use crate::wait::Channel;
 
 const POINTER_BYTES: u64 = size_of::<Address>() as u64;
 const AUXV_ENTRY_BYTES: u64 = size_of::<AuxvEntry>() as u64;
 /// How many bytes `AT_RANDOM` points to.
 const AT_RANDOM_BYTES: usize = 16;
+/// Half of what the kernel has mapped below the initial stack.
+const STACK_ALIGNMENT: u64 = 1 << 16;
 
 impl Supervisor {
     /// Handles `PTRACE_EVENT_EXEC`. The process now has one thread and a new address space.
     pub fn on_exec(&mut self, pid: Pid) -> io::Result<()> {
+        let nice = self.tasks[pid].threads.first().map_or(0, |tid| self.tasks[*tid].nice);
         for tid in self.tasks.threads_of(pid) {
             self.remove_thread(tid);
         }
         let leader = Tid::leader_of(pid);
-        self.tasks.add_thread(leader, Thread::new(pid, self.tasks[pid].virtual_pid));
+        self.tasks.add_thread(leader, Thread { nice, ..Thread::new(pid, self.tasks[pid].virtual_pid) });
         let memory = AddressSpace::open(pid)?;
         let scratch = self.prepare_stack(leader, &memory)?;
         let is_go = is_go(format!("/proc/{pid}/exe").as_ref());
@@ -39,7 +45,9 @@ impl Supervisor {
         }
         let process = &mut self.tasks[pid];
         (process.memory, process.scratch, process.is_go) = (memory, scratch, is_go);
-        (process.has_node_stdin, process.vdso_clock) = (None, VdsoClock::stale());
+        (process.descriptors, process.vdso_clock) = (Rc::default(), VdsoClock::stale());
+        process.aio_contexts.clear();
+        self.tasks.waiters.notify(&Channel::FileSystem);
         self.release_vfork_parent(pid);
         Ok(())
     }
@@ -48,6 +56,7 @@ impl Supervisor {
     ///
     /// The initial stack holds `argc`, `argv`, `envp` and the auxiliary vector, and above them the
     /// strings to which they point. Moving the former down opens a gap that the program never uses.
+    /// They move to a round address, so the size of the environment does not show in later addresses.
     fn prepare_stack(&mut self, tid: Tid, memory: &AddressSpace) -> io::Result<Address> {
         let mut registers = Registers::of(tid)?;
         let start = registers.0.rsp;
@@ -63,9 +72,14 @@ impl Supervisor {
                 }
                 _ => {}
             }
+            if entry.a_type == libc::AT_SYSINFO_EHDR {
+                let entry_point = registers.0.rip;
+                registers.0.rip =
+                    add_to_vdso(memory, entry.a_val, &trap_cpuid_and_jump(entry_point)).unwrap_or(entry_point);
+            }
         }
-        memory.poke_bytes(start - SCRATCH_BYTES, &memory.peek_bytes(start, (end - start) as usize));
-        registers.0.rsp -= SCRATCH_BYTES;
+        registers.0.rsp = (start - SCRATCH_BYTES) / STACK_ALIGNMENT * STACK_ALIGNMENT;
+        memory.poke_bytes(registers.0.rsp, &memory.peek_bytes(start, (end - start) as usize));
         registers.store(tid)?;
         Ok(scratch)
     }

@@ -75,11 +75,12 @@ impl From<VirtualPid> for i64 {
 }
 
 /// A file descriptor of a tracee. It means nothing in the supervisor's own process.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Fd(pub i32);
 
 impl Fd {
     pub const STDIN: Self = Self(0);
+    pub const CWD: Self = Self(nix::libc::AT_FDCWD);
 
     /// Reads an fd from a syscall argument. The kernel ignores the upper half of the register.
     pub const fn from_arg(arg: u64) -> Self {

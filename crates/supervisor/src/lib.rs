@@ -31,17 +31,24 @@
 #![cfg(target_arch = "x86_64")]
 
 mod abi;
+mod action;
 mod clock;
+mod cpu_time;
+mod descriptors;
 mod exec;
 mod ids;
+mod instructions;
+mod kernel_signals;
 mod lifecycle;
 mod lockstep;
+mod machine;
 mod memory;
 mod network;
 mod process;
 mod program_end;
 mod random;
 mod random_device;
+mod readiness;
 mod registers;
 mod run_queue;
 mod scheduler;
@@ -58,8 +65,8 @@ mod thread;
 mod time;
 mod timers;
 mod tracing;
-mod tsc;
 mod vdso;
+mod wait;
 mod watchdog;
 
 pub use lockstep::{SupervisedNode, supervise, test_supervisor};

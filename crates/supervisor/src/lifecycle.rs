@@ -1,19 +1,25 @@
 //! Tracks threads and processes from `clone` or `fork` to their exit.
 
 use std::io;
+use std::rc::Rc;
 
 use nix::libc;
 use nix::sys::ptrace;
+use nix::sys::signal::kill;
 
-use crate::abi::{CloneArgs, NULL, Plain as _};
-use crate::ids::{Pid, Tid};
+use crate::abi::NULL;
+use crate::action::{Resume, SyscallAction};
+use crate::ids::{Pid, Tid, VirtualPid};
 use crate::network::Network;
-use crate::process::Process;
+use crate::process::{Process, real_parent};
 use crate::registers::Registers;
+use crate::run_queue::STOP_COST;
 use crate::state::{ExitReason, Supervisor};
 use crate::syscalls::futex::MATCH_ANY;
-use crate::thread::{OnExit, Resume, Thread, WaitReason};
+use crate::thread::Thread;
+use crate::timers::Target;
 use crate::tracing::{WaitStatus, wait_for};
+use crate::wait::{Channel, Stop, WaitReason};
 
 impl Supervisor {
     /// Registers the thread or process that `creator` has just created, and gives it a virtual pid.
@@ -23,18 +29,31 @@ impl Supervisor {
             wait_for(Some(tid))?;
         }
         let syscall = Registers::of(creator)?;
-        let args = self.clone_args(creator, &syscall);
-        let has_flag = |flag: i32| args.flags & flag as u64 != 0;
+        self.count_stop(creator, STOP_COST);
+        // `fork` and `vfork` have no arguments.
+        let [flags, _, parent_tid, child_tid, ..] =
+            if syscall.number() == libc::SYS_clone { syscall.args() } else { [0; 6] };
+        let has_flag = |flag: i32| flags & flag as u64 != 0;
         let (parent, virtual_tid) = (self.tasks[creator].pid, self.tasks.allocate_virtual_pid());
         let pid = if has_flag(libc::CLONE_THREAD) { parent } else { tid.as_pid() };
         if pid != parent {
-            let process = Process::new(pid, virtual_tid)?.forked_from(parent, &self.tasks[parent]);
+            let mut process =
+                Process::new(pid, virtual_tid, self.clock.now())?.forked_from(parent, &self.tasks[parent]);
+            if has_flag(libc::CLONE_FILES) {
+                process.descriptors = Rc::clone(&self.tasks[parent].descriptors);
+            }
+            if has_flag(libc::CLONE_PARENT) {
+                process.parent = self.tasks[parent].parent;
+            }
             self.tasks.add_process(pid, process);
         }
-        let clear_child_tid = if has_flag(libc::CLONE_CHILD_CLEARTID) { args.child_tid } else { NULL };
-        self.tasks.add_thread(tid, Thread { clear_child_tid, ..Thread::new(pid, virtual_tid) });
+        let clear_child_tid = if has_flag(libc::CLONE_CHILD_CLEARTID) { child_tid } else { NULL };
+        self.tasks.add_thread(
+            tid,
+            Thread { clear_child_tid, nice: self.tasks[creator].nice, ..Thread::new(pid, virtual_tid) },
+        );
         for (flag, owner, address) in
-            [(libc::CLONE_PARENT_SETTID, creator, args.parent_tid), (libc::CLONE_CHILD_SETTID, tid, args.child_tid)]
+            [(libc::CLONE_PARENT_SETTID, creator, parent_tid), (libc::CLONE_CHILD_SETTID, tid, child_tid)]
         {
             if has_flag(flag) {
                 // The kernel has stored the real tid there. It ignores a fault, too.
@@ -43,27 +62,17 @@ impl Supervisor {
         }
         self.make_runnable(tid, Resume::Continue);
         if event == libc::PTRACE_EVENT_VFORK {
-            self.block(creator, syscall, WaitReason::Vfork { child: pid });
+            self.block(creator, syscall, Stop::SyscallExit, (WaitReason::Vfork { child: pid }, None));
             return Ok(None);
         }
-        Ok(Some(Resume::ToSyscallStop(syscall, OnExit::Return(virtual_tid.into()))))
-    }
-
-    fn clone_args(&self, tid: Tid, syscall: &Registers) -> CloneArgs {
-        let [first, _, parent_tid, child_tid, ..] = syscall.args();
-        match syscall.number() {
-            libc::SYS_clone3 => self.memory(tid).read(first).unwrap_or_else(|_| CloneArgs::zeroed()),
-            libc::SYS_clone => CloneArgs { flags: first, pidfd: NULL, child_tid, parent_tid },
-            // `fork` and `vfork` have no arguments.
-            _ => CloneArgs::zeroed(),
-        }
+        Ok(Some(return_from_clone(syscall, virtual_tid)))
     }
 
     /// Wakes the thread that has created this process with `vfork`, if any.
     pub fn release_vfork_parent(&mut self, pid: Pid) {
-        for tid in self.tasks.blocked_on(|reason| matches!(reason, WaitReason::Vfork { child } if *child == pid)) {
-            let syscall = self.tasks[tid].wait().expect("the thread is blocked").syscall;
-            self.make_runnable(tid, Resume::ToSyscallStop(syscall, OnExit::Return(self.tasks[pid].virtual_pid.into())));
+        for tid in self.tasks.blocked_on(&Channel::Vfork(pid)) {
+            let syscall = self.tasks.wait(tid).expect("the thread is blocked").syscall;
+            self.make_runnable(tid, return_from_clone(syscall, self.tasks[pid].virtual_pid));
         }
     }
 
@@ -145,12 +154,42 @@ impl Supervisor {
             self.program.pid = None;
             self.program.unreported_end = Some(end.clone());
         }
+        // The supervisor's duplicates would keep its files open.
+        self.tasks[pid].descriptors = Rc::default();
         self.on_command_exit(pid, &end);
         self.network.iter_mut().for_each(Network::forget_closed_listeners);
-        self.generation.advance();
+        [Channel::Anything, Channel::Ipc, Channel::FileSystem]
+            .iter()
+            .for_each(|channel| self.tasks.waiters.notify(channel));
+        self.kernel_signals.note_exit();
         self.release_vfork_parent(pid);
         self.timers.disarm_all_of(pid);
+        self.disarm_cpu_timers(|target| matches!(target, Target::Signal(owner, ..) if owner == pid));
         self.tasks[pid].is_zombie = true;
-        self.notify_parent(pid);
+        self.reparent_children_of(pid);
+        self.hand_to_parent(pid);
     }
+
+    /// Follows the kernel, which has given the children of a process to a subreaper.
+    fn reparent_children_of(&mut self, pid: Pid) {
+        for child in self.tasks.processes_where(|process| process.parent == Some(pid)) {
+            self.tasks[child].parent = real_parent(child).filter(|parent| self.tasks.is_alive(*parent));
+            if self.tasks[child].is_zombie {
+                self.hand_to_parent(child);
+            }
+        }
+    }
+
+    /// Lets the parent of a zombie notice it. Forgets the zombie if no tracee is going to reap it.
+    fn hand_to_parent(&mut self, zombie: Pid) {
+        self.notify_parent(zombie);
+        // The kernel reaps the children of a process that ignores `SIGCHLD`.
+        if self.tasks[zombie].parent.is_none() || kill(zombie, None) == Err(nix::Error::ESRCH) {
+            self.tasks.reap(zombie);
+        }
+    }
+}
+
+fn return_from_clone(syscall: Registers, child: VirtualPid) -> Resume {
+    Resume::ToSyscallExit(syscall, Box::new(move |_, _| Ok(SyscallAction::Return(child.into()))))
 }

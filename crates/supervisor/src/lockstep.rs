@@ -2,12 +2,13 @@
 
 use std::io::{self, BufRead as _, Write as _};
 use std::os::fd::AsFd as _;
+use std::path::PathBuf;
 use std::process::{ExitCode, Stdio};
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use splitbrain_container::die_of;
-use splitbrain_core::base::{Draw, NodeDate, NodeName, beginning, limits};
+use splitbrain_core::base::{Draw, NodeDate, NodeKind, NodeName, beginning, limits};
 use splitbrain_core::wire::envelope::{CLOCK, GiveUp, MASTER};
 use splitbrain_core::wire::supervisor::SupervisorEvent;
 
@@ -47,6 +48,8 @@ pub struct SupervisedNode {
     pub incarnation: u64,
     /// How long the program may compute without a ptrace stop, in milliseconds of real time.
     pub step_limit: u64,
+    /// The file through which the nodes of the run share the times of their files.
+    pub file_times: PathBuf,
     /// The command line of the program.
     pub argv: Vec<String>,
     /// Its network, if it uses sockets and not Maelstrom's protocol on stdin and stdout.
@@ -129,7 +132,8 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
 /// The kernel denies `ptrace` or `pidfd_getfd`.
 pub fn test_supervisor() -> io::Result<()> {
     const LIMIT_MS: u64 = 1_000;
-    let (mut supervisor, [input, output]) = Supervisor::new(0, 0, Draw::of(0), LIMIT_MS)?;
+    let (mut supervisor, [input, output]) =
+        Supervisor::new(NodeName { kind: NodeKind::Server, number: 0 }, 0, Draw::of(0), LIMIT_MS)?;
     supervisor.start_program(&["true".to_owned()], [input.into(), output.into()])?;
     let program = &supervisor.tasks[supervisor.program.pid.expect("the program has been started")];
     program.dup_fd(Fd::STDIN).map(drop).ok_or_else(|| {
@@ -141,11 +145,12 @@ pub fn test_supervisor() -> io::Result<()> {
 /// Starts the program of a node. A client with a network has none, and only runs commands.
 fn start(node: &SupervisedNode, rng_seed: Draw) -> io::Result<Supervisor> {
     let SupervisedNode { name, incarnation, step_limit, argv, network, .. } = node;
-    let (mut supervisor, [input, output]) =
-        Supervisor::new(u64::from(name.number), *incarnation, rng_seed, *step_limit)?;
+    let (mut supervisor, [input, output]) = Supervisor::new(*name, *incarnation, rng_seed, *step_limit)?;
     supervisor.clock.set_initial_date(node.date);
+    supervisor.clock.advance_to(node.now * MICROSECOND);
+    supervisor.adopt_files(&node.file_times);
     if let Some(config) = network {
-        supervisor.network = Some(Network::new(config.clone(), rng_seed.below(u64::MAX))?);
+        supervisor.network = Some(Network::new(config.clone(), name.to_string(), rng_seed.below(u64::MAX))?);
         if !argv.is_empty() {
             supervisor.start_program(argv, [Stdio::null(), io::stderr().as_fd().try_clone_to_owned()?.into()])?;
         }

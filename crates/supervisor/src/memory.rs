@@ -110,6 +110,26 @@ impl UserMemory<'_> {
             .unwrap_or_else(|| self.space.file.write_at(bytes, address).unwrap_or(0))
     }
 
+    /// Reads the content of several buffers. The caller has to bound their lengths.
+    pub fn gather(self, buffers: &[Iovec]) -> Result<Vec<u8>, Errno> {
+        let parts = buffers.iter().map(|buffer| self.read_bytes(buffer.iov_base, buffer.iov_len as usize));
+        Ok(parts.collect::<Result<Vec<_>, _>>()?.concat())
+    }
+
+    /// Fills several buffers, up to the first fault. Returns how many bytes were written.
+    pub fn scatter(self, buffers: &[Iovec], bytes: &[u8]) -> usize {
+        let mut written = 0_usize;
+        for buffer in buffers {
+            let part = &bytes[written..bytes.len().min(written.saturating_add(buffer.iov_len as usize))];
+            let count = self.write_prefix(buffer.iov_base, part);
+            written += count;
+            if count < part.len() {
+                break;
+            }
+        }
+        written
+    }
+
     /// Checks that a buffer ends within user space, as the `access_ok` of most kernels does.
     pub fn check_user_range(self, address: Address, length: u64) -> Result<(), Errno> {
         /// With four levels of page tables. With five, a program can ask for mappings above it.

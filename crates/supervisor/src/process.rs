@@ -1,37 +1,55 @@
 //! A process of the program, and what `/proc` tells about it.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::os::fd::OwnedFd;
+use std::os::unix::fs::FileExt as _;
 use std::path::Path;
+use std::rc::Rc;
 
 use rustix::process::{PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
-use crate::abi::{Address, NULL};
-use crate::ids::{Fd, Pid, VirtualPid};
+use crate::abi::{Address, IoEvent, NULL, PAGE_BYTES};
+use crate::descriptors::DescriptorTable;
+use crate::ids::{Fd, Pid, Tid, VirtualPid};
+use crate::machine::limits::Limits;
 use crate::memory::AddressSpace;
+use crate::time::Nanoseconds;
 use crate::timers::TimerId;
 use crate::tracing::Signal;
 use crate::vdso::VdsoClock;
 
 /// The size of the scratch area: arguments of rewritten syscalls first, then the data of the vDSO.
-pub const SCRATCH_BYTES: u64 = 512;
-pub const VDSO_DATA_OFFSET: u64 = 256;
+pub const SCRATCH_BYTES: u64 = VDSO_DATA_OFFSET + 256;
+/// There is room for a path of the maximum length, with a prefix.
+pub const VDSO_DATA_OFFSET: u64 = 4_096 + 256;
 
 /// A traced process.
-#[derive(Debug)]
 pub struct Process {
     pub virtual_pid: VirtualPid,
-    /// `None` if the supervisor has spawned it.
+    /// `None` if the supervisor has spawned it, or if it is an orphan that no tracee has adopted.
     pub parent: Option<Pid>,
     /// The id of the script's command from which it descends, if any.
     pub command: Option<u64>,
     pub memory: AddressSpace,
     /// The part of its stack that `exec.rs` has reserved for the supervisor; null before that.
     pub scratch: Address,
-    /// Caches whether its fd 0 is the pipe that the supervisor feeds.
-    pub has_node_stdin: Option<bool>,
+    /// Oldest first.
+    pub threads: Vec<Tid>,
+    /// Processes that are created with `CLONE_FILES` share this.
+    pub descriptors: Rc<DescriptorTable>,
+    pub limits: Limits,
+    /// Its working directory, if that is in `/proc` or `/sys`. For the kernel it is `/proc` then.
+    pub virtual_cwd: Option<String>,
+    /// Whether it has changed its user, groups or root directory, and so may see files differently.
+    pub has_own_view: bool,
+    /// The completed requests of each of its AIO contexts.
+    pub aio_contexts: BTreeMap<Address, VecDeque<IoEvent>>,
+    pub cpu_time: Nanoseconds,
+    /// The CPU time of the descendants that have been reaped.
+    pub children_cpu_time: Nanoseconds,
+    pub started_at: Nanoseconds,
     /// `None` if the kernel refuses `pidfd_open`.
     pidfd: Option<OwnedFd>,
     /// Whether it has created a signalfd, which is readable only when the process itself polls it.
@@ -45,7 +63,7 @@ pub struct Process {
 }
 
 impl Process {
-    pub fn new(pid: Pid, virtual_pid: VirtualPid) -> io::Result<Self> {
+    pub fn new(pid: Pid, virtual_pid: VirtualPid, started_at: Nanoseconds) -> io::Result<Self> {
         let pidfd = rustix::process::Pid::from_raw(pid.as_raw()).map(|pid| pidfd_open(pid, PidfdFlags::empty()));
         Ok(Self {
             virtual_pid,
@@ -53,7 +71,15 @@ impl Process {
             command: None,
             memory: AddressSpace::open(pid)?,
             scratch: NULL,
-            has_node_stdin: None,
+            threads: Vec::new(),
+            descriptors: Rc::default(),
+            limits: Limits::default(),
+            virtual_cwd: None,
+            has_own_view: false,
+            aio_contexts: BTreeMap::new(),
+            cpu_time: 0,
+            children_cpu_time: 0,
+            started_at,
             pidfd: pidfd.and_then(Result::ok),
             has_signalfd: false,
             vdso_clock: VdsoClock::default(),
@@ -65,8 +91,9 @@ impl Process {
 
     /// Takes over what a child inherits from `parent`.
     pub fn forked_from(self, parent_pid: Pid, parent: &Self) -> Self {
-        let Self { command, scratch, has_signalfd, vdso_clock, is_go, .. } = *parent;
-        Self { parent: Some(parent_pid), command, scratch, has_signalfd, vdso_clock, is_go, ..self }
+        let Self { command, scratch, has_signalfd, vdso_clock, is_go, limits, has_own_view, .. } = *parent;
+        let (virtual_cwd, parent) = (parent.virtual_cwd.clone(), Some(parent_pid));
+        Self { parent, command, scratch, has_signalfd, vdso_clock, is_go, limits, has_own_view, virtual_cwd, ..self }
     }
 
     /// Returns whether it runs the user's program, and no longer the launcher in `spawn.rs`.
@@ -78,6 +105,13 @@ impl Process {
     pub fn dup_fd(&self, fd: Fd) -> Option<OwnedFd> {
         let pidfd = self.pidfd.as_ref().filter(|_| fd.0 >= 0)?;
         pidfd_getfd(pidfd, fd.0, PidfdGetfdFlags::empty()).ok()
+    }
+
+    pub fn can_dup_fds(&self) -> bool {
+        // The kernel checks the permission before it looks for the fd.
+        self.pidfd.as_ref().is_some_and(|pidfd| {
+            pidfd_getfd(pidfd, i32::MAX, PidfdGetfdFlags::empty()).err() == Some(rustix::io::Errno::BADF)
+        })
     }
 
     /// Writes its `vdso_clock` to where its vDSO reads it.
@@ -124,6 +158,27 @@ pub fn mapping_at(pid: Pid, address: Address) -> Option<Mapping> {
         let path = fields.next().map(str::to_owned);
         (start..end).contains(&address).then(|| Mapping { is_shared, file_id, path, offset: address - start + offset })
     })
+}
+
+/// Returns whether the page at an address is known to be anonymous and private. Unlike [`mapping_at`],
+/// this does not get slower with the number of mappings, and so of threads.
+pub fn is_private_page(pid: Pid, address: Address) -> bool {
+    const PRESENT: u64 = 1 << 63;
+    const FILE_OR_SHARED: u64 = 1 << 61;
+    let mut entry = [0; size_of::<u64>()];
+    let offset = address / PAGE_BYTES * entry.len() as u64;
+    let read = File::open(format!("/proc/{pid}/pagemap")).and_then(|file| file.read_exact_at(&mut entry, offset));
+    read.is_ok() && u64::from_le_bytes(entry) & (PRESENT | FILE_OR_SHARED) == PRESENT
+}
+
+/// Returns for how many fds the kernel has room in the table of a thread.
+pub fn fd_table_size(tid: Tid) -> Option<usize> {
+    proc_field(&format!("/proc/{tid}/status"), "FDSize:")?.parse().ok()
+}
+
+/// Returns the parent that the kernel has for a process.
+pub fn real_parent(pid: Pid) -> Option<Pid> {
+    proc_field(&format!("/proc/{pid}/status"), "PPid:")?.parse().ok().map(Pid::from_raw)
 }
 
 /// Returns a field of `/proc/PID/fdinfo/FD`, such as `flags:`.

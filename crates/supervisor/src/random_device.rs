@@ -7,12 +7,12 @@ use std::fs;
 
 use nix::libc;
 
+use crate::action::SyscallAction::PassThrough;
+use crate::action::{Handled, on_success};
 use crate::ids::{Fd, Tid};
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::symbols::offset_of_function;
-use crate::thread::SyscallAction::{PassThrough, Rewrite};
-use crate::thread::{Handled, OnExit};
 
 const LIBRARY: &str = "/libstdc++.so.";
 /// `std::random_device::_M_getval()`.
@@ -32,7 +32,7 @@ const REPLACEMENT: &[u8] = &[
 ];
 
 /// `mmap` with `PROT_EXEC`.
-pub fn mmap(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+pub fn map_code(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [.., flags, fd, mapped_offset] = syscall.args();
     if flags & libc::MAP_ANONYMOUS as u64 != 0 {
         return Ok(PassThrough);
@@ -41,8 +41,11 @@ pub fn mmap(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
         fs::read_link(format!("/proc/{}/fd/{}", supervisor.tasks[tid].pid, Fd::from_arg(fd))).unwrap_or_default();
     let path = path.to_string_lossy();
     let function = if path.contains(LIBRARY) { offset_of_function(&path, FUNCTION) } else { None };
-    Ok(match function.and_then(|function| function.checked_sub(mapped_offset)) {
-        Some(offset) => Rewrite(*syscall, OnExit::PatchCode { offset, code: REPLACEMENT }),
-        None => PassThrough,
+    let Some(offset) = function.and_then(|function| function.checked_sub(mapped_offset)) else {
+        return Ok(PassThrough);
+    };
+    on_success(*syscall, move |supervisor, mapping| {
+        supervisor.tasks.process_of(tid).memory.poke_bytes(mapping.cast_unsigned() + offset, REPLACEMENT);
+        Ok(mapping)
     })
 }

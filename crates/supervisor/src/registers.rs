@@ -17,6 +17,10 @@ const ERESTARTNOINTR: i64 = 513;
 const ERESTARTNOHAND: i64 = 514;
 const ERESTART_RESTARTBLOCK: i64 = 516;
 
+/// In the upper half of an fd argument, which the kernel ignores, this makes the filter stop a syscall
+/// that it otherwise lets pass.
+pub const TRAP_MARK: u32 = 0x7472_6170;
+
 /// The general-purpose registers of a thread.
 #[derive(Clone, Copy, Debug)]
 pub struct Registers(pub user_regs_struct);
@@ -35,9 +39,24 @@ pub const fn failure(errno: Errno) -> i64 {
     -(errno.raw_os_error() as i64)
 }
 
+/// Returns whether the result of a syscall says that a signal has interrupted it.
+pub fn is_interruption(result: i64) -> bool {
+    let errnos = [i64::from(libc::EINTR), ERESTARTSYS, ERESTARTNOINTR, ERESTARTNOHAND, ERESTART_RESTARTBLOCK];
+    errnos.contains(&result.wrapping_neg())
+}
+
 impl Registers {
     pub fn of(tid: Tid) -> nix::Result<Self> {
         ptrace::getregs(tid.as_pid()).map(Self)
+    }
+
+    #[cfg(test)]
+    #[rustfmt::skip]
+    pub fn zeroed() -> Self {
+        Self(user_regs_struct {
+            r15: 0, r14: 0, r13: 0, r12: 0, rbp: 0, rbx: 0, r11: 0, r10: 0, r9: 0, r8: 0, rax: 0, rcx: 0, rdx: 0, rsi: 0,
+            rdi: 0, orig_rax: 0, rip: 0, cs: 0, eflags: 0, rsp: 0, ss: 0, fs_base: 0, gs_base: 0, ds: 0, es: 0, fs: 0, gs: 0,
+        })
     }
 
     pub fn store(self, tid: Tid) -> nix::Result<()> {
@@ -83,6 +102,29 @@ impl Registers {
         self.with_args(args)
     }
 
+    pub fn with_trap_mark(self) -> Self {
+        self.with_arg(0, u64::from(TRAP_MARK) << 32 | self.0.rdi & u64::from(u32::MAX))
+    }
+
+    /// Returns the registers without the [`TRAP_MARK`], if they have it.
+    pub fn without_trap_mark(self) -> Option<Self> {
+        let is_marked = self.can_have_trap_mark() && self.0.rdi >> 32 == u64::from(TRAP_MARK);
+        is_marked.then(|| self.with_arg(0, self.0.rdi & u64::from(u32::MAX)))
+    }
+
+    pub fn can_have_trap_mark(&self) -> bool {
+        [libc::SYS_read, libc::SYS_write, libc::SYS_writev].contains(&self.number())
+    }
+
+    /// Turns the registers at the exit of a rewritten syscall into those at the exit of `original`.
+    pub fn at_exit_of(mut self, original: &Self) -> Self {
+        // This would make the kernel continue the rewritten syscall, with its zero timeout.
+        if self.result() == -ERESTART_RESTARTBLOCK {
+            self.0.rax = (-ERESTARTNOHAND).cast_unsigned();
+        }
+        self.replaced_by(original.number(), original.args())
+    }
+
     /// Returns the result at a syscall exit: a negative errno on failure.
     pub fn result(&self) -> i64 {
         self.0.rax.cast_signed()
@@ -107,8 +149,7 @@ impl Registers {
     }
 
     pub fn was_interrupted(&self) -> bool {
-        let errnos = [i64::from(libc::EINTR), ERESTARTSYS, ERESTARTNOINTR, ERESTARTNOHAND, ERESTART_RESTARTBLOCK];
-        self.number() >= 0 && errnos.contains(&self.result().wrapping_neg())
+        self.number() >= 0 && is_interruption(self.result())
     }
 
     /// Returns whether both have the same instruction pointer and stack pointer.

@@ -8,19 +8,23 @@ use std::collections::VecDeque;
 use crate::ids::Tid;
 use crate::time::{MILLISECOND, Nanoseconds};
 
-/// After so many stops a thread goes to the back of the queue, so that it starves no other.
-pub const MAX_STOPS_PER_TURN: u32 = 10_000;
-/// After so many stops a step ends although threads are runnable. Time stands still within a step,
-/// so a program that works until a certain time would otherwise never get there.
-const MAX_STOPS_PER_STEP: u32 = 10_000;
+/// What a ptrace stop counts towards the limits below.
+pub const STOP_COST: u64 = 4;
+/// Programs use files in bulk, for example while they start, without waiting for anything.
+pub const FILE_STOP_COST: u64 = 1;
+/// At this cost a thread goes to the back of the queue, so that it starves no other.
+pub const MAX_COST_PER_TURN: u64 = 10_000 * STOP_COST;
+/// At this cost a step ends although threads are runnable. Time stands still within a step, so a
+/// program that works until a certain time would otherwise never get there.
+const MAX_COST_PER_STEP: u64 = 10_000 * STOP_COST;
 
 /// The runnable threads, except the one that is running.
 #[derive(Debug, Default)]
 pub struct RunQueue {
     runnable: VecDeque<Tid>,
     last_ticket: Ticket,
-    /// The stops since the program was last idle, or since the last busy step.
-    stops: u32,
+    /// The cost of the stops since the program was last idle, or since the last busy step.
+    cost: u64,
     /// How many steps in a row have ended with runnable threads.
     busy_steps: u32,
 }
@@ -50,15 +54,29 @@ impl RunQueue {
         self.last_ticket
     }
 
-    pub fn count_stop(&mut self) {
-        self.stops += 1;
+    /// Returns the thread that was queued last: after a preemption, the one that was running.
+    pub fn last(&self) -> Option<Tid> {
+        self.runnable.back().copied()
+    }
+
+    pub fn cost(&self) -> u64 {
+        self.cost
+    }
+
+    pub fn add_cost(&mut self, cost: u64) {
+        self.cost += cost;
+    }
+
+    /// Takes back what was counted for a retry that the program cannot have noticed.
+    pub fn restore_cost(&mut self, cost: u64) {
+        self.cost = cost;
     }
 
     /// Ends the step if it has used up its stops, and returns how much time has to pass before the
     /// next one. That doubles with each busy step, up to about a second.
     pub fn preempt_step(&mut self) -> Option<Nanoseconds> {
-        (self.stops > MAX_STOPS_PER_STEP).then(|| {
-            self.stops = 0;
+        (self.cost >= MAX_COST_PER_STEP).then(|| {
+            self.cost = 0;
             self.busy_steps += 1;
             MILLISECOND << self.busy_steps.min(10)
         })
@@ -66,7 +84,7 @@ impl RunQueue {
 
     /// Records that the step has ended because all threads are blocked.
     pub fn mark_idle(&mut self) {
-        (self.stops, self.busy_steps) = (0, 0);
+        (self.cost, self.busy_steps) = (0, 0);
     }
 
     /// Returns whether a step has been preempted since the program was last idle.
@@ -90,9 +108,9 @@ mod tests {
     }
 
     fn run_busy_step(queue: &mut RunQueue) -> Option<Nanoseconds> {
-        (0..MAX_STOPS_PER_STEP).for_each(|_| queue.count_stop());
+        queue.add_cost(MAX_COST_PER_STEP - STOP_COST);
         assert_eq!(queue.preempt_step(), None);
-        queue.count_stop();
+        queue.add_cost(STOP_COST);
         queue.preempt_step()
     }
 

@@ -1,60 +1,152 @@
-//! The two seccomp filters of a tracee: one stops it at the syscalls in the table, and one makes
-//! `fsync` and `fdatasync` return 0 without doing anything.
+//! Compiles the syscall table into the seccomp filter of a tracee.
 //!
-//! A sync is free because it could change nothing. It would take no virtual time, and killing a
-//! node leaves the host's page cache intact, so no write is ever lost. Waiting for the disk would
-//! only slow the run down. Power loss is not simulated.
+//! The filter is a binary search over syscall numbers. `seccompiler` only installs it: its own filters
+//! have one action for all matches, and compare the numbers one by one.
 
-use std::collections::BTreeMap;
 use std::io;
 
 use nix::libc;
-use seccompiler::{
-    BackendError, BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
-    SeccompRule, TargetArch, apply_filter,
-};
+use seccompiler::{BpfProgram, apply_filter, sock_filter};
 
-use crate::syscalls::{NETWORK_SYSCALLS, SYSCALLS, Trap};
+use crate::syscalls::{Class, LAST_SYSCALL, Profile, Test, Trap, class_of};
 
-/// What decides at which syscalls a program stops.
-#[derive(Clone, Copy)]
-pub struct Profile {
-    pub is_go: bool,
-    pub has_network: bool,
+/// The offsets of the syscall number, the ABI and the arguments in `seccomp_data`.
+const NUMBER: u32 = 0;
+const ABI: u32 = 4;
+const ARGUMENTS: u32 = 16;
+const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
+
+/// Installs the filter in the calling process. It stays across `fork` and `execve`.
+pub fn install_filter(profile: Profile) -> io::Result<()> {
+    apply_filter(&compile(profile)).map_err(io::Error::other)
 }
 
-/// Installs both filters in the calling process. They stay across `fork` and `execve`.
-pub fn install_filters(profile: Profile) -> io::Result<()> {
-    for filter in [skip_sync_filter(), trace_filter(profile)] {
-        apply_filter(&filter.map_err(io::Error::other)?).map_err(io::Error::other)?;
+fn compile(profile: Profile) -> BpfProgram {
+    // The first number of each range, and the code for all numbers up to the next range.
+    let mut ranges: Vec<(u32, BpfProgram)> = Vec::new();
+    for number in 0..=LAST_SYSCALL + 1 {
+        let code = code_for(class_of(number), profile);
+        if ranges.last().is_none_or(|(_, last)| *last != code) {
+            ranges.push((number as u32, code));
+        }
     }
-    Ok(())
+    let check_abi = [load(ABI), jump(libc::BPF_JEQ, AUDIT_ARCH_X86_64, [1, 0]), give(libc::SECCOMP_RET_KILL_PROCESS)];
+    [&check_abi[..], &[load(NUMBER)], &search(&ranges)].concat()
 }
 
-fn trace_filter(profile: Profile) -> Result<BpfProgram, BackendError> {
-    let mut rules: BTreeMap<i64, Vec<SeccompRule>> = BTreeMap::new();
-    let network_syscalls = if profile.has_network { NETWORK_SYSCALLS } else { &[] };
-    for syscall in SYSCALLS.iter().chain(network_syscalls) {
-        // A syscall without rules always matches.
-        rules.entry(syscall.number).or_default().extend(match syscall.trap {
-            Trap::Always => None,
-            Trap::UnlessInGo(..) if !profile.is_go => None,
-            Trap::If(index, value) => Some(rule(index, SeccompCmpOp::Eq, value)?),
-            Trap::IfBit(index, bit) => Some(rule(index, SeccompCmpOp::MaskedEq(bit), bit)?),
-            Trap::Unless(index, value) | Trap::UnlessInGo(index, value) => Some(rule(index, SeccompCmpOp::Ne, value)?),
-        });
+fn search(ranges: &[(u32, BpfProgram)]) -> BpfProgram {
+    if let [(_, code)] = ranges {
+        return code.clone();
     }
-    SeccompFilter::new(rules, SeccompAction::Allow, SeccompAction::Trace(0), TargetArch::x86_64)?.try_into()
+    let (lower, upper) = ranges.split_at(ranges.len() / 2);
+    let lower = search(lower);
+    // A conditional jump reaches only 255 instructions.
+    let to_upper = instruction(libc::BPF_JMP | libc::BPF_JA, lower.len() as u32);
+    [&[jump(libc::BPF_JGE, upper[0].0, [0, 1]), to_upper][..], &lower, &search(upper)].concat()
 }
 
-/// Leaves out fds 0 to 2: loggers sync them, and expect the `EINVAL` of a pipe.
-fn skip_sync_filter() -> Result<BpfProgram, BackendError> {
-    let is_above_stderr = rule(0, SeccompCmpOp::Gt, libc::STDERR_FILENO as u64)?;
-    let rules = [libc::SYS_fsync, libc::SYS_fdatasync].map(|number| (number, vec![is_above_stderr.clone()]));
-    SeccompFilter::new(rules.into(), SeccompAction::Allow, SeccompAction::Errno(0), TargetArch::x86_64)?.try_into()
+fn code_for(class: Option<&Class>, profile: Profile) -> BpfProgram {
+    let rules = match class {
+        Some(Class::Pass) => return vec![give(libc::SECCOMP_RET_ALLOW)],
+        Some(Class::Skip) => return vec![give(libc::SECCOMP_RET_ERRNO)],
+        Some(Class::Refuse(errno)) => {
+            return vec![give(libc::SECCOMP_RET_ERRNO | errno.raw_os_error().cast_unsigned())];
+        }
+        Some(Class::Emulate { trap: Trap::If(rules), .. }) => rules,
+        Some(Class::Emulate { trap: Trap::IfIn(applies, rules), .. }) if applies(profile) => rules,
+        Some(Class::Emulate { .. }) | None => return vec![give(libc::SECCOMP_RET_TRACE)],
+    };
+    rules.iter().flat_map(|tests| trace_if_all(tests)).chain([give(libc::SECCOMP_RET_ALLOW)]).collect()
 }
 
-/// Compares the lower 32 bits of an argument.
-fn rule(index: u8, operator: SeccompCmpOp, value: u64) -> Result<SeccompRule, BackendError> {
-    SeccompRule::new(vec![SeccompCondition::new(index, SeccompCmpArgLen::Dword, operator, value)?])
+fn trace_if_all(tests: &[Test]) -> BpfProgram {
+    tests.iter().rev().fold(vec![give(libc::SECCOMP_RET_TRACE)], |rest, test| {
+        let skip = u8::try_from(rest.len()).expect("a rule has few tests");
+        let mask = instruction(libc::BPF_ALU | libc::BPF_AND, test.mask);
+        let compare = jump(libc::BPF_JEQ, test.value, if test.is_equal { [0, skip] } else { [skip, 0] });
+        [&[load(ARGUMENTS + 4 * test.word), mask, compare][..], &rest].concat()
+    })
+}
+
+fn jump(comparison: u32, value: u32, [if_true, if_false]: [u8; 2]) -> sock_filter {
+    sock_filter { jt: if_true, jf: if_false, ..instruction(libc::BPF_JMP | comparison, value) }
+}
+
+fn load(offset: u32) -> sock_filter {
+    instruction(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, offset)
+}
+
+fn give(action: u32) -> sock_filter {
+    instruction(libc::BPF_RET, action)
+}
+
+fn instruction(code: u32, operand: u32) -> sock_filter {
+    sock_filter { code: code as u16, jt: 0, jf: 0, k: operand }
+}
+
+#[cfg(test)]
+mod tests {
+    use libc::{SECCOMP_RET_ALLOW, SECCOMP_RET_ERRNO, SECCOMP_RET_TRACE};
+
+    use super::*;
+    use crate::registers::TRAP_MARK;
+
+    const WITH_NETWORK: Profile = Profile { is_go: false, has_network: true };
+    const WITHOUT_NETWORK: Profile = Profile { is_go: false, has_network: false };
+
+    /// Interprets the instructions that `compile` uses.
+    fn run(filter: &[sock_filter], number: i64, args: [u64; 6]) -> u32 {
+        let words = [number as u32, AUDIT_ARCH_X86_64, 0, 0].into_iter();
+        let data: Vec<_> = words.chain(args.iter().flat_map(|arg| [*arg as u32, (arg >> 32) as u32])).collect();
+        let (mut next, mut accumulator) = (0, 0);
+        loop {
+            let sock_filter { code, jt, jf, k } = filter[next];
+            let branch = |is_true| usize::from(if is_true { jt } else { jf });
+            next += 1;
+            match u32::from(code) {
+                libc::BPF_RET => return k,
+                libc::BPF_ABS => accumulator = data[k as usize / 4],
+                code if code == libc::BPF_ALU | libc::BPF_AND => accumulator &= k,
+                code if code == libc::BPF_JMP | libc::BPF_JEQ => next += branch(accumulator == k),
+                code if code == libc::BPF_JMP | libc::BPF_JGE => next += branch(accumulator >= k),
+                libc::BPF_JMP => next += k as usize,
+                code => panic!("unexpected instruction {code:#x}"),
+            }
+        }
+    }
+
+    #[test]
+    fn every_number_gets_the_action_of_its_class() {
+        let filter = compile(WITH_NETWORK);
+        for number in (0..1_024).chain([0x4000_0000, -1]) {
+            let expected = match class_of(number) {
+                Some(Class::Pass) => SECCOMP_RET_ALLOW,
+                Some(Class::Skip) => SECCOMP_RET_ERRNO,
+                Some(Class::Refuse(errno)) => SECCOMP_RET_ERRNO | errno.raw_os_error().cast_unsigned(),
+                Some(Class::Emulate { trap: Trap::Always, .. }) | None => SECCOMP_RET_TRACE,
+                Some(Class::Emulate { .. }) => continue,
+            };
+            assert_eq!(run(&filter, number, [0; 6]), expected, "syscall {number}");
+        }
+    }
+
+    #[test]
+    fn conditions_look_at_the_arguments() {
+        let filter = compile(WITH_NETWORK);
+        let fcntl =
+            |command: i32, flags: i32| run(&filter, libc::SYS_fcntl, [3, command as u64, flags as u64, 0, 0, 0]);
+        assert_eq!(fcntl(libc::F_SETFL, libc::O_NONBLOCK), SECCOMP_RET_ALLOW);
+        assert_eq!(fcntl(libc::F_SETFL, libc::O_DIRECT), SECCOMP_RET_TRACE);
+        assert_eq!(fcntl(libc::F_GETFL, libc::O_DIRECT), SECCOMP_RET_ALLOW);
+        assert_eq!(fcntl(libc::F_SETLKW, 0), SECCOMP_RET_TRACE);
+    }
+
+    #[test]
+    fn a_write_to_stdout_passes_only_without_a_network_and_without_the_mark() {
+        let write = |profile, fd| run(&compile(profile), libc::SYS_write, [fd, 0, 0, 0, 0, 0]);
+        assert_eq!(write(WITHOUT_NETWORK, 1), SECCOMP_RET_ALLOW);
+        assert_eq!(write(WITHOUT_NETWORK, 3), SECCOMP_RET_TRACE);
+        assert_eq!(write(WITHOUT_NETWORK, u64::from(TRAP_MARK) << 32 | 1), SECCOMP_RET_TRACE);
+        assert_eq!(write(WITH_NETWORK, 1), SECCOMP_RET_TRACE);
+    }
 }

@@ -3,34 +3,48 @@
 //! The supervisor spawns its own executable as a launcher (`master traced -- COMMAND`). The
 //! launcher asks to be traced, restricts itself, and executes the command.
 
-use std::io;
+use std::collections::BTreeSet;
 use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::{fs, io};
 
 use nix::sched::{CpuSet, sched_getcpu, sched_setaffinity};
 use nix::sys::ptrace::{self, Options};
 use nix::sys::signal::{Signal, raise};
 use nix::sys::wait::{WaitPidFlag, waitpid};
+use rustix::fs::Mode;
+use rustix::process::umask;
 use splitbrain_container::{
     SERVER_CAPABILITIES, TURN_SECONDS, keep_capabilities, node_command, not_started, restrict_socket_families,
 };
-use splitbrain_core::base::Draw;
+use splitbrain_core::base::{Draw, NodeName};
 
 use crate::clock::Clock;
 use crate::ids::{Pid, Tid, VirtualPid};
+use crate::instructions::trap_rdtsc;
+use crate::kernel_signals::KernelSignals;
+use crate::machine::inodes::{InodeKey, Inodes};
+use crate::machine::limits::Limits;
+use crate::machine::substitutes::Substitutes;
 use crate::process::{Process, is_go};
 use crate::random::Random;
+use crate::readiness::Poller;
 use crate::run_queue::RunQueue;
-use crate::seccomp::{Profile, install_filters};
+use crate::seccomp::install_filter;
 use crate::state::{Program, Supervisor};
 use crate::streams::Streams;
+use crate::syscalls::Profile;
+use crate::syscalls::ipc::IpcIds;
 use crate::tasks::Tasks;
-use crate::thread::{Generation, Thread};
+use crate::thread::Thread;
 use crate::timers::Timers;
-use crate::tsc::trap_rdtsc;
 use crate::watchdog::Watchdog;
+
+/// Names the directory in which the program keeps its files.
+const DATA_DIRECTORY: &str = "SPLITBRAIN_DATA";
+const NO_BYTECODE_CACHE: &str = "PYTHONDONTWRITEBYTECODE";
 
 impl Supervisor {
     /// Returns the supervisor of a node, and the stdin and stdout for its program, which has not
@@ -38,27 +52,49 @@ impl Supervisor {
     ///
     /// # Errors
     /// The kernel refuses a pipe, or to set the CPU affinity.
-    pub fn new(node: u64, incarnation: u64, seed: Draw, step_limit_ms: u64) -> io::Result<(Self, [OwnedFd; 2])> {
+    pub fn new(name: NodeName, incarnation: u64, seed: Draw, step_limit_ms: u64) -> io::Result<(Self, [OwnedFd; 2])> {
+        let node = u64::from(name.number);
         // A ptrace stop takes three times as long if tracer and tracee are on different CPUs.
         let mut cpus = CpuSet::new();
         cpus.set(sched_getcpu()?)?;
         sched_setaffinity(Pid::from_raw(0), &cpus)?;
+        // The supervisor holds a duplicate of each file for which a thread may wait.
+        splitbrain_host::open_files::raise_limit();
         let (streams, program_ends) = Streams::new()?;
         let virtual_pid = VirtualPid::of_main_process(node, incarnation);
         let supervisor = Self {
             program: Program { virtual_pid, pid: None, pgid: None, unreported_end: None, termination_request: None },
             tasks: Tasks::new(node),
             run_queue: RunQueue::default(),
-            generation: Generation::default(),
+            poller: Poller::new()?,
             clock: Clock::new(node),
             timers: Timers::default(),
             random: Random::new(seed),
+            cpu_timers: Vec::new(),
+            kernel_signals: KernelSignals::default(),
+            inodes: Inodes::new(name, incarnation),
+            substitutes: Substitutes::default(),
+            ipc_ids: IpcIds::default(),
+            unknown_syscalls: BTreeSet::new(),
             streams,
             network: None,
             watchdog: Watchdog::start(step_limit_ms),
             end: None,
         };
         Ok((supervisor, program_ends))
+    }
+
+    /// Gives the files that the master has prepared for the node virtual numbers and times.
+    pub fn adopt_files(&mut self, journal: &Path) {
+        self.inodes.open_journal(journal);
+        self.number_working_directories();
+        // The master may have given a new or wiped directory the inode of a file that a node has known.
+        let data =
+            std::env::var_os(DATA_DIRECTORY).filter(|data| fs::read_dir(data).is_ok_and(|mut it| it.next().is_none()));
+        for file in data.into_iter().chain(["/proc/self/fd/2".into()]).filter_map(|path| fs::metadata(path).ok()) {
+            self.note_created(InodeKey::of(&file));
+        }
+        self.inodes.end_step();
     }
 
     /// Starts the node's program, which stays stopped until the first step.
@@ -97,7 +133,7 @@ impl Supervisor {
             | Options::PTRACE_O_TRACESYSGOOD;
         // When the supervisor exits, the kernel kills all tracees.
         ptrace::setoptions(pid, events | Options::PTRACE_O_EXITKILL)?;
-        self.tasks.add_process(pid, Process::new(pid, virtual_pid)?);
+        self.tasks.add_process(pid, Process::new(pid, virtual_pid, self.clock.now())?);
         self.tasks.add_thread(Tid::leader_of(pid), Thread::new(pid, virtual_pid));
         self.run_queue.push(Tid::leader_of(pid));
         Ok(pid)
@@ -115,19 +151,30 @@ pub fn exec_traced(argv: &[String], has_network: bool) -> io::Error {
         return io::Error::new(io::ErrorKind::InvalidInput, "no program to run");
     };
     // Without this variable Python seeds its hashes with `getrandom`, and so from the run's seed.
-    not_started(name, &Command::new(name).args(args).env_remove("PYTHONHASHSEED").exec())
+    let mut command = Command::new(name);
+    command.args(args).env_remove("PYTHONHASHSEED");
+    // A cache that the first run wrote would change the addresses, and so the order of sets, in the second.
+    if std::env::var_os(NO_BYTECODE_CACHE).is_none() {
+        command.env(NO_BYTECODE_CACHE, "1");
+    }
+    not_started(name, &command.exec())
 }
 
 fn become_tracee(profile: Profile) -> io::Result<()> {
     ptrace::traceme()?;
     // The supervisor sets its ptrace options during this stop.
     raise(Signal::SIGSTOP)?;
+    // Nothing of the shell that has started the master may reach the program.
+    splitbrain_sys::close_other_fds_on_exec()?;
+    splitbrain_sys::reset_signal_actions();
+    umask(Mode::WGRP | Mode::WOTH);
+    Limits::default().apply_to_this_process()?;
     keep_capabilities(SERVER_CAPABILITIES)?;
     if profile.has_network {
         restrict_socket_families()?;
     }
     trap_rdtsc()?;
-    install_filters(profile)
+    install_filter(profile)
 }
 
 /// Searches `PATH`, as `execvp` does.

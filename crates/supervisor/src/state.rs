@@ -1,21 +1,27 @@
 //! The supervisor's state, and the transitions of a thread between runnable and blocked.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::abi::{Address, Plain, Timespec};
+use crate::action::Resume;
 use crate::clock::Clock;
+use crate::cpu_time::CpuTimer;
 use crate::ids::{Pid, Tid, VirtualPid};
+use crate::kernel_signals::KernelSignals;
+use crate::machine::inodes::Inodes;
+use crate::machine::substitutes::Substitutes;
 use crate::memory::UserMemory;
 use crate::network::Network;
 use crate::random::Random;
-use crate::registers::Registers;
+use crate::readiness::Poller;
 use crate::run_queue::RunQueue;
 use crate::streams::Streams;
+use crate::syscalls::ipc::IpcIds;
 use crate::tasks::Tasks;
-use crate::thread::{Generation, Resume, State, Wait, WaitReason};
-use crate::time::Nanoseconds;
 use crate::timers::Timers;
 use crate::tracing::{Signal, WaitStatus};
+use crate::wait::{Wait, WaitReason};
 use crate::watchdog::Watchdog;
 
 /// The part of the kernel that is emulated for one node. Each field guards its own invariants.
@@ -23,10 +29,17 @@ pub struct Supervisor {
     pub program: Program,
     pub tasks: Tasks,
     pub run_queue: RunQueue,
-    pub generation: Generation,
+    pub poller: Poller,
     pub clock: Clock,
     pub timers: Timers,
+    pub cpu_timers: Vec<CpuTimer>,
+    pub kernel_signals: KernelSignals,
     pub random: Random,
+    pub inodes: Inodes,
+    pub substitutes: Substitutes,
+    pub ipc_ids: IpcIds,
+    /// The unknown syscalls about which the log has a warning.
+    pub unknown_syscalls: BTreeSet<i64>,
     pub streams: Streams,
     /// `None` for a program that speaks the node protocol on stdin and stdout.
     pub network: Option<Network>,
@@ -93,7 +106,8 @@ impl Supervisor {
     }
 
     pub fn make_runnable(&mut self, tid: Tid, resume: Resume) {
-        self.tasks[tid].state = State::Runnable(resume);
+        self.tasks.unblock(tid);
+        self.tasks[tid].resume = resume;
         self.run_queue.push(tid);
     }
 
@@ -102,58 +116,27 @@ impl Supervisor {
         self.run_queue.remove(tid);
     }
 
-    /// Blocks a thread in a syscall without a timeout.
-    pub fn block(&mut self, tid: Tid, syscall: Registers, reason: WaitReason) {
-        self.block_until(tid, syscall, reason, None, 0);
-    }
-
-    /// Blocks a thread in a syscall, which returns `timeout_result` at the deadline.
-    pub fn block_until(
-        &mut self,
-        tid: Tid,
-        syscall: Registers,
-        reason: WaitReason,
-        deadline: Option<Nanoseconds>,
-        timeout_result: i64,
-    ) {
-        if !matches!(reason, WaitReason::Throttled) {
-            self.clock.count_block();
-        }
-        let ticket = self.run_queue.next_ticket();
-        self.tasks[tid].state = State::Blocked(Wait { syscall, reason, deadline, timeout_result, ticket });
-    }
-
-    /// Blocks a thread until something has happened, and then restarts its syscall.
-    pub fn block_for_retry(&mut self, tid: Tid, syscall: Registers) {
-        self.block(tid, syscall, WaitReason::Retry { seen: self.generation, fd_sets: Vec::new() });
-    }
-
     /// Wakes a blocked thread, whose syscall returns `result`.
     pub fn wake(&mut self, tid: Tid, result: i64) {
-        let registers = self.tasks[tid].wait().map(|wait| wait.syscall.returning(result));
-        self.make_runnable(tid, registers.map_or(Resume::Continue, Resume::WithRegisters));
+        let Some(wait) = self.tasks.unblock(tid) else { return };
+        self.make_runnable(tid, Resume::WithRegisters(wait.syscall.returning(result)));
+        if let WaitReason::Throttled { since, .. } = wait.reason {
+            self.charge_cpu_time(tid, self.clock.now() - since);
+        }
     }
 
     /// Wakes a blocked thread, which restarts its syscall with the original deadline.
-    pub fn restart(&mut self, tid: Tid, wait: Wait) {
+    pub fn restart(&mut self, tid: Tid) {
+        let Some(wait) = self.tasks.unblock(tid) else { return };
         let resume = self.prepare_restart(tid, wait);
         self.make_runnable(tid, resume);
     }
 
-    /// Restores the arguments of a blocked syscall. Returns how to resume the thread to restart it.
+    /// Returns how to resume a thread so that it makes the syscall of `wait` again, and stops at it.
     pub fn prepare_restart(&mut self, tid: Tid, wait: Wait) -> Resume {
-        let patches = match &wait.reason {
-            WaitReason::Retry { fd_sets, .. } => fd_sets.as_slice(),
-            WaitReason::StdinPoll { ready } => std::slice::from_ref(ready),
-            _ => &[],
-        };
-        for patch in patches {
-            // After a fault here, the restarted syscall fails with `EFAULT`.
-            let _ = self.memory(tid).write_bytes(patch.address, &patch.bytes);
-        }
-        let registers = wait.syscall.rewound();
+        let syscall = if wait.syscall.can_have_trap_mark() { wait.syscall.with_trap_mark() } else { wait.syscall };
         self.tasks[tid].interrupted = Some(wait);
-        Resume::WithRegisters(registers)
+        Resume::WithRegisters(syscall.rewound())
     }
 
     /// Puts an argument for a rewritten syscall into the scratch area, and returns its address.
@@ -164,8 +147,8 @@ impl Supervisor {
         process.scratch
     }
 
-    pub fn scratch_string(&self, tid: Tid, text: &str) -> Address {
-        self.write_scratch(tid, format!("{text}\0").as_bytes())
+    pub fn scratch_string(&self, tid: Tid, text: impl AsRef<[u8]>) -> Address {
+        self.write_scratch(tid, &[text.as_ref(), &[0]].concat())
     }
 
     /// Returns the address of a zero timeout, which serves as a `timespec` and as a `timeval`.

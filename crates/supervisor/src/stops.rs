@@ -4,39 +4,35 @@ use std::io;
 
 use nix::libc;
 use nix::sys::ptrace;
-use rustix::io::Errno;
 
-use crate::abi::{Plain as _, Rusage};
-use crate::ids::{Pid, Tid};
+use crate::action::{Handled, OnExit, Resume, SyscallAction};
+use crate::ids::Tid;
 use crate::registers::{Registers, failure};
-use crate::run_queue::MAX_STOPS_PER_TURN;
+use crate::run_queue::{MAX_COST_PER_TURN, STOP_COST};
 use crate::state::{ExitReason, Supervisor};
-use crate::syscalls::handler_of;
-use crate::syscalls::read::is_read;
-use crate::thread::{OnExit, Resume, SyscallAction, WaitReason};
+use crate::syscalls::{cost_of, handle};
 use crate::time::Nanoseconds;
 use crate::tracing::{Signal, WaitStatus, wait_for};
+use crate::wait::{Channel, Stop, Wait, WaitReason};
 
 impl Supervisor {
-    /// Runs a thread until it blocks, exits or is preempted. Returns how often it has stopped.
-    pub fn run_turn(&mut self, mut tid: Tid) -> io::Result<u32> {
-        let mut next = self.tasks.thread(tid).is_some().then(|| self.tasks[tid].take_resume());
-        let mut stops = 0;
+    /// Runs a thread until it blocks, exits or is preempted.
+    pub fn run_turn(&mut self, mut tid: Tid, first: Resume) -> io::Result<()> {
+        let (mut next, start) = (Some(first), self.run_queue.cost());
         while let Some(resume) = next {
-            if stops == MAX_STOPS_PER_TURN {
+            // Until the exit of a syscall, the scratch area and a file's flags may be in use.
+            if self.run_queue.cost() - start >= MAX_COST_PER_TURN && !matches!(resume, Resume::ToSyscallExit(..)) {
                 self.make_runnable(tid, resume);
                 break;
             }
             self.refresh_vdso_clock(tid);
             resume_thread(tid, &resume)?;
             let status = self.await_stop(tid)?;
-            stops += 1;
-            self.run_queue.count_stop();
             // A thread that calls `execve` takes over the tid of its leader.
             tid = status.tid();
             next = self.on_stop(status, resume)?;
         }
-        Ok(stops)
+        Ok(())
     }
 
     /// Handles a stop of the thread that was resumed by `last`. Returns `None` if its turn is over.
@@ -46,7 +42,7 @@ impl Supervisor {
         };
         match (status, last) {
             (WaitStatus::PtraceEvent(tid, PTRACE_EVENT_SECCOMP), _) => self.on_syscall_entry(tid),
-            (WaitStatus::PtraceSyscall(tid), Resume::ToSyscallStop(syscall, on_exit)) => {
+            (WaitStatus::PtraceSyscall(tid), Resume::ToSyscallExit(syscall, on_exit)) => {
                 self.on_syscall_exit(tid, syscall, on_exit)
             }
             (
@@ -61,10 +57,10 @@ impl Supervisor {
                 self.on_handler_entry(tid, signal).map(|()| Some(Resume::Continue))
             }
             (WaitStatus::Stopped(tid, Signal::SIGSTOP), last) if self.watchdog.take_fired() => match last {
-                Resume::ToSyscallStop(..) => Ok(Some(last)),
+                Resume::ToSyscallExit(..) => Ok(Some(last)),
                 _ => self.on_watchdog_stop(tid),
             },
-            (WaitStatus::Stopped(tid, Signal::SIGSEGV), _) => match self.emulate_rdtsc(tid)? {
+            (WaitStatus::Stopped(tid, Signal::SIGSEGV), _) => match self.emulate_instruction(tid)? {
                 Some(registers) => Ok(Some(Resume::WithRegisters(registers))),
                 None => self.on_signal(tid, Signal::SIGSEGV),
             },
@@ -84,8 +80,14 @@ impl Supervisor {
     fn await_stop(&mut self, tid: Tid) -> io::Result<WaitStatus> {
         self.streams.expect_output();
         self.watchdog.on_resume(tid);
+        // For a wait on any thread, the kernel looks at every tracee. That is needed only if it may hold
+        // back the report until the other threads of the process have been reaped.
+        let thread = &self.tasks[tid];
+        let is_in_exec = [libc::SYS_execve, libc::SYS_execveat].contains(&thread.last_syscall);
+        let has_followers = tid == Tid::leader_of(thread.pid) && self.tasks[thread.pid].threads.len() > 1;
+        let wanted = (!is_in_exec && !has_followers).then_some(tid);
         let status = loop {
-            let status = wait_for(None)?;
+            let status = wait_for(wanted)?;
             match status {
                 _ if status.tid() == tid => break status,
                 WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_EXEC) => break status,
@@ -98,116 +100,122 @@ impl Supervisor {
         Ok(status)
     }
 
-    /// Handles a syscall at which the seccomp filter has stopped a thread.
-    fn on_syscall_entry(&mut self, tid: Tid) -> io::Result<Option<Resume>> {
-        let syscall = Registers::of(tid)?;
-        match syscall.number() {
-            libc::SYS_exit_group => return self.exit_group(tid, syscall.args()[0] as u8).map(|()| None),
-            libc::SYS_exit => return self.exit_thread(tid).map(|()| None),
-            _ => {}
+    /// Counts a stop towards the limits of the turn and of the step. Those of the launcher depend on `PATH`.
+    pub fn count_stop(&mut self, tid: Tid, cost: u64) {
+        if self.tasks.process_of(tid).has_execed() {
+            self.run_queue.add_cost(cost);
         }
-        let thread = &mut self.tasks[tid];
-        let (action, restarted) = if std::mem::take(&mut thread.read_is_ready) {
-            (self.read_without_blocking(tid, &syscall), None)
-        } else {
-            let restarted = thread.interrupted.take_if(|wait| wait.syscall.is_same_syscall(&syscall));
-            let Some(handler) = handler_of(syscall.number()) else { return Ok(Some(Resume::Continue)) };
-            (handler(self, tid, &syscall), restarted)
-        };
-        let mut action = action.unwrap_or_else(|errno| SyscallAction::Return(failure(errno)));
-        // A restarted syscall keeps its original deadline.
-        match (&mut action, restarted) {
-            (SyscallAction::Block(_, deadline), Some(wait)) => *deadline = wait.deadline,
-            (SyscallAction::Rewrite(_, OnExit::CheckAttempt(attempt)), Some(wait)) => attempt.deadline = wait.deadline,
-            _ => {}
-        }
-        self.apply(tid, syscall, action)
     }
 
-    fn apply(&mut self, tid: Tid, syscall: Registers, action: SyscallAction) -> io::Result<Option<Resume>> {
-        match action {
-            SyscallAction::PassThrough => return Ok(Some(Resume::Continue)),
-            SyscallAction::Return(result) => return Ok(Some(Resume::WithRegisters(syscall.returning(result)))),
-            SyscallAction::Rewrite(rewritten, on_exit) => {
+    /// Handles a syscall at which the seccomp filter has stopped a thread.
+    fn on_syscall_entry(&mut self, tid: Tid) -> io::Result<Option<Resume>> {
+        let mut syscall = Registers::of(tid)?;
+        if let Some(original) = syscall.without_trap_mark() {
+            original.store(tid)?;
+            syscall = original;
+        }
+        self.tasks[tid].last_syscall = syscall.number();
+        self.count_stop(tid, cost_of(syscall.number()));
+        match syscall.number() {
+            libc::SYS_exit_group => self.exit_group(tid, syscall.args()[0] as u8).map(|()| None),
+            libc::SYS_exit => self.exit_thread(tid).map(|()| None),
+            _ => self.dispatch(tid, syscall),
+        }
+    }
+
+    /// Runs the handler of the syscall at whose entry a thread is stopped.
+    pub fn dispatch(&mut self, tid: Tid, syscall: Registers) -> io::Result<Option<Resume>> {
+        self.tasks[tid].interrupted.take_if(|wait| !wait.syscall.is_same_syscall(&syscall));
+        let resume = match action_of(handle(self, tid, &syscall)) {
+            SyscallAction::PassThrough => Resume::Continue,
+            SyscallAction::Return(result) => Resume::WithRegisters(syscall.returning(result)),
+            SyscallAction::Execute(rewritten, on_exit) => {
                 rewritten.store(tid)?;
-                return Ok(Some(Resume::ToSyscallStop(syscall, on_exit)));
+                return Ok(Some(Resume::ToSyscallExit(syscall, on_exit)));
             }
-            SyscallAction::Block(reason, deadline) => self.block_or_yield(tid, syscall, reason, deadline),
+            action => return Ok(self.defer(tid, syscall, Stop::SyscallEntry, action)),
+        };
+        self.tasks[tid].interrupted = None;
+        Ok(Some(resume))
+    }
+
+    /// Finishes a syscall that the kernel has executed. `syscall` has the registers with which the program made it.
+    fn on_syscall_exit(&mut self, tid: Tid, syscall: Registers, on_exit: OnExit) -> io::Result<Option<Resume>> {
+        self.count_stop(tid, cost_of(syscall.number()));
+        let mut exit = Registers::of(tid)?.at_exit_of(&syscall);
+        match action_of(on_exit(self, exit.result())) {
+            SyscallAction::PassThrough => {}
+            SyscallAction::Return(result) => exit = exit.returning(result),
+            SyscallAction::AwaitExit(pids) => {
+                pids.into_iter().try_for_each(|pid| self.await_exit(pid))?;
+                self.deliver_kernel_signals()?;
+                if self.tasks.thread(tid).is_none() {
+                    return Ok(None);
+                }
+            }
+            action => return Ok(self.defer(tid, syscall, Stop::SyscallExit, action)),
+        }
+        // If no handler runs, the kernel restarts an interrupted syscall. That must keep its deadline.
+        self.tasks[tid].interrupted.take_if(|_| !exit.was_interrupted());
+        Ok(Some(Resume::WithRegisters(exit)))
+    }
+
+    /// Applies an action after which the syscall has no result yet.
+    fn defer(&mut self, tid: Tid, syscall: Registers, stop: Stop, action: SyscallAction) -> Option<Resume> {
+        match action {
+            SyscallAction::Block(reason, deadline) => self.block(tid, syscall, stop, (reason, deadline)),
             SyscallAction::Throttle { until, result } => {
-                self.block_until(tid, syscall, WaitReason::Throttled, Some(until), result);
+                let reason = WaitReason::Throttled { since: self.clock.now(), result };
+                self.tasks[tid].interrupted = None;
+                self.block(tid, syscall, stop, (reason, Some(until)));
             }
+            SyscallAction::Restart { transferred } => return Some(self.restart_at_once(tid, syscall, transferred)),
             SyscallAction::Unsupported(what) => {
                 let reason = format!("the program uses {what}, which virtual time does not support; use --time wall");
                 self.end = Some(ExitReason::Unsupported(reason));
             }
+            SyscallAction::PassThrough
+            | SyscallAction::Return(_)
+            | SyscallAction::Execute(..)
+            | SyscallAction::AwaitExit(_) => unreachable!("the action does not fit the stop {stop:?}"),
         }
-        Ok(None)
+        None
     }
 
-    fn block_or_yield(&mut self, tid: Tid, syscall: Registers, reason: WaitReason, deadline: Option<Nanoseconds>) {
+    /// Blocks a thread. A restarted syscall keeps its deadline and its progress.
+    pub fn block(&mut self, tid: Tid, syscall: Registers, stop: Stop, until: (WaitReason, Option<Nanoseconds>)) {
+        let (reason, deadline) = until;
+        let previous = self.tasks[tid].interrupted.take().filter(|wait| wait.syscall.is_same_syscall(&syscall));
+        let deadline = previous.as_ref().and_then(|wait| wait.deadline).or(deadline);
         if matches!(reason, WaitReason::Sleep) && deadline.is_some_and(|deadline| deadline <= self.clock.now()) {
             return self.make_runnable(tid, Resume::WithRegisters(syscall.returning(0)));
         }
-        let timeout_result = match syscall.number() {
-            libc::SYS_futex => failure(Errno::TIMEDOUT),
-            _ if is_read(&syscall) => failure(Errno::AGAIN),
-            _ => 0,
-        };
-        self.block_until(tid, syscall, reason, deadline, timeout_result);
-    }
-
-    /// Finishes a rewritten syscall. `syscall` has the registers with which the program made it.
-    fn on_syscall_exit(&mut self, tid: Tid, syscall: Registers, on_exit: OnExit) -> io::Result<Option<Resume>> {
-        let mut exit = Registers::of(tid)?.with_args(syscall.args());
-        let result = exit.result();
-        match on_exit {
-            OnExit::RestoreArgs => {}
-            OnExit::Return(result) => exit = exit.returning(result),
-            OnExit::TranslatePid => {
-                if let Ok(pid @ 1..) = i32::try_from(result) {
-                    exit = exit.returning(self.tasks.virtual_pid(Pid::from_raw(pid)).into());
-                }
-            }
-            OnExit::RestoreMemory(patch) => self.tasks.process_of(tid).memory.poke_bytes(patch.address, &patch.bytes),
-            OnExit::SanitizeSysinfo { uptime_seconds } if result == 0 => {
-                self.sanitize_sysinfo(tid, &syscall, uptime_seconds);
-            }
-            OnExit::ZeroRusage(address) if result == 0 => {
-                if let Err(errno) = self.memory(tid).write_optional(address, &Rusage::zeroed()) {
-                    exit = exit.returning(failure(errno));
-                }
-            }
-            OnExit::SanitizeSysinfo { .. } | OnExit::ZeroRusage(_) => {}
-            OnExit::FillFile(content) => self.fill_file(tid, result, &content),
-            OnExit::PatchCode { offset, code } => {
-                if let Ok(mapping) = u64::try_from(result) {
-                    self.tasks.process_of(tid).memory.poke_bytes(mapping + offset, code);
-                }
-            }
-            OnExit::EnterWrite { written } => return self.enter_write(tid, syscall, written),
-            OnExit::FinishWrite { written } => return self.finish_write(tid, syscall, written, exit).map(Some),
-            OnExit::RegisterTimerfd => self.register_timerfd(tid, &syscall, result),
-            OnExit::RegisterSocket => self.register_socket(tid, &syscall, result),
-            OnExit::RegisterAccepted { room } => self.register_accepted(tid, &syscall, room, result),
-            OnExit::ReportSender { msg_name } => {
-                exit = exit.returning(self.report_sender(tid, &syscall, msg_name, result).unwrap_or_else(failure));
-            }
-            OnExit::AwaitExit(pids) => pids.into_iter().try_for_each(|pid| self.await_exit(pid))?,
-            OnExit::CheckAttempt(attempt) => return Ok(self.check_attempt(tid, syscall, attempt, exit)),
-            OnExit::ReadIfReady => return Ok(self.read_if_ready(tid, syscall, result)),
+        if !matches!(reason, WaitReason::Throttled { .. }) {
+            self.clock.count_block();
         }
-        Ok(Some(Resume::WithRegisters(exit)))
+        // An attempt that finds nothing does not send the thread to the back.
+        let kept = previous.as_ref().filter(|_| matches!(reason, WaitReason::Event(_))).map(|wait| wait.ticket);
+        let ticket = kept.unwrap_or_else(|| self.run_queue.next_ticket());
+        let transferred = previous.map_or(0, |wait| wait.transferred);
+        self.tasks.block(tid, Wait { syscall, reason, deadline, ticket, stop, transferred });
     }
 
-    /// Handles a thread that the watchdog has stopped: it spins, or it sleeps in a syscall that is
-    /// not in the table, such as a `write` to a full pipe.
+    fn restart_at_once(&mut self, tid: Tid, syscall: Registers, transferred: u64) -> Resume {
+        let deadline = self.tasks[tid].interrupted.take().and_then(|wait| wait.deadline);
+        let (reason, ticket) = (WaitReason::on(Channel::Anything), self.run_queue.next_ticket());
+        self.prepare_restart(tid, Wait { syscall, reason, deadline, ticket, stop: Stop::SyscallExit, transferred })
+    }
+
+    /// Handles a thread that the watchdog has stopped. It spins, or it sleeps in a syscall that the
+    /// filter lets pass for speed, such as a write to a full stdout.
     fn on_watchdog_stop(&mut self, tid: Tid) -> io::Result<Option<Resume>> {
         let registers = Registers::of(tid)?;
-        if let Some(written) = self.partial_write(tid, &registers) {
-            return self.continue_write(tid, registers, written).map(Some);
+        if let Some(transferred) = self.unfinished_transfer(tid, &registers) {
+            self.count_stop(tid, STOP_COST);
+            return Ok(Some(self.restart_at_once(tid, registers, transferred)));
         }
         if registers.was_interrupted() {
-            self.block_for_retry(tid, registers);
+            self.block(tid, registers, Stop::SyscallExit, (WaitReason::on(Channel::Anything), None));
         } else if self.watchdog.was_over_limit() {
             self.end = Some(ExitReason::Spinning(self.describe_spin(tid, registers)));
         } else {
@@ -215,6 +223,10 @@ impl Supervisor {
         }
         Ok(None)
     }
+}
+
+fn action_of(handled: Handled) -> SyscallAction {
+    handled.unwrap_or_else(|errno| SyscallAction::Return(failure(errno)))
 }
 
 fn resume_thread(tid: Tid, resume: &Resume) -> io::Result<()> {
@@ -226,7 +238,7 @@ fn resume_thread(tid: Tid, resume: &Resume) -> io::Result<()> {
         }
         Resume::WithSignal(signal) => signal.deliver(tid)?,
         Resume::IntoHandler(signal) => signal.deliver_and_step(tid)?,
-        Resume::ToSyscallStop(..) => ptrace::syscall(tid.as_pid(), None)?,
+        Resume::ToSyscallExit(..) => ptrace::syscall(tid.as_pid(), None)?,
     }
     Ok(())
 }

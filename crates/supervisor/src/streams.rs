@@ -3,11 +3,10 @@
 use std::collections::VecDeque;
 use std::fs::{File, Metadata};
 use std::io::{self, Read as _, Write as _};
-use std::os::fd::{AsFd, OwnedFd};
+use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::fs::MetadataExt as _;
 
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
-use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::unistd::pipe2;
 
 /// How much a program may write before its first step ends. One that writes more is taken to write
@@ -27,8 +26,7 @@ pub struct Streams {
     stdin_inode: u64,
     /// The input that did not fit into the pipe.
     backlog: VecDeque<u8>,
-    /// These two save syscalls while a pipe is known to be empty.
-    may_have_input: bool,
+    /// This saves syscalls while the pipe is known to be empty.
     may_have_output: bool,
     stdout_reader: File,
     /// What has been read from stdout in this step. The step ends when that reaches the limit.
@@ -55,7 +53,6 @@ impl Streams {
             stdin_reader: stdin_reader.into(),
             stdin_writer: File::from(stdin_writer),
             backlog: VecDeque::new(),
-            may_have_input: false,
             may_have_output: false,
             stdout_reader: File::from(stdout_reader),
             output: Vec::new(),
@@ -70,10 +67,9 @@ impl Streams {
         !file.is_file() && file.ino() == self.stdin_inode
     }
 
-    /// Returns whether stdin lacks `O_NONBLOCK`, which the program may have set.
-    pub fn is_stdin_blocking(&self) -> bool {
-        let flags = fcntl(&self.stdin_reader, FcntlArg::F_GETFL);
-        flags.is_ok_and(|flags| !OFlag::from_bits_retain(flags).contains(OFlag::O_NONBLOCK))
+    /// Returns a duplicate of the stdin pipe, if a file is that. This needs no `pidfd_getfd`.
+    pub fn dup_if_stdin(&self, file: &Metadata) -> Option<OwnedFd> {
+        self.is_stdin(file).then(|| self.stdin_reader.try_clone().ok())?
     }
 
     pub fn set_stdin_blocking(&self, is_blocking: bool) -> io::Result<()> {
@@ -93,14 +89,7 @@ impl Streams {
         while !self.backlog.is_empty() {
             let Ok(written) = self.stdin_writer.write(self.backlog.as_slices().0) else { return };
             self.backlog.drain(..written);
-            self.may_have_input = true;
         }
-    }
-
-    /// Returns whether stdin is readable.
-    pub fn has_input(&mut self) -> bool {
-        self.may_have_input = self.may_have_input && is_readable(&self.stdin_reader);
-        self.may_have_input
     }
 
     /// Records that a thread runs, and so may write.
@@ -137,18 +126,4 @@ impl Streams {
     pub fn is_over_output_limit(&self) -> bool {
         self.output.len() >= self.max_output_bytes
     }
-}
-
-/// Returns whether a read would not block: there is data, an error, or the end of the file.
-pub fn is_readable(fd: &impl AsFd) -> bool {
-    is_ready(fd, PollFlags::POLLIN)
-}
-
-/// Returns whether a write would not block: there is room, or an error.
-pub fn is_writable(fd: &impl AsFd) -> bool {
-    is_ready(fd, PollFlags::POLLOUT)
-}
-
-fn is_ready(fd: &impl AsFd, events: PollFlags) -> bool {
-    poll(&mut [PollFd::new(fd.as_fd(), events)], PollTimeout::ZERO).is_ok_and(|ready| ready > 0)
 }

@@ -9,15 +9,23 @@ use nix::unistd::getpgid;
 
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::process::Process;
-use crate::thread::{Thread, WaitReason};
+use crate::thread::Thread;
+use crate::wait::{Channel, Wait, WaitReason, Waiters};
 
 /// All tracees. Index it with a [`Tid`] for a thread, or with a [`Pid`] for a process.
 ///
-/// 1. The process of each thread is in the table.
+/// 1. The process of each thread is in the table, and lists the thread.
 /// 2. A thread leaves the table when it exits, and a process when it is reaped.
+/// 3. `waiters` indexes exactly the `waits`.
 pub struct Tasks {
     processes: BTreeMap<Pid, Process>,
     threads: BTreeMap<Tid, Thread>,
+    waits: BTreeMap<Tid, Wait>,
+    pub waiters: Waiters,
+    /// The ids of all threads, and of all processes that have ever run. The id of a process lives on as
+    /// that of its process group, and in signals that it has sent.
+    real_ids: BTreeMap<VirtualPid, Pid>,
+    virtual_ids: BTreeMap<Pid, VirtualPid>,
     /// New threads whose first stop arrived before the clone event of their creator.
     stopped_early: Vec<Tid>,
     next_virtual_pid: VirtualPid,
@@ -28,6 +36,10 @@ impl Tasks {
         Self {
             processes: BTreeMap::new(),
             threads: BTreeMap::new(),
+            waits: BTreeMap::new(),
+            waiters: Waiters::default(),
+            real_ids: BTreeMap::new(),
+            virtual_ids: BTreeMap::new(),
             stopped_early: Vec::new(),
             next_virtual_pid: VirtualPid::of_first_child(node),
         }
@@ -44,18 +56,63 @@ impl Tasks {
     }
 
     pub fn add_thread(&mut self, tid: Tid, thread: Thread) {
+        // The kernel may have reused the id of a process that is long gone.
+        if let Some(old) = self.virtual_ids.insert(tid.as_pid(), thread.virtual_tid) {
+            self.real_ids.remove(&old);
+        }
+        self.real_ids.insert(thread.virtual_tid, tid.as_pid());
+        self[thread.pid].threads.push(tid);
         self.threads.insert(tid, thread);
     }
 
     pub fn remove_thread(&mut self, tid: Tid) {
-        self.threads.remove(&tid);
+        self.unblock(tid);
+        let Some(thread) = self.threads.remove(&tid) else { return };
+        self[thread.pid].threads.retain(|other| *other != tid);
+        if tid != Tid::leader_of(thread.pid) {
+            self.virtual_ids.remove(&tid.as_pid());
+            self.real_ids.remove(&thread.virtual_tid);
+        }
     }
 
-    /// Removes a child that a wait has reported, unless that has only stopped or continued.
-    pub fn reap(&mut self, pid: Pid) {
-        if self.process(pid).is_some_and(|process| process.is_zombie) {
-            self.processes.remove(&pid);
+    /// Removes a child that a wait has reported, unless that has only stopped or continued. Returns it.
+    pub fn reap(&mut self, pid: Pid) -> Option<Process> {
+        self.process(pid).filter(|process| process.is_zombie)?;
+        self.processes.remove(&pid)
+    }
+
+    pub fn block(&mut self, tid: Tid, wait: Wait) {
+        self.waiters.add(tid, &wait);
+        self.waits.insert(tid, wait);
+    }
+
+    /// Ends the wait of a thread, if it is blocked, and returns it.
+    pub fn unblock(&mut self, tid: Tid) -> Option<Wait> {
+        self.waits.remove(&tid).inspect(|wait| self.waiters.remove(wait))
+    }
+
+    pub fn wait(&self, tid: Tid) -> Option<&Wait> {
+        self.waits.get(&tid)
+    }
+
+    /// Changes the wait of a thread, and the one that it is about to restart.
+    pub fn change_wait(&mut self, tid: Tid, change: impl Fn(&mut Wait)) {
+        self[tid].interrupted.iter_mut().for_each(&change);
+        if let Some(mut wait) = self.unblock(tid) {
+            change(&mut wait);
+            // The thread may have been notified, and must not miss that.
+            let is_event = matches!(wait.reason, WaitReason::Event(_));
+            let ticket = wait.ticket;
+            self.block(tid, wait);
+            if is_event {
+                self.waiters.notify_thread(ticket, tid);
+            }
         }
+    }
+
+    /// Returns the threads that wait on a channel, longest waiter first.
+    pub fn blocked_on(&self, channel: &Channel) -> Vec<Tid> {
+        self.waiters.on(channel).collect()
     }
 
     pub fn note_early_stop(&mut self, tid: Tid) {
@@ -90,12 +147,8 @@ impl Tasks {
     }
 
     /// Returns all threads, in no reproducible order.
-    pub fn threads(&self) -> impl Iterator<Item = (Tid, &Thread)> {
-        self.threads.iter().map(|(tid, thread)| (*tid, thread))
-    }
-
-    pub fn threads_mut(&mut self) -> impl Iterator<Item = &mut Thread> {
-        self.threads.values_mut()
+    pub fn tids(&self) -> Vec<Tid> {
+        self.threads.keys().copied().collect()
     }
 
     /// Returns all processes, zombies included, in no reproducible order.
@@ -109,16 +162,19 @@ impl Tasks {
 
     /// Returns the threads of a process, oldest first.
     pub fn threads_of(&self, pid: Pid) -> Vec<Tid> {
-        let mut tids: Vec<_> = self.threads().filter(|(_, thread)| thread.pid == pid).map(|(tid, _)| tid).collect();
-        tids.sort_unstable_by_key(|tid| self[*tid].virtual_tid);
-        tids
+        self.process(pid).map(|process| process.threads.clone()).unwrap_or_default()
+    }
+
+    /// Returns the processes that match, zombies included, oldest first.
+    pub fn processes_where(&self, matches: impl Fn(&Process) -> bool) -> Vec<Pid> {
+        let mut pids: Vec<_> = self.processes().filter(|(_, process)| matches(process)).map(|(pid, _)| pid).collect();
+        pids.sort_unstable_by_key(|pid| self[*pid].virtual_pid);
+        pids
     }
 
     /// Returns the processes that have not exited, oldest first.
     pub fn live_processes(&self) -> Vec<Pid> {
-        let mut pids: Vec<_> = self.processes().filter(|(_, process)| !process.is_zombie).map(|(pid, _)| pid).collect();
-        pids.sort_unstable_by_key(|pid| self[*pid].virtual_pid);
-        pids
+        self.processes_where(|process| !process.is_zombie)
     }
 
     /// Returns the live members of a process group, oldest first.
@@ -126,35 +182,32 @@ impl Tasks {
         self.live_processes().into_iter().filter(|pid| getpgid(Some(*pid)) == Ok(pgid)).collect()
     }
 
-    /// Returns the threads that are blocked for a matching cause, longest waiter first.
-    pub fn blocked_on(&self, matches: impl Fn(&WaitReason) -> bool) -> Vec<Tid> {
-        let waits = self.threads.iter().filter_map(|(tid, thread)| Some((thread.wait()?, *tid)));
-        let mut blocked: Vec<_> =
-            waits.filter(|(wait, _)| matches(&wait.reason)).map(|(wait, tid)| (wait.ticket, tid)).collect();
-        blocked.sort_unstable();
-        blocked.into_iter().map(|(_, tid)| tid).collect()
-    }
-
     pub fn real_tid(&self, virtual_tid: VirtualPid) -> Option<Tid> {
-        self.threads().find(|(_, thread)| thread.virtual_tid == virtual_tid).map(|(tid, _)| tid)
+        self.real_ids.get(&virtual_tid).map(|id| Tid::leader_of(*id)).filter(|tid| self.threads.contains_key(tid))
     }
 
     /// Translates the id of a process or of a thread: many syscalls take either.
     pub fn real_pid(&self, virtual_pid: VirtualPid) -> Option<Pid> {
-        let process = || self.processes().find(|(_, process)| process.virtual_pid == virtual_pid).map(|(pid, _)| pid);
-        self.real_tid(virtual_pid).map(Tid::as_pid).or_else(process)
+        let exists = |id: &Pid| self.processes.contains_key(id) || self.threads.contains_key(&Tid::leader_of(*id));
+        self.real_ids.get(&virtual_pid).copied().filter(exists)
+    }
+
+    /// Translates the id of a process group, whose leader may be gone.
+    pub fn real_group(&self, id: VirtualPid) -> Option<Pid> {
+        self.real_pid(id).or_else(|| self.real_ids.get(&id).copied().filter(|id| !self.process_group(*id).is_empty()))
     }
 
     /// Translates a pid, or a negated process group id, and keeps its sign.
     pub fn real_pid_or_group(&self, id: VirtualPid) -> Option<Pid> {
-        let pid = self.real_pid(VirtualPid(id.0.saturating_abs()))?;
-        Some(Pid::from_raw(pid.as_raw() * id.0.signum()))
+        match id.0 {
+            ..0 => self.real_group(VirtualPid(id.0.saturating_neg())).map(|group| Pid::from_raw(-group.as_raw())),
+            _ => self.real_pid(id),
+        }
     }
 
     /// Translates the id of a process or of a thread.
     pub fn virtual_pid(&self, pid: Pid) -> VirtualPid {
-        let thread = self.thread(Tid::leader_of(pid)).map(|thread| thread.virtual_tid);
-        thread.or_else(|| Some(self.process(pid)?.virtual_pid)).unwrap_or(VirtualPid::OUTSIDE)
+        self.virtual_ids.get(&pid).copied().unwrap_or(VirtualPid::OUTSIDE)
     }
 }
 

@@ -31,9 +31,4 @@ impl ClockId {
         [libc::CLOCK_REALTIME, libc::CLOCK_REALTIME_COARSE, libc::CLOCK_REALTIME_ALARM, libc::CLOCK_TAI]
             .contains(&self.0)
     }
-
-    /// Returns whether the clock counts CPU time. Negative ids name another process or thread.
-    pub fn is_cpu_time(self) -> bool {
-        self.0 < 0 || [libc::CLOCK_PROCESS_CPUTIME_ID, libc::CLOCK_THREAD_CPUTIME_ID].contains(&self.0)
-    }
 }

@@ -157,6 +157,10 @@ impl Timers {
         }
     }
 
+    pub fn has_cancelled(&self) -> bool {
+        !self.cancelled.is_empty()
+    }
+
     /// Returns whether a jump has cancelled a timerfd since it was last read or set. If so, a read
     /// has to empty its eventfd, and fail with `ECANCELED`.
     pub fn take_cancelled(&mut self, id: EventfdId) -> bool {

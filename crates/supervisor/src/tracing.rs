@@ -62,6 +62,12 @@ pub fn blocked_signals(tid: Tid) -> u64 {
     ptrace::sigmask(tid.as_pid()).unwrap_or(0)
 }
 
+/// Returns the signals that are pending for a stopped thread or for its process.
+pub fn pending_signals(tid: Tid) -> u64 {
+    let queued = |queue| ptrace::queued_signals(tid.as_pid(), queue).unwrap_or(0);
+    queued(ptrace::SignalQueue::Thread) | queued(ptrace::SignalQueue::Process)
+}
+
 /// A change in the state of a thread, as `waitpid` reports it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WaitStatus {

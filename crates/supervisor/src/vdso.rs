@@ -86,6 +86,9 @@ const GETTIMEOFDAY: &[u8] = &[
 /// `time` always makes the syscall, since programs rarely use it.
 const TIME: &[u8] = &[0xb8, 0xc9, 0x00, 0x00, 0x00, 0x0f, 0x05, 0xc3]; // mov eax, 201; syscall; ret
 
+/// `clock_getres` makes the syscall. The kernel's function would reveal the length of its tick.
+const CLOCK_GETRES: &[u8] = &[0xb8, 0xe5, 0x00, 0x00, 0x00, 0x0f, 0x05, 0xc3]; // mov eax, 229; syscall; ret
+
 /// `getcpu`: always CPU 0.
 const GETCPU: &[u8] = &[
     0x31, 0xc0, //       xor eax, eax
@@ -101,10 +104,11 @@ const GETCPU: &[u8] = &[
 /// `getrandom` fails with `ENOSYS`, so libc falls back on the syscall.
 const GETRANDOM: &[u8] = &[0x48, 0xc7, 0xc0, 0xda, 0xff, 0xff, 0xff, 0xc3]; // mov rax, -38; ret
 
-const FUNCTIONS: [(&str, &[u8]); 5] = [
+const FUNCTIONS: [(&str, &[u8]); 6] = [
     ("__vdso_clock_gettime", CLOCK_GETTIME),
     ("__vdso_gettimeofday", GETTIMEOFDAY),
     ("__vdso_time", TIME),
+    ("__vdso_clock_getres", CLOCK_GETRES),
     ("__vdso_getcpu", GETCPU),
     ("__vdso_getrandom", GETRANDOM),
 ];
@@ -125,6 +129,15 @@ pub fn patch_vdso(memory: &AddressSpace, vdso: Address, data: Address) -> bool {
     }
     patches.iter().for_each(|(address, code)| memory.poke_bytes(*address, code));
     true
+}
+
+/// Puts code into the padding at the end of the vDSO's last page, if there is room. Returns its address.
+pub fn add_to_vdso(memory: &AddressSpace, vdso: Address, code: &[u8]) -> Option<Address> {
+    // The section headers come last in the file. These are `e_shoff`, `e_shentsize` and `e_shnum`.
+    let (offset, [size, count]) = (memory.peek::<u64>(vdso + 0x28)?, memory.peek::<[u16; 2]>(vdso + 0x3a)?);
+    let end = vdso + offset + u64::from(size) * u64::from(count);
+    let has_room = end.next_multiple_of(crate::abi::PAGE_BYTES) - end >= code.len() as u64;
+    has_room.then(|| memory.poke_bytes(end, code)).map(|()| end)
 }
 
 /// The time that the vDSO of one process shows.

@@ -1,5 +1,6 @@
-//! A thread that sends `SIGSTOP` to the running tracee if that sleeps in a syscall that is not in
-//! the table, or exceeds its time limit.
+//! A thread that sends `SIGSTOP` to the running tracee if that exceeds its time limit, or sleeps in
+//! the kernel. The latter happens only on a device, on a standard stream of a program without a
+//! network, or where the supervisor may not duplicate fds.
 //!
 //! No other tracee runs meanwhile, so nothing else could end such a sleep or spin loop.
 

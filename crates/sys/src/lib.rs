@@ -1,10 +1,16 @@
-//! All unsafe code of splitbrain, behind a safe API: `fork`, and four `ptrace` requests. It leaves out all policy,
-//! and every syscall for which `nix` or `rustix` has a safe wrapper that suffices.
+//! All unsafe code of splitbrain, behind a safe API: `fork`, five `ptrace` requests, `cpuid`, and the reset of inherited
+//! state. It leaves out all policy, and every syscall for which `nix` or `rustix` has a safe wrapper that suffices.
 //!
-//! Every function is sound for all arguments, and every unsafe block says why. Nothing here depends on the CPU architecture.
+//! Every function is sound for all arguments, and every unsafe block says why.
 
+#[cfg(target_arch = "x86_64")]
+mod cpu;
 mod fork;
+mod inheritance;
 pub mod ptrace;
 
+#[cfg(target_arch = "x86_64")]
+pub use cpu::cpuid;
 pub use fork::fork;
+pub use inheritance::{close_other_fds_on_exec, reset_signal_actions};
 pub use nix::unistd::ForkResult;

@@ -57,6 +57,38 @@ pub fn sigmask(tid: Pid) -> io::Result<u64> {
     Ok(mask)
 }
 
+/// The two queues in which a signal can be pending for a thread.
+#[derive(Clone, Copy, Debug)]
+pub enum SignalQueue {
+    /// The signals that were sent to the thread itself.
+    Thread = 0,
+    /// The signals that any thread of its process may handle.
+    Process = 1,
+}
+
+/// Returns the signals in a queue: bit `n - 1` is set for signal `n` (`PTRACE_PEEKSIGINFO`).
+///
+/// # Errors
+/// `ESRCH`.
+pub fn queued_signals(tid: Pid, queue: SignalQueue) -> io::Result<u64> {
+    const BATCH: usize = 16;
+    let mut signals = 0;
+    let mut request = libc::ptrace_peeksiginfo_args { off: 0, flags: queue as u32, nr: BATCH as i32 };
+    loop {
+        let mut infos = [[0_i32; SIGINFO_SIZE / size_of::<i32>()]; BATCH];
+        // SAFETY: The kernel reads `request`, and writes at most `nr` values of `SIGINFO_SIZE` bytes to `infos`, which has
+        // room for them. Every bit pattern is a valid `i32`.
+        let count = unsafe { libc::ptrace(libc::PTRACE_PEEKSIGINFO, tid.as_raw(), &raw const request, &raw mut infos) };
+        let count = Errno::result(count)? as usize;
+        // `si_signo` is the first field.
+        signals = infos[..count].iter().fold(signals, |set, info| set | 1 << ((info[0] - 1) & 63));
+        if count < BATCH {
+            return Ok(signals);
+        }
+        request.off += BATCH as u64;
+    }
+}
+
 /// Returns a number as the pointer that the variadic `ptrace` expects.
 fn number(value: usize) -> *mut c_void {
     ptr::without_provenance_mut(value)
@@ -163,6 +195,16 @@ mod tests {
         let mask = sigmask(tracee);
         end(tracee);
         assert_eq!(mask.unwrap(), 1 << (libc::SIGUSR1 - 1));
+    }
+
+    #[needs(ptrace)]
+    #[test]
+    fn a_signal_to_a_stopped_process_stays_in_its_shared_queue() {
+        let tracee = stopped_tracee();
+        kill(tracee, Signal::SIGUSR1).unwrap();
+        let queues = [SignalQueue::Thread, SignalQueue::Process].map(|queue| queued_signals(tracee, queue));
+        end(tracee);
+        assert_eq!(queues.map(Result::unwrap), [0, 1 << (libc::SIGUSR1 - 1)]);
     }
 
     #[needs(ptrace)]

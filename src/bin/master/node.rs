@@ -97,6 +97,7 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
             let step_limit = read(&words.value_of("--step-limit")?)?;
             let start = read(&words.value_of("--date")?)?;
             let date = splitbrain_core::base::NodeDate { start, offset: read(&words.value_of("--date-offset")?)? };
+            let file_times = words.value_of("--file-times")?.into();
             let network = match words.optional("--address")? {
                 Some(address) => Some(supervisor::NetworkConfig {
                     address: read(&address)?,
@@ -115,6 +116,7 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
                 seed,
                 incarnation,
                 step_limit,
+                file_times,
                 argv,
                 network,
             });

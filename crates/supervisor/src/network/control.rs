@@ -15,6 +15,7 @@ use splitbrain_core::wire::supervisor::{CommandExit, SupervisorEvent, output_fil
 
 use crate::ids::Pid;
 use crate::lockstep::Output;
+use crate::machine::inodes::InodeKey;
 use crate::state::{ExitReason, Supervisor};
 use crate::tracing::Signal;
 
@@ -92,6 +93,9 @@ impl Supervisor {
         let [output, errors] = output_files(number).map(|name| directory.join(name));
         let output = File::create(output)?;
         let errors = if errors_apart { File::create(errors)? } else { output.try_clone()? };
+        for file in [&output, &errors] {
+            self.note_created(InodeKey::of(&file.metadata()?));
+        }
         let virtual_pid = self.tasks.allocate_virtual_pid();
         let pid = self.spawn(words, [Stdio::null(), output.into(), errors.into()], virtual_pid, None)?;
         self.tasks[pid].command = Some(number);

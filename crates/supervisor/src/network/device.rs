@@ -12,7 +12,7 @@ use splitbrain_core::addresses::{in_family, is_ipv4_alias};
 use splitbrain_core::ip::IpPacket;
 
 /// The MTU is large, because each packet costs its recipient a step.
-const MTU: usize = 16_384;
+pub const MTU: usize = 16_384;
 
 /// The device. Packets to the node itself loop back at once, and DNS queries are answered at once.
 #[derive(Debug)]

@@ -4,19 +4,24 @@
 //! So the kernel still decides when a socket is ready, and which processes share it. `sockets.rs`
 //! emulates the syscalls that would reveal the difference, and `udp.rs` those for datagrams. Bytes
 //! pass from the supervisor's end through `smoltcp` to `device.rs`, and the master routes the
-//! packets like any message.
+//! packets like any message. `interfaces.rs`, `socket_table.rs` and `netlink.rs` describe all this to
+//! the program.
 
 mod control;
 mod device;
+pub mod interfaces;
+pub mod netlink;
+mod netlink_messages;
 mod requests;
+mod socket_table;
 pub mod sockets;
-pub mod udp;
+mod udp;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4};
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::path::PathBuf;
-use std::{fs, io};
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use rustix::io::Errno;
@@ -28,7 +33,6 @@ use smoltcp::iface::{Config, Interface, SocketHandle, SocketSet};
 use smoltcp::socket::tcp;
 use smoltcp::time::{Duration, Instant};
 use smoltcp::wire::{HardwareAddress, IpCidr, IpEndpoint, IpListenEndpoint};
-use splitbrain_container::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF};
 use splitbrain_core::addresses::{from_ipv4_alias, in_family, is_ipv4_alias};
 use splitbrain_core::gateway::Access;
 use splitbrain_core::ip::Segment;
@@ -73,6 +77,8 @@ pub struct NetworkConfig {
 /// The network of a node.
 pub struct Network {
     pub config: NetworkConfig,
+    pub hostname: String,
+    pub netlink: netlink::NetlinkSockets,
     nic: VirtualNic,
     interface: Interface,
     tcp_sockets: SocketSet<'static>,
@@ -100,6 +106,7 @@ pub struct Network {
 
 /// A listening socket of the program.
 struct Listener {
+    cookie: u64,
     /// Its abstract `AF_UNIX` name.
     name: Vec<u8>,
     /// `IPV6_V6ONLY`.
@@ -158,7 +165,7 @@ fn instant(now: Nanoseconds) -> Instant {
 
 impl Network {
     /// `seed` determines sequence numbers and ephemeral ports.
-    pub fn new(config: NetworkConfig, seed: u64) -> io::Result<Self> {
+    pub fn new(config: NetworkConfig, hostname: String, seed: u64) -> io::Result<Self> {
         let address = config.address;
         let proxy_listener = new_proxy_socket()?;
         let proxy_listener_name = format!("splitbrain-{}", std::process::id()).into_bytes();
@@ -177,6 +184,8 @@ impl Network {
         });
         Ok(Self {
             config,
+            hostname,
+            netlink: netlink::NetlinkSockets::default(),
             nic,
             interface,
             tcp_sockets: SocketSet::new(Vec::new()),
@@ -209,17 +218,6 @@ impl Network {
     pub fn next_deadline(&mut self, now: Nanoseconds) -> Option<Nanoseconds> {
         let next = self.interface.poll_at(instant(now), &self.tcp_sockets)?;
         Some(u64::try_from(next.total_micros()).unwrap_or(0).div_ceil(SPEEDUP) * MICROSECOND)
-    }
-
-    /// Returns the substitute for a path, if that is a configuration file of the resolver.
-    pub fn resolver_file(&self, path: &[u8]) -> Option<Vec<u8>> {
-        match path {
-            b"/etc/hosts" => Some(fs::read(&self.config.hosts).unwrap_or_default()),
-            b"/etc/nsswitch.conf" => Some(NSSWITCH_CONF.into()),
-            b"/etc/gai.conf" => Some(GAI_CONF.into()),
-            b"/etc/resolv.conf" => Some(RESOLV_CONF.into()),
-            _ => None,
-        }
     }
 
     /// Queues an event for the master.

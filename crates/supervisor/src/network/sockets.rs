@@ -1,10 +1,11 @@
 //! The syscalls on IP sockets. Each is really an `AF_UNIX` socket, and the program must not notice.
 //!
-//! Deliberately missing: raw, packet and netlink sockets.
+//! Deliberately missing: raw and packet sockets.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddrV4};
 use std::os::fd::OwnedFd;
+use std::rc::Rc;
 
 use nix::libc;
 use rustix::fs::{OFlags, fcntl_getfl};
@@ -15,26 +16,29 @@ use smoltcp::wire::Ipv4Cidr;
 use splitbrain_core::addresses::{from_ipv4_alias, to_ipv4_alias};
 
 use crate::abi::{Address, Linger, NULL, Plain, SockaddrIn, SockaddrIn6, Timeval};
+use crate::action::SyscallAction::{Block, PassThrough, Return};
+use crate::action::{Handled, execute, on_success};
+use crate::descriptors::FileKind;
 use crate::ids::{Fd, Tid};
+use crate::machine::inodes::InodeKey;
 use crate::memory::UserMemory;
 use crate::network::udp::check_option;
 use crate::network::{ConnectionEvent, Listener, Network, Owner, Stage};
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
-use crate::thread::SyscallAction::{self, Block, PassThrough, Return, Rewrite};
-use crate::thread::{Handled, OnExit, WaitReason};
+use crate::wait::{Channel, WaitReason};
 
 const WILDCARD: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
 /// The bits of a socket's type that are not flags.
-const SOCK_TYPE_MASK: i32 = 0xf;
-const NSCD_SOCKET: &[u8] = b"/var/run/nscd/socket";
+pub const SOCK_TYPE_MASK: i32 = 0xf;
 /// How many bytes of a socket option are stored.
 const MAX_OPTION_BYTES: usize = 64;
 
 /// An IP socket that was looked up by an fd of the program.
 pub struct IpSocket {
-    pub dup: OwnedFd,
+    pub dup: Rc<OwnedFd>,
     pub cookie: u64,
+    pub inode: InodeKey,
 }
 
 /// The emulated state of an IP socket.
@@ -45,6 +49,7 @@ pub struct Socket {
     /// Whether it is `AF_INET6`. IPv4 addresses then appear as `::ffff:10.0.0.1`.
     pub is_v6: bool,
     pub is_stream: bool,
+    pub inode: InodeKey,
     pub local: Option<SocketAddrV4>,
     pub remote: Option<SocketAddrV4>,
     is_listening: bool,
@@ -74,13 +79,18 @@ impl Socket {
             let sin_family = libc::AF_INET as u16;
             return SockaddrIn { sin_family, sin_port: port, sin_addr: ip.octets(), sin_zero: [0; 8] }.to_bytes();
         }
-        let ip = match from_ipv4_alias(ip) {
-            IpAddr::V4(ip) if ip.is_unspecified() => Ipv6Addr::UNSPECIFIED,
-            IpAddr::V4(ip) => ip.to_ipv6_mapped(),
-            IpAddr::V6(ip) => ip,
-        };
         let sin6_family = libc::AF_INET6 as u16;
-        SockaddrIn6 { sin6_family, sin6_port: port, sin6_addr: ip.octets(), ..SockaddrIn6::zeroed() }.to_bytes()
+        SockaddrIn6 { sin6_family, sin6_port: port, sin6_addr: as_ipv6(ip).octets(), ..SockaddrIn6::zeroed() }
+            .to_bytes()
+    }
+}
+
+/// Returns an address of the stack as an `AF_INET6` socket shows it.
+pub fn as_ipv6(ip: Ipv4Addr) -> Ipv6Addr {
+    match from_ipv4_alias(ip) {
+        IpAddr::V4(ip) if ip.is_unspecified() => Ipv6Addr::UNSPECIFIED,
+        IpAddr::V4(ip) => ip.to_ipv6_mapped(),
+        IpAddr::V6(ip) => ip,
     }
 }
 
@@ -105,10 +115,6 @@ impl Sockaddr {
 
     pub fn is_unspec(&self) -> bool {
         self.family() == Some(libc::AF_UNSPEC)
-    }
-
-    fn is_nscd(&self) -> bool {
-        self.family() == Some(libc::AF_UNIX) && self.0[size_of::<u16>()..].starts_with(NSCD_SOCKET)
     }
 
     /// The stack has only IPv4, so an IPv6 address becomes its IPv4 alias.
@@ -144,52 +150,65 @@ fn abstract_name(address: SocketAddrV4, is_v6: bool) -> Vec<u8> {
     format!("splitbrain-{}-{family}{address}", std::process::id()).into_bytes()
 }
 
-pub fn socket(_: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
+pub fn socket(tid: Tid, syscall: &Registers) -> Handled {
     let [family, kind, ..] = syscall.args().map(|arg| arg as i32);
-    match (family, kind & SOCK_TYPE_MASK) {
-        (libc::AF_INET | libc::AF_INET6, libc::SOCK_STREAM | libc::SOCK_DGRAM) => {
-            Ok(Rewrite(syscall.with_arg(0, libc::AF_UNIX as u64).with_arg(2, 0), OnExit::RegisterSocket))
+    let (is_v6, is_stream) = match kind & SOCK_TYPE_MASK {
+        kind @ (libc::SOCK_STREAM | libc::SOCK_DGRAM) => (family == libc::AF_INET6, kind == libc::SOCK_STREAM),
+        _ => return Err(Errno::PERM),
+    };
+    on_success(syscall.with_arg(0, libc::AF_UNIX as u64).with_arg(2, 0), move |supervisor, fd| {
+        if let Some(IpSocket { cookie, inode, .. }) = supervisor.any_socket(tid, Fd(fd as i32)) {
+            supervisor.network_mut().sockets.insert(cookie, Socket { is_v6, is_stream, inode, ..Socket::default() });
         }
-        (libc::AF_INET | libc::AF_INET6, _) => Err(Errno::PERM),
-        // These would show the host's network.
-        (libc::AF_NETLINK | libc::AF_PACKET, _) => Err(Errno::AFNOSUPPORT),
-        _ => Ok(PassThrough),
+        Ok(fd)
+    })
+}
+
+pub fn dispatch(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let socket = &supervisor.ip_socket(tid, syscall.fd()).ok_or(Errno::NOTSOCK)?;
+    match syscall.number() {
+        libc::SYS_bind => bind(supervisor, tid, syscall, socket),
+        libc::SYS_listen => listen(supervisor, socket),
+        libc::SYS_connect => connect(supervisor, tid, syscall, socket),
+        libc::SYS_getsockname => getsockname(supervisor, tid, syscall, socket),
+        libc::SYS_getpeername => getpeername(supervisor, tid, syscall, socket),
+        libc::SYS_setsockopt => setsockopt(supervisor, tid, syscall, socket),
+        _ => getsockopt(supervisor, tid, syscall, socket),
     }
 }
 
-pub fn bind(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+fn bind(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, socket: &IpSocket) -> Handled {
     let [_, address, length, ..] = syscall.args();
-    let Some(socket) = supervisor.ip_socket(tid, syscall.fd()) else { return Ok(PassThrough) };
     let address = Sockaddr::read(supervisor.memory(tid), address, length)?.parse()?;
-    supervisor.network_mut().bind(&socket, address)?;
+    supervisor.network_mut().bind(socket, address)?;
     Ok(Return(0))
 }
 
-pub fn listen(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let Some(socket) = supervisor.ip_socket(tid, syscall.fd()) else { return Ok(PassThrough) };
+fn listen(supervisor: &mut Supervisor, socket: &IpSocket) -> Handled {
     let network = supervisor.network_mut();
-    let local = network.autobind(&socket)?;
+    let local = network.autobind(socket)?;
     let state = network.socket_mut(socket.cookie);
     state.is_listening = true;
     let (is_v6, is_v6_only) = (state.is_v6, state.is_v6_only());
-    let listener = Listener { name: abstract_name(local, is_v6), is_v6_only, accept_queue: VecDeque::new() };
+    let listener = Listener {
+        cookie: socket.cookie,
+        name: abstract_name(local, is_v6),
+        is_v6_only,
+        accept_queue: VecDeque::new(),
+    };
     network.listeners.insert((local, is_v6), listener);
     network.report_listeners();
     Ok(PassThrough)
 }
 
-pub fn connect(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+fn connect(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, socket: &IpSocket) -> Handled {
     let [_, address, length, ..] = syscall.args();
     let peer = Sockaddr::read(supervisor.memory(tid), address, length);
-    let Some(socket) = supervisor.ip_socket(tid, syscall.fd()) else {
-        // The host's name service cache does not know the nodes.
-        return if peer.is_ok_and(|peer| peer.is_nscd()) { Err(Errno::NOENT) } else { Ok(PassThrough) };
-    };
     let (now, cookie) = (supervisor.clock.now(), socket.cookie);
     let owner = Owner { cookie, pid: supervisor.tasks[tid].pid, fd: syscall.fd() };
     let network = supervisor.network_mut();
     if !network.socket(cookie).is_stream {
-        return network.connect_udp(&socket, &peer?).map(|()| Return(0));
+        return network.connect_udp(socket, &peer?).map(|()| Return(0));
     }
     let to = or_localhost(peer?.parse()?);
     if let Some(connection) = network.connections.values_mut().find(|connection| connection.cookie() == Some(cookie)) {
@@ -216,32 +235,31 @@ pub fn connect(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Ha
     Ok(Block(WaitReason::Connect { cookie }, None))
 }
 
-pub fn getsockname(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    get_name(supervisor, tid, syscall, |socket| Ok(socket.local.unwrap_or(WILDCARD)))
+fn getsockname(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, socket: &IpSocket) -> Handled {
+    get_name(supervisor, tid, syscall, socket, |socket| Ok(socket.local.unwrap_or(WILDCARD)))
 }
 
-pub fn getpeername(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    get_name(supervisor, tid, syscall, |socket| socket.remote.ok_or(Errno::NOTCONN))
+fn getpeername(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, socket: &IpSocket) -> Handled {
+    get_name(supervisor, tid, syscall, socket, |socket| socket.remote.ok_or(Errno::NOTCONN))
 }
 
 fn get_name(
     supervisor: &Supervisor,
     tid: Tid,
     syscall: &Registers,
+    socket: &IpSocket,
     name_of: fn(&Socket) -> Result<SocketAddrV4, Errno>,
 ) -> Handled {
     let [_, address, length, ..] = syscall.args();
-    let Some(socket) = supervisor.ip_socket(tid, syscall.fd()) else { return Ok(PassThrough) };
     let state = supervisor.network().socket(socket.cookie);
     supervisor.move_addr_to_user(tid, address, length, &state.encode(name_of(state)?))?;
     Ok(Return(0))
 }
 
 /// Options are stored for `getsockopt`. Only a few have an effect.
-pub fn setsockopt(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+fn setsockopt(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, socket: &IpSocket) -> Handled {
     let [_, level, name, value, length, _] = syscall.args();
     let (level, name) = (level as i32, name as i32);
-    let Some(socket) = supervisor.ip_socket(tid, syscall.fd()) else { return Ok(PassThrough) };
     check_option(level, name)?;
     let length = MAX_OPTION_BYTES.min(length as u32 as usize);
     let value = supervisor.memory(tid).read_prefix(value, length);
@@ -255,14 +273,17 @@ pub fn setsockopt(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) ->
         return Err(Errno::FAULT);
     }
     supervisor.network_mut().socket_mut(socket.cookie).options.insert((level, name), value);
-    // `syscalls/read.rs` asks the kernel for this one.
-    Ok(if (level, name) == (libc::SOL_SOCKET, libc::SO_RCVTIMEO) { PassThrough } else { Return(0) })
+    // `syscalls/transfer.rs` asks the kernel for these.
+    Ok(if level == libc::SOL_SOCKET && [libc::SO_RCVTIMEO, libc::SO_SNDTIMEO].contains(&name) {
+        PassThrough
+    } else {
+        Return(0)
+    })
 }
 
-pub fn getsockopt(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+fn getsockopt(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, socket: &IpSocket) -> Handled {
     let [_, level, name, value, length, _] = syscall.args();
     let (level, name) = (level as i32, name as i32);
-    let Some(socket) = supervisor.ip_socket(tid, syscall.fd()) else { return Ok(PassThrough) };
     check_option(level, name)?;
     // A fault here must leave `SO_ERROR` pending.
     let room = supervisor.memory(tid).read(length)?;
@@ -284,7 +305,7 @@ pub fn getsockopt(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) ->
 }
 
 /// Writes at most `room` bytes to `buffer`, and the full length to the `socklen_t` at `length`.
-fn write_truncated(
+pub fn write_truncated(
     memory: UserMemory<'_>,
     buffer: Address,
     length: Address,
@@ -298,16 +319,14 @@ fn write_truncated(
 impl Supervisor {
     /// Looks up an fd of a thread. Returns `None` unless the program takes it for an IP socket.
     pub fn ip_socket(&self, tid: Tid, fd: Fd) -> Option<IpSocket> {
-        let network = self.network.as_ref()?;
-        let dup = self.tasks.process_of(tid).dup_fd(fd)?;
-        let cookie = socket_cookie(&dup).ok()?;
-        network.sockets.contains_key(&cookie).then_some(IpSocket { dup, cookie })
+        self.any_socket(tid, fd)
+            .filter(|socket| self.network.as_ref().is_some_and(|it| it.has_ip_socket(socket.cookie)))
     }
 
-    /// Returns the fd that a syscall has returned, and the cookie of its socket.
-    fn new_socket(&self, tid: Tid, result: i64) -> Option<(Fd, u64)> {
-        let fd = Fd::from_result(result)?;
-        Some((fd, socket_cookie(self.tasks.process_of(tid).dup_fd(fd)?).ok()?))
+    fn any_socket(&self, tid: Tid, fd: Fd) -> Option<IpSocket> {
+        let file = self.descriptor(tid, fd).ok()?;
+        let FileKind::Socket { cookie } = file.kind else { return None };
+        Some(IpSocket { dup: file.dup.clone()?, cookie: cookie?, inode: file.inode })
     }
 
     /// Writes as many bytes as the `socklen_t` at `length` allows, and stores the full length there.
@@ -316,18 +335,10 @@ impl Supervisor {
         write_truncated(memory, buffer, length, memory.read(length)?, bytes)
     }
 
-    /// Records the `AF_UNIX` socket that the kernel has created in place of an IP socket.
-    pub fn register_socket(&mut self, tid: Tid, syscall: &Registers, result: i64) {
-        let Some((_, cookie)) = self.new_socket(tid, result) else { return };
-        let [family, kind, ..] = syscall.args().map(|arg| arg as i32);
-        let (is_v6, is_stream) = (family == libc::AF_INET6, kind & SOCK_TYPE_MASK == libc::SOCK_STREAM);
-        self.network_mut().sockets.insert(cookie, Socket { is_v6, is_stream, ..Socket::default() });
-    }
-
     /// Lets an `accept` proceed. On an IP socket, keeps the kernel from reporting an `AF_UNIX` peer.
-    pub fn accept(&self, tid: Tid, syscall: &Registers) -> SyscallAction {
+    pub fn accept(&self, tid: Tid, syscall: &Registers) -> Handled {
         let [_, address, length, ..] = syscall.args();
-        let Some(listener) = self.ip_socket(tid, syscall.fd()) else { return PassThrough };
+        let Some(listener) = self.ip_socket(tid, syscall.fd()) else { return Ok(PassThrough) };
         let (memory, size) = (self.memory(tid), self.network().socket(listener.cookie).encode(WILDCARD).len());
         let check_pointers = || {
             let room: u32 = memory.read(length)?;
@@ -338,12 +349,17 @@ impl Supervisor {
         // fd. An address with a NULL addrlen pointer makes it do that, and fail with `EFAULT`.
         let room = if address == NULL { None } else { check_pointers().ok() };
         let address = if room.is_some() { NULL } else { address };
-        Rewrite(syscall.with_arg(1, address).with_arg(2, NULL), OnExit::RegisterAccepted { room })
+        let accept = *syscall;
+        execute(syscall.with_arg(1, address).with_arg(2, NULL), move |supervisor, result| {
+            supervisor.register_accepted(tid, &accept, room, result);
+            Ok(PassThrough)
+        })
     }
 
     /// Records the socket that `accept` has returned, and writes the peer's address.
-    pub fn register_accepted(&mut self, tid: Tid, syscall: &Registers, room: Option<u32>, result: i64) {
-        let accepted = self.new_socket(tid, result);
+    /// `room` is the program's `addrlen`, if it wants that address and its pointers are good.
+    fn register_accepted(&mut self, tid: Tid, syscall: &Registers, room: Option<u32>, result: i64) {
+        let accepted = Fd::from_result(result).and_then(|fd| Some((fd, self.any_socket(tid, fd)?)));
         let is_dequeued = accepted.is_some() || result == failure(Errno::FAULT);
         if !is_dequeued {
             return;
@@ -353,13 +369,13 @@ impl Supervisor {
         let network = self.network_mut();
         let Socket { is_v6, local, .. } = *network.socket(listener.cookie);
         let id = local.and_then(|local| network.listeners.get_mut(&(local, is_v6))?.accept_queue.pop_front());
-        let Some((fd, cookie)) = accepted else { return };
+        let Some((fd, IpSocket { cookie, inode, .. })) = accepted else { return };
         let (local, remote) =
             id.and_then(|id| network.connections.get_mut(&id)).map_or((local, WILDCARD), |connection| {
                 connection.owner = Some(Owner { cookie, pid, fd });
                 (Some(connection.local), connection.remote)
             });
-        let socket = Socket { is_v6, is_stream: true, local, remote: Some(remote), ..Socket::default() };
+        let socket = Socket { is_v6, is_stream: true, inode, local, remote: Some(remote), ..Socket::default() };
         let peer = socket.encode(remote);
         network.sockets.insert(cookie, socket);
         let [_, address, length, ..] = syscall.args();
@@ -376,9 +392,7 @@ impl Supervisor {
                 if error.is_some() {
                     self.network_mut().remove_connection_of(cookie);
                 }
-                let is_connecting =
-                    |reason: &WaitReason| matches!(reason, WaitReason::Connect { cookie: other } if *other == cookie);
-                if let Some(tid) = self.tasks.blocked_on(is_connecting).first() {
+                if let Some(tid) = self.tasks.blocked_on(&Channel::Connect(cookie)).first() {
                     self.wake(*tid, error.map_or(0, failure));
                 } else if let Some(socket) = self.network_mut().sockets.get_mut(&cookie) {
                     socket.error = error;
@@ -397,6 +411,10 @@ impl Supervisor {
 }
 
 impl Network {
+    pub fn has_ip_socket(&self, cookie: u64) -> bool {
+        self.sockets.contains_key(&cookie)
+    }
+
     pub(super) fn socket(&self, cookie: u64) -> &Socket {
         self.sockets.get(&cookie).expect("the socket is registered")
     }

@@ -30,14 +30,15 @@ use smoltcp::wire::{
 use splitbrain_core::addresses::is_ipv4_alias;
 
 use crate::abi::{Address, Iovec, Mmsghdr, Msghdr, NULL, UIO_MAXIOV, field_address};
+use crate::action::SyscallAction::{PassThrough, Return};
+use crate::action::{Handled, execute};
 use crate::ids::Tid;
 use crate::network::Network;
 use crate::network::sockets::{IpSocket, Sockaddr, Socket, or_localhost};
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
 use crate::syscalls::read::{ReadArgs, recv_flags};
-use crate::thread::SyscallAction::{PassThrough, Return, Rewrite};
-use crate::thread::{Handled, OnExit};
+use crate::syscalls::sockets::Sending;
 
 /// The largest UDP payload in IPv4.
 const MAX_PAYLOAD_BYTES: usize = 65_507;
@@ -81,7 +82,7 @@ impl UdpEndpoint {
     }
 
     /// Connects the proxy with the program's socket. Returns whether that is still open.
-    fn reconnect(&self) -> bool {
+    pub fn reconnect(&self) -> bool {
         SocketAddrUnix::new_abstract_name(&self.name).is_ok_and(|name| connect(&self.proxy_fd, &name).is_ok())
     }
 
@@ -288,12 +289,8 @@ impl Supervisor {
         self.ip_socket(tid, syscall.fd()).filter(|socket| endpoints.contains_key(&socket.cookie))
     }
 
-    pub fn reads_udp(&self, tid: Tid, syscall: &Registers) -> bool {
-        self.udp_socket(tid, syscall).is_some()
-    }
-
     /// Lets a read proceed. On a UDP socket, keeps the kernel from reporting an `AF_UNIX` sender.
-    pub fn receive_datagram(&mut self, tid: Tid, syscall: &Registers) -> Handled {
+    pub fn receive_on_ip_socket(&mut self, tid: Tid, syscall: &Registers) -> Handled {
         let Some(socket) = self.udp_socket(tid, syscall) else { return Ok(PassThrough) };
         // After these checks, `EFAULT` from the kernel means that it has consumed a datagram.
         let ReadArgs { buffers, msg_name } = self.check_read_args(tid, syscall)?;
@@ -331,17 +328,12 @@ impl Supervisor {
             }
             _ => *syscall,
         };
-        Ok(Rewrite(rewritten, OnExit::ReportSender { msg_name }))
+        let read = *syscall;
+        execute(rewritten, move |supervisor, result| supervisor.report_sender(tid, &read, msg_name, result).map(Return))
     }
 
     /// Writes the source address of the datagram that a thread has read. Returns the final result.
-    pub fn report_sender(
-        &mut self,
-        tid: Tid,
-        syscall: &Registers,
-        msg_name: Address,
-        result: i64,
-    ) -> Result<i64, Errno> {
+    fn report_sender(&mut self, tid: Tid, syscall: &Registers, msg_name: Address, result: i64) -> Result<i64, Errno> {
         let [_, message, .., src_addr, addrlen] = syscall.args();
         let (address, length) = match syscall.number() {
             libc::SYS_recvfrom => (src_addr, addrlen),
@@ -391,10 +383,7 @@ impl Supervisor {
         if to.port() == 0 {
             return Err(Errno::INVAL);
         }
-        let mut payload = Vec::new();
-        for iovec in iovecs {
-            payload.append(&mut self.memory(tid).read_bytes(iovec.iov_base, iovec.iov_len as usize)?);
-        }
+        let payload = self.memory(tid).gather(iovecs)?;
         let network = self.network_mut();
         let local = network.autobind(socket)?;
         let from = network.source(local, to)?;
@@ -417,9 +406,45 @@ impl Supervisor {
         self.send_udp(tid, socket, name, &iovecs)
     }
 
-    /// Returns the socket of a send, if that is a UDP socket, bound or not.
-    fn sending_udp_socket(&self, tid: Tid, syscall: &Registers) -> Option<IpSocket> {
-        self.ip_socket(tid, syscall.fd()).filter(|socket| !self.network().socket(socket.cookie).is_stream)
+    /// Emulates a send with an address on a UDP socket. The kernel passes everything else to the proxy.
+    pub fn send_on_ip_socket(&mut self, tid: Tid, syscall: &Registers) -> Result<Sending, Errno> {
+        let [_, pointer, count, _, dest_addr, addrlen] = syscall.args();
+        let socket = self.ip_socket(tid, syscall.fd()).ok_or(Errno::NOTSOCK)?;
+        let is_stream = self.network().socket(socket.cookie).is_stream;
+        let sent = match syscall.number() {
+            libc::SYS_sendto if dest_addr != NULL => {
+                let name = Sockaddr::read(self.memory(tid), dest_addr, addrlen)?;
+                if is_stream {
+                    // TCP ignores the address, but `AF_UNIX` would reject it.
+                    return Ok(Sending::ByKernel(Some(syscall.with_arg(4, NULL).with_arg(5, 0))));
+                }
+                self.send_udp(tid, &socket, Some(name), &[Iovec { iov_base: pointer, iov_len: count }])?
+            }
+            libc::SYS_sendmsg if !is_stream => match self.memory(tid).read::<Msghdr>(pointer)? {
+                header if header.msg_name == NULL => return Ok(Sending::ByKernel(None)),
+                header => self.send_message(tid, &socket, &header)?,
+            },
+            libc::SYS_sendmmsg if !is_stream => self.send_messages(tid, &socket, pointer, count as u32)?,
+            _ => return Ok(Sending::ByKernel(None)),
+        };
+        Ok(Sending::Done(sent.into()))
+    }
+
+    /// Emulates `sendmmsg`. Returns how many messages were sent.
+    fn send_messages(&mut self, tid: Tid, socket: &IpSocket, messages: Address, count: u32) -> Result<u32, Errno> {
+        let mut send_one = |message: Address| {
+            let header = self.memory(tid).read(message)?;
+            let length = self.send_message(tid, socket, &header)?;
+            self.memory(tid).write(field_address!(message, Mmsghdr, msg_len), &length)
+        };
+        let count = count.min(UIO_MAXIOV as u32);
+        for sent in 0..count {
+            if let Err(errno) = send_one(messages.wrapping_add(u64::from(sent) * size_of::<Mmsghdr>() as u64)) {
+                // After a success the error is dropped. The program meets it when it sends the rest.
+                return if sent == 0 { Err(errno) } else { Ok(sent) };
+            }
+        }
+        Ok(count)
     }
 }
 
@@ -444,42 +469,4 @@ impl Network {
         state.was_bound_to_wildcard = remote.is_some() && (is_wildcard || was_wildcard);
         Ok(())
     }
-}
-
-/// `sendto` with an address.
-pub fn sendto(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [_, iov_base, iov_len, _, dest_addr, addrlen] = syscall.args();
-    let Some(socket) = supervisor.ip_socket(tid, syscall.fd()) else { return Ok(PassThrough) };
-    let name = Sockaddr::read(supervisor.memory(tid), dest_addr, addrlen)?;
-    if supervisor.network().socket(socket.cookie).is_stream {
-        // TCP ignores the address, but `AF_UNIX` would reject it.
-        return Ok(Rewrite(syscall.with_arg(4, NULL).with_arg(5, 0), OnExit::RestoreArgs));
-    }
-    Ok(Return(supervisor.send_udp(tid, &socket, Some(name), &[Iovec { iov_base, iov_len }])?.into()))
-}
-
-pub fn sendmsg(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    // Without an address, or with a bad pointer, the kernel does the right thing.
-    let header = supervisor.memory(tid).read::<Msghdr>(syscall.args()[1]).ok();
-    let Some(header) = header.filter(|header| header.msg_name != NULL) else { return Ok(PassThrough) };
-    let Some(socket) = supervisor.sending_udp_socket(tid, syscall) else { return Ok(PassThrough) };
-    Ok(Return(supervisor.send_message(tid, &socket, &header)?.into()))
-}
-
-pub fn sendmmsg(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [_, messages, count, ..] = syscall.args();
-    let Some(socket) = supervisor.sending_udp_socket(tid, syscall) else { return Ok(PassThrough) };
-    let mut send_one = |message: Address| {
-        let header = supervisor.memory(tid).read(message)?;
-        let length = supervisor.send_message(tid, &socket, &header)?;
-        supervisor.memory(tid).write(field_address!(message, Mmsghdr, msg_len), &length)
-    };
-    let count = u64::from(count as u32).min(UIO_MAXIOV);
-    for sent in 0..count {
-        if let Err(errno) = send_one(messages.wrapping_add(sent * size_of::<Mmsghdr>() as u64)) {
-            // After a success the error is dropped. The program meets it when it sends the rest.
-            return if sent == 0 { Err(errno) } else { Ok(Return(sent.cast_signed())) };
-        }
-    }
-    Ok(Return(count.cast_signed()))
 }

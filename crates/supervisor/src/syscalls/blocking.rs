@@ -1,162 +1,154 @@
-//! Blocking syscalls that only the kernel can decide: waits for children, signals, locks and IPC.
+//! Timeouts, and the blocking syscalls that only the kernel can decide: waits for children, signals and
+//! file locks.
 //!
 //! The kernel executes a form of the syscall that does not block. If that finds nothing, the thread
-//! blocks in the supervisor, and repeats the attempt whenever something else has happened.
+//! blocks in the supervisor, and repeats the attempt whenever its channel is notified.
 
 use nix::libc;
 use nix::sys::signal::kill;
 use rustix::io::Errno;
 
-use crate::abi::{NULL, Plain as _, Rusage, Sembuf, SiginfoHead, Timespec};
+use crate::abi::{Address, NULL, Plain as _, Rusage, SiginfoHead, Timeval};
+use crate::action::SyscallAction::{self, Block, PassThrough, Return, Throttle};
+use crate::action::{Handled, execute};
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
-use crate::thread::SyscallAction::{self, PassThrough, Rewrite};
-use crate::thread::{AttemptKind, Handled, NonblockingAttempt, OnExit, Resume, WaitReason};
-use crate::time::{ClockId, Nanoseconds};
+use crate::time::Nanoseconds;
+use crate::wait::{Channel, Wait, WaitReason};
 
 const WNOHANG: u64 = libc::WNOHANG as u64;
 
-/// Lets the kernel execute `nonblocking` in place of the program's syscall.
-pub fn attempt(nonblocking: Registers, deadline: Option<Nanoseconds>, kind: AttemptKind) -> SyscallAction {
-    Rewrite(nonblocking, OnExit::CheckAttempt(NonblockingAttempt { deadline, fd_sets: Vec::new(), kind }))
-}
-
 /// `rt_sigtimedwait`, on which `sigwait` and `sigwaitinfo` are built.
 pub fn sigtimedwait(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let deadline = supervisor.read_deadline(tid, syscall.args()[2])?;
-    Ok(attempt(syscall.with_arg(2, supervisor.zero_timeout(tid)), deadline, AttemptKind::Sigtimedwait))
+    let [_, info, timeout, ..] = syscall.args();
+    let (deadline, channel) = (supervisor.read_deadline(tid, timeout)?, Channel::Signals(supervisor.tasks[tid].pid));
+    execute(syscall.with_arg(2, supervisor.zero_timeout(tid)), move |supervisor, result| match result {
+        _ if result == failure(Errno::AGAIN) => {
+            Ok(supervisor.wait_or_poll(|_| WaitReason::on(channel), deadline, result))
+        }
+        0.. if info != NULL => supervisor.translate_si_pid(tid, info).map(|_| PassThrough),
+        _ => Ok(PassThrough),
+    })
 }
 
 pub fn flock(_: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
     const LOCK_NB: u64 = libc::LOCK_NB as u64;
     let operation = syscall.args()[1];
-    if operation & LOCK_NB != 0 {
-        return Ok(PassThrough);
-    }
-    Ok(attempt(syscall.with_arg(1, operation | LOCK_NB), None, AttemptKind::WouldBlockIf(failure(Errno::AGAIN))))
+    let waits = (operation & LOCK_NB == 0).then_some(Errno::AGAIN);
+    attempt(syscall.with_arg(1, operation | LOCK_NB), Channel::FileSystem, waits, None)
 }
 
-/// `semop` and `semtimedop`.
-pub fn semop(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    const SEMOPM: u32 = 500;
-    let [semid, sops, nsops, timeout, ..] = syscall.args();
-    let Ok(operations) = supervisor.memory(tid).read_array::<Sembuf>(sops, SEMOPM.min(nsops as u32) as usize) else {
-        // The kernel fails at once, and knows whether another error comes before `EFAULT`.
-        return Ok(PassThrough);
-    };
-    if operations.iter().any(|operation| i32::from(operation.sem_flg) & libc::IPC_NOWAIT != 0) {
-        return Ok(PassThrough);
-    }
-    let deadline = supervisor.read_deadline(tid, if syscall.number() == libc::SYS_semop { NULL } else { timeout })?;
-    let nonblocking =
-        syscall.replaced_by(libc::SYS_semtimedop, [semid, sops, nsops, supervisor.zero_timeout(tid), 0, 0]);
-    Ok(attempt(nonblocking, deadline, AttemptKind::WouldBlockIf(failure(Errno::AGAIN))))
+/// Lets the kernel execute `nonblocking`. With the error `would_block` the thread waits on `channel`.
+/// Success may be what other threads wait for there.
+pub fn attempt(
+    nonblocking: Registers,
+    channel: Channel,
+    would_block: Option<Errno>,
+    deadline: Option<Nanoseconds>,
+) -> Handled {
+    execute(nonblocking, move |supervisor, result| {
+        if would_block.is_some_and(|errno| result == failure(errno)) {
+            return Ok(supervisor.wait_or_poll(|_| WaitReason::on(channel), deadline, result));
+        }
+        supervisor.tasks.waiters.notify(&channel);
+        Ok(PassThrough)
+    })
 }
 
-/// `mq_timedsend` and `mq_timedreceive`, whose timeout is a date.
-pub fn mq_timed(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let date = supervisor.memory(tid).read_optional::<Timespec>(syscall.args()[4])?;
-    let deadline = date.map(|date| supervisor.clock.deadline_at(ClockId::REALTIME, date));
-    let nonblocking = syscall.with_arg(4, supervisor.zero_timeout(tid));
-    Ok(attempt(nonblocking, deadline, AttemptKind::WouldBlockIf(failure(Errno::TIMEDOUT))))
-}
-
-pub fn wait4(supervisor: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
-    let [pid, _, options, ..] = syscall.args();
+pub fn wait4(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [pid, _, options, rusage, ..] = syscall.args();
     let translated = match VirtualPid::from_arg(pid) {
         VirtualPid(-1 | 0) => *syscall,
         id => syscall.with_pid(0, supervisor.tasks.real_pid_or_group(id).ok_or(Errno::CHILD)?),
     };
-    let deadline = (options & WNOHANG != 0).then_some(supervisor.clock.now());
-    Ok(attempt(translated.with_arg(2, options | WNOHANG).with_arg(3, NULL), deadline, AttemptKind::Wait4))
+    execute(translated.with_arg(2, options | WNOHANG).with_arg(3, NULL), move |supervisor, result| match result {
+        0 => Ok(supervisor.wait_for_child(tid, options)),
+        1.. => {
+            let child = Pid::from_raw(result as i32);
+            supervisor.account_child(tid, child, options, rusage)?;
+            Ok(Return(supervisor.tasks.virtual_pid(child).into()))
+        }
+        _ => Ok(supervisor.after_failed_wait(tid)),
+    })
 }
 
-pub fn waitid(supervisor: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
+pub fn waitid(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [idtype, id, infop, options, rusage, _] = syscall.args();
-    let mut translated = syscall.with_arg(4, NULL);
-    if [libc::P_PID, libc::P_PGID].contains(&(idtype as u32)) && id != 0 {
-        translated = translated.with_pid(1, supervisor.tasks.real_pid(VirtualPid::from_arg(id)).ok_or(Errno::CHILD)?);
-    }
-    if infop == NULL {
-        // With a null `infop` we cannot tell whether a child has exited, so the kernel has to wait.
-        let on_exit = if options & WNOHANG == 0 { OnExit::ZeroRusage(rusage) } else { OnExit::RestoreArgs };
-        return Ok(Rewrite(translated, on_exit));
-    }
-    let deadline = (options & WNOHANG != 0).then_some(supervisor.clock.now());
-    Ok(attempt(translated.with_arg(3, options | WNOHANG), deadline, AttemptKind::Waitid))
+    let real = match (idtype as u32, VirtualPid::from_arg(id)) {
+        (libc::P_PID, id @ VirtualPid(1..)) => Some(supervisor.tasks.real_pid(id).ok_or(Errno::CHILD)?),
+        (libc::P_PGID, id @ VirtualPid(1..)) => Some(supervisor.tasks.real_group(id).ok_or(Errno::CHILD)?),
+        _ => None,
+    };
+    // Only the `siginfo` tells whether a child was found.
+    let info = if infop == NULL { supervisor.write_scratch(tid, &[]) } else { infop };
+    let nonblocking = real.map_or(*syscall, |real| syscall.with_pid(1, real)).with_arg(2, info);
+    execute(nonblocking.with_arg(3, options | WNOHANG).with_arg(4, NULL), move |supervisor, result| {
+        if result < 0 {
+            return Ok(supervisor.after_failed_wait(tid));
+        }
+        if supervisor.memory(tid).read::<SiginfoHead>(info)?.si_pid == 0 {
+            return Ok(supervisor.wait_for_child(tid, options));
+        }
+        let child = supervisor.translate_si_pid(tid, info)?;
+        supervisor.account_child(tid, child, options, rusage).map(|()| PassThrough)
+    })
 }
 
 impl Supervisor {
-    /// Handles the exit of an attempt: returns its result to the program, or blocks the thread.
-    pub fn check_attempt(
+    /// Decides about a syscall that has found nothing. With a zero timeout it returns `result`, after a
+    /// pause if the thread is busy-waiting.
+    pub fn wait_or_poll(
         &mut self,
-        tid: Tid,
-        syscall: Registers,
-        NonblockingAttempt { deadline, fd_sets, kind }: NonblockingAttempt,
-        exit: Registers,
-    ) -> Option<Resume> {
-        let empty_result = match kind {
-            AttemptKind::WouldBlockIf(result) => result,
-            AttemptKind::Wait4 | AttemptKind::Waitid => 0,
-            AttemptKind::Sigtimedwait => failure(Errno::AGAIN),
-        };
-        let has_child = || self.memory(tid).read::<SiginfoHead>(syscall.args()[2]).is_ok_and(|info| info.si_pid != 0);
-        let is_empty = exit.result() == empty_result && !(kind == AttemptKind::Waitid && has_child());
-        self.update_select_timeout(tid, &syscall, deadline);
-        if !is_empty {
-            let finished = self.finish_attempt(tid, kind, exit);
-            return Some(Resume::WithRegisters(finished.unwrap_or_else(|errno| exit.returning(failure(errno)))));
+        reason: impl FnOnce(&Self) -> WaitReason,
+        deadline: Option<Nanoseconds>,
+        result: i64,
+    ) -> SyscallAction {
+        if !self.clock.has_passed(deadline) {
+            return Block(reason(self), deadline);
         }
-        if deadline.is_none_or(|deadline| deadline > self.clock.now()) {
-            self.block_until(
-                tid,
-                syscall,
-                WaitReason::Retry { seen: self.generation, fd_sets },
-                deadline,
-                empty_result,
-            );
-        } else if let Some(until) = self.clock.count_empty_polls(1) {
-            self.block_until(tid, syscall, WaitReason::Throttled, Some(until), empty_result);
-        } else {
-            return Some(Resume::WithRegisters(exit));
-        }
-        None
+        self.clock.count_empty_polls(1).map_or(Return(result), |until| Throttle { until, result })
     }
 
-    /// Translates the pids that an attempt has found. Returns the registers for the program.
-    fn finish_attempt(&mut self, tid: Tid, kind: AttemptKind, exit: Registers) -> Result<Registers, Errno> {
-        let (args, result) = (exit.args(), exit.result());
-        match kind {
-            AttemptKind::Wait4 if result > 0 => {
-                let child = Pid::from_raw(result as i32);
-                let virtual_pid = self.tasks.virtual_pid(child);
-                self.tasks.reap(child);
-                // `rusage` is not deterministic: zero it.
-                self.memory(tid).write_optional(args[3], &Rusage::zeroed())?;
-                return Ok(exit.returning(virtual_pid.into()));
-            }
-            AttemptKind::Waitid if result == 0 => {
-                let child = self.translate_si_pid(tid, args[2])?;
-                if args[3] & libc::WNOWAIT as u64 == 0 {
-                    self.tasks.reap(child);
-                }
-                self.memory(tid).write_optional(args[4], &Rusage::zeroed())?;
-            }
-            AttemptKind::Wait4 | AttemptKind::Waitid if result == failure(Errno::FAULT) => self.reap_vanished(tid),
-            AttemptKind::Sigtimedwait if result >= 0 && args[1] != NULL => {
-                self.translate_si_pid(tid, args[1])?;
-            }
-            _ => {}
+    /// Wakes a thread whose deadline has come.
+    pub fn time_out(&mut self, tid: Tid) {
+        let Some(Wait { syscall, reason, transferred, .. }) = self.tasks.wait(tid).cloned() else { return };
+        let result = match (reason, syscall.number()) {
+            (WaitReason::Throttled { result, .. }, _) => Ok(result),
+            _ if transferred > 0 => Ok(transferred.cast_signed()),
+            (WaitReason::Sleep, _) => Ok(0),
+            (_, libc::SYS_poll | libc::SYS_ppoll | libc::SYS_epoll_wait | libc::SYS_epoll_pwait) => Ok(0),
+            (_, libc::SYS_select | libc::SYS_pselect6) => self.time_out_select(tid, &syscall),
+            (_, libc::SYS_io_getevents) => self.take_aio_events(tid, &syscall),
+            (_, libc::SYS_futex | libc::SYS_mq_timedsend | libc::SYS_mq_timedreceive) => Err(Errno::TIMEDOUT),
+            _ => Err(Errno::AGAIN),
+        };
+        self.wake(tid, result.unwrap_or_else(failure));
+    }
+
+    fn wait_for_child(&mut self, tid: Tid, options: u64) -> SyscallAction {
+        let (deadline, pid) = ((options & WNOHANG != 0).then_some(self.clock.now()), self.tasks[tid].pid);
+        self.wait_or_poll(|_| WaitReason::on(Channel::Signals(pid)), deadline, 0)
+    }
+
+    /// Reaps a child that a wait has reported, and reports its CPU time.
+    fn account_child(&mut self, tid: Tid, child: Pid, options: u64, rusage: Address) -> Result<(), Errno> {
+        let cpu_time = self.tasks.process(child).map_or(0, |child| child.cpu_time + child.children_cpu_time);
+        if options & libc::WNOWAIT as u64 == 0 && self.tasks.reap(child).is_some() {
+            self.tasks.process_of_mut(tid).children_cpu_time += cpu_time;
         }
-        Ok(exit)
+        let usage = Rusage { ru_utime: Timeval::from_nanoseconds(cpu_time), ..Rusage::zeroed() };
+        self.memory(tid).write_optional(rusage, &usage)
     }
 
     /// A wait that fails with `EFAULT` has reaped a child without saying which: find it.
-    fn reap_vanished(&mut self, tid: Tid) {
+    fn after_failed_wait(&mut self, tid: Tid) -> SyscallAction {
         let parent = Some(self.tasks[tid].pid);
-        let children = self.tasks.processes().filter(|(_, process)| process.parent == parent).map(|(pid, _)| pid);
-        let vanished: Vec<_> = children.filter(|pid| kill(*pid, None) == Err(nix::Error::ESRCH)).collect();
-        vanished.into_iter().for_each(|pid| self.tasks.reap(pid));
+        for zombie in self.tasks.processes_where(|process| process.parent == parent && process.is_zombie) {
+            if kill(zombie, None) == Err(nix::Error::ESRCH) {
+                self.tasks.reap(zombie);
+            }
+        }
+        PassThrough
     }
 }

@@ -9,12 +9,12 @@ use rustix::io::Errno;
 use splitbrain_core::base::NodeDate;
 
 use crate::abi::{Address, Plain as _, Timespec, Timeval, Timex, Timezone};
+use crate::action::Handled;
+use crate::action::SyscallAction::Return;
 use crate::clock::ClockJump;
 use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::thread::SyscallAction::Return;
-use crate::thread::{Handled, State};
 use crate::time::{ClockId, MICROSECOND, Nanoseconds, SECOND};
 
 pub fn clock_settime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
@@ -96,10 +96,13 @@ impl Supervisor {
     fn jump(&mut self, jump: ClockJump) {
         self.clock.apply_jump(jump);
         self.timers.apply_jump(jump);
-        for thread in self.tasks.threads_mut() {
-            let current = if let State::Blocked(wait) = &mut thread.state { Some(wait) } else { None };
-            let waits = current.into_iter().chain(&mut thread.interrupted).filter(|wait| ends_at_date(&wait.syscall));
-            waits.filter_map(|wait| wait.deadline.as_mut()).for_each(|deadline| jump.shift(deadline));
+        for tid in self.tasks.tids() {
+            self.tasks.change_wait(tid, |wait| {
+                wait.deadline
+                    .iter_mut()
+                    .filter(|_| ends_at_date(&wait.syscall))
+                    .for_each(|deadline| jump.shift(deadline));
+            });
         }
         let date_origin = self.clock.for_vdso().date_origin;
         for process in self.tasks.processes_mut() {

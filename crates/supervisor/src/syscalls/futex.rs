@@ -6,15 +6,16 @@ use nix::libc;
 use rustix::io::Errno;
 
 use crate::abi::{Address, NULL, RobustListHead, Timespec};
+use crate::action::Handled;
+use crate::action::SyscallAction::{Block, PassThrough, Return, Unsupported};
 use crate::ids::{Pid, Tid};
 use crate::memory::access_ok;
-use crate::process::{Mapping, mapping_at};
+use crate::process::{Mapping, is_private_page, mapping_at};
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::date::ends_at_date;
-use crate::thread::SyscallAction::{Block, PassThrough, Return, Unsupported};
-use crate::thread::{FutexKey, Handled, Wait, WaitReason};
 use crate::time::{ClockId, Nanoseconds};
+use crate::wait::{Channel, FutexKey, Wait, WaitReason};
 
 /// `FUTEX_BITSET_MATCH_ANY`.
 pub const MATCH_ANY: u32 = u32::MAX;
@@ -64,6 +65,9 @@ pub fn futex(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
             }
             result => result.map(|()| Return(0)),
         },
+        libc::FUTEX_UNLOCK_PI if memory.read::<u32>(uaddr)? & libc::FUTEX_TID_MASK != supervisor.owner_word(tid) => {
+            Err(Errno::PERM)
+        }
         libc::FUTEX_UNLOCK_PI => supervisor.unlock_pi(tid, uaddr, &key, 0).map(|()| Return(0)),
         _ => Ok(Unsupported("a condition variable with priority inheritance")),
     }
@@ -104,7 +108,8 @@ fn futex_key(supervisor: &Supervisor, tid: Tid, address: Address, op: i32) -> Re
 /// Applies the encoded operation of `FUTEX_WAKE_OP` to a word. Returns the new word, and whether
 /// the old one satisfies the encoded comparison. Source: futex(2).
 fn apply_wake_op(encoded: u32, word: u32) -> (u32, bool) {
-    let oparg = encoded >> 12 & 0xfff;
+    // Both arguments have 12 bits and a sign.
+    let (oparg, cmparg) = (((encoded << 8).cast_signed() >> 20).cast_unsigned(), (encoded << 20).cast_signed() >> 20);
     let oparg = if encoded >> 31 == 1 { 1 << (oparg & 31) } else { oparg };
     let new_word = match (encoded >> 28 & 7).cast_signed() {
         libc::FUTEX_OP_SET => oparg,
@@ -113,7 +118,7 @@ fn apply_wake_op(encoded: u32, word: u32) -> (u32, bool) {
         libc::FUTEX_OP_ANDN => word & !oparg,
         _ => word ^ oparg,
     };
-    let cmparg = encoded & 0xfff;
+    let word = word.cast_signed();
     let is_satisfied = match (encoded >> 24 & 15).cast_signed() {
         libc::FUTEX_OP_CMP_EQ => word == cmparg,
         libc::FUTEX_OP_CMP_NE => word != cmparg,
@@ -129,7 +134,8 @@ impl Supervisor {
     /// Returns the key of a futex without `FUTEX_PRIVATE_FLAG`, which depends on its mapping.
     pub fn shared_futex_key(&self, tid: Tid, address: Address) -> FutexKey {
         let pid = self.tasks[tid].pid;
-        match mapping_at(pid, address).filter(|mapping| mapping.is_shared) {
+        let mapping = if is_private_page(pid, address) { None } else { mapping_at(pid, address) };
+        match mapping.filter(|mapping| mapping.is_shared) {
             Some(Mapping { file_id, offset, .. }) => FutexKey::Shared { file_id, offset },
             None => FutexKey::Private(pid, address),
         }
@@ -137,15 +143,15 @@ impl Supervisor {
 
     /// Wakes up to `max` waiters whose bitset overlaps `wanted`. Returns how many.
     pub fn wake_futex(&mut self, futex: &FutexKey, wanted: u32, max: u32) -> i64 {
-        let matches = |reason: &WaitReason| matches!(reason, WaitReason::Futex { key, bitset } if key == futex && bitset & wanted != 0);
-        let mut waiters = self.tasks.blocked_on(matches);
-        waiters.truncate(max as usize);
+        let matches = |tid: &Tid| matches!(self.tasks.wait(*tid), Some(Wait { reason: WaitReason::Futex { bitset, .. }, .. }) if bitset & wanted != 0);
+        let waiters: Vec<_> =
+            self.tasks.waiters.on(&Channel::Futex(futex.clone())).filter(matches).take(max as usize).collect();
         waiters.iter().for_each(|tid| self.wake(*tid, 0));
         waiters.len() as i64
     }
 
     fn waiters_of(&self, futex: &FutexKey) -> Vec<Tid> {
-        self.tasks.blocked_on(|reason| matches!(reason, WaitReason::Futex { key, .. } if key == futex))
+        self.tasks.blocked_on(&Channel::Futex(futex.clone()))
     }
 
     /// Moves up to `max` waiters from one futex to another. Returns how many.
@@ -153,9 +159,11 @@ impl Supervisor {
         let mut waiters = self.waiters_of(from);
         waiters.truncate(max as usize);
         for tid in &waiters {
-            if let Some(Wait { reason: WaitReason::Futex { key, .. }, .. }) = self.tasks[*tid].wait_mut() {
-                *key = to.clone();
-            }
+            self.tasks.change_wait(*tid, |wait| {
+                if let WaitReason::Futex { key, .. } = &mut wait.reason {
+                    *key = to.clone();
+                }
+            });
         }
         waiters.len() as i64
     }

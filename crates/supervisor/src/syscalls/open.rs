@@ -1,91 +1,190 @@
-//! `open` and `openat`: substitutes deterministic files for those that differ between runs or hosts.
-//!
-//! Paths are compared literally, so a relative path or a symlink reaches the real file.
+//! The syscalls that open or execute a file by its path.
 
-use std::fs::File;
-use std::os::unix::fs::FileExt as _;
-use std::sync::LazyLock;
+use std::fs::{self, Metadata};
+use std::os::fd::OwnedFd;
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
+use std::rc::Rc;
 
 use nix::libc;
-use rustix::fs::{MemfdFlags, memfd_create};
+use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
 
+use crate::action::SyscallAction::{Block, PassThrough};
+use crate::action::{Handled, execute, on_success, rewrite};
+use crate::descriptors::fd_link;
 use crate::ids::{Fd, Tid};
+use crate::machine::inodes::InodeKey;
+use crate::machine::paths::{Content, HostPath, LastLink, PathArg, Place, VirtualFile};
+use crate::readiness::is_readable;
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::syscalls::procfs::MAX_PATH_BYTES;
-use crate::syscalls::random::random_file;
-use crate::thread::SyscallAction::{self, PassThrough, Rewrite};
-use crate::thread::{FileContent, Handled, OnExit};
+use crate::syscalls::directories::BYTECODE_CACHE;
+use crate::wait::{Channel, Wait, WaitReason, Watch};
 
 /// The JVM names a file here after its pid, which JVMs of concurrent runs would share.
 const JVM_PERF_DATA: &[u8] = b"/tmp/hsperfdata_";
+/// The device number of `/dev/tty`.
+const CONTROLLING_TERMINAL: u64 = libc::makedev(5, 0);
 
+/// `open`, `openat` and `creat`.
 pub fn open(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    open_path(supervisor, tid, syscall, 0)
-}
-
-pub fn openat(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    open_path(supervisor, tid, syscall, 1)
-}
-
-/// `path_index` is the index of the argument with the path. The flags follow it.
-fn open_path(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, path_index: usize) -> Handled {
-    let path = supervisor.memory(tid).read_string(syscall.args()[path_index], MAX_PATH_BYTES)?;
-    if path.starts_with(JVM_PERF_DATA) {
-        return Err(Errno::ACCESS);
-    }
-    let real_path = supervisor.real_proc_path(tid, &path);
-    let content = random_file(&mut supervisor.random, &path).or_else(|| {
-        let resolver_file = supervisor.network.as_ref().and_then(|network| network.resolver_file(&path));
-        let text = resolver_file.or_else(|| supervisor.system_proc_file(&path));
-        text.or_else(|| supervisor.process_proc_file(real_path.as_ref()?)).map(FileContent::Text)
-    });
-    Ok(match (content, real_path) {
-        (Some(content), _) => create_substitute(supervisor, tid, syscall, path_index, content),
-        (None, Some(path)) => {
-            Rewrite(syscall.with_arg(path_index, supervisor.scratch_string(tid, &path)), OnExit::RestoreArgs)
+    let [path, mode, ..] = syscall.args();
+    let (syscall, arg) = match syscall.number() {
+        libc::SYS_creat => {
+            let flags = (libc::O_CREAT | libc::O_WRONLY | libc::O_TRUNC) as u64;
+            (syscall.replaced_by(libc::SYS_open, [path, flags, mode, 0, 0, 0]), PathArg::FIRST)
         }
-        (None, None) => PassThrough,
+        libc::SYS_open => (*syscall, PathArg::FIRST),
+        _ => (*syscall, PathArg::FIRST_AT),
+    };
+    let flags = OFlags::from_bits_retain(syscall.args()[arg.path + 1] as u32);
+    let keeps_link = flags.contains(OFlags::NOFOLLOW) || flags.contains(OFlags::CREATE | OFlags::EXCL);
+    match supervisor.locate(tid, &syscall, arg, if keeps_link { LastLink::Keep } else { LastLink::Follow })? {
+        Place::Virtual(file) => {
+            check_virtual_open(&file, flags)?;
+            supervisor.open_substitute(tid, &syscall, file, flags.bits().cast_signed())
+        }
+        Place::Host(path) if path.given.is_empty() => Ok(PassThrough),
+        Place::Host(path) if path.given.starts_with(JVM_PERF_DATA) => Err(Errno::ACCESS),
+        Place::Host(path) => {
+            // Whether `O_DIRECT` works depends on the file system, and it makes no difference to a node.
+            let buffered = syscall.with_arg(arg.path + 1, (flags - OFlags::DIRECT).bits().into());
+            let is_rewritten = path.is_translated || flags.contains(OFlags::DIRECT);
+            let rewritten = supervisor.with_host_path(tid, &buffered, arg, &path)?;
+            open_host_file(supervisor, tid, rewritten, path, flags)
+                .unwrap_or_else(|| if is_rewritten { rewrite(rewritten) } else { Ok(PassThrough) })
+        }
+    }
+}
+
+fn is_for_writing(flags: OFlags) -> bool {
+    flags & OFlags::ACCMODE != OFlags::RDONLY && !flags.contains(OFlags::PATH)
+}
+
+fn check_virtual_open(file: &VirtualFile, flags: OFlags) -> Result<(), Errno> {
+    match file.content {
+        _ if flags.contains(OFlags::CREATE | OFlags::EXCL) => Err(Errno::EXIST),
+        Content::Link(_) if !flags.contains(OFlags::PATH) => Err(Errno::LOOP),
+        Content::Directory(_) if is_for_writing(flags) => Err(Errno::ISDIR),
+        Content::Directory(_) => Ok(()),
+        _ if flags.contains(OFlags::DIRECTORY) => Err(Errno::NOTDIR),
+        Content::Text(_) | Content::Uuid if is_for_writing(flags) => Err(Errno::ACCESS),
+        _ => Ok(()),
+    }
+}
+
+/// Returns `None` if the `open` changes no file, and cannot block.
+fn open_host_file(
+    supervisor: &mut Supervisor,
+    tid: Tid,
+    open: Registers,
+    path: HostPath,
+    flags: OFlags,
+) -> Option<Handled> {
+    if flags.contains(OFlags::TMPFILE) {
+        return Some(note_anonymous_file(open, tid));
+    }
+    if flags.intersects(OFlags::PATH | OFlags::DIRECTORY) {
+        return None;
+    }
+    let Ok(file) = path.metadata() else {
+        let create = move |supervisor: &mut Supervisor, fd| {
+            supervisor.note_new_entry(&path);
+            Ok(fd)
+        };
+        return flags.contains(OFlags::CREATE).then(|| on_success(open, create));
+    };
+    if file.file_type().is_fifo() && !supervisor.inodes.mounts.is_pipe_device(file.dev()) {
+        return Some(open_fifo(supervisor, tid, open, &path, flags));
+    }
+    if is_users_terminal(supervisor, tid, &file) {
+        return Some(Err(Errno::NXIO));
+    }
+    let is_cache =
+        || path.for_supervisor.parent().is_some_and(|it| it.ends_with(BYTECODE_CACHE) && supervisor.hides_cache(it));
+    if !is_for_writing(flags) && is_cache() {
+        return Some(Err(Errno::NOENT));
+    }
+    (file.is_file() && (is_for_writing(flags) || flags.contains(OFlags::TRUNC))).then(|| {
+        on_success(open, move |supervisor, fd| {
+            supervisor.note_opened_for_writing(&file);
+            if flags.contains(OFlags::TRUNC) {
+                supervisor.note_modified(InodeKey::of(&file));
+            }
+            Ok(fd)
+        })
     })
 }
 
-/// Makes the thread create an anonymous file. It then owns that, and can read it under any uid.
-fn create_substitute(
-    supervisor: &Supervisor,
-    tid: Tid,
-    syscall: &Registers,
-    path_index: usize,
-    content: FileContent,
-) -> SyscallAction {
-    /// A sandbox denies `memfd_create`, to the supervisor as well as to its program.
-    static HAS_MEMFD: LazyLock<bool> = LazyLock::new(|| memfd_create("probe", MemfdFlags::CLOEXEC).is_ok());
-    let [path, flags] = [path_index, path_index + 1].map(|index| syscall.args()[index]);
-    let cloexec = flags & libc::O_CLOEXEC as u64;
-    let create = if *HAS_MEMFD {
-        let flags = if cloexec == 0 { 0 } else { u64::from(libc::MFD_CLOEXEC) };
-        syscall.replaced_by(libc::SYS_memfd_create, [path, flags, 0, 0, 0, 0])
-    } else {
-        let flags = (libc::O_TMPFILE | libc::O_RDWR) as u64 | cloexec;
-        syscall.replaced_by(libc::SYS_open, [supervisor.scratch_string(tid, "/tmp"), flags, 0o600, 0, 0, 0])
-    };
-    Rewrite(create, OnExit::FillFile(content))
+fn is_users_terminal(supervisor: &Supervisor, tid: Tid, file: &Metadata) -> bool {
+    file.file_type().is_char_device()
+        && file.rdev() == CONTROLLING_TERMINAL
+        && supervisor.is_in_host_session(supervisor.tasks[tid].pid)
 }
 
-impl Supervisor {
-    /// Writes the content of the substitute whose fd is `result`.
-    pub fn fill_file(&mut self, tid: Tid, result: i64, content: &FileContent) {
-        let Some(fd) = Fd::from_result(result) else { return };
-        let (FileContent::Text(bytes) | FileContent::Random(bytes)) = content;
-        // Opening the file again leaves the program's file offset at 0.
-        let path = format!("/proc/{}/fd/{fd}", self.tasks[tid].pid);
-        let filled = File::options().write(true).open(path).and_then(|file| {
-            file.write_all_at(bytes, 0)?;
-            file.metadata()
-        });
-        // After an error the program finds an empty file, and can report that itself.
-        if let (FileContent::Random(_), Ok(metadata)) = (content, filled) {
-            self.random.add_file(&metadata);
+/// A blocking `open` of a FIFO waits until the other end is open. Then the supervisor holds both ends
+/// for a moment, so that the kernel cannot block.
+fn open_fifo(supervisor: &mut Supervisor, tid: Tid, open: Registers, path: &HostPath, flags: OFlags) -> Handled {
+    let open_end =
+        |access| rustix::fs::open(&path.for_supervisor, access | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty());
+    let wait =
+        |fifo| Block(WaitReason::Event(Watch { channels: vec![Channel::FileSystem], files: Vec::new(), fifo }), None);
+    let other_end = match flags & OFlags::ACCMODE {
+        _ if flags.contains(OFlags::NONBLOCK) => None,
+        OFlags::WRONLY => match open_end(OFlags::WRONLY) {
+            Err(Errno::NXIO) => return Ok(wait(None)),
+            writer => Some((writer?, None)),
+        },
+        OFlags::RDONLY => {
+            // A reader that waits counts as a reader, and receives what is written meanwhile.
+            let reader = match &supervisor.tasks[tid].interrupted {
+                Some(Wait { reason: WaitReason::Event(Watch { fifo: Some(reader), .. }), .. }) => Rc::clone(reader),
+                _ => {
+                    supervisor.tasks.waiters.notify(&Channel::FileSystem);
+                    Rc::new(open_end(OFlags::RDONLY)?)
+                }
+            };
+            if !has_had_writer(&reader) {
+                return Ok(wait(Some(reader)));
+            }
+            Some((open_end(OFlags::WRONLY)?, Some(reader)))
         }
+        _ => None,
+    };
+    execute(open, move |supervisor, _| {
+        drop(other_end);
+        supervisor.tasks.waiters.notify(&Channel::FileSystem);
+        Ok(PassThrough)
+    })
+}
+
+fn has_had_writer(reader: &OwnedFd) -> bool {
+    // Without data, a read returns 0 if there is no writer.
+    is_readable(reader) || rustix::io::read(reader, &mut [0]) == Err(Errno::AGAIN)
+}
+
+pub fn memfd_create(_: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    note_anonymous_file(*syscall, tid)
+}
+
+fn note_anonymous_file(create: Registers, tid: Tid) -> Handled {
+    on_success(create, move |supervisor, fd| {
+        fs::metadata(fd_link(tid, Fd(fd as i32))).iter().for_each(|file| supervisor.note_created(InodeKey::of(file)));
+        Ok(fd)
+    })
+}
+
+/// `execve` and `execveat`.
+pub fn execve(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let arg = if syscall.number() == libc::SYS_execve { PathArg::FIRST } else { PathArg::FIRST_AT };
+    match supervisor.locate(tid, syscall, arg, LastLink::Follow)? {
+        Place::Virtual(_) => Err(Errno::ACCESS),
+        // The kernel resolves `self` alike, and the new program can see the path.
+        Place::Host(path)
+            if !path.is_translated || path.given.starts_with(b"/proc/self/") || path.given.starts_with(b"/dev/") =>
+        {
+            Ok(PassThrough)
+        }
+        Place::Host(path) => rewrite(supervisor.with_host_path(tid, syscall, arg, &path)?),
     }
 }

@@ -1,13 +1,24 @@
 //! The syscalls that take or return a pid or tid, which has to be translated.
 
+use nix::libc;
 use rustix::io::Errno;
 
-use crate::abi::{CapHeader, Plain as _, field_address};
-use crate::ids::{Tid, VirtualPid};
+use crate::abi::{CapHeader, field_address};
+use crate::action::SyscallAction::{PassThrough, Return};
+use crate::action::{Handled, execute, on_success, rewrite};
+use crate::ids::{Pid, Tid, VirtualPid};
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::thread::SyscallAction::{PassThrough, Return, Rewrite};
-use crate::thread::{Handled, OnExit, Patch};
+
+/// Whether a process may have new namespaces depends on the host. One that is not traced would escape.
+pub const FORBIDDEN_CLONE_FLAGS: i32 = libc::CLONE_NEWNS
+    | libc::CLONE_NEWCGROUP
+    | libc::CLONE_NEWUTS
+    | libc::CLONE_NEWIPC
+    | libc::CLONE_NEWUSER
+    | libc::CLONE_NEWPID
+    | libc::CLONE_NEWNET
+    | libc::CLONE_UNTRACED;
 
 /// As an argument, 0 means the caller.
 const CALLER: VirtualPid = VirtualPid(0);
@@ -17,12 +28,7 @@ pub fn getpid(supervisor: &mut Supervisor, tid: Tid, _: &Registers) -> Handled {
 }
 
 pub fn getppid(supervisor: &mut Supervisor, tid: Tid, _: &Registers) -> Handled {
-    let tasks = &supervisor.tasks;
-    if supervisor.program.pid == Some(tasks[tid].pid) {
-        return Ok(Return(VirtualPid::SUPERVISOR.into()));
-    }
-    let parent = tasks.process_of(tid).parent.filter(|parent| tasks.is_alive(*parent));
-    Ok(Return(parent.map_or(VirtualPid::INIT, |parent| tasks[parent].virtual_pid).into()))
+    Ok(Return(supervisor.virtual_parent(supervisor.tasks[tid].pid).into()))
 }
 
 pub fn gettid(supervisor: &mut Supervisor, tid: Tid, _: &Registers) -> Handled {
@@ -34,39 +40,37 @@ pub fn set_tid_address(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
     gettid(supervisor, tid, syscall)
 }
 
-pub fn translate_pid_in_arg0(supervisor: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
-    translate_pid_in_arg(supervisor, syscall, 0)
-}
-
-pub fn translate_pid_in_arg1(supervisor: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
-    translate_pid_in_arg(supervisor, syscall, 1)
-}
-
-fn translate_pid_in_arg(supervisor: &Supervisor, syscall: &Registers, index: usize) -> Handled {
-    if syscall.args()[index] == 0 {
-        return Ok(PassThrough);
+/// For the syscalls whose first argument is a pid or tid.
+pub fn translate_argument(supervisor: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
+    match VirtualPid::from_arg(syscall.args()[0]) {
+        VirtualPid(..=0) => Ok(PassThrough),
+        _ => rewrite(with_real_pid(supervisor, *syscall)?),
     }
-    Ok(Rewrite(with_real_pid(supervisor, *syscall, index)?, OnExit::RestoreArgs))
 }
 
 pub fn setpgid(supervisor: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
-    Ok(Rewrite(with_real_pid(supervisor, with_real_pid(supervisor, *syscall, 0)?, 1)?, OnExit::RestoreArgs))
+    let rewritten = with_real_pid(supervisor, *syscall)?;
+    match VirtualPid::from_arg(syscall.args()[1]) {
+        VirtualPid(..=0) => rewrite(rewritten),
+        group => rewrite(rewritten.with_pid(1, supervisor.tasks.real_group(group).ok_or(Errno::PERM)?)),
+    }
 }
 
 /// `getpgid` and `getsid`.
-pub fn translate_arg0_and_result(supervisor: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
-    Ok(Rewrite(with_real_pid(supervisor, *syscall, 0)?, OnExit::TranslatePid))
+pub fn translate_argument_and_result(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let rewritten = with_real_pid(supervisor, *syscall)?;
+    translate_result(supervisor, tid, &rewritten)
 }
 
 /// `getpgrp` and `setsid`.
 pub fn translate_result(_: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
-    Ok(Rewrite(*syscall, OnExit::TranslatePid))
+    on_success(*syscall, |supervisor, pid| Ok(supervisor.tasks.virtual_pid(Pid::from_raw(pid as i32)).into()))
 }
 
-fn with_real_pid(supervisor: &Supervisor, syscall: Registers, index: usize) -> Result<Registers, Errno> {
-    match VirtualPid::from_arg(syscall.args()[index]) {
+fn with_real_pid(supervisor: &Supervisor, syscall: Registers) -> Result<Registers, Errno> {
+    match VirtualPid::from_arg(syscall.args()[0]) {
         CALLER => Ok(syscall),
-        pid => Ok(syscall.with_pid(index, supervisor.tasks.real_pid(pid).ok_or(Errno::SRCH)?)),
+        pid => Ok(syscall.with_pid(0, supervisor.tasks.real_pid(pid).ok_or(Errno::SRCH)?)),
     }
 }
 
@@ -81,5 +85,8 @@ pub fn translate_cap_header(supervisor: &mut Supervisor, tid: Tid, syscall: &Reg
     let pid = supervisor.tasks.real_pid(virtual_pid).ok_or(Errno::SRCH)?;
     // The header may be read-only.
     supervisor.tasks.process_of(tid).memory.poke(address, &pid.as_raw());
-    Ok(Rewrite(*syscall, OnExit::RestoreMemory(Patch { address, bytes: virtual_pid.0.to_bytes() })))
+    execute(*syscall, move |supervisor, _| {
+        supervisor.tasks.process_of(tid).memory.poke(address, &virtual_pid.0);
+        Ok(PassThrough)
+    })
 }

@@ -1,140 +1,214 @@
 //! `poll`, `select` and `epoll_wait`.
 //!
-//! In general the kernel executes them with a zero timeout, again and again (see `blocking.rs`).
-//! That is slow with many threads, so the supervisor polls a single fd itself where it can.
+//! The supervisor polls the files itself, so a thread that waits is never resumed in vain. Where it
+//! cannot, the kernel executes the syscall with a zero timeout (see `blocking.rs`).
 
 use nix::libc;
+use rustix::event::PollFlags;
+use rustix::io::Errno;
 
-use crate::abi::{Address, NULL, Plain as _, Pollfd, Timespec, Timeval, field_address};
+use crate::abi::{Address, NULL, Plain, Pollfd, Timespec, Timeval};
+use crate::action::SyscallAction::{Block, PassThrough, Return};
+use crate::action::{Handled, execute};
+use crate::descriptors::FileKind;
 use crate::ids::{Fd, Tid};
-use crate::memory::{UserMemory, access_ok};
-use crate::registers::{Registers, failure};
+use crate::memory::access_ok;
+use crate::readiness::Interest;
+use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::streams::is_readable;
-use crate::syscalls::blocking::attempt;
-use crate::thread::SyscallAction::{Block, PassThrough, Return, Rewrite};
-use crate::thread::{AttemptKind, Handled, NonblockingAttempt, OnExit, Patch, Wait, WaitReason};
 use crate::time::Nanoseconds;
 
-const NO_READY_FDS: AttemptKind = AttemptKind::WouldBlockIf(0);
-/// How many fds of an `fd_set` are saved for a retry.
-const MAX_SELECT_FDS: usize = 65_536;
+/// For each set of `select`: the events that it asks for, and those that count as ready.
+const SELECT_EVENTS: [(PollFlags, PollFlags); 3] = [
+    (PollFlags::IN, PollFlags::IN.union(PollFlags::HUP).union(PollFlags::ERR)),
+    (PollFlags::OUT, PollFlags::OUT.union(PollFlags::ERR)),
+    (PollFlags::PRI, PollFlags::PRI),
+];
 
+/// `poll` and `ppoll`.
 pub fn poll(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [address, count, timeout_ms, ..] = syscall.args();
-    let deadline = supervisor.clock.deadline_after_ms(timeout_ms as i32);
-    let single = if count == 1 { Some(supervisor.memory(tid).read::<Pollfd>(address)?) } else { None };
-    // Runtimes poll one fd for `POLLIN` before they read it with a timeout.
-    if let Some(pollfd) = single.filter(|pollfd| pollfd.events == libc::POLLIN) {
-        let address = field_address!(address, Pollfd, revents);
-        let with_revents = |revents: i16| Patch { address, bytes: revents.to_bytes() };
-        if Fd(pollfd.fd) == Fd::STDIN && supervisor.has_node_stdin(tid) {
-            return supervisor.poll_stdin(tid, syscall, deadline, [with_revents(libc::POLLIN), with_revents(0)]);
-        }
-        if deadline.is_none_or(|deadline| deadline > supervisor.clock.now())
-            && let Some(dup) = supervisor.pollable_dup(tid, Fd(pollfd.fd))
-        {
-            if is_readable(&dup) {
-                return Ok(PassThrough);
+    let [address, count, timeout, ..] = syscall.args();
+    let deadline = match syscall.number() {
+        libc::SYS_poll => supervisor.clock.deadline_after_ms(timeout as i32),
+        _ => supervisor.read_deadline(tid, timeout)?,
+    };
+    let interruption = supervisor.check_temporary_sigmask(tid, syscall)?;
+    if u64::from(count as u32) > supervisor.tasks.process_of(tid).limits.0[libc::RLIMIT_NOFILE as usize][0] {
+        return Err(Errno::INVAL);
+    }
+    let mut pollfds: Vec<Pollfd> = supervisor.memory(tid).read_array(address, count as u32 as usize)?;
+    let (mut interests, mut indexes) = (Vec::new(), Vec::new());
+    for (index, pollfd) in pollfds.iter_mut().enumerate() {
+        pollfd.revents = 0;
+        match (pollfd.fd >= 0).then(|| supervisor.descriptor(tid, Fd(pollfd.fd))) {
+            Some(Ok(file)) => {
+                interests.push((file, PollFlags::from_bits_retain(pollfd.events.cast_unsigned())));
+                indexes.push(index);
             }
-            supervisor.memory(tid).write(address, &0_i16)?;
-            return Ok(Block(supervisor.readable(dup), deadline));
+            Some(Err(_)) => pollfd.revents = libc::POLLNVAL,
+            None => {}
         }
     }
-    Ok(attempt(syscall.with_arg(2, 0), deadline, NO_READY_FDS))
+    let Some(events) = supervisor.poll_files(tid, &interests) else {
+        let zero = if syscall.number() == libc::SYS_poll { 0 } else { supervisor.zero_timeout(tid) };
+        return attempt_poll(syscall.with_arg(2, zero), tid, interests, deadline);
+    };
+    indexes.into_iter().zip(events).for_each(|(index, events)| pollfds[index].revents = events.bits().cast_signed());
+    supervisor
+        .memory(tid)
+        .write_bytes(address, &pollfds.iter().copied().flat_map(Pollfd::to_bytes).collect::<Vec<_>>())?;
+    match pollfds.iter().filter(|pollfd| pollfd.revents != 0).count() {
+        0 => interruption.unwrap_or_else(|| Ok(supervisor.wait_or_poll(|it| it.watch(tid, interests), deadline, 0))),
+        ready => Ok(Return(ready as i64)),
+    }
 }
 
-pub fn ppoll(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let deadline = supervisor.read_deadline(tid, syscall.args()[2])?;
-    Ok(attempt(syscall.with_arg(2, supervisor.zero_timeout(tid)), deadline, NO_READY_FDS))
+/// Lets the thread itself poll with a zero timeout.
+fn attempt_poll(nonblocking: Registers, tid: Tid, interests: Vec<Interest>, deadline: Option<Nanoseconds>) -> Handled {
+    execute(nonblocking, move |supervisor, ready| {
+        Ok(if ready == 0 { supervisor.wait_or_poll(|it| it.watch(tid, interests), deadline, 0) } else { PassThrough })
+    })
 }
 
 /// `epoll_wait` and `epoll_pwait`.
 pub fn epoll_wait(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [_, events, _, timeout_ms, sigmask, _] = syscall.args();
+    let [_, events, max_events, timeout_ms, ..] = syscall.args();
+    let interruption = supervisor.check_temporary_sigmask(tid, syscall)?.filter(|_| timeout_ms as i32 != 0);
     access_ok(events)?;
-    let deadline = supervisor.clock.deadline_after_ms(timeout_ms as i32);
-    // Only the syscall itself can tell whether its mask unblocks a pending signal.
-    if syscall.number() == libc::SYS_epoll_pwait && sigmask != NULL {
-        // A zero timeout skips the check for signals: use 1 ms.
-        return Ok(attempt(syscall.with_arg(3, 1), deadline, NO_READY_FDS));
+    let file = supervisor.descriptor(tid, syscall.fd())?;
+    if !matches!(file.kind, FileKind::Epoll | FileKind::Unknown) || max_events as i32 <= 0 {
+        return Err(Errno::INVAL);
     }
+    let deadline = supervisor.clock.deadline_after_ms(timeout_ms as i32);
     // An epoll fd is readable when it has events.
-    Ok(match supervisor.pollable_dup(tid, syscall.fd()) {
-        Some(dup) if is_readable(&dup) => PassThrough,
-        Some(dup) => Block(supervisor.readable(dup), deadline),
-        None => attempt(syscall.with_arg(3, 0), deadline, NO_READY_FDS),
-    })
+    match (supervisor.is_ready(tid, &file, PollFlags::IN), interruption) {
+        (Some(true), _) => Ok(PassThrough),
+        (_, Some(interruption)) => interruption,
+        (Some(false), None) => Ok(Block(supervisor.watch(tid, vec![(file, PollFlags::IN)]), deadline)),
+        (None, None) => attempt_poll(syscall.with_arg(3, 0), tid, vec![(file, PollFlags::IN)], deadline),
+    }
 }
 
 /// `select`, whose timeout is a `timeval`, and `pselect6`, whose timeout is a `timespec`.
 pub fn select(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [nfds, readfds, writefds, exceptfds, timeout, sigmask] = syscall.args();
-    let memory = supervisor.memory(tid);
-    let deadline = match syscall.number() {
-        libc::SYS_select => (memory.read_optional::<Timeval>(timeout)?)
-            .map(|timeout| supervisor.clock.now().saturating_add(timeout.to_nanoseconds())),
-        _ => supervisor.read_deadline(tid, timeout)?,
-    };
-    // A fault is left to the kernel, which reads no further than the process's highest fd.
-    let length = (nfds as usize).min(MAX_SELECT_FDS).div_ceil(u64::BITS as usize) * size_of::<u64>();
-    let addresses = [readfds, writefds, exceptfds].into_iter().filter(|address| *address != NULL);
-    let fd_sets: Vec<_> =
-        addresses.map(|address| Patch { address, bytes: memory.read_prefix(address, length) }).collect();
-    let has_sigmask = syscall.number() == libc::SYS_pselect6 && sigmask != NULL;
-    // The kernel accesses at least one word of each set.
-    let is_writable = |memory: UserMemory<'_>, set: &Patch| {
-        set.bytes.len() >= size_of::<u64>() && memory.write_bytes(set.address, &set.bytes).is_ok()
-    };
-    if !has_sigmask
-        && selects_only_stdin(readfds, &fd_sets)
-        && supervisor.has_node_stdin(tid)
-        && fd_sets[1..].iter().all(|set| is_writable(supervisor.memory(tid), set))
-    {
-        let empty = Patch { address: readfds, bytes: vec![0; fd_sets[0].bytes.len()] };
-        return supervisor.poll_stdin(tid, syscall, deadline, [fd_sets[0].clone(), empty]);
+    let deadline = supervisor.select_deadline(tid, syscall)?;
+    let interruption = supervisor.check_temporary_sigmask(tid, syscall)?;
+    let sets = supervisor.read_fd_sets(tid, syscall)?;
+    let mut interests = Vec::new();
+    for (fd, wanted) in sets.members() {
+        interests.push((supervisor.descriptor(tid, fd)?, wanted));
     }
-    let attempt = NonblockingAttempt { deadline, fd_sets, kind: NO_READY_FDS };
-    Ok(Rewrite(syscall.with_arg(4, supervisor.zero_timeout(tid)), OnExit::CheckAttempt(attempt)))
+    let select = *syscall;
+    let Some(events) = supervisor.poll_files(tid, &interests) else {
+        return execute(syscall.with_arg(4, supervisor.zero_timeout(tid)), move |supervisor, ready| {
+            if ready != 0 || supervisor.clock.has_passed(deadline) {
+                supervisor.update_select_timeout(tid, &select, deadline);
+            } else {
+                // The kernel has cleared the sets, and the next attempt needs them.
+                sets.write(supervisor, tid)?;
+            }
+            Ok(if ready == 0 {
+                supervisor.wait_or_poll(|it| it.watch(tid, interests), deadline, 0)
+            } else {
+                PassThrough
+            })
+        });
+    };
+    let ready = sets.ready(interests.iter().map(|(file, _)| file.fd).zip(events));
+    if ready.count() == 0
+        && let Some(interruption) = interruption
+    {
+        return interruption;
+    }
+    if ready.count() > 0 || supervisor.clock.has_passed(deadline) {
+        supervisor.update_select_timeout(tid, syscall, deadline);
+        ready.write(supervisor, tid)?;
+    }
+    match ready.count() {
+        0 => Ok(supervisor.wait_or_poll(|it| it.watch(tid, interests), deadline, 0)),
+        count => Ok(Return(count.into())),
+    }
 }
 
-/// Returns whether fd 0 in `readfds` is the only member of the sets.
-fn selects_only_stdin(readfds: Address, fd_sets: &[Patch]) -> bool {
-    let has_stdin = |set: &Patch| set.address == readfds && set.bytes.first().is_some_and(|byte| byte & 1 == 1);
-    let members: u32 = fd_sets.iter().flat_map(|set| &set.bytes).map(|byte| byte.count_ones()).sum();
-    fd_sets.first().is_some_and(has_stdin) && members == 1
+/// The three sets of a `select`, with their addresses. One that is null has no words.
+struct FdSets([(Address, Vec<u64>); 3]);
+
+impl FdSets {
+    fn contains(&self, set: usize, fd: Fd) -> bool {
+        self.0[set].1.get(fd.0 as usize / 64).is_some_and(|word| word >> (fd.0 % 64) & 1 == 1)
+    }
+
+    /// Returns each fd that is in some set, and the events that it is asked for.
+    fn members(&self) -> Vec<(Fd, PollFlags)> {
+        let words = self.0.iter().map(|(_, words)| words.len()).max().unwrap_or(0);
+        let is_used = |index: &usize| self.0.iter().any(|(_, words)| words.get(*index).is_some_and(|word| *word != 0));
+        let fds = (0..words).filter(is_used).flat_map(|index| (0..64).map(move |bit| Fd(index as i32 * 64 + bit)));
+        let wanted = |fd| (0..3).filter(|set| self.contains(*set, fd)).map(|set| SELECT_EVENTS[set].0).collect();
+        fds.map(|fd| (fd, wanted(fd))).filter(|(_, wanted): &(_, PollFlags)| !wanted.is_empty()).collect()
+    }
+
+    /// Returns the subsets that these events make ready.
+    fn ready(&self, events: impl Iterator<Item = (Fd, PollFlags)>) -> Self {
+        let mut ready = Self(self.0.each_ref().map(|(address, words)| (*address, vec![0; words.len()])));
+        for (fd, events) in events {
+            for set in (0..3).filter(|set| self.contains(*set, fd) && events.intersects(SELECT_EVENTS[*set].1)) {
+                ready.0[set].1[fd.0 as usize / 64] |= 1 << (fd.0 % 64);
+            }
+        }
+        ready
+    }
+
+    fn count(&self) -> u32 {
+        self.0.iter().flat_map(|(_, words)| words).map(|word| word.count_ones()).sum()
+    }
+
+    fn write(&self, supervisor: &Supervisor, tid: Tid) -> Result<(), Errno> {
+        self.0.iter().try_for_each(|(address, words)| {
+            supervisor
+                .memory(tid)
+                .write_bytes(*address, &words.iter().copied().flat_map(Plain::to_bytes).collect::<Vec<_>>())
+        })
+    }
 }
 
 impl Supervisor {
-    /// Emulates a `poll` or `select` of stdin alone, which reports by `ready` or by `empty`.
-    fn poll_stdin(
-        &mut self,
-        tid: Tid,
-        syscall: &Registers,
-        deadline: Option<Nanoseconds>,
-        [ready, empty]: [Patch; 2],
-    ) -> Handled {
-        if self.streams.has_input() {
-            self.memory(tid).write_bytes(ready.address, &ready.bytes)?;
-            self.update_select_timeout(tid, syscall, deadline);
-            return Ok(Return(1));
+    fn select_deadline(&self, tid: Tid, syscall: &Registers) -> Result<Option<Nanoseconds>, Errno> {
+        let timeout = syscall.args()[4];
+        if syscall.number() == libc::SYS_pselect6 {
+            return self.read_deadline(tid, timeout);
         }
-        self.memory(tid).write_bytes(empty.address, &empty.bytes)?;
-        if deadline.is_none_or(|deadline| deadline > self.clock.now()) {
-            return Ok(Block(WaitReason::StdinPoll { ready }, deadline));
+        match self.memory(tid).read_optional::<Timeval>(timeout)? {
+            Some(Timeval { tv_sec: ..0, .. } | Timeval { tv_usec: ..0, .. }) => Err(Errno::INVAL),
+            timeout => Ok(timeout.map(|timeout| self.clock.now().saturating_add(timeout.to_nanoseconds()))),
         }
-        Ok(self.clock.count_empty_polls(1).map_or(Return(0), |until| Block(WaitReason::Throttled, Some(until))))
     }
 
-    /// Wakes a thread that polls stdin, now that a line has arrived.
-    pub fn finish_stdin_poll(&mut self, tid: Tid, wait: &Wait, ready: &Patch) {
-        let result = self.memory(tid).write_bytes(ready.address, &ready.bytes).map_or_else(failure, |()| 1);
-        self.update_select_timeout(tid, &wait.syscall, wait.deadline);
-        self.wake(tid, result);
+    fn read_fd_sets(&self, tid: Tid, syscall: &Registers) -> Result<FdSets, Errno> {
+        let [nfds, readfds, writefds, exceptfds, ..] = syscall.args();
+        let mut count = usize::try_from(nfds as i32).map_err(|_| Errno::INVAL)?;
+        if count > libc::FD_SETSIZE {
+            // Linux reads no further than the size of the process's fd table.
+            count = count.min(crate::process::fd_table_size(tid).unwrap_or(libc::FD_SETSIZE));
+        }
+        let mut sets = FdSets([readfds, writefds, exceptfds].map(|address| (address, Vec::new())));
+        for (address, words) in sets.0.iter_mut().filter(|(address, _)| *address != NULL) {
+            *words = self.memory(tid).read_array(*address, count.div_ceil(64))?;
+            if let (Some(last), bits @ 1..) = (words.last_mut(), count % 64) {
+                *last &= (1 << bits) - 1;
+            }
+        }
+        Ok(sets)
+    }
+
+    /// Returns the result of a `select` whose deadline has come.
+    pub fn time_out_select(&self, tid: Tid, syscall: &Registers) -> Result<i64, Errno> {
+        self.update_select_timeout(tid, syscall, Some(self.clock.now()));
+        self.read_fd_sets(tid, syscall)?.ready(std::iter::empty()).write(self, tid).map(|()| 0)
     }
 
     /// Writes the remaining time into the timeout of a `select`. Does nothing for other syscalls.
     pub fn update_select_timeout(&self, tid: Tid, syscall: &Registers, deadline: Option<Nanoseconds>) {
+        let deadline = self.tasks[tid].interrupted.as_ref().and_then(|wait| wait.deadline).or(deadline);
         let Some(remaining) = deadline.map(|deadline| self.clock.until(deadline)) else { return };
         let timeout = syscall.args()[4];
         // Linux ignores a fault here, so that the timeout may be in read-only memory.

@@ -1,25 +1,24 @@
 //! The syscalls that read from an fd or accept on it. The kernel gets one only when it cannot block.
 
-use std::fs;
-use std::os::fd::OwnedFd;
-use std::os::unix::fs::FileTypeExt as _;
 use std::rc::Rc;
 
 use nix::libc;
-use rustix::fs::{OFlags, fcntl_getfl};
-use rustix::io::Errno;
-use rustix::net::sockopt::{Timeout, socket_timeout};
+use rustix::event::PollFlags;
+use rustix::fs::OFlags;
+use rustix::io::{Errno, ioctl_fionread};
+use rustix::net::SocketType;
+use rustix::net::sockopt::{Timeout, socket_type};
 
 use crate::abi::{Address, Iovec, Msghdr, NULL, Plain as _, Pollfd, Timespec};
-use crate::ids::{Fd, Tid};
+use crate::action::SyscallAction::{Block, PassThrough, Restart, Throttle};
+use crate::action::{Handled, execute};
+use crate::descriptors::{Descriptor, FileKind};
+use crate::ids::Tid;
+use crate::machine::paths::Content;
 use crate::memory::access_ok;
-use crate::process::fdinfo_field;
-use crate::registers::Registers;
+use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
-use crate::streams::is_readable;
-use crate::thread::SyscallAction::{Block, PassThrough, Rewrite};
-use crate::thread::{Handled, OnExit, Resume, WaitReason};
-use crate::time::Nanoseconds;
+use crate::syscalls::transfer::Transfer;
 
 /// Where a read puts what it receives.
 pub struct ReadArgs {
@@ -28,15 +27,12 @@ pub struct ReadArgs {
     pub msg_name: Address,
 }
 
-/// Returns whether [`read`] is the handler of a syscall.
-pub fn is_read(syscall: &Registers) -> bool {
-    const READS: [i64; 5] =
-        [libc::SYS_read, libc::SYS_readv, libc::SYS_recvfrom, libc::SYS_recvmsg, libc::SYS_recvmmsg];
-    READS.contains(&syscall.number()) || is_accept(syscall)
-}
-
 pub fn is_accept(syscall: &Registers) -> bool {
     [libc::SYS_accept, libc::SYS_accept4].contains(&syscall.number())
+}
+
+fn is_plain_read(syscall: &Registers) -> bool {
+    [libc::SYS_read, libc::SYS_readv, libc::SYS_preadv2].contains(&syscall.number())
 }
 
 /// Returns the `MSG_` flags of a read.
@@ -44,87 +40,91 @@ pub fn recv_flags(syscall: &Registers) -> i32 {
     match syscall.number() {
         libc::SYS_recvfrom | libc::SYS_recvmmsg => syscall.args()[3] as i32,
         libc::SYS_recvmsg => syscall.args()[2] as i32,
+        libc::SYS_preadv2 if syscall.args()[5] as i32 & libc::RWF_NOWAIT != 0 => libc::MSG_DONTWAIT,
         _ => 0,
     }
 }
 
-/// `read`, `readv`, `recvfrom`, `recvmsg`, `recvmmsg`, `accept` and `accept4`.
+/// `read`, its vectored forms, `recvfrom`, `recvmsg`, `recvmmsg`, `accept` and `accept4`.
 pub fn read(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let fd = syscall.fd();
-    let is_stdin = fd == Fd::STDIN && supervisor.has_node_stdin(tid);
-    let metadata = if is_stdin { None } else { fs::metadata(format!("/proc/{tid}/fd/{fd}")).ok() };
-    if is_stdin || metadata.as_ref().is_some_and(|file| supervisor.streams.is_stdin(file)) {
-        let would_block = !supervisor.streams.has_input() && supervisor.streams.is_stdin_blocking();
-        return if would_block {
-            block(supervisor, tid, syscall, WaitReason::StdinRead, None)
-        } else {
-            Ok(PassThrough)
-        };
+    let Ok(file) = supervisor.descriptor(tid, syscall.fd()) else { return Ok(PassThrough) };
+    match &file.kind {
+        FileKind::Substitute(substitute) if is_plain_read(syscall) => match substitute.file.content {
+            Content::Random => supervisor.fill_with_random(tid, &supervisor.check_read_args(tid, syscall)?.buffers),
+            Content::Directory(_) => Err(Errno::ISDIR),
+            _ => Ok(PassThrough),
+        },
+        FileKind::Socket { .. } if waits_for_all(tid, syscall, &file) => read_all(supervisor, tid, syscall, file),
+        FileKind::Socket { .. } | FileKind::Unknown => read_from_stream(supervisor, tid, syscall, file),
+        kind if kind.can_block() && is_plain_read(syscall) => read_from_stream(supervisor, tid, syscall, file),
+        _ => Ok(PassThrough),
     }
-    if syscall.number() == libc::SYS_read
-        && metadata.as_ref().is_some_and(|file| supervisor.random.is_random_file(file))
+}
+
+fn read_from_stream(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: Rc<Descriptor>) -> Handled {
+    let is_known_ready = std::mem::take(&mut supervisor.tasks[tid].read_is_ready).then_some(true);
+    match is_known_ready.or_else(|| supervisor.is_ready(tid, &file, PollFlags::IN)) {
+        Some(true) => supervisor.read_without_blocking(tid, syscall, &file),
+        Some(false) => wait_for_data(supervisor, tid, syscall, Rc::clone(&file))
+            .unwrap_or_else(|| supervisor.read_without_blocking(tid, syscall, &file)),
+        None => {
+            // Let the thread itself poll the fd first.
+            let pollfd =
+                supervisor.write_scratch(tid, &Pollfd { fd: file.fd.0, events: libc::POLLIN, revents: 0 }.to_bytes());
+            let read = *syscall;
+            execute(syscall.replaced_by(libc::SYS_poll, [pollfd, 1, 0, 0, 0, 0]), move |supervisor, ready| {
+                (ready == 0).then(|| wait_for_data(supervisor, tid, &read, file)).flatten().unwrap_or_else(|| {
+                    supervisor.tasks[tid].read_is_ready = true;
+                    Ok(Restart { transferred: 0 })
+                })
+            })
+        }
+    }
+}
+
+/// Decides about a read that finds nothing. Returns `None` if the kernel answers it at once.
+fn wait_for_data(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: Rc<Descriptor>) -> Option<Handled> {
+    let flags = file.flags(tid);
+    if flags.contains(OFlags::NONBLOCK)
+        || recv_flags(syscall) & (libc::MSG_DONTWAIT | libc::MSG_ERRQUEUE | libc::MSG_OOB) != 0
     {
-        let [_, buffer, length, ..] = syscall.args();
-        return supervisor.fill_with_random(tid, buffer, length);
+        // A loop of such reads has to let packets and time pass.
+        return supervisor
+            .clock
+            .count_empty_polls(1)
+            .map(|until| Ok(Throttle { until, result: failure(Errno::AGAIN) }));
     }
-    if recv_flags(syscall) & libc::MSG_DONTWAIT != 0 {
-        return supervisor.read_without_blocking(tid, syscall);
+    let buffers = supervisor.check_read_args(tid, syscall).ok()?.buffers;
+    if flags & OFlags::ACCMODE == OFlags::WRONLY || is_plain_read(syscall) && Iovec::total_length(&buffers) == 0 {
+        return None;
     }
-    let kind = metadata.map(|file| file.file_type());
-    if kind.is_none_or(|kind| kind.is_file() || kind.is_char_device() || kind.is_dir()) {
+    let deadline = supervisor.socket_deadline(&file, Timeout::Recv);
+    Some(Ok(Block(supervisor.watch(tid, vec![(file, PollFlags::IN)]), deadline)))
+}
+
+fn waits_for_all(tid: Tid, syscall: &Registers, file: &Descriptor) -> bool {
+    recv_flags(syscall) & (libc::MSG_WAITALL | libc::MSG_DONTWAIT) == libc::MSG_WAITALL
+        && syscall.number() != libc::SYS_recvmmsg
+        && file.dup.as_ref().is_some_and(|dup| socket_type(dup) == Ok(SocketType::STREAM))
+        && !file.flags(tid).contains(OFlags::NONBLOCK)
+}
+
+/// A blocking read from a stream with `MSG_WAITALL`.
+fn read_all(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: Rc<Descriptor>) -> Handled {
+    let buffers = supervisor.check_read_args(tid, syscall)?.buffers;
+    let (total, deadline) = (Iovec::total_length(&buffers), supervisor.socket_deadline(&file, Timeout::Recv));
+    if recv_flags(syscall) & libc::MSG_PEEK == 0 {
+        let (rest, interests) = (supervisor.rest_of(tid, syscall, &buffers), vec![(file, PollFlags::IN)]);
+        return supervisor.attempt_transfer(tid, Transfer { rest, interests, total, deadline });
+    }
+    let has_all = file.dup.as_ref().is_none_or(|dup| ioctl_fionread(dup).is_ok_and(|bytes| bytes >= total));
+    if has_all || supervisor.is_ready(tid, &file, PollFlags::RDHUP) == Some(true) {
         return Ok(PassThrough);
     }
-    let Some(dup) = supervisor.pollable_dup(tid, fd) else {
-        // Let the thread itself poll the fd first.
-        let pollfd = supervisor.write_scratch(tid, &Pollfd { fd: fd.0, events: libc::POLLIN, revents: 0 }.to_bytes());
-        return Ok(Rewrite(syscall.replaced_by(libc::SYS_poll, [pollfd, 1, 0, 0, 0, 0]), OnExit::ReadIfReady));
-    };
-    if fcntl_getfl(&dup).is_ok_and(|flags| flags.contains(OFlags::NONBLOCK)) || is_readable(&dup) {
-        return supervisor.read_without_blocking(tid, syscall);
-    }
-    // `SO_RCVTIMEO`.
-    let timeout = socket_timeout(&dup, Timeout::Recv).ok().flatten();
-    let timeout = timeout.map(|timeout| u64::try_from(timeout.as_nanos()).unwrap_or(Nanoseconds::MAX / 2));
-    let deadline = timeout.map(|timeout| supervisor.clock.now() + timeout);
-    block(supervisor, tid, syscall, supervisor.readable(dup), deadline)
-}
-
-/// Blocks a read, unless the kernel will reject its arguments at once.
-fn block(
-    supervisor: &Supervisor,
-    tid: Tid,
-    syscall: &Registers,
-    reason: WaitReason,
-    deadline: Option<Nanoseconds>,
-) -> Handled {
-    Ok(if supervisor.check_read_args(tid, syscall).is_ok() { Block(reason, deadline) } else { PassThrough })
-}
-
-/// `close`, `dup2` and `dup3` on fd 0.
-pub fn replace_stdin(supervisor: &mut Supervisor, tid: Tid, _: &Registers) -> Handled {
-    supervisor.tasks.process_of_mut(tid).has_node_stdin = None;
-    Ok(PassThrough)
+    Ok(Block(supervisor.watch(tid, vec![(file, PollFlags::IN | PollFlags::RDHUP)]), deadline))
 }
 
 impl Supervisor {
-    /// Returns whether fd 0 of a thread is the pipe that the supervisor feeds.
-    pub fn has_node_stdin(&mut self, tid: Tid) -> bool {
-        let pid = self.tasks[tid].pid;
-        *self.tasks[pid].has_node_stdin.get_or_insert_with(|| {
-            fs::metadata(format!("/proc/{pid}/fd/0")).is_ok_and(|file| self.streams.is_stdin(&file))
-        })
-    }
-
-    /// Returns a duplicate of an fd, if polling that tells whether the thread would block.
-    pub fn pollable_dup(&self, tid: Tid, fd: Fd) -> Option<OwnedFd> {
-        Some(self.tasks.process_of(tid)).filter(|process| !process.has_signalfd)?.dup_fd(fd)
-    }
-
-    /// Returns the cause for waiting on an fd that has just been found empty.
-    pub fn readable(&self, dup: OwnedFd) -> WaitReason {
-        WaitReason::Readable { dup: Rc::new(dup), seen: self.generation }
-    }
-
     /// Checks the pointers that Linux checks before it waits for data, or consumes any.
     pub fn check_read_args(&self, tid: Tid, syscall: &Registers) -> Result<ReadArgs, Errno> {
         let (memory, [_, pointer, count, _, timeout, _]) = (self.memory(tid), syscall.args());
@@ -136,7 +136,7 @@ impl Supervisor {
                 access_ok(pointer)?;
                 (vec![Iovec { iov_base: pointer, iov_len: count }], NULL)
             }
-            libc::SYS_readv => (memory.read_iovecs(pointer, count)?, NULL),
+            libc::SYS_readv | libc::SYS_preadv2 => (memory.read_iovecs(pointer, count)?, NULL),
             libc::SYS_recvmsg | libc::SYS_recvmmsg => {
                 let message: Msghdr = memory.read(pointer)?;
                 (memory.read_message_iovecs(&message)?, message.msg_name)
@@ -146,25 +146,13 @@ impl Supervisor {
         Ok(ReadArgs { buffers, msg_name })
     }
 
-    /// Lets a read or accept proceed that will not block. On an IP socket it has to be rewritten,
-    /// since the kernel does not know the peer's address.
-    pub fn read_without_blocking(&mut self, tid: Tid, syscall: &Registers) -> Handled {
-        if is_accept(syscall) { Ok(self.accept(tid, syscall)) } else { self.receive_datagram(tid, syscall) }
-    }
-
-    /// Continues a read after the `poll` that was made in its place.
-    pub fn read_if_ready(&mut self, tid: Tid, syscall: Registers, ready_fds: i64) -> Option<Resume> {
-        if ready_fds == 0 && self.is_blocking(tid, syscall.fd()) && self.check_read_args(tid, &syscall).is_ok() {
-            self.block_for_retry(tid, syscall);
-            return None;
+    /// Lets a read or accept proceed that will not block. Some have results that must be translated.
+    fn read_without_blocking(&mut self, tid: Tid, syscall: &Registers, file: &Descriptor) -> Handled {
+        match file.kind {
+            FileKind::Socket { .. } => self.route_receive(tid, syscall),
+            FileKind::Signalfd => self.read_signalfd(tid, syscall),
+            FileKind::Notifier => self.check_timerfd_cancelled(tid, file).map(|()| PassThrough),
+            _ => Ok(PassThrough),
         }
-        self.tasks[tid].read_is_ready = true;
-        Some(Resume::WithRegisters(syscall.rewound()))
-    }
-
-    /// Returns whether an fd is open, and lacks `O_NONBLOCK`.
-    fn is_blocking(&self, tid: Tid, fd: Fd) -> bool {
-        let flags = fdinfo_field(self.tasks[tid].pid, fd, "flags:");
-        flags.and_then(|flags| i32::from_str_radix(&flags, 8).ok()).is_some_and(|flags| flags & libc::O_NONBLOCK == 0)
     }
 }

@@ -5,32 +5,37 @@
 //! the kernel delivers the signal on the way. No signal reaches a process outside the node.
 
 use std::io;
+use std::mem::offset_of;
 
 use nix::libc;
 use nix::sys::{ptrace, signal};
 use nix::unistd::getpgid;
 use rustix::io::Errno;
 
-use crate::abi::{Address, NULL, Siginfo, SiginfoHead, Timespec, field_address};
+use crate::abi::{Address, Iovec, NULL, Plain as _, Siginfo, SiginfoHead, Timespec, field_address};
+use crate::action::SyscallAction::{AwaitExit, Block, PassThrough, Return};
+use crate::action::{Handled, Resume, execute, on_success, rewrite};
 use crate::ids::{Pid, Tid, VirtualPid};
+use crate::memory::UserMemory;
 use crate::process::{fdinfo_field, has_handler};
 use crate::registers::{AfterHandler, Registers, failure};
+use crate::run_queue::STOP_COST;
 use crate::state::Supervisor;
-use crate::thread::SyscallAction::{self, PassThrough, Return, Rewrite};
-use crate::thread::{Handled, OnExit, Resume, Thread, Wait, WaitReason};
-use crate::tracing::{Signal, blocked_signals};
+use crate::tracing::{Signal, blocked_signals, pending_signals};
+use crate::wait::{Channel, Stop, Wait, WaitReason};
 
 /// The values of `si_code` for which the kernel sets `si_pid`. For `SIGCHLD` it always does, and
 /// with `sigqueue` the program sets it.
 const CODES_WITH_PID: [i32; 3] = [libc::SI_USER, libc::SI_TKILL, libc::SI_MESGQ];
 
-// The requests, besides `F_SETOWN`, that choose who gets `SIGIO` for an fd.
-pub const F_SETOWN_EX: u64 = 15;
-pub const FIOSETOWN: u64 = 0x8901;
-pub const SIOCSPGRP: u64 = 0x8902;
-
 /// The syscalls that fail with `EINTR` after a handler has run, even with `SA_RESTART`.
-const NEVER_RESTARTED: [i64; 8] = [
+const NEVER_RESTARTED: [i64; 14] = [
+    libc::SYS_rt_sigsuspend,
+    libc::SYS_io_getevents,
+    libc::SYS_semop,
+    libc::SYS_semtimedop,
+    libc::SYS_msgsnd,
+    libc::SYS_msgrcv,
     libc::SYS_pause,
     libc::SYS_poll,
     libc::SYS_ppoll,
@@ -52,7 +57,11 @@ pub fn kill(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
     let (recipients, real_target) = match VirtualPid::from_arg(target) {
         VirtualPid(0) => group(getpgid(Some(tasks[tid].pid)).map_err(|_| Errno::SRCH)?),
         VirtualPid(-1) => signal_all_but_first(supervisor, tid, signal)?,
-        VirtualPid(id @ ..0) => group(tasks.real_pid(VirtualPid(id.saturating_neg())).ok_or(Errno::SRCH)?),
+        VirtualPid(id @ ..0) => group(tasks.real_group(VirtualPid(id.saturating_neg())).ok_or(Errno::SRCH)?),
+        // They exist, since they are parents, but they belong to no program.
+        VirtualPid::INIT | VirtualPid::SUPERVISOR => {
+            return if signal == Signal::NONE { Ok(Return(0)) } else { Err(Errno::PERM) };
+        }
         pid => tasks.real_pid(pid).map(|pid| (vec![pid], pid)).ok_or(Errno::SRCH)?,
     };
     if !recipients.iter().any(|pid| tasks.is_alive(*pid)) {
@@ -68,7 +77,7 @@ pub fn kill(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
         rewritten = syscall.replaced_by(libc::SYS_tgkill, [0, 0, number, 0, 0, 0]);
         rewritten = rewritten.with_pid(0, pid).with_pid(1, thread.as_pid());
     }
-    Ok(supervisor.send_signal(tid, rewritten, &recipients, signal))
+    supervisor.send_signal(tid, rewritten, &recipients, signal)
 }
 
 /// Emulates `kill(-1)`, which in the kernel would reach all processes of the user. Returns the
@@ -101,47 +110,61 @@ pub fn tgkill(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     let rewritten = syscall.with_pid(0, pid).with_pid(tid_index, target.as_pid());
     if signal == Signal::SIGKILL && pid != supervisor.tasks[tid].pid {
         supervisor.release_robust_futexes_of(pid);
-        return Ok(Rewrite(rewritten, OnExit::AwaitExit(vec![pid])));
+        return kill_and_await(rewritten, vec![pid]);
     }
     if signal != Signal::NONE {
-        supervisor.interrupt(target);
+        if !supervisor.temporary_sigmask(target).is_some_and(|mask| signal.is_in(mask)) {
+            supervisor.interrupt(target);
+        }
+        supervisor.tasks.waiters.notify(&Channel::Signals(pid));
         supervisor.end_group_stop(pid, signal);
     }
-    Ok(Rewrite(rewritten, OnExit::RestoreArgs))
+    rewrite(rewritten)
+}
+
+fn kill_and_await(kill: Registers, killed: Vec<Pid>) -> Handled {
+    execute(kill, |_, result| Ok(if result < 0 { PassThrough } else { AwaitExit(killed) }))
+}
+
+/// For timers, faults and `SIGIO`, another member of the union is in the place of `si_pid`.
+fn has_real_pid(signal: i32, code: i32) -> bool {
+    CODES_WITH_PID.contains(&code) || signal == libc::SIGCHLD
 }
 
 pub fn pidfd_send_signal(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [_, signal, info, ..] = syscall.args();
     supervisor.memory(tid).read_optional::<Siginfo>(info)?;
-    let pid = fdinfo_field(tid.as_pid(), syscall.fd(), "Pid:").and_then(|pid| pid.parse().ok()).map(Pid::from_raw);
-    let pid = pid.filter(|pid| supervisor.tasks.is_alive(*pid)).ok_or(Errno::SRCH)?;
-    Ok(supervisor.send_signal(tid, *syscall, &[pid], Signal(signal as i32)))
+    let pid = fdinfo_field(tid.as_pid(), syscall.fd(), "Pid:").and_then(|pid| pid.parse().ok()).ok_or(Errno::BADF)?;
+    let pid = Some(Pid::from_raw(pid)).filter(|pid| supervisor.tasks.is_alive(*pid)).ok_or(Errno::SRCH)?;
+    supervisor.send_signal(tid, *syscall, &[pid], Signal(signal as i32))
 }
 
 /// `signalfd` and `signalfd4`.
 pub fn signalfd(supervisor: &mut Supervisor, tid: Tid, _: &Registers) -> Handled {
-    supervisor.tasks.process_of_mut(tid).has_signalfd = true;
+    supervisor.note_signalfd(tid);
     Ok(PassThrough)
 }
 
-/// Translates the pid of `F_SETOWN`. The requests that pass it in memory are not supported.
-pub fn set_owner(supervisor: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
-    let [_, request, owner, ..] = syscall.args();
-    if syscall.number() != libc::SYS_fcntl || request != libc::F_SETOWN as u64 {
-        return Err(Errno::INVAL);
-    }
-    match VirtualPid::from_arg(owner) {
-        VirtualPid(0) => Ok(PassThrough),
-        owner => {
-            let owner = supervisor.tasks.real_pid_or_group(owner).ok_or(Errno::SRCH)?;
-            Ok(Rewrite(syscall.with_pid(2, owner), OnExit::RestoreArgs))
-        }
-    }
+pub fn sigsuspend(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    supervisor.memory(tid).read::<u64>(syscall.args()[0])?;
+    supervisor.check_temporary_sigmask(tid, syscall)?.unwrap_or(Ok(Block(WaitReason::Sleep, None)))
+}
+
+/// Returns the address of the signal mask that a syscall sets while it waits, or null, and its size.
+fn sigmask_argument(memory: UserMemory<'_>, syscall: &Registers) -> Result<[u64; 2], Errno> {
+    let args = syscall.args();
+    Ok(match syscall.number() {
+        libc::SYS_rt_sigsuspend => [args[0], args[1]],
+        libc::SYS_ppoll => [args[3], args[4]],
+        libc::SYS_epoll_pwait => [args[4], args[5]],
+        libc::SYS_pselect6 => memory.read_optional(args[5])?.unwrap_or_default(),
+        _ => [NULL, 0],
+    })
 }
 
 impl Supervisor {
     /// Lets the kernel execute `rewritten`, which signals `recipients`, and prepares them for it.
-    fn send_signal(&mut self, sender: Tid, rewritten: Registers, recipients: &[Pid], signal: Signal) -> SyscallAction {
+    fn send_signal(&mut self, sender: Tid, rewritten: Registers, recipients: &[Pid], signal: Signal) -> Handled {
         let sender = self.tasks[sender].pid;
         self.note_termination_request(sender, recipients, signal);
         let killed: Vec<_> =
@@ -151,7 +174,7 @@ impl Supervisor {
             recipients.iter().for_each(|pid| self.interrupt_process(*pid, signal));
             recipients.iter().for_each(|pid| self.end_group_stop(*pid, signal));
         }
-        Rewrite(rewritten, OnExit::AwaitExit(killed))
+        kill_and_await(rewritten, killed)
     }
 
     /// Wakes the thread that will handle a signal to a process.
@@ -159,6 +182,7 @@ impl Supervisor {
         if let Some(tid) = self.recipient_thread(pid, signal) {
             self.interrupt(tid);
         }
+        self.tasks.waiters.notify(&Channel::Signals(pid));
     }
 
     /// Lets the parent of a process notice the `SIGCHLD` that the kernel has sent it.
@@ -170,41 +194,71 @@ impl Supervisor {
 
     /// Wakes a thread, if it is blocked, so that the kernel can deliver a pending signal.
     pub fn interrupt(&mut self, tid: Tid) {
-        let Some(wait) = self.tasks.thread(tid).and_then(Thread::wait).cloned() else { return };
+        let Some(wait) = self.tasks.wait(tid) else { return };
         match wait.reason {
             // These are uninterruptible.
             WaitReason::Vfork { .. } | WaitReason::GroupStop => {}
-            WaitReason::Throttled => self.wake(tid, wait.timeout_result),
-            WaitReason::Writable { written: written @ 1.., .. } => self.wake(tid, written.cast_signed()),
-            _ => self.restart(tid, wait),
+            WaitReason::Throttled { result, .. } => self.wake(tid, result),
+            _ => self.restart(tid),
         }
     }
 
     /// Returns the oldest thread of a process that does not block a signal.
-    fn recipient_thread(&self, pid: Pid, signal: Signal) -> Option<Tid> {
+    pub fn recipient_thread(&self, pid: Pid, signal: Signal) -> Option<Tid> {
         let sigmask = |tid: Tid| self.temporary_sigmask(tid).unwrap_or_else(|| blocked_signals(tid));
         self.tasks.threads_of(pid).into_iter().find(|tid| !signal.is_in(sigmask(*tid)))
     }
 
     /// Returns the signal mask that is an argument of the syscall in which a thread is blocked.
     fn temporary_sigmask(&self, tid: Tid) -> Option<u64> {
-        let (memory, syscall) = (self.memory(tid), self.tasks[tid].wait()?.syscall);
-        let address = match syscall.number() {
-            libc::SYS_epoll_pwait => syscall.args()[4],
-            libc::SYS_ppoll => syscall.args()[3],
-            // This argument points to a struct that starts with the pointer.
-            libc::SYS_pselect6 => memory.read_optional(syscall.args()[5]).ok()??,
-            _ => NULL,
-        };
-        memory.read_optional(address).ok()?
+        let [address, _] = sigmask_argument(self.memory(tid), &self.tasks.wait(tid)?.syscall).ok()?;
+        self.memory(tid).read_optional(address).ok()?
+    }
+
+    /// Checks the signal mask that a syscall sets while it waits. If that unblocks a pending signal,
+    /// returns the action by which the kernel delivers it, for a syscall that would otherwise wait.
+    pub fn check_temporary_sigmask(&self, tid: Tid, syscall: &Registers) -> Result<Option<Handled>, Errno> {
+        let [address, size] = sigmask_argument(self.memory(tid), syscall)?;
+        if address != NULL && size != size_of::<u64>() as u64 {
+            return Err(Errno::INVAL);
+        }
+        let mask = self.memory(tid).read_optional::<u64>(address)?.filter(|mask| pending_signals(tid) & !mask != 0);
+        Ok(mask.map(|_| rewrite(syscall.replaced_by(libc::SYS_rt_sigsuspend, [address, size, 0, 0, 0, 0]))))
+    }
+
+    /// Lets the read of a signalfd proceed, and translates the pids in its `signalfd_siginfo`s.
+    pub fn read_signalfd(&self, tid: Tid, syscall: &Registers) -> Handled {
+        const INFO_BYTES: usize = size_of::<libc::signalfd_siginfo>();
+        let buffers = self.check_read_args(tid, syscall)?.buffers;
+        on_success(*syscall, move |supervisor, length| {
+            let filled: Vec<_> =
+                buffers.iter().map(|it| Iovec { iov_len: it.iov_len.min(length.cast_unsigned()), ..*it }).collect();
+            let mut bytes = supervisor.memory(tid).gather(&filled)?;
+            bytes.truncate(length as usize);
+            for info in bytes.chunks_exact_mut(INFO_BYTES) {
+                let [signal, _, code, pid] = <[i32; 4]>::decode(info);
+                let pid =
+                    if has_real_pid(signal, code) { supervisor.tasks.virtual_pid(Pid::from_raw(pid)).0 } else { pid };
+                info[offset_of!(libc::signalfd_siginfo, ssi_pid)..][..size_of::<i32>()]
+                    .copy_from_slice(&pid.to_le_bytes());
+                // The real CPU times of a child.
+                info[offset_of!(libc::signalfd_siginfo, ssi_utime)..offset_of!(libc::signalfd_siginfo, ssi_addr)]
+                    .fill(0);
+            }
+            supervisor.memory(tid).scatter(&buffers, &bytes);
+            Ok(length)
+        })
     }
 
     /// Blocks a thread that has entered a group-stop, and makes its siblings follow.
     fn on_group_stop(&mut self, tid: Tid) -> io::Result<()> {
-        self.block(tid, Registers::of(tid)?, WaitReason::GroupStop);
+        // The thread may be about to restart a syscall, and has to remember its deadline.
+        let interrupted = self.tasks[tid].interrupted.take();
+        self.block(tid, Registers::of(tid)?, Stop::SyscallExit, (WaitReason::GroupStop, None));
+        self.tasks[tid].interrupted = interrupted;
         let pid = self.tasks[tid].pid;
         let mut others = self.tasks.threads_of(pid);
-        others.retain(|tid| !matches!(self.tasks[*tid].wait(), Some(Wait { reason: WaitReason::GroupStop, .. })));
+        others.retain(|tid| !self.is_in_group_stop(*tid));
         // The kernel notifies the parent when the last thread has stopped.
         if others.is_empty() {
             self.notify_parent(pid);
@@ -214,17 +268,21 @@ impl Supervisor {
     }
 
     /// Resumes the stopped threads of a process, if `signal` is `SIGCONT`.
-    fn end_group_stop(&mut self, pid: Pid, signal: Signal) {
-        for tid in self.tasks.blocked_on(|reason| signal == Signal::SIGCONT && matches!(reason, WaitReason::GroupStop))
-        {
-            if self.tasks[tid].pid == pid {
-                self.make_runnable(tid, Resume::Continue);
-            }
+    pub fn end_group_stop(&mut self, pid: Pid, signal: Signal) {
+        if signal == Signal::SIGCONT {
+            let mut stopped = self.tasks.threads_of(pid);
+            stopped.retain(|tid| self.is_in_group_stop(*tid));
+            stopped.into_iter().for_each(|tid| self.make_runnable(tid, Resume::Continue));
         }
+    }
+
+    fn is_in_group_stop(&self, tid: Tid) -> bool {
+        matches!(self.tasks.wait(tid), Some(Wait { reason: WaitReason::GroupStop, .. }))
     }
 
     /// Handles a signal-delivery-stop or a group-stop.
     pub fn on_signal(&mut self, tid: Tid, signal: Signal) -> io::Result<Option<Resume>> {
+        self.count_stop(tid, STOP_COST);
         // Only a group-stop has no `siginfo`: see ptrace(2).
         if signal.may_stop_process() && ptrace::getsiginfo(tid.as_pid()).is_err() {
             return self.on_group_stop(tid).map(|()| None);
@@ -250,9 +308,21 @@ impl Supervisor {
     /// then chooses between `EINTR` and a restart, as it would without the supervisor.
     fn mark_syscall_interrupted(&mut self, tid: Tid, signal: Signal) -> io::Result<()> {
         let Some(wait) = self.tasks[tid].interrupted.take() else { return Ok(()) };
-        if !Registers::of(tid)?.has_same_rip_and_rsp(&wait.syscall.rewound()) {
+        let registers = Registers::of(tid)?;
+        if !registers.has_same_rip_and_rsp(&wait.syscall.rewound()) {
+            // If the kernel has interrupted the syscall itself, it may restart it.
+            self.tasks[tid].interrupted = registers.was_interrupted().then_some(wait);
             return Ok(());
         }
+        if wait.transferred > 0 {
+            // Only a handler ends a transfer early.
+            if has_handler(self.tasks[tid].pid, signal) {
+                return Ok(wait.syscall.returning(wait.transferred.cast_signed()).store(tid)?);
+            }
+            self.tasks[tid].interrupted = Some(wait);
+            return Ok(());
+        }
+        self.update_select_timeout(tid, &wait.syscall, wait.deadline);
         // Without a handler the signal would not have ended the sleep.
         if let Err(errno) = self.write_remaining_sleep(tid, &wait)
             && has_handler(self.tasks[tid].pid, signal)
@@ -292,6 +362,10 @@ impl Supervisor {
         if self.memory(tid).read::<SiginfoHead>(info).is_ok_and(|info| info.si_signo == signal.0) {
             // Without a syscall to fail, a fault has no one to go to. It must not end the supervisor.
             let _ = self.translate_si_pid(tid, info);
+            if signal == Signal::SIGCHLD {
+                // These are the real CPU times of the child.
+                let _ = self.memory(tid).write(field_address!(info, Siginfo, rest), &[0_u64; 2]);
+            }
         }
         Ok(())
     }
@@ -301,8 +375,7 @@ impl Supervisor {
         let memory = self.memory(tid);
         let info: SiginfoHead = memory.read(address)?;
         let sender = Pid::from_raw(info.si_pid);
-        // For timers, faults and `SIGIO`, another member of the union is in its place.
-        if CODES_WITH_PID.contains(&info.si_code) || info.si_signo == libc::SIGCHLD {
+        if has_real_pid(info.si_signo, info.si_code) {
             memory.write(field_address!(address, SiginfoHead, si_pid), &self.tasks.virtual_pid(sender).0)?;
         }
         Ok(sender)

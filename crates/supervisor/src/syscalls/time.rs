@@ -3,21 +3,36 @@
 use nix::libc;
 use rustix::io::Errno;
 
-use crate::abi::{Address, Plain as _, Rusage, Sysinfo, Timespec, Timeval, Timezone, Tms};
+use crate::abi::{Address, NULL, Plain as _, Rusage, Timespec, Timeval, Timezone, Tms};
+use crate::action::Handled;
+use crate::action::SyscallAction::{self, Block, Return, Throttle};
 use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::thread::SyscallAction::{self, Block, Return, Rewrite, Throttle};
-use crate::thread::{Handled, OnExit, WaitReason};
 use crate::time::{CLOCK_TICK, ClockId, Nanoseconds, SECOND};
+use crate::wait::WaitReason;
 
 pub fn clock_gettime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [clock, result, ..] = syscall.args();
+    let cpu_clock = supervisor.cpu_clock(tid, ClockId::from_arg(clock))?;
     let pause = supervisor.count_clock_read(tid);
     let extra = supervisor.tasks.process_of(tid).vdso_clock.extra_nanoseconds();
-    let time = supervisor.clock.read(ClockId::from_arg(clock)).saturating_add(extra);
+    let time = match cpu_clock {
+        Some(cpu_clock) => {
+            // Programs divide by the difference between two reads.
+            supervisor.charge_cpu_time(tid, 1);
+            supervisor.cpu_time(cpu_clock)
+        }
+        None => supervisor.clock.read(ClockId::from_arg(clock)).saturating_add(extra),
+    };
     supervisor.memory(tid).write(result, &Timespec::from_nanoseconds(time))?;
     Ok(return_after(pause, 0))
+}
+
+pub fn clock_getres(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [clock, result, ..] = syscall.args();
+    supervisor.cpu_clock(tid, ClockId::from_arg(clock))?;
+    supervisor.memory(tid).write_optional(result, &Timespec::from_nanoseconds(1)).map(|()| Return(0))
 }
 
 pub fn gettimeofday(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
@@ -40,20 +55,24 @@ fn return_after(pause: Option<Nanoseconds>, result: i64) -> SyscallAction {
 }
 
 pub fn times(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    supervisor.memory(tid).write_optional(syscall.args()[0], &Tms::zeroed())?;
-    Ok(Return((supervisor.clock.now() / CLOCK_TICK).cast_signed()))
+    let process = supervisor.tasks.process_of(tid);
+    let [tms_utime, tms_cutime] =
+        [process.cpu_time, process.children_cpu_time].map(|time| (time / CLOCK_TICK).cast_signed());
+    supervisor.memory(tid).write_optional(syscall.args()[0], &Tms { tms_utime, tms_cutime, ..Tms::zeroed() })?;
+    Ok(return_after(supervisor.clock.count_empty_polls(1), (supervisor.clock.now() / CLOCK_TICK).cast_signed()))
 }
 
-/// All virtual time counts as user time. The other figures are not deterministic, so they are 0.
+/// All CPU time counts as user time. The other figures are not deterministic, so they are 0.
 pub fn getrusage(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let usage = Rusage { ru_utime: Timeval::from_nanoseconds(supervisor.clock.now()), ..Rusage::zeroed() };
-    supervisor.memory(tid).write(syscall.args()[1], &usage)?;
-    Ok(Return(0))
-}
-
-pub fn sysinfo(supervisor: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
-    let uptime_seconds = supervisor.clock.read(ClockId::MONOTONIC) / SECOND;
-    Ok(Rewrite(*syscall, OnExit::SanitizeSysinfo { uptime_seconds }))
+    let [who, result, ..] = syscall.args();
+    let time = match who as i32 {
+        libc::RUSAGE_SELF => supervisor.tasks.process_of(tid).cpu_time,
+        libc::RUSAGE_CHILDREN => supervisor.tasks.process_of(tid).children_cpu_time,
+        libc::RUSAGE_THREAD => supervisor.tasks[tid].cpu_time,
+        _ => return Err(Errno::INVAL),
+    };
+    supervisor.memory(tid).write(result, &Rusage { ru_utime: Timeval::from_nanoseconds(time), ..Rusage::zeroed() })?;
+    Ok(return_after(supervisor.clock.count_empty_polls(1), 0))
 }
 
 pub fn nanosleep(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
@@ -63,6 +82,9 @@ pub fn nanosleep(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> 
 
 pub fn clock_nanosleep(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [clock, flags, time, ..] = syscall.args();
+    if supervisor.cpu_clock(tid, ClockId::from_arg(clock))?.is_some() {
+        return Err(Errno::OPNOTSUPP);
+    }
     let time = read_sleep_time(supervisor, tid, time)?;
     let deadline = match flags & libc::TIMER_ABSTIME as u64 {
         0 => supervisor.clock.deadline_after(time),
@@ -107,26 +129,8 @@ impl Supervisor {
         pause
     }
 
-    /// Replaces the figures of a successful `sysinfo` that depend on the host's load.
-    pub fn sanitize_sysinfo(&self, tid: Tid, syscall: &Registers, uptime: u64) {
-        const FREE_BYTES: u64 = 1 << 30;
-        let (memory, address) = (&self.tasks.process_of(tid).memory, syscall.args()[0]);
-        let Some(real) = memory.peek::<Sysinfo>(address) else { return };
-        let masked = Sysinfo {
-            uptime,
-            loads: [0; 3],
-            freeram: FREE_BYTES,
-            sharedram: 0,
-            bufferram: 0,
-            freeswap: 0,
-            procs: 1,
-            ..real
-        };
-        memory.poke(address, &masked);
-    }
-
     /// Reads a relative timeout, which may be null, and returns its deadline.
     pub fn read_deadline(&self, tid: Tid, timeout: Address) -> Result<Option<Nanoseconds>, Errno> {
-        Ok(self.memory(tid).read_optional(timeout)?.map(|timeout| self.clock.deadline_after(timeout)))
+        (timeout != NULL).then(|| Ok(self.clock.deadline_after(read_sleep_time(self, tid, timeout)?))).transpose()
     }
 }

@@ -4,7 +4,7 @@
 //! A timer's signal is sent as `SIGSTOP`, which no program can block or ignore. At the resulting
 //! ptrace stop, it is exchanged for the right signal and `siginfo`.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Read as _, Write as _};
 
 use nix::libc;
@@ -12,16 +12,19 @@ use nix::sys::signal;
 use rustix::io::Errno;
 
 use crate::abi::{Itimerspec, Itimerval, Plain as _, Sigevent, Siginfo, Timespec, Timeval};
+use crate::action::SyscallAction::{Return, Unsupported};
+use crate::action::{Handled, on_success};
+use crate::cpu_time::CpuClock;
+use crate::descriptors::{Descriptor, open_fds};
 use crate::ids::{Fd, Pid, Tid, VirtualPid};
 use crate::process::fdinfo_field;
+use crate::readiness::is_readable;
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::streams::is_readable;
-use crate::thread::SyscallAction::{Return, Rewrite, Unsupported};
-use crate::thread::{Handled, OnExit};
 use crate::time::{ClockId, SECOND};
 use crate::timers::{EventfdId, OnClockJump, PosixTimer, Setting, Target, Timer, TimerId};
 use crate::tracing::{Signal, set_siginfo};
+use crate::wait::Channel;
 
 pub fn alarm(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let target = Target::Signal(supervisor.tasks[tid].pid, TimerId::ITIMER, Signal::SIGALRM);
@@ -30,19 +33,21 @@ pub fn alarm(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
     Ok(Return(old.value.div_ceil(SECOND).cast_signed()))
 }
 
-/// All virtual time counts as CPU time, so the three kinds of interval timer run alike.
 pub fn setitimer(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [which, new, old_address, ..] = syscall.args();
     let new = supervisor.memory(tid).read_optional(new)?.unwrap_or_else(Itimerval::zeroed);
     let setting = Setting { value: new.it_value.to_nanoseconds(), interval: new.it_interval.to_nanoseconds() };
-    let old = supervisor.set_timer(itimer(supervisor, tid, which)?, setting, OnClockJump::Ignore, None);
+    let old = match itimer(supervisor, tid, which)? {
+        target if which as i32 == libc::ITIMER_REAL => supervisor.set_timer(target, setting, OnClockJump::Ignore, None),
+        target => supervisor.set_cpu_timer(target, CpuClock::Process(supervisor.tasks[tid].pid), setting),
+    };
     supervisor.memory(tid).write_optional(old_address, &itimerval_of(old))?;
     Ok(Return(0))
 }
 
 pub fn getitimer(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [which, result, ..] = syscall.args();
-    let setting = supervisor.timers.setting(itimer(supervisor, tid, which)?, supervisor.clock.now());
+    let setting = supervisor.timer_setting(itimer(supervisor, tid, which)?);
     supervisor.memory(tid).write(result, &itimerval_of(setting))?;
     Ok(Return(0))
 }
@@ -61,6 +66,7 @@ fn itimer(supervisor: &Supervisor, tid: Tid, which: u64) -> Result<Target, Errno
 pub fn timer_create(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [clock, event, result, ..] = syscall.args();
     let (memory, id, clock) = (supervisor.memory(tid), supervisor.timers.next_id(), ClockId::from_arg(clock));
+    supervisor.cpu_clock(tid, clock)?;
     let timer = match memory.read_optional::<Sigevent>(event)? {
         None => PosixTimer { clock, signal: Signal::SIGALRM, value: id.0 as u64, thread: None },
         Some(event) => PosixTimer {
@@ -85,33 +91,53 @@ fn posix_timer(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Result
 
 pub fn timer_settime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [_, flags, new, old_address, ..] = syscall.args();
-    let new = supervisor.memory(tid).read_optional(new)?.ok_or(Errno::INVAL)?;
+    let new: Itimerspec = supervisor.memory(tid).read_optional(new)?.ok_or(Errno::INVAL)?;
     let (target, clock) = posix_timer(supervisor, tid, syscall)?;
     let absolute = (flags & libc::TIMER_ABSTIME as u64 != 0).then_some(clock);
     let on_clock_jump =
         if absolute.is_some_and(ClockId::is_realtime) { OnClockJump::KeepDate } else { OnClockJump::Ignore };
-    let old = supervisor.set_timer(target, setting_of(supervisor, new, absolute), on_clock_jump, None);
+    let old = match supervisor.cpu_clock(tid, clock)? {
+        Some(clock) => {
+            let used = absolute.map_or(0, |_| supervisor.cpu_time(clock));
+            let value =
+                Some(new.it_value.to_nanoseconds()).filter(|value| *value > 0).map(|it| it.saturating_sub(used).max(1));
+            supervisor.set_cpu_timer(
+                target,
+                clock,
+                Setting { value: value.unwrap_or(0), interval: new.it_interval.to_nanoseconds() },
+            )
+        }
+        None => supervisor.set_timer(target, setting_of(supervisor, new, absolute), on_clock_jump, None),
+    };
     supervisor.memory(tid).write_optional(old_address, &itimerspec_of(old))?;
     Ok(Return(0))
 }
 
 pub fn timer_gettime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let (target, _) = posix_timer(supervisor, tid, syscall)?;
-    let setting = supervisor.timers.setting(target, supervisor.clock.now());
-    supervisor.memory(tid).write(syscall.args()[1], &itimerspec_of(setting))?;
+    supervisor.memory(tid).write(syscall.args()[1], &itimerspec_of(supervisor.timer_setting(target)))?;
     Ok(Return(0))
 }
 
 pub fn timer_delete(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let (target, _) = posix_timer(supervisor, tid, syscall)?;
     supervisor.timers.disarm(target);
+    supervisor.disarm_cpu_timers(|other| other == target);
     Ok(Return(0))
 }
 
 /// Creates an eventfd, which takes the same flags and is read in the same way.
-pub fn timerfd_create(_: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
-    let flags = syscall.args()[1];
-    Ok(Rewrite(syscall.replaced_by(libc::SYS_eventfd2, [0, flags, 0, 0, 0, 0]), OnExit::RegisterTimerfd))
+pub fn timerfd_create(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [clock, flags, ..] = syscall.args();
+    if supervisor.cpu_clock(tid, ClockId::from_arg(clock))?.is_some() {
+        return Err(Errno::INVAL);
+    }
+    on_success(syscall.replaced_by(libc::SYS_eventfd2, [0, flags, 0, 0, 0, 0]), move |supervisor, fd| {
+        if let Some(id) = eventfd_id(tid.as_pid(), Fd(fd as i32)) {
+            supervisor.timers.add_timerfd(id, ClockId::from_arg(clock));
+        }
+        Ok(fd)
+    })
 }
 
 pub fn timerfd_settime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
@@ -132,7 +158,12 @@ pub fn timerfd_settime(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
         let _ = eventfd.read(&mut [0; size_of::<u64>()]);
     }
     let setting = setting_of(supervisor, new, absolute);
+    let was_cancelled =
+        supervisor.timers.take_cancelled(id) && on_clock_jump == OnClockJump::Cancel && setting.value > 0;
     let old = supervisor.set_timer(Target::Timerfd(id), setting, on_clock_jump, Some(eventfd));
+    if was_cancelled {
+        return Err(Errno::CANCELED);
+    }
     supervisor.memory(tid).write_optional(old_address, &itimerspec_of(old))?;
     Ok(Return(0))
 }
@@ -196,11 +227,19 @@ impl Supervisor {
         old
     }
 
-    /// Records the clock of the timerfd that `timerfd_create` has returned as `result`.
-    pub fn register_timerfd(&mut self, tid: Tid, syscall: &Registers, result: i64) {
-        if let Some(id) = Fd::from_result(result).and_then(|fd| eventfd_id(tid.as_pid(), fd)) {
-            self.timers.add_timerfd(id, ClockId::from_arg(syscall.args()[0]));
-        }
+    fn timer_setting(&self, target: Target) -> Setting {
+        self.cpu_timer_setting(target).unwrap_or_else(|| self.timers.setting(target, self.clock.now()))
+    }
+
+    /// Fails the read of a timerfd with `ECANCELED` if a jump of the date has cancelled it.
+    pub fn check_timerfd_cancelled(&mut self, tid: Tid, file: &Descriptor) -> Result<(), Errno> {
+        let id = self.timers.has_cancelled().then(|| eventfd_id(tid.as_pid(), file.fd)).flatten();
+        let Some(dup) = file.dup.as_ref().filter(|_| id.is_some_and(|id| self.timers.take_cancelled(id))) else {
+            return Ok(());
+        };
+        // The jump has made it readable.
+        rustix::io::read(dup, &mut [0; size_of::<u64>()])?;
+        Err(Errno::CANCELED)
     }
 
     /// Fires the timer with the earliest deadline.
@@ -208,15 +247,20 @@ impl Supervisor {
         let Some(timer) = self.timers.next() else { return };
         let target = timer.target;
         if let (Target::Timerfd(id), Some(mut eventfd)) = (target, timer.eventfd.as_ref()) {
-            // `close` is not intercepted. An expiration that was never read is the hint to check.
+            // Other fds may refer to a closed one. An expiration that was never read is the hint to check.
             if timer.interval > 0 && is_readable(eventfd) && !self.is_eventfd_open(id) {
                 return self.timers.disarm(target);
             }
             // This fails only if the counter is at its maximum.
             let _ = eventfd.write_all(&1_u64.to_le_bytes());
         }
-        self.generation.advance();
+        self.tasks.waiters.notify(&Channel::Anything);
         self.timers.rearm(target);
+        self.signal_expiry(target);
+    }
+
+    /// Sends the signal of a timer that has expired, if it has one.
+    pub fn signal_expiry(&mut self, target: Target) {
         if let Target::Signal(pid, id, signal) = target
             && signal != Signal::NONE
             && self.tasks.is_alive(pid)
@@ -234,7 +278,12 @@ impl Supervisor {
         self.announce_expired_timers(pid);
         match self.timers.posix_timer(id).and_then(|timer| timer.thread) {
             Some(tid) => self.interrupt(tid),
-            None => self.interrupt_process(pid, signal),
+            // If all threads block the signal, one has to run all the same, to make it pending.
+            None => self
+                .recipient_thread(pid, signal)
+                .or(self.tasks[pid].threads.first().copied())
+                .into_iter()
+                .for_each(|tid| self.interrupt(tid)),
         }
     }
 
@@ -255,15 +304,14 @@ impl Supervisor {
         let (si_code, si_value) =
             self.timers.posix_timer(id).map_or((libc::SI_KERNEL, 0), |timer| (libc::SI_TIMER, timer.value));
         set_siginfo(tid, &Siginfo { si_signo: signal.0, si_code, si_pid: id.0, si_value, ..Siginfo::zeroed() })?;
+        self.tasks.waiters.notify(&Channel::Signals(pid));
         Ok(Some(signal))
     }
 
     /// Returns whether any tracee still has an fd for an eventfd.
     fn is_eventfd_open(&self, id: EventfdId) -> bool {
-        self.tasks.processes().any(|(pid, _)| {
-            let entries = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
-            let mut fds = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok().map(Fd));
-            fds.any(|fd| eventfd_id(pid, fd) == Some(id))
-        })
+        self.tasks
+            .processes()
+            .any(|(pid, _)| open_fds(Tid::leader_of(pid)).into_iter().any(|fd| eventfd_id(pid, fd) == Some(id)))
     }
 }

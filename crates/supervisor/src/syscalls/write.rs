@@ -1,89 +1,154 @@
-//! Completes blocking writes that exceed the room in a pipe or socket.
-//!
-//! Writes are not intercepted. One that blocks is interrupted by the watchdog, and returns a short
-//! count. A program without signal handlers does not expect that, so the supervisor makes the thread
-//! write the rest in further syscalls.
+//! The syscalls that write to an fd. They change the times of a file, and may block on anything else.
 
-use std::io;
 use std::rc::Rc;
 
 use nix::libc;
+use rustix::event::PollFlags;
+use rustix::fs::OFlags;
+use rustix::io::Errno;
+use rustix::net::sockopt::Timeout;
 
-use crate::abi::Iovec;
-use crate::ids::Tid;
+use crate::abi::{Iovec, NULL};
+use crate::action::SyscallAction::{Block, PassThrough, Return};
+use crate::action::{Handled, execute, on_success, rewrite};
+use crate::descriptors::{Descriptor, FileKind};
+use crate::ids::{Fd, Tid};
+use crate::machine::paths::Content;
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::streams::is_writable;
-use crate::thread::{OnExit, Resume, WaitReason};
+use crate::syscalls::sockets::Sending;
+use crate::syscalls::transfer::Transfer;
+use crate::wait::{Channel, WaitReason};
 
-impl Supervisor {
-    /// Returns how much an interrupted write has written; `None` if the thread is not in a write, or
-    /// if that is complete or has failed.
-    pub fn partial_write(&self, tid: Tid, syscall: &Registers) -> Option<u64> {
-        let total = Iovec::total_length(&self.iovecs_of(tid, syscall)?);
-        let written = if syscall.was_interrupted() { 0 } else { u64::try_from(syscall.result()).ok()? };
-        (written < total && (written > 0 || syscall.was_interrupted())).then_some(written)
-    }
-
-    /// Returns the buffers of a write; `None` for another syscall, or for a bad pointer.
-    fn iovecs_of(&self, tid: Tid, syscall: &Registers) -> Option<Vec<Iovec>> {
-        let (memory, [_, pointer, count, ..]) = (self.memory(tid), syscall.args());
-        match syscall.number() {
-            libc::SYS_write | libc::SYS_sendto => Some(vec![Iovec { iov_base: pointer, iov_len: count }]),
-            libc::SYS_writev => memory.read_iovecs(pointer, count).ok(),
-            libc::SYS_sendmsg => memory.read_message_iovecs(&memory.read(pointer).ok()?).ok(),
-            _ => None,
+/// `write`, `pwrite64`, their vectored forms, `sendto`, `sendmsg` and `sendmmsg`.
+pub fn write(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let Ok(file) = supervisor.descriptor(tid, syscall.fd()) else { return Ok(PassThrough) };
+    match &file.kind {
+        FileKind::Regular if syscall.args()[2] != 0 => {
+            supervisor.note_modified(file.inode);
+            Ok(PassThrough)
         }
+        FileKind::Substitute(substitute) if !matches!(substitute.file.content, Content::Random) => Err(Errno::BADF),
+        FileKind::Socket { .. } => match supervisor.route_send(tid, syscall)? {
+            Sending::Done(result) => Ok(Return(result)),
+            Sending::ByKernel(None) => write_to_stream(supervisor, tid, syscall, file, || Ok(PassThrough)),
+            Sending::ByKernel(Some(other)) => write_to_stream(supervisor, tid, &other, file, || rewrite(other)),
+            Sending::WithCredentials(patch) => execute(*syscall, move |supervisor, _| {
+                supervisor.tasks.process_of(tid).memory.poke(patch.address, &patch.virtual_pid.0);
+                Ok(PassThrough)
+            }),
+        },
+        kind if kind.can_block() => write_to_stream(supervisor, tid, syscall, file, || Ok(PassThrough)),
+        _ => Ok(PassThrough),
     }
+}
 
-    /// Makes a thread write the rest of the buffer in which its write has stopped.
-    pub fn continue_write(&mut self, tid: Tid, syscall: Registers, written: u64) -> io::Result<Resume> {
-        let [fd, _, sendmsg_flags, sendto_flags, ..] = syscall.args();
-        let mut end = 0;
-        let current = self.iovecs_of(tid, &syscall).unwrap_or_default().into_iter().find(|iovec| {
-            end += iovec.iov_len;
-            end > written
-        });
-        let next = match current {
-            Some(Iovec { iov_base, iov_len }) if written > 0 => {
-                let remaining = end - written;
-                let args = [fd, iov_base + iov_len - remaining, remaining, 0, 0, 0];
-                match syscall.number() {
-                    libc::SYS_sendto => syscall.replaced_by(libc::SYS_sendto, args).with_arg(3, sendto_flags),
-                    libc::SYS_sendmsg => syscall.replaced_by(libc::SYS_sendto, args).with_arg(3, sendmsg_flags),
-                    _ => syscall.replaced_by(libc::SYS_write, args),
-                }
-            }
-            // Repeat the whole syscall, so that a datagram is not split.
-            _ => syscall,
-        };
-        next.rewound().store(tid)?;
-        Ok(Resume::ToSyscallStop(syscall, OnExit::EnterWrite { written }))
+/// `proceed` is the action for a write that cannot block.
+fn write_to_stream(
+    supervisor: &mut Supervisor,
+    tid: Tid,
+    syscall: &Registers,
+    file: Rc<Descriptor>,
+    proceed: impl FnOnce() -> Handled,
+) -> Handled {
+    let is_restarted = supervisor.tasks[tid].interrupted.is_some();
+    if !is_restarted && (send_flags(syscall) & libc::MSG_DONTWAIT != 0 || file.flags(tid).contains(OFlags::NONBLOCK)) {
+        return proceed();
     }
+    let buffers = supervisor.buffers_of(tid, syscall).unwrap_or_default();
+    let total = Iovec::total_length(&buffers);
+    // A writable pipe or connected socket has room for this much.
+    let is_small = total <= libc::PIPE_BUF as u64 && !may_have_address(syscall);
+    if is_small && !is_restarted && supervisor.is_ready(tid, &file, PollFlags::OUT) == Some(true) {
+        return proceed();
+    }
+    // The pipe may be stdout. An error shows again at the end of the step.
+    let _ = supervisor.streams.drain_output();
+    if supervisor.streams.is_over_output_limit() {
+        return Ok(Block(WaitReason::on(Channel::Anything), None));
+    }
+    let total = if matches!(file.kind, FileKind::Notifier) { 0 } else { total };
+    let (rest, deadline) =
+        (supervisor.rest_of(tid, syscall, &buffers), supervisor.socket_deadline(&file, Timeout::Send));
+    supervisor.attempt_transfer(tid, Transfer { rest, interests: vec![(file, PollFlags::OUT)], total, deadline })
+}
 
-    /// Lets a thread at the entry of such a write proceed, or blocks it until there is room.
-    pub fn enter_write(&mut self, tid: Tid, syscall: Registers, written: u64) -> io::Result<Option<Resume>> {
-        // The full pipe may be stdout.
-        self.streams.drain_output()?;
-        match self.tasks.process_of(tid).dup_fd(syscall.fd()) {
-            Some(dup) if !self.streams.is_over_output_limit() && is_writable(&dup) => {
-                return Ok(Some(Resume::ToSyscallStop(syscall, OnExit::FinishWrite { written })));
-            }
-            Some(dup) => self.block(tid, syscall, WaitReason::Writable { dup: Rc::new(dup), written }),
-            // We cannot poll this fd: return the short count.
-            None if written > 0 => return Ok(Some(Resume::WithRegisters(syscall.returning(written.cast_signed())))),
-            None => self.block_for_retry(tid, syscall),
+fn send_flags(syscall: &Registers) -> i32 {
+    match syscall.number() {
+        libc::SYS_sendto | libc::SYS_sendmmsg => syscall.args()[3] as i32,
+        libc::SYS_sendmsg => syscall.args()[2] as i32,
+        libc::SYS_pwritev2 if syscall.args()[5] as i32 & libc::RWF_NOWAIT != 0 => libc::MSG_DONTWAIT,
+        _ => 0,
+    }
+}
+
+/// Polling a socket says nothing about the queue of a recipient that is named by its address.
+fn may_have_address(syscall: &Registers) -> bool {
+    match syscall.number() {
+        libc::SYS_sendto => syscall.args()[4] != NULL,
+        number => [libc::SYS_sendmsg, libc::SYS_sendmmsg].contains(&number),
+    }
+}
+
+/// `sendfile`, `splice`, `tee` and `vmsplice`.
+pub fn splice(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let args = syscall.args();
+    let (from, to, flags) = match syscall.number() {
+        libc::SYS_sendfile => (1, 0, 0),
+        libc::SYS_splice => (0, 2, args[5]),
+        libc::SYS_tee => (0, 1, args[3]),
+        _ => (0, 0, args[3]),
+    };
+    let [Ok(from), Ok(to)] = [from, to].map(|index| supervisor.descriptor(tid, Fd::from_arg(args[index]))) else {
+        return Ok(PassThrough);
+    };
+    if matches!(to.kind, FileKind::Regular) {
+        supervisor.note_modified(to.inode);
+    }
+    let (is_to_socket, deadline) =
+        (matches!(to.kind, FileKind::Socket { .. }), supervisor.socket_deadline(&to, Timeout::Send));
+    let mut interests = vec![(from, PollFlags::IN), (to, PollFlags::OUT)];
+    interests.retain(|(file, _)| file.kind.can_block());
+    interests.dedup_by(|(second, more), (first, wanted)| {
+        let is_same = Rc::ptr_eq(first, second);
+        *wanted |= if is_same { *more } else { PollFlags::empty() };
+        is_same
+    });
+    let is_nonblocking = |(file, _): &(Rc<Descriptor>, _)| file.flags(tid).contains(OFlags::NONBLOCK);
+    if flags & u64::from(libc::SPLICE_F_NONBLOCK) != 0 || interests.is_empty() || interests.iter().any(is_nonblocking) {
+        return Ok(PassThrough);
+    }
+    let (rest, total) = match syscall.number() {
+        // The kernel advances the offset.
+        libc::SYS_sendfile if is_to_socket => {
+            (syscall.with_arg(3, args[3] - supervisor.tasks[tid].transferred()), args[3])
         }
-        Ok(None)
-    }
+        libc::SYS_vmsplice => (syscall.with_arg(3, flags | u64::from(libc::SPLICE_F_NONBLOCK)), 0),
+        _ => (*syscall, 0),
+    };
+    supervisor.attempt_transfer(tid, Transfer { rest, interests, total, deadline })
+}
 
-    /// Handles the exit of such a write, which followed `before` bytes.
-    pub fn finish_write(&mut self, tid: Tid, syscall: Registers, before: u64, exit: Registers) -> io::Result<Resume> {
-        let written = before + u64::try_from(exit.result()).unwrap_or(0);
-        let total = Iovec::total_length(&self.iovecs_of(tid, &syscall).unwrap_or_default());
-        if written < total && (exit.result() > 0 || exit.was_interrupted()) {
-            return self.continue_write(tid, syscall, written);
+/// The kernel's version depends on the file systems, and fails between two of them.
+pub fn copy_file_range(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [from, from_offset, to, to_offset, length, flags] = syscall.args();
+    let files = [from, to].map(|fd| supervisor.descriptor(tid, Fd::from_arg(fd)).ok());
+    let [Some(source), Some(target)] = files.map(|file| file.filter(|file| matches!(file.kind, FileKind::Regular)))
+    else {
+        return Ok(PassThrough);
+    };
+    let is_appending = target.flags(tid).contains(OFlags::APPEND);
+    let is_plain = to_offset == NULL && flags == 0 && source.inode != target.inode && !is_appending;
+    let length = length.min(i32::MAX as u64);
+    let copy = if is_plain {
+        syscall.replaced_by(libc::SYS_sendfile, [to, from, from_offset, length, 0, 0])
+    } else {
+        *syscall
+    };
+    on_success(copy, move |supervisor, copied| {
+        if copied > 0 {
+            supervisor.note_modified(target.inode);
         }
-        Ok(Resume::WithRegisters(if written == 0 { exit } else { exit.returning(written.cast_signed()) }))
-    }
+        Ok(copied)
+    })
 }

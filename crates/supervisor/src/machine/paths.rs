@@ -1,0 +1,255 @@
+//! Decides where the path of a syscall leads: to a file of the host, or to a virtual one.
+//!
+//! All of `/proc` and `/sys` is virtual, so a file there that has no emulation does not exist. In `/dev`
+//! and `/etc` only some files are. Paths are resolved as text, so a symlink that the user has made into
+//! one of these directories reaches the host's file.
+
+use std::ffi::OsString;
+use std::fs::{self, Metadata};
+use std::io;
+use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
+use std::path::{Path, PathBuf};
+
+use nix::libc;
+use rustix::io::Errno;
+
+use crate::abi::NULL;
+use crate::descriptors::{FileKind, fd_link};
+use crate::ids::{Fd, Tid};
+use crate::machine::system_files::has_virtual_files;
+use crate::registers::Registers;
+use crate::state::Supervisor;
+
+/// A path that has none of these components, and does not start in a virtual directory, is the host's.
+const SPECIAL_DIRECTORIES: [&[u8]; 4] = [b"proc", b"sys", b"dev", b"etc"];
+/// Most paths are shorter, and reading `PATH_MAX` bytes is slower.
+const SHORT_PATH_BYTES: usize = 256;
+const MAX_LINKS: usize = 8;
+
+/// The positions of a path and of its directory fd among the arguments of a syscall.
+#[derive(Clone, Copy, Debug)]
+pub struct PathArg {
+    pub dirfd: Option<usize>,
+    pub path: usize,
+}
+
+/// Whether a symlink at the end of a path is followed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LastLink {
+    Follow,
+    Keep,
+}
+
+/// Where a path leads.
+pub enum Place {
+    Virtual(VirtualFile),
+    Host(HostPath),
+}
+
+/// A file that exists only in the supervisor.
+#[derive(Clone, Debug)]
+pub struct VirtualFile {
+    pub path: String,
+    pub content: Content,
+}
+
+#[derive(Clone, Debug)]
+pub enum Content {
+    Text(Vec<u8>),
+    /// An endless stream from the node's generator.
+    Random,
+    /// A new UUID at each `open`.
+    Uuid,
+    /// The names of its entries.
+    Directory(Vec<String>),
+    Link(String),
+}
+
+/// What a directory of virtual files has under a name.
+pub enum Entry {
+    Virtual(Content),
+    /// The host's file with this path, which reveals nothing of the host.
+    Host(String),
+}
+
+/// A path for the kernel.
+pub struct HostPath {
+    /// As the program has passed it. It is empty if the syscall concerns the fd itself.
+    pub given: Vec<u8>,
+    /// The same file, as the supervisor reaches it.
+    pub for_supervisor: PathBuf,
+    /// Whether the kernel must get `for_supervisor`, because the program's path has virtual parts.
+    pub is_translated: bool,
+    pub last_link: LastLink,
+}
+
+impl LastLink {
+    pub fn of_at_flags(flags: u64) -> Self {
+        if flags as i32 & libc::AT_SYMLINK_NOFOLLOW == 0 { Self::Follow } else { Self::Keep }
+    }
+}
+
+impl PathArg {
+    pub const FIRST: Self = Self { dirfd: None, path: 0 };
+    pub const FIRST_AT: Self = Self { dirfd: Some(0), path: 1 };
+}
+
+impl HostPath {
+    pub fn of_fd(tid: Tid, fd: Fd) -> Self {
+        let link = if fd == Fd::CWD { format!("/proc/{tid}/cwd") } else { fd_link(tid, fd) };
+        Self { given: Vec::new(), for_supervisor: link.into(), is_translated: false, last_link: LastLink::Follow }
+    }
+
+    pub fn metadata(&self) -> io::Result<Metadata> {
+        match self.last_link {
+            LastLink::Follow => fs::metadata(&self.for_supervisor),
+            LastLink::Keep => fs::symlink_metadata(&self.for_supervisor),
+        }
+    }
+
+    pub fn parent_metadata(&self) -> Option<Metadata> {
+        fs::metadata(self.for_supervisor.parent()?).ok()
+    }
+
+    /// Returns the last component of the file's path.
+    pub fn file_name(&self) -> String {
+        let given = Path::new(std::ffi::OsStr::from_bytes(&self.given)).file_name().map(OsString::from);
+        let real = || Some(fs::canonicalize(&self.for_supervisor).ok()?.file_name()?.to_owned());
+        given.or_else(real).unwrap_or_default().to_string_lossy().into_owned()
+    }
+}
+
+impl Supervisor {
+    /// Resolves a path argument. A null or empty one stands for the directory fd.
+    pub fn locate(&mut self, tid: Tid, syscall: &Registers, arg: PathArg, last_link: LastLink) -> Result<Place, Errno> {
+        let (args, memory) = (syscall.args(), self.memory(tid));
+        let given = match args[arg.path] {
+            NULL if arg.dirfd.is_some() => Vec::new(),
+            address => match memory.read_string(address, SHORT_PATH_BYTES)? {
+                short if short.len() < SHORT_PATH_BYTES => short,
+                _ => memory.read_string(address, libc::PATH_MAX as usize)?,
+            },
+        };
+        self.locate_path(tid, arg.dirfd.map_or(Fd::CWD, |index| Fd::from_arg(args[index])), given, last_link)
+    }
+
+    pub fn locate_path(&mut self, tid: Tid, dirfd: Fd, given: Vec<u8>, last_link: LastLink) -> Result<Place, Errno> {
+        let base = HostPath::of_fd(tid, dirfd);
+        if given.is_empty() {
+            return Ok(Place::Host(base));
+        }
+        let is_absolute = given.starts_with(b"/");
+        let virtual_base = if is_absolute { None } else { self.virtual_directory(tid, dirfd) };
+        let is_special = given.split(|byte| *byte == b'/').any(|part| SPECIAL_DIRECTORIES.contains(&part));
+        let start = match virtual_base.clone() {
+            None if !is_special => None,
+            None if is_absolute => Some(String::new()),
+            None => fs::read_link(&base.for_supervisor).ok().and_then(|path| path.into_os_string().into_string().ok()),
+            start => start,
+        };
+        if let (Some(start), Ok(text)) = (start, str::from_utf8(&given)) {
+            let (entry, path, was_virtual) = self.resolve(tid, &format!("{start}/{text}"), last_link)?;
+            let real = match entry {
+                Some(Entry::Virtual(content)) => return Ok(Place::Virtual(VirtualFile { path, content })),
+                Some(Entry::Host(real)) => Some(real),
+                None => (was_virtual || virtual_base.is_some()).then_some(path),
+            };
+            if let Some(real) = real {
+                return Ok(Place::Host(HostPath {
+                    given,
+                    for_supervisor: real.into(),
+                    is_translated: true,
+                    last_link,
+                }));
+            }
+        }
+        let prefix = match is_absolute {
+            true if self.tasks.process_of(tid).has_own_view => format!("/proc/{tid}/root").into_bytes(),
+            true => Vec::new(),
+            false => [base.for_supervisor.as_os_str().as_bytes(), b"/"].concat(),
+        };
+        let for_supervisor = OsString::from_vec([&prefix[..], &given].concat()).into();
+        Ok(Place::Host(HostPath { given, for_supervisor, is_translated: false, last_link }))
+    }
+
+    /// Returns the registers with which the kernel reaches a path.
+    pub fn with_host_path(
+        &self,
+        tid: Tid,
+        syscall: &Registers,
+        arg: PathArg,
+        path: &HostPath,
+    ) -> Result<Registers, Errno> {
+        let bytes = path.for_supervisor.as_os_str().as_bytes();
+        match path.is_translated {
+            true if bytes.len() >= libc::PATH_MAX as usize => Err(Errno::NAMETOOLONG),
+            true => Ok(syscall.with_arg(arg.path, self.scratch_string(tid, bytes))),
+            false => Ok(*syscall),
+        }
+    }
+
+    /// Returns the path of a directory fd or of the working directory, if that is virtual.
+    pub fn virtual_directory(&self, tid: Tid, dirfd: Fd) -> Option<String> {
+        if dirfd == Fd::CWD {
+            return self.tasks.process_of(tid).virtual_cwd.clone();
+        }
+        match &self.descriptor(tid, dirfd).ok()?.kind {
+            FileKind::Substitute(substitute) if matches!(substitute.file.content, Content::Directory(_)) => {
+                Some(substitute.file.path.clone())
+            }
+            _ => None,
+        }
+    }
+
+    /// Walks an absolute path. Returns its entry unless the host has it, the path without `.`, `..` and
+    /// virtual links, and whether it has led through a virtual file.
+    fn resolve(&mut self, tid: Tid, path: &str, last_link: LastLink) -> Result<(Option<Entry>, String, bool), Errno> {
+        let components = |path: &str| path.rsplit('/').map(str::to_owned).collect::<Vec<_>>();
+        let (mut rest, mut walked, mut links, mut was_virtual) = (components(path), Vec::new(), 0, false);
+        let mut entry = None;
+        while let Some(name) = rest.pop() {
+            if matches!(entry, Some(Entry::Virtual(Content::Text(_) | Content::Random | Content::Uuid))) {
+                return Err(Errno::NOTDIR);
+            }
+            match name.as_str() {
+                "" | "." => continue,
+                ".." => drop(walked.pop()),
+                _ => walked.push(name),
+            }
+            // Listing a directory that is merely on the way would cost time for each of its entries.
+            let is_last = rest.iter().all(|name| name.is_empty() || name == ".");
+            entry = self.entry_at(tid, &walked, is_last)?;
+            was_virtual |= entry.is_some();
+            match &mut entry {
+                Some(Entry::Virtual(Content::Link(target))) if !rest.is_empty() || last_link == LastLink::Follow => {
+                    links += 1;
+                    if links > MAX_LINKS {
+                        return Err(Errno::LOOP);
+                    }
+                    walked.truncate(if target.starts_with('/') { 0 } else { walked.len() - 1 });
+                    rest.extend(components(target));
+                    entry = None;
+                }
+                Some(Entry::Host(real)) => rest.drain(..).rev().for_each(|name| *real += &format!("/{name}")),
+                _ => {}
+            }
+        }
+        Ok((entry, format!("/{}", walked.join("/")), was_virtual))
+    }
+
+    /// Returns `None` for a file of the host. A directory has its entries only if `is_listed`.
+    fn entry_at(&mut self, tid: Tid, path: &[String], is_listed: bool) -> Result<Option<Entry>, Errno> {
+        let path: Vec<_> = path.iter().map(String::as_str).collect();
+        match path[..] {
+            ["proc", id, ref rest @ ..] if id.starts_with(|first: char| first.is_ascii_digit()) => {
+                self.process_entry(id, rest, is_listed).ok_or(Errno::NOENT).map(Some)
+            }
+            ["proc" | "sys", ..] => self.system_entry(tid, &path.join("/"), is_listed).ok_or(Errno::NOENT).map(Some),
+            [directory, _, ..] if has_virtual_files(directory) => {
+                let entry = self.system_entry(tid, &path.join("/"), false);
+                Ok(entry.filter(|entry| !matches!(entry, Entry::Virtual(Content::Directory(_)))))
+            }
+            _ => Ok(None),
+        }
+    }
+}

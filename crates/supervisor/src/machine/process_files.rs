@@ -1,0 +1,238 @@
+//! The virtual directory `/proc/PID`: virtual pids, and fixed values for what depends on the host.
+
+use std::fs;
+
+use nix::libc;
+
+use crate::abi::PAGE_BYTES;
+use crate::descriptors::open_fds;
+use crate::ids::{Pid, Tid, VirtualPid};
+use crate::machine::inodes::number_of_name;
+use crate::machine::mounts::{mountinfo, mounts};
+use crate::machine::paths::{Content, Entry};
+use crate::state::Supervisor;
+use crate::time::{CLOCK_TICK, SECOND, UPTIME_SECONDS};
+use crate::wait::WaitReason;
+
+/// The size and the RSS of every process. The real ones depend on the host.
+const VIRTUAL_PAGES: u64 = 65_536;
+const RESIDENT_PAGES: u64 = 4_096;
+const PAGE_KIB: u64 = PAGE_BYTES / 1_024;
+
+/// The entries that the kernel provides as they are.
+const OF_KERNEL: [&str; 11] =
+    ["auxv", "cmdline", "comm", "coredump_filter", "cwd", "environ", "exe", "mem", "oom_adj", "oom_score_adj", "root"];
+const DIRECTORIES: [&str; 4] = ["fd", "fdinfo", "net", "task"];
+
+/// Returns the content of a file about the process or thread with this real directory.
+type Compute = fn(&Supervisor, Task, &str) -> String;
+
+const FILES: [(&str, Compute); 17] = [
+    ("cgroup", |_, _, _| "0::/\n".to_owned()),
+    ("children", |it, task, _| it.children_line(task)),
+    ("cpuset", |_, _, _| "/\n".to_owned()),
+    ("gid_map", |_, _, _| ID_MAP.to_owned()),
+    ("io", |_, _, _| IO.to_owned()),
+    ("limits", |it, task, _| it.tasks[task.pid].limits.table()),
+    ("loginuid", |_, _, _| u32::MAX.to_string()),
+    ("maps", |_, _, real| mappings(real).map(|(line, _)| line).collect()),
+    ("mountinfo", |_, _, _| mountinfo()),
+    ("mounts", |_, _, _| mounts()),
+    ("schedstat", |_, _, _| "0 0 0\n".to_owned()),
+    ("smaps", |_, _, real| mappings(real).map(|(line, kib)| line + &usage(kib, 0)).collect()),
+    ("smaps_rollup", |_, _, _| format!("0-0 ---p 00000000 00:00 0 [rollup]\n{}", usage(0, RESIDENT_PAGES * PAGE_KIB))),
+    ("stat", |it, task, real| it.stat_line(task, &read(real, "stat")).unwrap_or_default()),
+    ("statm", |_, _, _| format!("{VIRTUAL_PAGES} {RESIDENT_PAGES} 0 0 0 {RESIDENT_PAGES} 0\n")),
+    ("status", |it, task, real| read(real, "status").lines().filter_map(|line| it.status_line(task, line)).collect()),
+    ("uid_map", |_, _, _| ID_MAP.to_owned()),
+];
+
+const ID_MAP: &str = "         0          0 4294967295\n";
+const IO: &str = "rchar: 0\nwchar: 0\nsyscr: 0\nsyscw: 0\nread_bytes: 0\nwrite_bytes: 0\ncancelled_write_bytes: 0\n";
+
+/// The process or thread that a directory describes.
+#[derive(Clone, Copy)]
+struct Task {
+    pid: Pid,
+    /// The leader, unless the directory is that of a thread.
+    tid: Tid,
+}
+
+impl Supervisor {
+    /// Looks up `path` in the directory `/proc/ID`. A directory has its entries only if `is_listed`.
+    pub fn process_entry(&mut self, id: &str, path: &[&str], is_listed: bool) -> Option<Entry> {
+        let task = self.task_named(id)?;
+        match path {
+            ["task", thread, rest @ ..] if rest.first() != Some(&"task") => {
+                let thread = self.task_named(thread).filter(|thread| thread.pid == task.pid)?;
+                self.task_entry(thread, rest, is_listed)
+            }
+            _ => self.task_entry(task, path, is_listed),
+        }
+    }
+
+    fn task_named(&self, id: &str) -> Option<Task> {
+        let tid = Tid::leader_of(self.tasks.real_pid(VirtualPid(id.parse().ok()?))?);
+        Some(Task { pid: self.tasks.thread(tid).map_or(tid.as_pid(), |thread| thread.pid), tid })
+    }
+
+    fn task_entry(&mut self, task: Task, path: &[&str], is_listed: bool) -> Option<Entry> {
+        let real = format!("/proc/{}/task/{}", task.pid, task.tid);
+        let content = match path {
+            [] | ["fd" | "fdinfo" | "task"] if !is_listed => Content::Directory(Vec::new()),
+            [] => {
+                let mut names: Vec<_> =
+                    FILES.iter().map(|(name, _)| name).chain(&OF_KERNEL).chain(&DIRECTORIES).collect();
+                names.sort_unstable();
+                Content::Directory(names.into_iter().map(|name| (*name).to_owned()).collect())
+            }
+            ["fd" | "fdinfo"] => Content::Directory(open_fds(task.tid).iter().map(ToString::to_string).collect()),
+            ["task"] => {
+                let ids = self.tasks[task.pid].threads.iter().map(|tid| self.tasks[*tid].virtual_tid.to_string());
+                Content::Directory(ids.collect())
+            }
+            ["net", ..] if self.network.is_none() => return Some(Entry::Host(format!("{real}/net"))),
+            ["net", rest @ ..] => self.network_file(rest)?,
+            ["cwd"] if self.tasks[task.pid].virtual_cwd.is_some() => {
+                Content::Link(self.tasks[task.pid].virtual_cwd.clone()?)
+            }
+            ["fd", fd] => return Some(Entry::Host(format!("{real}/fd/{fd}"))),
+            ["fdinfo", fd] => {
+                Content::Text(self.fdinfo(&fs::read_to_string(format!("{real}/fdinfo/{fd}")).ok()?).into())
+            }
+            // `coredump_filter` exists only for a process.
+            [name] if OF_KERNEL.contains(name) => return Some(Entry::Host(format!("/proc/{}/{name}", task.tid))),
+            [name] => Content::Text(FILES.iter().find(|(known, _)| known == name)?.1(self, task, &real).into()),
+            _ => return None,
+        };
+        Some(Entry::Virtual(content))
+    }
+
+    /// Returns the parent as `getppid` reports it.
+    pub fn virtual_parent(&self, pid: Pid) -> VirtualPid {
+        if self.program.pid == Some(pid) {
+            return VirtualPid::SUPERVISOR;
+        }
+        self.tasks[pid].parent.map_or(VirtualPid::INIT, |parent| self.tasks.virtual_pid(parent))
+    }
+
+    fn children_line(&self, task: Task) -> String {
+        let is_child = |parent| parent == Some(task.tid.as_pid());
+        let children = self.tasks.processes_where(|process| is_child(process.parent));
+        children.iter().map(|child| format!("{} ", self.tasks[*child].virtual_pid)).collect()
+    }
+
+    /// The kernel has every thread in a tracing stop.
+    fn state_of(&self, task: Task) -> &'static str {
+        match self.tasks.wait(task.tid).map(|wait| &wait.reason) {
+            None if self.tasks.thread(task.tid).is_none() => "Z (zombie)",
+            None | Some(WaitReason::Throttled { .. }) => "R (running)",
+            Some(WaitReason::GroupStop) => "T (stopped)",
+            Some(_) => "S (sleeping)",
+        }
+    }
+
+    fn stat_line(&self, task: Task, real: &str) -> Option<String> {
+        // The name, in parentheses, may contain anything.
+        let (start, rest) = real.rsplit_once(") ")?;
+        let (_, name) = start.split_once(' ')?;
+        let (process, nice) = (&self.tasks[task.pid], self.tasks.thread(task.tid).map_or(0, |thread| thread.nice));
+        let has_host_terminal = self.is_in_host_session(task.pid);
+        // The fields have the numbers of proc_pid_stat(5).
+        let fields = rest.split_ascii_whitespace().zip(3..).map(|(field, number)| match number {
+            3 => self.state_of(task)[..1].to_owned(),
+            4 => self.virtual_parent(task.pid).to_string(),
+            7 if has_host_terminal => "0".to_owned(),
+            8 if has_host_terminal || field == "-1" => "-1".to_owned(),
+            // The process group, the session, and the terminal's foreground group.
+            5 | 6 | 8 => self.translate_pid(field),
+            14 => (process.cpu_time / CLOCK_TICK).to_string(),
+            16 => (process.children_cpu_time / CLOCK_TICK).to_string(),
+            18 => (20 + nice).to_string(),
+            19 => nice.to_string(),
+            22 => ((UPTIME_SECONDS * SECOND + process.started_at) / CLOCK_TICK).to_string(),
+            23 => (VIRTUAL_PAGES * PAGE_BYTES).to_string(),
+            24 => RESIDENT_PAGES.to_string(),
+            25 => process.limits.0[libc::RLIMIT_RSS as usize][0].to_string(),
+            // The terminal, the number of threads, the addresses of segments, and signals.
+            7 | 20 | 26..=28 | 31..=34 | 38 | 45..=51 => field.to_owned(),
+            _ => "0".to_owned(),
+        });
+        Some(format!(
+            "{} {name}) {}\n",
+            self.tasks.virtual_pid(task.tid.as_pid()),
+            fields.collect::<Vec<_>>().join(" ")
+        ))
+    }
+
+    /// Returns `None` for a line that only some kernels have.
+    fn status_line(&self, task: Task, line: &str) -> Option<String> {
+        let (name, value) = line.split_once(":\t")?;
+        let kib = |pages: u64| format!("{:>8} kB", pages * PAGE_KIB);
+        let value = match name {
+            "Name" | "Umask" | "Uid" | "Gid" | "FDSize" | "Groups" | "Threads" | "NoNewPrivs" => value.to_owned(),
+            "SigPnd" | "ShdPnd" | "SigBlk" | "SigIgn" | "SigCgt" => value.to_owned(),
+            "CapInh" | "CapPrm" | "CapEff" | "CapBnd" | "CapAmb" | "Seccomp" => value.to_owned(),
+            "State" => self.state_of(task).to_owned(),
+            "PPid" => self.virtual_parent(task.pid).to_string(),
+            "Tgid" | "Pid" | "NStgid" | "NSpid" | "NSpgid" | "NSsid" => self.translate_pid(value.rsplit('\t').next()?),
+            "VmPeak" | "VmSize" => kib(VIRTUAL_PAGES),
+            "VmHWM" | "VmRSS" | "RssAnon" | "VmData" => kib(RESIDENT_PAGES),
+            "VmLck" | "RssFile" | "RssShmem" | "VmStk" | "VmExe" | "VmLib" | "VmPTE" | "VmSwap" => kib(0),
+            "Cpus_allowed" => "1".to_owned(),
+            "TracerPid" | "Cpus_allowed_list" | "voluntary_ctxt_switches" | "nonvoluntary_ctxt_switches" => {
+                "0".to_owned()
+            }
+            _ => return None,
+        };
+        Some(format!("{name}:\t{value}\n"))
+    }
+
+    fn fdinfo(&self, real: &str) -> String {
+        let lines = real.lines().filter_map(|line| match line.split_once(":\t")? {
+            ("pos" | "flags" | "sigmask", _) | ("Pid", "-1") => Some(format!("{line}\n")),
+            ("mnt_id", _) => Some("mnt_id:\t1\n".to_owned()),
+            ("Pid", pid) => Some(format!("Pid:\t{}\n", self.translate_pid(pid))),
+            _ => None,
+        });
+        lines.collect()
+    }
+
+    pub fn translate_pid(&self, field: &str) -> String {
+        field.parse().map_or_else(|_| field.to_owned(), |pid| self.tasks.virtual_pid(Pid::from_raw(pid)).to_string())
+    }
+
+    /// Returns whether the controlling terminal of a process, if any, is the user's.
+    pub fn is_in_host_session(&self, pid: Pid) -> bool {
+        nix::unistd::getsid(Some(pid)) == nix::unistd::getsid(None)
+    }
+}
+
+fn read(directory: &str, name: &str) -> String {
+    String::from_utf8_lossy(&fs::read(format!("{directory}/{name}")).unwrap_or_default()).into_owned()
+}
+
+/// Returns the lines of `maps` without the host's device and inode numbers, and the size of each mapping in KiB.
+fn mappings(directory: &str) -> impl Iterator<Item = (String, u64)> {
+    let masked = |line: &str| {
+        // "7f00-7f10 rw-s 00001000 00:01 1025     /dev/shm/name"
+        let [range, access, offset, _, inode, path] = line.splitn(6, ' ').collect::<Vec<_>>()[..] else { return None };
+        let (start, end) = range.split_once('-')?;
+        let kib = (u64::from_str_radix(end, 16).ok()? - u64::from_str_radix(start, 16).ok()?) / 1_024;
+        let path = path.trim_start();
+        let file = match inode {
+            "0" => "00:00 0".to_owned(),
+            _ => format!("08:00 {}", number_of_name(path.rsplit('/').next()?)),
+        };
+        let start = format!("{range} {access} {offset} {file} ");
+        Some((if path.is_empty() { start + "\n" } else { format!("{start:73}{path}\n") }, kib))
+    };
+    read(directory, "maps").lines().filter_map(masked).collect::<Vec<_>>().into_iter()
+}
+
+fn usage(size_kib: u64, resident_kib: u64) -> String {
+    let resident = ["Rss", "Pss", "Private_Dirty", "Anonymous"].map(|name| (name, resident_kib));
+    let zeros = ["Shared_Clean", "Shared_Dirty", "Private_Clean", "AnonHugePages", "Swap"].map(|name| (name, 0));
+    let rows = [("Size", size_kib)].into_iter().chain(resident).chain(zeros);
+    rows.map(|(name, kib)| format!("{:16}{kib:8} kB\n", format!("{name}:"))).collect()
+}

@@ -1,0 +1,100 @@
+//! The anonymous files that stand in for open virtual files.
+//!
+//! The thread creates one itself, so it can read that under any uid. The supervisor fills it when the
+//! virtual file is opened, and later knows it by its inode, in whichever process it turns up.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File, Metadata};
+use std::os::unix::fs::FileExt as _;
+use std::rc::Rc;
+use std::sync::LazyLock;
+
+use nix::libc;
+use rustix::fs::{MemfdFlags, memfd_create};
+
+use crate::action::{Handled, on_success};
+use crate::descriptors::{fd_link, open_fds};
+use crate::ids::{Fd, Tid};
+use crate::machine::inodes::InodeKey;
+use crate::machine::paths::{Content, VirtualFile};
+use crate::registers::Registers;
+use crate::state::Supervisor;
+
+/// So many closed substitutes may pile up before the supervisor looks for them.
+const MAX_CLOSED: usize = 32;
+/// The size of the file that stands in for `/dev/urandom`. Reads are emulated and never run out. Other
+/// syscalls, such as `sendfile`, get these bytes.
+const RANDOM_FILE_BYTES: usize = 1 << 16;
+
+/// A virtual file that some process may have open.
+pub struct Substitute {
+    pub file: VirtualFile,
+    /// Keeps the kernel from giving the inode to another file.
+    _backing: File,
+}
+
+/// The substitutes of a node.
+#[derive(Default)]
+pub struct Substitutes {
+    by_inode: BTreeMap<InodeKey, Rc<Substitute>>,
+    open_at_last_sweep: usize,
+}
+
+impl Substitutes {
+    pub fn find(&self, file: &Metadata) -> Option<Rc<Substitute>> {
+        self.by_inode.get(&InodeKey::of(file)).cloned()
+    }
+}
+
+impl Supervisor {
+    /// Turns the `open` of a virtual file into the creation of its substitute.
+    pub fn open_substitute(&mut self, tid: Tid, syscall: &Registers, file: VirtualFile, flags: i32) -> Handled {
+        /// A sandbox denies `memfd_create`, to the supervisor as well as to its program.
+        static HAS_MEMFD: LazyLock<bool> = LazyLock::new(|| memfd_create("probe", MemfdFlags::CLOEXEC).is_ok());
+        let cloexec = flags & libc::O_CLOEXEC;
+        let create = if *HAS_MEMFD {
+            let flags = if cloexec == 0 { 0 } else { u64::from(libc::MFD_CLOEXEC) };
+            syscall.replaced_by(libc::SYS_memfd_create, [self.scratch_string(tid, "substitute"), flags, 0, 0, 0, 0])
+        } else {
+            let flags = (libc::O_TMPFILE | libc::O_RDWR | cloexec) as u64;
+            syscall.replaced_by(libc::SYS_open, [self.scratch_string(tid, "/tmp"), flags, 0o600, 0, 0, 0])
+        };
+        on_success(create, move |supervisor, fd| {
+            // After an error the program finds an empty file, and can report that itself.
+            let _ = supervisor.fill_substitute(tid, Fd(fd as i32), file);
+            Ok(fd)
+        })
+    }
+
+    fn fill_substitute(&mut self, tid: Tid, fd: Fd, file: VirtualFile) -> std::io::Result<()> {
+        // Opening the file again leaves the program's file offset at 0.
+        let backing = File::options().write(true).open(fd_link(tid, fd))?;
+        match &file.content {
+            Content::Text(text) => backing.write_all_at(text, 0)?,
+            Content::Random => backing.write_all_at(&self.random.bytes(RANDOM_FILE_BYTES), 0)?,
+            Content::Uuid => backing.write_all_at(uuid_line(&self.random.bytes(16)).as_bytes(), 0)?,
+            Content::Directory(_) | Content::Link(_) => {}
+        }
+        let key = InodeKey::of(&backing.metadata()?);
+        self.substitutes.by_inode.insert(key, Rc::new(Substitute { file, _backing: backing }));
+        if self.substitutes.by_inode.len() > 2 * self.substitutes.open_at_last_sweep + MAX_CLOSED {
+            self.drop_closed_substitutes();
+        }
+        Ok(())
+    }
+
+    fn drop_closed_substitutes(&mut self) {
+        let leaders = self.tasks.live_processes().into_iter().map(Tid::leader_of);
+        let links = leaders.flat_map(|tid| open_fds(tid).into_iter().map(move |fd| fd_link(tid, fd)));
+        let open: BTreeSet<_> = links.filter_map(|link| fs::metadata(link).ok()).map(|it| InodeKey::of(&it)).collect();
+        self.substitutes.by_inode.retain(|key, _| open.contains(key));
+        self.substitutes.open_at_last_sweep = self.substitutes.by_inode.len();
+    }
+}
+
+/// Formats 16 bytes as a random UUID.
+pub fn uuid_line(bytes: &[u8]) -> String {
+    let digits = const_hex::encode(bytes);
+    let [one, two, three, four, five] = [0..8, 8..12, 13..16, 17..20, 20..32].map(|part| &digits[part]);
+    format!("{one}-{two}-4{three}-a{four}-{five}\n")
+}

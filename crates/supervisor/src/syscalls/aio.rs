@@ -1,0 +1,168 @@
+//! The kernel's asynchronous I/O. The supervisor executes each request when it is submitted, so none
+//! completes in real time.
+//!
+//! Deliberately missing: requests on anything but regular files, and `IOCB_CMD_POLL`.
+
+use std::collections::VecDeque;
+use std::fs::File;
+use std::io::Write as _;
+use std::os::unix::fs::FileExt as _;
+
+use rustix::fs::OFlags;
+use rustix::io::Errno;
+
+use crate::abi::{Address, IoEvent, Iocb, Iovec, Plain};
+use crate::action::Handled;
+use crate::action::SyscallAction::{Block, Return};
+use crate::descriptors::FileKind;
+use crate::ids::{Fd, Tid};
+use crate::process::VDSO_DATA_OFFSET;
+use crate::registers::{Registers, failure};
+use crate::state::Supervisor;
+use crate::wait::{Channel, WaitReason};
+
+const IOCB_CMD_PREAD: u16 = 0;
+const IOCB_CMD_PWRITE: u16 = 1;
+const IOCB_CMD_FSYNC: u16 = 2;
+const IOCB_CMD_FDSYNC: u16 = 3;
+const IOCB_CMD_PREADV: u16 = 7;
+const IOCB_CMD_PWRITEV: u16 = 8;
+const IOCB_FLAG_RESFD: u32 = 1;
+/// How many completions of a context may wait to be fetched.
+const MAX_EVENTS: usize = 1 << 16;
+/// How much is copied at once.
+const CHUNK_BYTES: u64 = 1 << 20;
+
+pub fn io_setup(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [events, result, ..] = syscall.args();
+    if supervisor.memory(tid).read::<Address>(result)? != 0 || events as u32 == 0 {
+        return Err(Errno::INVAL);
+    }
+    let process = supervisor.tasks.process_of(tid);
+    if !process.can_dup_fds() {
+        return Err(Errno::NOSYS);
+    }
+    // libaio takes the id for the address of a ring, and makes the syscall if the magic number is not there.
+    let mut ids = (process.scratch..process.scratch + VDSO_DATA_OFFSET).step_by(size_of::<u64>());
+    let id = ids.find(|id| !process.aio_contexts.contains_key(id)).ok_or(Errno::AGAIN)?;
+    supervisor.memory(tid).write(result, &id)?;
+    supervisor.tasks.process_of_mut(tid).aio_contexts.insert(id, VecDeque::new());
+    Ok(Return(0))
+}
+
+pub fn io_destroy(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    supervisor.tasks.process_of_mut(tid).aio_contexts.remove(&syscall.args()[0]).ok_or(Errno::INVAL)?;
+    supervisor.tasks.waiters.notify(&Channel::Aio(supervisor.tasks[tid].pid));
+    Ok(Return(0))
+}
+
+pub fn io_submit(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [_, count, requests, ..] = syscall.args();
+    let room = MAX_EVENTS - supervisor.aio_context(tid, syscall)?.len();
+    let count = usize::try_from(count.cast_signed()).map_err(|_| Errno::INVAL)?;
+    supervisor.tasks.waiters.notify(&Channel::Aio(supervisor.tasks[tid].pid));
+    for index in 0..count {
+        let pointer = requests.wrapping_add((index * size_of::<Address>()) as u64);
+        let request = if index < room { supervisor.memory(tid).read(pointer) } else { Err(Errno::AGAIN) };
+        match request.and_then(|request| supervisor.execute_aio(tid, request)) {
+            Ok(event) => supervisor.aio_context(tid, syscall)?.push_back(event),
+            Err(errno) if index == 0 => return Err(errno),
+            Err(_) => return Ok(Return(index as i64)),
+        }
+    }
+    Ok(Return(count as i64))
+}
+
+pub fn io_getevents(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [_, min, max, _, timeout, _] = syscall.args();
+    let deadline = supervisor.read_deadline(tid, timeout)?;
+    let available = supervisor.aio_context(tid, syscall)?.len() as u64;
+    if !(0..=max.cast_signed()).contains(&min.cast_signed()) {
+        return Err(Errno::INVAL);
+    }
+    let reason = WaitReason::on(Channel::Aio(supervisor.tasks[tid].pid));
+    match available {
+        0 => Ok(supervisor.wait_or_poll(|_| reason, if min == 0 { Some(0) } else { deadline }, 0)),
+        _ if available < min && !supervisor.clock.has_passed(deadline) => Ok(Block(reason, deadline)),
+        _ => supervisor.take_aio_events(tid, syscall).map(Return),
+    }
+}
+
+impl Supervisor {
+    fn aio_context(&mut self, tid: Tid, syscall: &Registers) -> Result<&mut VecDeque<IoEvent>, Errno> {
+        self.tasks.process_of_mut(tid).aio_contexts.get_mut(&syscall.args()[0]).ok_or(Errno::INVAL)
+    }
+
+    /// Completes an `io_getevents` with the events that there are.
+    pub fn take_aio_events(&mut self, tid: Tid, syscall: &Registers) -> Result<i64, Errno> {
+        let [_, _, max, result, ..] = syscall.args();
+        let events: Vec<_> = self.aio_context(tid, syscall)?.iter().take(max as usize).copied().collect();
+        self.memory(tid).write_bytes(result, &events.iter().copied().flat_map(Plain::to_bytes).collect::<Vec<_>>())?;
+        self.aio_context(tid, syscall)?.drain(..events.len());
+        Ok(events.len() as i64)
+    }
+
+    /// Executes the request at an address. Fails if the kernel would not accept it.
+    fn execute_aio(&mut self, tid: Tid, address: Address) -> Result<IoEvent, Errno> {
+        let request: Iocb = self.memory(tid).read(address)?;
+        let dup = |fd| self.tasks.process_of(tid).dup_fd(Fd(fd)).map(File::from).ok_or(Errno::BADF);
+        let (descriptor, file) = (self.descriptor(tid, Fd(request.aio_fildes))?, dup(request.aio_fildes)?);
+        let eventfd = (request.aio_flags & IOCB_FLAG_RESFD != 0).then(|| dup(request.aio_resfd)).transpose()?;
+        let is_notifier =
+            self.descriptor(tid, Fd(request.aio_resfd)).is_ok_and(|it| matches!(it.kind, FileKind::Notifier));
+        if !matches!(descriptor.kind, FileKind::Regular) || request.aio_offset < 0 || eventfd.is_some() && !is_notifier
+        {
+            return Err(Errno::INVAL);
+        }
+        let buffers = match request.aio_lio_opcode {
+            IOCB_CMD_PREAD | IOCB_CMD_PWRITE => vec![Iovec { iov_base: request.aio_buf, iov_len: request.aio_nbytes }],
+            IOCB_CMD_PREADV | IOCB_CMD_PWRITEV => self.memory(tid).read_iovecs(request.aio_buf, request.aio_nbytes)?,
+            IOCB_CMD_FSYNC | IOCB_CMD_FDSYNC => Vec::new(),
+            _ => return Err(Errno::INVAL),
+        };
+        let is_write = [IOCB_CMD_PWRITE, IOCB_CMD_PWRITEV].contains(&request.aio_lio_opcode);
+        if !buffers.is_empty()
+            && descriptor.flags(tid) & OFlags::ACCMODE == if is_write { OFlags::RDONLY } else { OFlags::WRONLY }
+        {
+            return Err(Errno::BADF);
+        }
+        let res = match is_write {
+            true => copy_chunks(&buffers, request.aio_offset, |address, length, offset| {
+                file.write_at(&self.memory(tid).read_bytes(address, length)?, offset).map_err(errno_of)
+            }),
+            false => copy_chunks(&buffers, request.aio_offset, |address, length, offset| {
+                let mut bytes = vec![0; length];
+                let length = file.read_at(&mut bytes, offset).map_err(errno_of)?;
+                self.memory(tid).write_bytes(address, &bytes[..length]).map(|()| length)
+            }),
+        };
+        if is_write && res > 0 {
+            self.note_modified(descriptor.inode);
+        }
+        // This fails only if the counter is at its maximum.
+        let _ = eventfd.map(|mut eventfd| eventfd.write_all(&1_u64.to_le_bytes()));
+        Ok(IoEvent { data: request.aio_data, obj: address, res, res2: 0 })
+    }
+}
+
+/// Calls `copy` with the address, length and file offset of each chunk, until one is short. Returns the
+/// result of the request.
+fn copy_chunks(buffers: &[Iovec], start: i64, copy: impl Fn(Address, usize, u64) -> Result<usize, Errno>) -> i64 {
+    let mut copied = 0_i64;
+    for Iovec { iov_base, iov_len } in buffers {
+        for skipped in (0..*iov_len).step_by(CHUNK_BYTES as usize) {
+            let length = CHUNK_BYTES.min(iov_len - skipped) as usize;
+            match copy(iov_base.wrapping_add(skipped), length, start.cast_unsigned() + copied.cast_unsigned()) {
+                Ok(count) if count == length => copied += count as i64,
+                Err(errno) if copied == 0 => return failure(errno),
+                short => return copied + short.unwrap_or(0) as i64,
+            }
+        }
+    }
+    copied
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "it is an argument of `map_err`")]
+fn errno_of(error: std::io::Error) -> Errno {
+    Errno::from_io_error(&error).unwrap_or(Errno::IO)
+}

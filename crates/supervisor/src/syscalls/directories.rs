@@ -1,0 +1,171 @@
+//! Listing a directory, and the working directory. Entries are sorted by name on every file system.
+
+use std::ffi::OsStr;
+use std::fs;
+use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::sync::LazyLock;
+
+use nix::libc;
+use rustix::io::Errno;
+
+use crate::action::SyscallAction::{PassThrough, Return};
+use crate::action::{Handled, on_success};
+use crate::descriptors::{Descriptor, FileKind, fd_link};
+use crate::ids::{Fd, Tid};
+use crate::machine::inodes::InodeKey;
+use crate::machine::paths::{Content, LastLink, PathArg, Place, VirtualFile};
+use crate::process::fdinfo_field;
+use crate::registers::Registers;
+use crate::state::Supervisor;
+
+/// The directory in which Python keeps compiled modules.
+pub const BYTECODE_CACHE: &str = "__pycache__";
+/// The offset of `d_name` in `struct linux_dirent64`.
+const NAME_OFFSET: usize = 19;
+
+/// The working directory of the master.
+static PROJECT: LazyLock<PathBuf> = LazyLock::new(|| std::env::current_dir().unwrap_or_default());
+
+/// The entries of a directory at the time when a program began to read it.
+pub type Listing = Rc<[DirectoryEntry]>;
+
+pub struct DirectoryEntry {
+    name: Vec<u8>,
+    number: u64,
+    mode: u32,
+}
+
+impl DirectoryEntry {
+    /// Returns a `struct linux_dirent64`. `next` is the file offset after it.
+    fn encode(&self, next: u64) -> Vec<u8> {
+        let length = (NAME_OFFSET + self.name.len() + 1).next_multiple_of(size_of::<u64>());
+        let kind = ((self.mode & libc::S_IFMT) >> 12) as u8;
+        let header = [&self.number.to_le_bytes()[..], &next.to_le_bytes(), &(length as u16).to_le_bytes(), &[kind]];
+        let mut bytes = [&header.concat(), &self.name[..]].concat();
+        bytes.resize(length, 0);
+        bytes
+    }
+}
+
+/// The file offset counts the entries returned so far, so `rewinddir` and `seekdir` need no emulation.
+pub fn getdents64(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [fd, buffer, room, ..] = syscall.args();
+    let file = supervisor.descriptor(tid, syscall.fd())?;
+    let Some(mut offset) = fdinfo_field(tid.as_pid(), file.fd, "pos:").and_then(|pos| pos.parse::<u64>().ok()) else {
+        return Ok(PassThrough);
+    };
+    let known = file.listing.borrow().clone().filter(|_| offset > 0);
+    let Some(listing) = known.or_else(|| supervisor.list(tid, &file)) else { return Ok(PassThrough) };
+    file.listing.replace(Some(Rc::clone(&listing)));
+    let mut bytes = Vec::new();
+    while let Some(entry) = listing.get(offset as usize).map(|entry| entry.encode(offset + 1)) {
+        match bytes.len() + entry.len() <= room as u32 as usize {
+            true => bytes.extend(entry),
+            false if bytes.is_empty() => return Err(Errno::INVAL),
+            false => break,
+        }
+        offset += 1;
+    }
+    if bytes.is_empty() {
+        return Ok(Return(0));
+    }
+    supervisor.memory(tid).write_bytes(buffer, &bytes)?;
+    let seek = syscall.replaced_by(libc::SYS_lseek, [fd, offset, libc::SEEK_SET as u64, 0, 0, 0]);
+    on_success(seek, move |_, _| Ok(bytes.len() as i64))
+}
+
+pub fn getcwd(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [buffer, room, ..] = syscall.args();
+    let Some(path) = supervisor.virtual_directory(tid, Fd::CWD).map(|path| path + "\0") else { return Ok(PassThrough) };
+    if path.len() as u64 > room {
+        return Err(Errno::RANGE);
+    }
+    supervisor.memory(tid).write_bytes(buffer, path.as_bytes()).map(|()| Return(path.len() as i64))
+}
+
+/// `chdir` and `fchdir`.
+pub fn chdir(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let (rewritten, virtual_cwd) = match syscall.number() {
+        libc::SYS_fchdir => {
+            (*syscall, supervisor.virtual_directory(tid, syscall.fd()).filter(|_| syscall.fd() != Fd::CWD))
+        }
+        _ => match supervisor.locate(tid, syscall, PathArg::FIRST, LastLink::Follow)? {
+            Place::Virtual(VirtualFile { path, content: Content::Directory(_) }) => (*syscall, Some(path)),
+            Place::Virtual(_) => return Err(Errno::NOTDIR),
+            Place::Host(path) => (supervisor.with_host_path(tid, syscall, PathArg::FIRST, &path)?, None),
+        },
+    };
+    let rewritten = match virtual_cwd {
+        Some(_) => syscall.replaced_by(libc::SYS_chdir, [supervisor.scratch_string(tid, "/proc"), 0, 0, 0, 0, 0]),
+        None => rewritten,
+    };
+    on_success(rewritten, move |supervisor, result| {
+        supervisor.tasks.process_of_mut(tid).virtual_cwd = virtual_cwd;
+        Ok(result)
+    })
+}
+
+impl Supervisor {
+    /// Returns `None` if the kernel has to answer, most likely with an error.
+    fn list(&mut self, tid: Tid, file: &Descriptor) -> Option<Listing> {
+        match &file.kind {
+            FileKind::Directory => self.list_host_directory(Path::new(&fd_link(tid, file.fd))),
+            FileKind::Substitute(substitute) => self.list_virtual_directory(tid, &substitute.file.path),
+            _ => None,
+        }
+    }
+
+    fn list_host_directory(&mut self, directory: &Path) -> Option<Listing> {
+        let entries = fs::read_dir(directory).ok()?.flatten();
+        let mut entries: Vec<_> =
+            entries.filter_map(|entry| Some((entry.file_name(), entry.metadata().ok()?))).collect();
+        entries.retain(|(name, _)| name != BYTECODE_CACHE || !self.hides_cache(&directory.join(name)));
+        entries.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
+        let dots = [".", ".."].map(|name| Some((name.into(), fs::metadata(directory.join(name)).ok()?)));
+        let entries = dots.into_iter().flatten().chain(entries).map(|(name, file)| {
+            let number = self.number_of(&file, || name.to_string_lossy().into_owned());
+            DirectoryEntry { number, mode: std::os::unix::fs::MetadataExt::mode(&file), name: name.into_vec() }
+        });
+        Some(entries.collect())
+    }
+
+    fn list_virtual_directory(&mut self, tid: Tid, path: &str) -> Option<Listing> {
+        let Ok(Place::Virtual(VirtualFile { content, .. })) =
+            self.locate_path(tid, Fd::CWD, path.into(), LastLink::Follow)
+        else {
+            // Its process has exited.
+            return Some(Rc::new([]));
+        };
+        let Content::Directory(names) = content else { return None };
+        let entries = [".".to_owned(), "..".to_owned()].into_iter().chain(names).filter_map(|name| {
+            let status = match self.locate_path(tid, Fd::CWD, format!("{path}/{name}").into(), LastLink::Keep).ok()? {
+                Place::Virtual(file) => self.status_of_virtual(&file),
+                Place::Host(path) => self.status_of(&path.metadata().ok()?, || name.clone()),
+            };
+            Some(DirectoryEntry { name: name.into_bytes(), number: status.number, mode: status.mode })
+        });
+        Some(entries.collect())
+    }
+
+    /// Returns whether Python's cache in this directory is hidden. That of the user's own modules exists
+    /// only where they have run before, and using it changes the addresses of objects.
+    pub fn hides_cache(&self, cache: &Path) -> bool {
+        let Ok(cache) = fs::canonicalize(cache) else { return false };
+        let is_installed =
+            |part: &OsStr| part.as_bytes().ends_with(b"-packages") || part.as_bytes().starts_with(b"python3");
+        let is_in_project = cache.strip_prefix(&*PROJECT).is_ok_and(|below| !below.iter().any(is_installed));
+        is_in_project && !fs::metadata(&cache).is_ok_and(|cache| self.inodes.was_created(InodeKey::of(&cache)))
+    }
+
+    /// Numbers the working directory and its ancestors, whose names differ between checkouts.
+    pub fn number_working_directories(&mut self) {
+        for (depth, directory) in PROJECT.ancestors().enumerate().filter(|(_, directory)| directory.parent().is_some())
+        {
+            if let Ok(file) = fs::metadata(directory) {
+                self.number_of(&file, || format!("/{depth}"));
+            }
+        }
+    }
+}

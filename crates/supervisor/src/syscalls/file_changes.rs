@@ -1,0 +1,208 @@
+//! The syscalls that change a directory or an inode. The kernel executes them, and the supervisor
+//! notes the new file times.
+
+use std::fs::Metadata;
+
+use nix::libc;
+use rustix::io::Errno;
+
+use crate::abi::{Timespec, Timeval};
+use crate::action::SyscallAction::{PassThrough, Return};
+use crate::action::{Handled, on_success, rewrite};
+use crate::descriptors::FileKind;
+use crate::ids::Tid;
+use crate::machine::inodes::InodeKey;
+use crate::machine::paths::{HostPath, LastLink, PathArg, Place};
+use crate::registers::Registers;
+use crate::state::Supervisor;
+use crate::syscalls::stat::USER_XATTR;
+use crate::time::SECOND;
+
+/// `mkdir`, `mknod` and `symlink`, with their `at` forms.
+pub fn create(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let arg = match syscall.number() {
+        libc::SYS_mkdir | libc::SYS_mknod => PathArg::FIRST,
+        libc::SYS_symlink => PathArg { dirfd: None, path: 1 },
+        libc::SYS_symlinkat => PathArg { dirfd: Some(1), path: 2 },
+        _ => PathArg::FIRST_AT,
+    };
+    let Place::Host(path) = supervisor.locate(tid, syscall, arg, LastLink::Keep)? else { return Err(Errno::EXIST) };
+    on_success(supervisor.with_host_path(tid, syscall, arg, &path)?, move |supervisor, result| {
+        supervisor.note_new_entry(&path);
+        Ok(result)
+    })
+}
+
+/// `unlink`, `unlinkat` and `rmdir`.
+pub fn remove(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let arg = if syscall.number() == libc::SYS_unlinkat { PathArg::FIRST_AT } else { PathArg::FIRST };
+    let path = supervisor.locate_for_change(tid, syscall, arg, LastLink::Keep)?;
+    let (file, parent) = (path.metadata().ok(), path.parent_metadata());
+    on_success(supervisor.with_host_path(tid, syscall, arg, &path)?, move |supervisor, result| {
+        file.iter().for_each(|file| supervisor.note_unlinked(file));
+        supervisor.note_directories_changed([parent]);
+        Ok(result)
+    })
+}
+
+/// `link` and `rename`, with their `at` forms.
+pub fn link_or_rename(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let number = syscall.number();
+    let (old_arg, new_arg) = match number {
+        libc::SYS_link | libc::SYS_rename => (PathArg::FIRST, PathArg { dirfd: None, path: 1 }),
+        _ => (PathArg::FIRST_AT, PathArg { dirfd: Some(2), path: 3 }),
+    };
+    let is_link = [libc::SYS_link, libc::SYS_linkat].contains(&number);
+    let follows = number == libc::SYS_linkat && syscall.args()[4] as i32 & libc::AT_SYMLINK_FOLLOW != 0;
+    let is_exchange = number == libc::SYS_renameat2 && syscall.args()[4] as u32 & libc::RENAME_EXCHANGE != 0;
+    let old =
+        supervisor.locate_for_change(tid, syscall, old_arg, if follows { LastLink::Follow } else { LastLink::Keep })?;
+    let new = supervisor.locate_for_change(tid, syscall, new_arg, LastLink::Keep)?;
+    let (file, replaced) = (old.metadata().ok(), new.metadata().ok());
+    let parents = [old.parent_metadata().filter(|_| !is_link), new.parent_metadata()];
+    on_success(supervisor.with_host_path(tid, syscall, old_arg, &old)?, move |supervisor, result| {
+        match replaced {
+            Some(replaced) if file.as_ref().map(InodeKey::of) == Some(InodeKey::of(&replaced)) => return Ok(result),
+            Some(exchanged) if is_exchange => supervisor.note_changed(&exchanged, |_, _| ()),
+            Some(replaced) => supervisor.note_unlinked(&replaced),
+            None => {}
+        }
+        file.iter().for_each(|file| supervisor.note_changed(file, |_, _| ()));
+        supervisor.note_directories_changed(parents);
+        Ok(result)
+    })
+}
+
+/// `truncate`, `ftruncate` and `fallocate`.
+pub fn resize(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let arg = (syscall.number() == libc::SYS_truncate).then_some((PathArg::FIRST, LastLink::Follow));
+    change(supervisor, tid, syscall, arg, |supervisor, file| {
+        supervisor.note_changed(file, |times, date| times.modify = date)
+    })
+}
+
+/// `chmod` and `chown`, in all their forms.
+pub fn change_inode(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let arg = match syscall.number() {
+        libc::SYS_fchmod | libc::SYS_fchown => None,
+        libc::SYS_lchown => Some((PathArg::FIRST, LastLink::Keep)),
+        libc::SYS_fchmodat => Some((PathArg::FIRST_AT, LastLink::Follow)),
+        libc::SYS_fchownat => Some((PathArg::FIRST_AT, LastLink::of_at_flags(syscall.args()[4]))),
+        _ => Some((PathArg::FIRST, LastLink::Follow)),
+    };
+    change(supervisor, tid, syscall, arg, |supervisor, file| supervisor.note_changed(file, |_, _| ()))
+}
+
+/// `setxattr` and `removexattr`, with their `l` and `f` forms.
+pub fn change_xattr(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    if supervisor.memory(tid).read_string(syscall.args()[1], USER_XATTR.len())? != USER_XATTR {
+        return Err(Errno::OPNOTSUPP);
+    }
+    let arg = match syscall.number() {
+        libc::SYS_fsetxattr | libc::SYS_fremovexattr => None,
+        libc::SYS_lsetxattr | libc::SYS_lremovexattr => Some((PathArg::FIRST, LastLink::Keep)),
+        _ => Some((PathArg::FIRST, LastLink::Follow)),
+    };
+    change(supervisor, tid, syscall, arg, |supervisor, file| supervisor.note_changed(file, |_, _| ()))
+}
+
+/// `utime`, `utimes`, `futimesat` and `utimensat`.
+pub fn set_times(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let ([_, second, third, flags, ..], memory) = (syscall.args(), supervisor.memory(tid));
+    let from_timeval = |time: Timeval| Timespec { tv_sec: time.tv_sec, tv_nsec: time.tv_usec.saturating_mul(1_000) };
+    let timevals =
+        |address| memory.read_optional::<[Timeval; 2]>(address).map(|times| times.map(|it| it.map(from_timeval)));
+    let (arg, last_link, wanted) = match syscall.number() {
+        libc::SYS_utime => {
+            let seconds = memory.read_optional::<[i64; 2]>(second)?;
+            (PathArg::FIRST, LastLink::Follow, seconds.map(|it| it.map(|tv_sec| Timespec { tv_sec, tv_nsec: 0 })))
+        }
+        libc::SYS_utimes => (PathArg::FIRST, LastLink::Follow, timevals(second)?),
+        libc::SYS_futimesat => (PathArg::FIRST_AT, LastLink::Follow, timevals(third)?),
+        _ => (PathArg::FIRST_AT, LastLink::of_at_flags(flags), memory.read_optional(third)?),
+    };
+    let wanted = wanted.unwrap_or([Timespec { tv_sec: 0, tv_nsec: libc::UTIME_NOW }; 2]);
+    change(supervisor, tid, syscall, Some((arg, last_link)), move |supervisor, file| {
+        supervisor.note_changed(file, |times, date| {
+            for (time, Timespec { tv_sec, tv_nsec }) in [&mut times.access, &mut times.modify].into_iter().zip(wanted) {
+                *time = match tv_nsec {
+                    libc::UTIME_OMIT => *time,
+                    libc::UTIME_NOW => date,
+                    _ => tv_sec.saturating_mul(SECOND.cast_signed()).saturating_add(tv_nsec),
+                };
+            }
+        });
+    })
+}
+
+/// Lets the kernel change the file at a path, or without `arg` that of the first argument. `note` gets
+/// the earlier state of the file.
+fn change(
+    supervisor: &mut Supervisor,
+    tid: Tid,
+    syscall: &Registers,
+    arg: Option<(PathArg, LastLink)>,
+    note: impl FnOnce(&mut Supervisor, &Metadata) + 'static,
+) -> Handled {
+    let (path, rewritten) = match arg {
+        Some((arg, last_link)) => {
+            let path = supervisor.locate_for_change(tid, syscall, arg, last_link)?;
+            let rewritten = supervisor.with_host_path(tid, syscall, arg, &path)?;
+            (path, rewritten)
+        }
+        None => (HostPath::of_fd(tid, syscall.fd()), *syscall),
+    };
+    let Ok(file) = path.metadata() else { return rewrite(rewritten) };
+    on_success(rewritten, move |supervisor, result| {
+        note(supervisor, &file);
+        Ok(result)
+    })
+}
+
+/// `fsync`, `fdatasync`, `syncfs` and `sync_file_range`. A sync could change nothing: it takes no
+/// virtual time, and killing a node leaves the host's page cache intact. Waiting for the disk would
+/// only slow the run down.
+pub fn sync(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    match supervisor.descriptor(tid, syscall.fd())?.kind {
+        FileKind::Regular | FileKind::Directory | FileKind::Unknown => Ok(Return(0)),
+        _ if syscall.number() == libc::SYS_syncfs => Ok(Return(0)),
+        FileKind::Substitute(_) => Err(Errno::INVAL),
+        _ => Ok(PassThrough),
+    }
+}
+
+/// `msync` with `MS_SYNC`. The kernel only checks the arguments.
+pub fn msync(_: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
+    match syscall.args()[2] as i32 {
+        flags if flags & libc::MS_ASYNC != 0 => Err(Errno::INVAL),
+        flags => rewrite(syscall.with_arg(2, (flags & !libc::MS_SYNC) as u64)),
+    }
+}
+
+impl Supervisor {
+    fn locate_for_change(
+        &mut self,
+        tid: Tid,
+        syscall: &Registers,
+        arg: PathArg,
+        link: LastLink,
+    ) -> Result<HostPath, Errno> {
+        match self.locate(tid, syscall, arg, link)? {
+            Place::Host(path) => Ok(path),
+            Place::Virtual(_) => Err(Errno::PERM),
+        }
+    }
+
+    /// Notes that the kernel has created the file at a path.
+    pub fn note_new_entry(&mut self, path: &HostPath) {
+        self.note_directories_changed([path.parent_metadata()]);
+        path.metadata().iter().for_each(|file| self.note_created(InodeKey::of(file)));
+    }
+
+    fn note_directories_changed<const N: usize>(&mut self, directories: [Option<Metadata>; N]) {
+        directories
+            .iter()
+            .flatten()
+            .for_each(|directory| self.note_changed(directory, |times, date| times.modify = date));
+    }
+}

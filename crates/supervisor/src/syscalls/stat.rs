@@ -1,0 +1,296 @@
+//! The syscalls that ask about a file: `stat`, `statfs`, `access`, `readlink` and extended attributes.
+
+use std::fs::{self, Metadata};
+use std::io::ErrorKind;
+use std::os::unix::ffi::OsStringExt as _;
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
+use std::path::Path;
+
+use nix::libc;
+use rustix::io::Errno;
+use splitbrain_container::FOLDER_OF_NODES;
+
+use crate::abi::{Address, NULL, PAGE_BYTES, Plain as _, Stat, Statx, Timespec};
+use crate::action::SyscallAction::{PassThrough, Return};
+use crate::action::{Handled, on_success, rewrite};
+use crate::ids::Tid;
+use crate::machine::inodes::{FileTimes, InodeKey, number_of_name};
+use crate::machine::mounts::{Mount, PROC, ROOT};
+use crate::machine::paths::{Content, HostPath, LastLink, PathArg, Place, VirtualFile};
+use crate::registers::Registers;
+use crate::state::Supervisor;
+use crate::time::SECOND;
+
+/// The only namespace of extended attributes. The others belong to the host's security modules.
+pub const USER_XATTR: &[u8] = b"user.";
+
+/// What a node sees of a file.
+pub struct FileStatus {
+    mount: &'static Mount,
+    pub number: u64,
+    pub mode: u32,
+    links: u64,
+    owner: [u32; 2],
+    rdev: u64,
+    size: u64,
+    times: FileTimes,
+}
+
+impl FileStatus {
+    /// As if the file had no holes. Real file systems differ in how they allocate.
+    fn blocks(&self) -> u64 {
+        if self.mode & libc::S_IFMT == libc::S_IFLNK { 0 } else { self.size.next_multiple_of(PAGE_BYTES) / 512 }
+    }
+
+    fn to_stat(&self) -> Stat {
+        Stat {
+            st_dev: libc::makedev(self.mount.device[0], self.mount.device[1]),
+            st_ino: self.number,
+            st_nlink: self.links,
+            st_mode: self.mode,
+            st_uid: self.owner[0],
+            st_gid: self.owner[1],
+            st_rdev: self.rdev,
+            st_size: self.size,
+            st_blksize: PAGE_BYTES,
+            st_blocks: self.blocks(),
+            st_atim: timespec_of(self.times.access),
+            st_mtim: timespec_of(self.times.modify),
+            st_ctim: timespec_of(self.times.change),
+            ..Stat::zeroed()
+        }
+    }
+
+    fn to_statx(&self) -> Statx {
+        Statx {
+            stx_mask: libc::STATX_BASIC_STATS | libc::STATX_BTIME | libc::STATX_MNT_ID,
+            stx_blksize: PAGE_BYTES as u32,
+            stx_nlink: self.links as u32,
+            stx_uid: self.owner[0],
+            stx_gid: self.owner[1],
+            stx_mode: self.mode,
+            stx_ino: self.number,
+            stx_size: self.size,
+            stx_blocks: self.blocks(),
+            stx_atime: timespec_of(self.times.access),
+            stx_btime: timespec_of(self.times.birth),
+            stx_ctime: timespec_of(self.times.change),
+            stx_mtime: timespec_of(self.times.modify),
+            stx_rdev: [libc::major(self.rdev), libc::minor(self.rdev)],
+            stx_dev: self.mount.device,
+            stx_mnt_id: self.mount.id,
+            ..Statx::zeroed()
+        }
+    }
+}
+
+fn timespec_of(date: i64) -> Timespec {
+    Timespec { tv_sec: date.div_euclid(SECOND.cast_signed()), tv_nsec: date.rem_euclid(SECOND.cast_signed()) }
+}
+
+/// `stat`, `lstat`, `fstat`, `newfstatat` and `statx`. The supervisor looks at the file itself, which
+/// saves a stop.
+pub fn stat(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    const KNOWN_FLAGS: i32 =
+        libc::AT_SYMLINK_NOFOLLOW | libc::AT_EMPTY_PATH | libc::AT_NO_AUTOMOUNT | libc::AT_STATX_SYNC_TYPE;
+    let (args, number) = (syscall.args(), syscall.number());
+    let (arg, flags, result) = match number {
+        libc::SYS_stat => (PathArg::FIRST, 0, args[1]),
+        libc::SYS_lstat => (PathArg::FIRST, libc::AT_SYMLINK_NOFOLLOW as u64, args[1]),
+        libc::SYS_fstat => (PathArg::FIRST, libc::AT_EMPTY_PATH as u64, args[1]),
+        libc::SYS_newfstatat => (PathArg::FIRST_AT, args[3], args[2]),
+        _ => (PathArg::FIRST_AT, args[2], args[4]),
+    };
+    let place = match number {
+        libc::SYS_fstat if syscall.fd().0 < 0 => return Err(Errno::BADF),
+        libc::SYS_fstat => Place::Host(HostPath::of_fd(tid, syscall.fd())),
+        _ if flags as i32 & !KNOWN_FLAGS != 0 => return Err(Errno::INVAL),
+        _ => supervisor.locate(tid, syscall, arg, LastLink::of_at_flags(flags))?,
+    };
+    let report = move |supervisor: &Supervisor, status: FileStatus| match number {
+        libc::SYS_statx => supervisor.memory(tid).write(result, &status.to_statx()).map(|()| 0),
+        _ => supervisor.memory(tid).write(result, &status.to_stat()).map(|()| 0),
+    };
+    let path = match place {
+        Place::Virtual(file) => return report(supervisor, supervisor.status_of_virtual(&file)).map(Return),
+        Place::Host(path) if path.given.is_empty() && flags as i32 & libc::AT_EMPTY_PATH == 0 => {
+            return Ok(PassThrough);
+        }
+        Place::Host(path) => path,
+    };
+    let sees_alike = path.given.is_empty() || !supervisor.tasks.process_of(tid).has_own_view;
+    match path.metadata() {
+        Ok(file) if sees_alike => {
+            let status = supervisor.status_of(&file, || path.file_name());
+            report(supervisor, status).map(Return)
+        }
+        Err(error) if error.kind() == ErrorKind::NotFound && sees_alike && !path.is_translated => Ok(PassThrough),
+        file => on_success(supervisor.with_host_path(tid, syscall, arg, &path)?, move |supervisor, _| {
+            let Ok(file) = file else { return Ok(0) };
+            let status = supervisor.status_of(&file, || path.file_name());
+            report(supervisor, status)
+        }),
+    }
+}
+
+/// `setuid` and its kin, and `chroot`.
+pub fn change_view(supervisor: &mut Supervisor, tid: Tid, _: &Registers) -> Handled {
+    supervisor.tasks.process_of_mut(tid).has_own_view = true;
+    Ok(PassThrough)
+}
+
+/// `statfs` and `fstatfs`.
+pub fn statfs(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let result = syscall.args()[1];
+    let path = match syscall.number() {
+        libc::SYS_fstatfs => HostPath::of_fd(tid, syscall.fd()),
+        _ => match supervisor.locate(tid, syscall, PathArg::FIRST, LastLink::Follow)? {
+            Place::Host(path) => path,
+            Place::Virtual(file) => {
+                return supervisor.memory(tid).write(result, &Mount::of_path(&file.path).statfs()).map(|()| Return(0));
+            }
+        },
+    };
+    let mount = path.metadata().map_or(&ROOT, |file| match supervisor.substitutes.find(&file) {
+        Some(substitute) => Mount::of_path(&substitute.file.path),
+        None => supervisor.inodes.mounts.of_device(file.dev()),
+    });
+    on_success(supervisor.with_host_path(tid, syscall, PathArg::FIRST, &path)?, move |supervisor, _| {
+        supervisor.memory(tid).write(result, &mount.statfs()).map(|()| 0)
+    })
+}
+
+/// `access`, `faccessat` and `faccessat2`.
+pub fn access(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let arg = if syscall.number() == libc::SYS_access { PathArg::FIRST } else { PathArg::FIRST_AT };
+    let flags = if syscall.number() == libc::SYS_faccessat2 { syscall.args()[3] } else { 0 };
+    match supervisor.locate(tid, syscall, arg, LastLink::of_at_flags(flags))? {
+        Place::Virtual(file) => {
+            let missing = syscall.args()[arg.path + 1] as u32 & !supervisor.status_of_virtual(&file).mode & 0o7;
+            if missing == 0 { Ok(Return(0)) } else { Err(Errno::ACCESS) }
+        }
+        Place::Host(path) if path.is_translated => rewrite(supervisor.with_host_path(tid, syscall, arg, &path)?),
+        Place::Host(_) => Ok(PassThrough),
+    }
+}
+
+/// `readlink` and `readlinkat`.
+pub fn readlink(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let arg = if syscall.number() == libc::SYS_readlink { PathArg::FIRST } else { PathArg::FIRST_AT };
+    let [buffer, room] = [1, 2].map(|offset| syscall.args()[arg.path + offset]);
+    let room = usize::try_from(room as i32).ok().filter(|room| *room > 0).ok_or(Errno::INVAL)?;
+    let target = match supervisor.locate(tid, syscall, arg, LastLink::Keep)? {
+        Place::Virtual(VirtualFile { content: Content::Link(target), .. }) => target.into_bytes(),
+        Place::Virtual(_) => return Err(Errno::INVAL),
+        Place::Host(path) if path.is_translated => supervisor.read_proc_link(&path.for_supervisor)?,
+        Place::Host(_) => return Ok(PassThrough),
+    };
+    let target = &target[..target.len().min(room)];
+    supervisor.memory(tid).write_bytes(buffer, target).map(|()| Return(target.len() as i64))
+}
+
+/// `getxattr` and `listxattr`, with their `l` and `f` forms.
+pub fn read_xattr(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let ([_, name_or_list, room, ..], number) = (syscall.args(), syscall.number());
+    let is_list = [libc::SYS_listxattr, libc::SYS_llistxattr, libc::SYS_flistxattr].contains(&number);
+    let last_link =
+        if [libc::SYS_lgetxattr, libc::SYS_llistxattr].contains(&number) { LastLink::Keep } else { LastLink::Follow };
+    let rewritten = match number {
+        libc::SYS_fgetxattr | libc::SYS_flistxattr => *syscall,
+        _ => match supervisor.locate(tid, syscall, PathArg::FIRST, last_link)? {
+            Place::Virtual(_) => return if is_list { Ok(Return(0)) } else { Err(Errno::OPNOTSUPP) },
+            Place::Host(path) => supervisor.with_host_path(tid, syscall, PathArg::FIRST, &path)?,
+        },
+    };
+    if is_list {
+        let list = if room == 0 { NULL } else { name_or_list };
+        return on_success(rewritten, move |supervisor, length| supervisor.keep_user_xattrs(tid, list, length));
+    }
+    let is_of_user = supervisor.memory(tid).read_string(name_or_list, USER_XATTR.len())? == USER_XATTR;
+    if is_of_user { rewrite(rewritten) } else { Err(Errno::OPNOTSUPP) }
+}
+
+impl Supervisor {
+    /// Returns the status of a file of the host. `name` is its last component.
+    pub fn status_of(&mut self, file: &Metadata, name: impl FnOnce() -> String) -> FileStatus {
+        if let Some(substitute) = self.substitutes.find(file) {
+            return self.status_of_virtual(&substitute.file);
+        }
+        let (times, mount) = (self.read_file_times(file), self.inodes.mounts.of_device(file.dev()));
+        // What a directory reports depends on the file system. One link means that the count is unknown.
+        let (size, links) = if file.is_dir() { (PAGE_BYTES, file.nlink().min(1)) } else { (file.size(), file.nlink()) };
+        let (number, owner) = (self.number_of(file, name), [file.uid(), file.gid()]);
+        FileStatus { mount, number, mode: file.mode(), links, owner, rdev: file.rdev(), size, times }
+    }
+
+    pub fn number_of(&mut self, file: &Metadata, name: impl FnOnce() -> String) -> u64 {
+        self.inodes.forget_predecessor(file);
+        let key = InodeKey::of(file);
+        match file.file_type() {
+            // The kernel renumbers these whenever it drops them from its cache.
+            _ if *self.inodes.mounts.of_device(file.dev()) == PROC => number_of_name(&name()),
+            kind if kind.is_socket() => self.number_of_socket(key),
+            kind if kind.is_fifo() => self.inodes.number(key, || "pipe".to_owned()),
+            _ if file.mode() & libc::S_IFMT == 0 => self.inodes.number(key, String::new),
+            _ => self.inodes.number(key, name),
+        }
+    }
+
+    /// Socket tables have room for 32 bits.
+    pub fn number_of_socket(&mut self, key: InodeKey) -> u64 {
+        self.inodes.number(key, || "socket".to_owned()) & u64::from(u32::MAX >> 1)
+    }
+
+    pub fn status_of_virtual(&self, file: &VirtualFile) -> FileStatus {
+        let mount = Mount::of_path(&file.path);
+        let (mode, size) = match &file.content {
+            Content::Text(text) if *mount == ROOT => (libc::S_IFREG | 0o644, text.len()),
+            Content::Text(_) | Content::Uuid => (libc::S_IFREG | 0o444, 0),
+            Content::Random => (libc::S_IFCHR | 0o666, 0),
+            Content::Directory(_) => (libc::S_IFDIR | 0o555, 0),
+            Content::Link(target) => (libc::S_IFLNK | 0o777, target.len()),
+        };
+        let rdev = match file.path.as_str() {
+            "/dev/random" => libc::makedev(1, 8),
+            "/dev/urandom" => libc::makedev(1, 9),
+            _ => 0,
+        };
+        let (owner, times) = (self.owner_of_virtual(&file.path), FileTimes::all(self.boot_date().cast_signed()));
+        FileStatus { mount, number: number_of_name(&file.path), mode, links: 1, owner, rdev, size: size as u64, times }
+    }
+
+    /// Tools such as `ps` take the owner of `/proc/PID` for the user of the process.
+    fn owner_of_virtual(&self, path: &str) -> [u32; 2] {
+        let id = path.strip_prefix("/proc/").and_then(|rest| rest.split('/').next()?.parse().ok());
+        let real =
+            id.and_then(|id| fs::metadata(format!("/proc/{}", self.tasks.real_pid(crate::ids::VirtualPid(id))?)).ok());
+        real.map_or([0, 0], |directory| [directory.uid(), directory.gid()])
+    }
+
+    /// Reads a link such as `/proc/PID/fd/3`, which may name an inode or a file of the supervisor.
+    fn read_proc_link(&mut self, link: &Path) -> Result<Vec<u8>, Errno> {
+        let target = fs::read_link(link).map_err(|error| Errno::from_io_error(&error).unwrap_or(Errno::IO))?;
+        let Ok(file) = fs::metadata(link) else { return Ok(target.into_os_string().into_vec()) };
+        let is_this_file =
+            |path: &String| fs::metadata(path).is_ok_and(|other| InodeKey::of(&other) == InodeKey::of(&file));
+        let shown = match target.to_str().and_then(|target| target.split_once(":[")) {
+            Some((kind @ ("pipe" | "socket"), _)) => Some(format!("{kind}:[{}]", self.number_of(&file, String::new))),
+            _ => self.substitutes.find(&file).map(|substitute| substitute.file.path.clone()),
+        };
+        // The master has opened the log by a path that differs in each run.
+        let log = || Some(format!("{FOLDER_OF_NODES}/{}/log", self.hostname())).filter(is_this_file);
+        Ok(shown.or_else(log).map_or_else(|| target.into_os_string().into_vec(), String::into_bytes))
+    }
+
+    fn keep_user_xattrs(&self, tid: Tid, list: Address, length: i64) -> Result<i64, Errno> {
+        if list == NULL {
+            return Ok(length);
+        }
+        let names = self.memory(tid).read_bytes(list, length as usize)?;
+        let mut names: Vec<_> =
+            names.split_inclusive(|byte| *byte == 0).filter(|name| name.starts_with(USER_XATTR)).collect();
+        names.sort_unstable();
+        let names = names.concat();
+        self.memory(tid).write_bytes(list, &names).map(|()| names.len() as i64)
+    }
+}

@@ -1,0 +1,297 @@
+//! The class of every syscall of x86-64.
+
+use nix::libc::*;
+use rustix::io::Errno;
+
+use crate::action::SyscallAction::{Block, PassThrough};
+use crate::registers::TRAP_MARK;
+use crate::run_queue::{FILE_STOP_COST, STOP_COST};
+use crate::syscalls::Class::{self, Pass, Refuse, Skip};
+use crate::syscalls::{
+    Handler, Test, Trap, aio, blocking, date, directories, fcntl, file_changes, futex, ipc, open, pids, poll, random,
+    read, signals, sockets, stat, system, time, timers, write,
+};
+use crate::wait::WaitReason;
+
+/// The highest number that has a row.
+pub const LAST_SYSCALL: i64 = 471;
+
+const fn stop(handler: Handler) -> Class {
+    Class::Emulate { trap: Trap::Always, handler, cost: STOP_COST }
+}
+
+const fn file_stop(handler: Handler) -> Class {
+    Class::Emulate { trap: Trap::Always, handler, cost: FILE_STOP_COST }
+}
+
+const fn stop_if(rules: &'static [&'static [Test]], handler: Handler) -> Class {
+    Class::Emulate { trap: Trap::If(rules), handler, cost: STOP_COST }
+}
+
+const fn is(arg: u32, value: i32) -> Test {
+    Test { word: 2 * arg, mask: u32::MAX, value: value.cast_unsigned(), is_equal: true }
+}
+
+const fn is_not(arg: u32, value: i32) -> Test {
+    Test { is_equal: false, ..is(arg, value) }
+}
+
+const fn has_any(arg: u32, bits: i32) -> Test {
+    Test { mask: bits.cast_unsigned(), ..is_not(arg, 0) }
+}
+
+const HAS_TRAP_MARK: Test = Test { word: 1, mask: u32::MAX, value: TRAP_MARK, is_equal: true };
+
+/// Without a network, messages go through the standard streams, and a stop for each would be slow. Go's
+/// stdin is nonblocking (see `exec.rs`), and stdout has a large buffer. If one blocks, the watchdog steps in.
+const UNLESS_STDIN_OF_GO: Trap = Trap::IfIn(|it| it.is_go && !it.has_network, &[&[is_not(0, 0)], &[HAS_TRAP_MARK]]);
+const UNLESS_STDOUT: Trap = Trap::IfIn(|it| !it.has_network, &[&[is_not(0, 1), is_not(0, 2)], &[HAS_TRAP_MARK]]);
+/// Go's scheduler polls with a zero timeout whenever a goroutine ends.
+const UNLESS_POLL_OF_GO: Trap = Trap::IfIn(|it| it.is_go, &[&[is_not(3, 0)]]);
+
+#[rustfmt::skip]
+const FCNTL_RULES: &[&[Test]] = &[
+    &[is(1, F_SETFL), has_any(2, O_DIRECT | O_ASYNC)],
+    &[is(1, F_GETLK)], &[is(1, F_SETLK)], &[is(1, F_SETLKW)],
+    &[is(1, F_OFD_GETLK)], &[is(1, F_OFD_SETLK)], &[is(1, F_OFD_SETLKW)],
+    &[is(1, F_SETOWN)], &[is(1, F_GETOWN)], &[is(1, fcntl::F_SETOWN_EX)], &[is(1, fcntl::F_GETOWN_EX)],
+    &[is(1, F_SETLEASE)], &[is(1, F_NOTIFY)],
+];
+
+/// The requests of type `T` are for terminals and for any fd, such as `TCGETS` and `FIONBIO`.
+#[rustfmt::skip]
+const IOCTL_RULES: &[&[Test]] = &[
+    &[Test { mask: 0xff00, ..is_not(1, 0x5400) }],
+    &[is(1, TIOCGPGRP as i32)], &[is(1, TIOCSPGRP as i32)], &[is(1, TIOCGSID as i32)], &[is(1, TIOCSCTTY as i32)],
+    &[is(1, FIOASYNC as i32)],
+];
+
+#[rustfmt::skip]
+const PRCTL_RULES: &[&[Test]] =
+    &[&[is(0, PR_SET_PDEATHSIG)], &[is(0, PR_SET_PTRACER)], &[is(0, PR_SET_TSC)], &[is(0, PR_GET_TSC)]];
+
+/// Each row has syscall numbers, and their class. Syscalls that `libc` does not name yet are numbers.
+#[rustfmt::skip]
+pub const TABLE: &[(&[i64], Class)] = &[
+    // Time.
+    (&[SYS_clock_gettime], stop(time::clock_gettime)),
+    (&[SYS_clock_getres], file_stop(time::clock_getres)),
+    (&[SYS_gettimeofday], stop(time::gettimeofday)),
+    (&[SYS_time], stop(time::time)),
+    (&[SYS_times], stop(time::times)),
+    (&[SYS_getrusage], stop(time::getrusage)),
+    (&[SYS_nanosleep], stop(time::nanosleep)),
+    (&[SYS_clock_nanosleep], stop(time::clock_nanosleep)),
+    (&[SYS_sched_yield], stop(time::sched_yield)),
+    (&[SYS_clock_settime], stop(date::clock_settime)),
+    (&[SYS_settimeofday], stop(date::settimeofday)),
+    (&[SYS_adjtimex], stop(date::adjtimex)),
+    (&[SYS_clock_adjtime], stop(date::clock_adjtime)),
+    (&[SYS_alarm], stop(timers::alarm)),
+    (&[SYS_setitimer], stop(timers::setitimer)),
+    (&[SYS_getitimer], stop(timers::getitimer)),
+    (&[SYS_timerfd_create], stop(timers::timerfd_create)),
+    (&[SYS_timerfd_settime], stop(timers::timerfd_settime)),
+    (&[SYS_timerfd_gettime], stop(timers::timerfd_gettime)),
+    (&[SYS_timer_create], stop(timers::timer_create)),
+    (&[SYS_timer_settime], stop(timers::timer_settime)),
+    (&[SYS_timer_gettime], stop(timers::timer_gettime)),
+    (&[SYS_timer_delete], stop(timers::timer_delete)),
+    (&[SYS_timer_getoverrun], Skip),
+
+    // Reads and writes.
+    (&[SYS_read], Class::Emulate { trap: UNLESS_STDIN_OF_GO, handler: read::read, cost: STOP_COST }),
+    (&[SYS_readv, SYS_recvfrom, SYS_recvmsg, SYS_recvmmsg, SYS_accept, SYS_accept4], stop(read::read)),
+    (&[SYS_preadv2], stop_if(&[&[is(3, -1)]], read::read)),
+    (&[SYS_write, SYS_writev], Class::Emulate { trap: UNLESS_STDOUT, handler: write::write, cost: FILE_STOP_COST }),
+    (&[SYS_pwrite64, SYS_pwritev, SYS_pwritev2, SYS_sendto, SYS_sendmsg, SYS_sendmmsg], file_stop(write::write)),
+    (&[SYS_sendfile, SYS_splice, SYS_tee, SYS_vmsplice], file_stop(write::splice)),
+    (&[SYS_copy_file_range], file_stop(write::copy_file_range)),
+    (&[SYS_io_setup], stop(aio::io_setup)),
+    (&[SYS_io_destroy], stop(aio::io_destroy)),
+    (&[SYS_io_submit], stop(aio::io_submit)),
+    (&[SYS_io_getevents], stop(aio::io_getevents)),
+    // Each request is complete when `io_submit` returns.
+    (&[SYS_io_cancel], Refuse(Errno::INVAL)),
+    (&[SYS_pread64, SYS_preadv, SYS_lseek, SYS_readahead, SYS_fadvise64], Pass),
+
+    // Waits.
+    (&[SYS_futex], stop(futex::futex)),
+    (&[SYS_set_robust_list], stop(futex::set_robust_list)),
+    (&[SYS_poll, SYS_ppoll], stop(poll::poll)),
+    (&[SYS_select, SYS_pselect6], stop(poll::select)),
+    (&[SYS_epoll_wait, SYS_epoll_pwait], Class::Emulate { trap: UNLESS_POLL_OF_GO, handler: poll::epoll_wait, cost: STOP_COST }),
+    (&[SYS_pause], stop(|_, _, _| Ok(Block(WaitReason::Sleep, None)))),
+    (&[SYS_rt_sigsuspend], stop(signals::sigsuspend)),
+    (&[SYS_rt_sigtimedwait], stop(blocking::sigtimedwait)),
+    (&[SYS_flock], stop(blocking::flock)),
+    (&[SYS_wait4], stop(blocking::wait4)),
+    (&[SYS_waitid], stop(blocking::waitid)),
+    (&[SYS_epoll_create, SYS_epoll_create1, SYS_epoll_ctl, SYS_restart_syscall], Pass),
+
+    // Fds.
+    (&[SYS_close, SYS_close_range, SYS_dup2, SYS_dup3], file_stop(fcntl::close)),
+    (&[SYS_fcntl], Class::Emulate { trap: Trap::If(FCNTL_RULES), handler: fcntl::fcntl, cost: FILE_STOP_COST }),
+    (&[SYS_ioctl], stop_if(IOCTL_RULES, fcntl::ioctl)),
+    (&[SYS_dup, SYS_pipe, SYS_pipe2, SYS_eventfd, SYS_eventfd2], Pass),
+    (&[SYS_inotify_init, SYS_inotify_init1, SYS_inotify_add_watch, SYS_inotify_rm_watch], Pass),
+
+    // Files.
+    (&[SYS_open, SYS_openat, SYS_creat], stop(open::open)),
+    (&[SYS_memfd_create], file_stop(open::memfd_create)),
+    (&[SYS_stat, SYS_lstat, SYS_fstat, SYS_newfstatat, SYS_statx], file_stop(stat::stat)),
+    (&[SYS_statfs, SYS_fstatfs], file_stop(stat::statfs)),
+    (&[SYS_access, SYS_faccessat, SYS_faccessat2], file_stop(stat::access)),
+    (&[SYS_readlink, SYS_readlinkat], file_stop(stat::readlink)),
+    (&[SYS_getdents64], file_stop(directories::getdents64)),
+    (&[SYS_getcwd], file_stop(directories::getcwd)),
+    (&[SYS_chdir, SYS_fchdir], file_stop(directories::chdir)),
+    (&[SYS_mkdir, SYS_mkdirat, SYS_mknod, SYS_mknodat, SYS_symlink, SYS_symlinkat], file_stop(file_changes::create)),
+    (&[SYS_unlink, SYS_unlinkat, SYS_rmdir], file_stop(file_changes::remove)),
+    (&[SYS_link, SYS_linkat, SYS_rename, SYS_renameat, SYS_renameat2], file_stop(file_changes::link_or_rename)),
+    (&[SYS_truncate, SYS_ftruncate, SYS_fallocate], file_stop(file_changes::resize)),
+    (&[SYS_chmod, SYS_fchmod, SYS_fchmodat, SYS_chown, SYS_fchown, SYS_lchown, SYS_fchownat], file_stop(file_changes::change_inode)),
+    (&[SYS_utime, SYS_utimes, SYS_futimesat, SYS_utimensat], file_stop(file_changes::set_times)),
+    (&[SYS_getxattr, SYS_lgetxattr, SYS_fgetxattr, SYS_listxattr, SYS_llistxattr, SYS_flistxattr], file_stop(stat::read_xattr)),
+    (&[SYS_setxattr, SYS_lsetxattr, SYS_fsetxattr, SYS_removexattr, SYS_lremovexattr, SYS_fremovexattr], file_stop(file_changes::change_xattr)),
+    (&[SYS_fsync, SYS_fdatasync, SYS_syncfs, SYS_sync_file_range], file_stop(file_changes::sync)),
+    (&[SYS_sync], Skip),
+    (&[SYS_umask], Pass),
+    (&[SYS_name_to_handle_at], Refuse(Errno::OPNOTSUPP)),
+
+    // Sockets.
+    (&[SYS_socket], stop(sockets::socket)),
+    (&[SYS_bind, SYS_listen, SYS_connect, SYS_getsockname, SYS_getpeername, SYS_setsockopt, SYS_getsockopt], stop(sockets::dispatch)),
+    (&[SYS_socketpair, SYS_shutdown], Pass),
+
+    // System V IPC, and POSIX message queues.
+    (&[SYS_shmget, SYS_semget, SYS_msgget], stop(ipc::get)),
+    (&[SYS_shmctl, SYS_semctl, SYS_msgctl], stop(ipc::control)),
+    (&[SYS_shmat], stop(ipc::shmat)),
+    (&[SYS_semop, SYS_semtimedop], stop(ipc::semop)),
+    (&[SYS_msgsnd, SYS_msgrcv], stop(ipc::message)),
+    (&[SYS_mq_timedsend, SYS_mq_timedreceive], stop(ipc::mq_timed)),
+    (&[SYS_mq_notify], stop(ipc::mq_notify)),
+    (&[SYS_shmdt, SYS_mq_open, SYS_mq_unlink, SYS_mq_getsetattr], Pass),
+
+    // Memory. The machine has no swap, so locking changes nothing.
+    (&[SYS_mmap], stop_if(&[&[has_any(2, PROT_EXEC)], &[has_any(3, MAP_HUGETLB)]], system::mmap)),
+    (&[SYS_madvise], stop_if(&[&[is(2, MADV_HUGEPAGE)], &[has_any(2, !0xf), is_not(2, MADV_DONTDUMP), is_not(2, MADV_DODUMP)]], system::madvise)),
+    (&[SYS_mincore], stop(system::mincore)),
+    (&[SYS_msync], Class::Emulate { trap: Trap::If(&[&[has_any(2, MS_SYNC)]]), handler: file_changes::msync, cost: FILE_STOP_COST }),
+    (&[SYS_membarrier], stop_if(&[&[is(0, 0)]], system::membarrier)),
+    (&[SYS_mlock, SYS_mlock2, SYS_munlock, SYS_mlockall, SYS_munlockall], Skip),
+    (&[SYS_brk, SYS_munmap, SYS_mremap, SYS_mprotect, SYS_remap_file_pages], Pass),
+
+    // Processes. `stops.rs` handles the exits before it consults the table.
+    (&[SYS_clone], stop_if(&[&[has_any(0, pids::FORBIDDEN_CLONE_FLAGS)]], |_, _, _| Err(Errno::PERM))),
+    (&[SYS_unshare], stop_if(&[&[has_any(0, pids::FORBIDDEN_CLONE_FLAGS | CLONE_NEWTIME)]], |_, _, _| Err(Errno::PERM))),
+    (&[SYS_execve, SYS_execveat], file_stop(open::execve)),
+    (&[SYS_exit, SYS_exit_group], stop(|_, _, _| Ok(PassThrough))),
+    (&[SYS_prctl], stop_if(PRCTL_RULES, system::prctl)),
+    (&[SYS_fork, SYS_vfork, SYS_arch_prctl, SYS_personality, SYS_seccomp], Pass),
+
+    // Pids and tids.
+    (&[SYS_getpid], stop(pids::getpid)),
+    (&[SYS_getppid], stop(pids::getppid)),
+    (&[SYS_gettid], stop(pids::gettid)),
+    (&[SYS_set_tid_address], stop(pids::set_tid_address)),
+    (&[SYS_getpgrp, SYS_setsid], stop(pids::translate_result)),
+    (&[SYS_getpgid, SYS_getsid], stop(pids::translate_argument_and_result)),
+    (&[SYS_setpgid], stop(pids::setpgid)),
+    (&[SYS_capget, SYS_capset], stop(pids::translate_cap_header)),
+    (&[SYS_get_robust_list, SYS_process_vm_readv, SYS_process_vm_writev, SYS_pidfd_open], stop(pids::translate_argument)),
+
+    // Signals.
+    (&[SYS_kill, SYS_rt_sigqueueinfo], stop(signals::kill)),
+    (&[SYS_tkill, SYS_tgkill, SYS_rt_tgsigqueueinfo], stop(signals::tgkill)),
+    (&[SYS_pidfd_send_signal], stop(signals::pidfd_send_signal)),
+    (&[SYS_signalfd, SYS_signalfd4], stop(signals::signalfd)),
+    (&[SYS_rt_sigaction, SYS_rt_sigprocmask, SYS_rt_sigreturn, SYS_rt_sigpending, SYS_sigaltstack], Pass),
+
+    // The machine: one CPU, and one scheduling order whatever the priorities.
+    (&[SYS_uname], file_stop(system::uname)),
+    (&[SYS_sysinfo], stop(system::sysinfo)),
+    (&[SYS_getrandom], stop(random::getrandom)),
+    (&[SYS_getrlimit, SYS_setrlimit, SYS_prlimit64], stop(system::prlimit)),
+    (&[SYS_getcpu], file_stop(system::getcpu)),
+    (&[SYS_sched_getaffinity], stop(system::sched_getaffinity)),
+    (&[SYS_sched_setaffinity], stop(system::sched_setaffinity)),
+    (&[SYS_sched_rr_get_interval], stop(system::sched_rr_get_interval)),
+    (&[SYS_sched_getscheduler, SYS_sched_setscheduler, SYS_sched_getparam, SYS_sched_setparam], stop(pids::translate_argument)),
+    (&[SYS_getpriority, SYS_setpriority], stop(system::priority)),
+    (&[SYS_ioprio_get, SYS_ioprio_set], Skip),
+    (&[SYS_sched_get_priority_max, SYS_sched_get_priority_min], Pass),
+
+    // The user is the one who runs the master, like the owner of the program's files.
+    (&[SYS_getuid, SYS_geteuid, SYS_getresuid, SYS_getgid, SYS_getegid, SYS_getresgid, SYS_getgroups], Pass),
+    (&[SYS_setuid, SYS_setreuid, SYS_setresuid, SYS_setfsuid, SYS_chroot], file_stop(stat::change_view)),
+    (&[SYS_setgid, SYS_setregid, SYS_setresgid, SYS_setfsgid, SYS_setgroups], Pass),
+
+    // These would inspect or change the host.
+    (&[
+        SYS_ptrace, SYS_pidfd_getfd, SYS_syslog, SYS_acct, SYS_reboot, SYS_kexec_load, SYS_kexec_file_load, SYS_vhangup,
+        SYS_sethostname, SYS_setdomainname, SYS_setns, SYS_iopl, SYS_ioperm, SYS_swapon, SYS_swapoff,
+        SYS_init_module, SYS_finit_module, SYS_delete_module, SYS_bpf, SYS_fanotify_init, SYS_fanotify_mark,
+        SYS_mount, SYS_umount2, SYS_pivot_root, SYS_open_tree, SYS_move_mount, SYS_fsopen, SYS_fsconfig, SYS_fsmount,
+        SYS_fspick, SYS_mount_setattr, SYS_open_by_handle_at,
+    ], Refuse(Errno::PERM)),
+    // Kernels are built with or without these, so programs do without them. `rseq` would show the CPU number.
+    (&[
+        SYS_rseq, SYS_io_uring_setup, SYS_io_uring_enter, SYS_io_uring_register, SYS_perf_event_open, SYS_userfaultfd,
+        SYS_mbind, SYS_set_mempolicy, SYS_get_mempolicy, SYS_migrate_pages, SYS_move_pages, SYS_set_mempolicy_home_node,
+        SYS_pkey_alloc, SYS_pkey_free, SYS_pkey_mprotect, SYS_memfd_secret, SYS_kcmp, SYS_modify_ldt,
+        SYS_add_key, SYS_request_key, SYS_keyctl, SYS_quotactl, SYS_quotactl_fd,
+        SYS_landlock_create_ruleset, SYS_landlock_add_rule, SYS_landlock_restrict_self,
+    ], Refuse(Errno::NOSYS)),
+    // Recent syscalls, for which programs fall back on older ones.
+    (&[
+        SYS_clone3, SYS_openat2, SYS_epoll_pwait2, SYS_futex_waitv, SYS_sched_getattr, SYS_sched_setattr,
+        SYS_process_madvise, SYS_process_mrelease, SYS_fchmodat2, SYS_mseal,
+        333, 335, 336, // io_pgetevents, uretprobe, uprobe
+        451, 453, // cachestat, map_shadow_stack
+        454, 455, 456, // futex_wake, futex_wait, futex_requeue
+        457, 458, // statmount, listmount
+        459, 460, 461, // lsm_get_self_attr, lsm_set_self_attr, lsm_list_modules
+        463, 464, 465, 466, // setxattrat, getxattrat, listxattrat, removexattrat
+        467, 468, 469, 470, 471, // open_tree_attr, file_getattr, file_setattr, listns, rseq_slice_yield
+    ], Refuse(Errno::NOSYS)),
+    // Obsolete syscalls, and those that x86-64 never had.
+    (&[
+        SYS_getdents, SYS_uselib, SYS_ustat, SYS_sysfs, SYS__sysctl, SYS_nfsservctl, SYS_lookup_dcookie,
+        SYS_getpmsg, SYS_putpmsg, SYS_afs_syscall, SYS_tuxcall, SYS_security, SYS_vserver,
+        SYS_set_thread_area, SYS_get_thread_area, SYS_epoll_ctl_old, SYS_epoll_wait_old,
+        174, 177, 178, // create_module, get_kernel_syms, query_module
+    ], Refuse(Errno::NOSYS)),
+];
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use test_needs::needs;
+
+    use super::{LAST_SYSCALL, TABLE};
+    use crate::syscalls::class_of;
+
+    #[test]
+    fn every_number_of_x86_64_has_exactly_one_row() {
+        let mut numbers: Vec<_> = TABLE.iter().flat_map(|(numbers, _)| *numbers).copied().collect();
+        numbers.sort_unstable();
+        // Linux has left a gap, so that all architectures share the numbers from 424 on.
+        assert_eq!(numbers, (0..=336).chain(424..=LAST_SYSCALL).collect::<Vec<_>>());
+    }
+
+    #[needs(cc)]
+    #[test]
+    fn every_syscall_in_the_headers_of_the_kernel_has_a_row() {
+        let args = ["-E", "-dM", "-include", "asm/unistd_64.h", "-x", "c", "/dev/null"];
+        let macros = String::from_utf8(Command::new("cc").args(args).output().unwrap().stdout).unwrap();
+        let syscalls: Vec<_> =
+            macros.lines().filter_map(|line| line.strip_prefix("#define __NR_")?.split_once(' ')).collect();
+        assert!(syscalls.len() > 300, "{macros}");
+        let missing: Vec<_> =
+            syscalls.iter().filter(|(_, number)| class_of(number.parse().unwrap()).is_none()).collect();
+        assert!(missing.is_empty(), "syscalls without a row: {missing:?}");
+    }
+}

@@ -1,0 +1,121 @@
+//! Blocking transfers that may be larger than the room or the data in a pipe or socket.
+//!
+//! The kernel executes the syscall while the file is nonblocking. After a partial result the thread
+//! restarts it for the rest, and after `EAGAIN` it blocks in the supervisor.
+
+use std::os::fd::OwnedFd;
+use std::rc::Rc;
+
+use nix::libc;
+use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
+use rustix::io::Errno;
+use rustix::net::sockopt::{Timeout, socket_timeout};
+
+use crate::abi::Iovec;
+use crate::action::SyscallAction::{Block, PassThrough, Restart, Return};
+use crate::action::{Handled, execute};
+use crate::descriptors::{Descriptor, FileKind};
+use crate::ids::Tid;
+use crate::readiness::Interest;
+use crate::registers::{Registers, failure, is_interruption};
+use crate::state::Supervisor;
+use crate::time::Nanoseconds;
+
+/// A blocking syscall that is about to be attempted.
+pub struct Transfer {
+    /// The syscall for what is still missing.
+    pub rest: Registers,
+    /// The files for which it may have to wait.
+    pub interests: Vec<Interest>,
+    /// The syscall is complete with so many bytes in all. With 0, any result completes it.
+    pub total: u64,
+    pub deadline: Option<Nanoseconds>,
+}
+
+/// Makes an open file nonblocking until it is dropped. No other thread runs meanwhile.
+pub struct Nonblocking(Rc<OwnedFd>, OFlags);
+
+impl Nonblocking {
+    pub fn set(file: &Descriptor) -> Option<Self> {
+        let dup = file.dup.as_ref()?;
+        let flags = fcntl_getfl(dup).ok()?;
+        fcntl_setfl(dup, flags | OFlags::NONBLOCK).ok().map(|()| Self(Rc::clone(dup), flags))
+    }
+}
+
+impl Drop for Nonblocking {
+    fn drop(&mut self) {
+        // The file had these flags before.
+        let _ = fcntl_setfl(&self.0, self.1);
+    }
+}
+
+impl Supervisor {
+    pub fn attempt_transfer(&mut self, tid: Tid, Transfer { rest, interests, total, deadline }: Transfer) -> Handled {
+        let nonblocking: Vec<_> = interests.iter().filter_map(|(file, _)| Nonblocking::set(file)).collect();
+        let before = self.tasks[tid].transferred();
+        execute(rest, move |supervisor, result| {
+            // Without duplicates the syscall has really blocked, until the watchdog interrupted it.
+            let would_block = result == failure(Errno::AGAIN) || nonblocking.is_empty() && is_interruption(result);
+            let transferred = before + u64::try_from(result).unwrap_or(0);
+            Ok(match result {
+                _ if would_block => Block(supervisor.watch(tid, interests), deadline),
+                1.. if transferred < total => Restart { transferred },
+                _ if before > 0 => Return(transferred.cast_signed()),
+                _ => PassThrough,
+            })
+        })
+    }
+
+    /// Returns the deadline that `SO_RCVTIMEO` or `SO_SNDTIMEO` sets for a syscall that blocks now.
+    pub fn socket_deadline(&self, file: &Descriptor, direction: Timeout) -> Option<Nanoseconds> {
+        let dup = file.dup.as_ref().filter(|_| matches!(file.kind, FileKind::Socket { .. }))?;
+        let timeout = socket_timeout(dup, direction).ok()??;
+        Some(self.clock.now() + u64::try_from(timeout.as_nanos()).unwrap_or(Nanoseconds::MAX / 2))
+    }
+
+    /// Returns the buffers of a read or write; `None` for another syscall, or for a bad pointer.
+    pub fn buffers_of(&self, tid: Tid, syscall: &Registers) -> Option<Vec<Iovec>> {
+        let (memory, [_, pointer, count, ..]) = (self.memory(tid), syscall.args());
+        match syscall.number() {
+            libc::SYS_read | libc::SYS_recvfrom | libc::SYS_write | libc::SYS_pwrite64 | libc::SYS_sendto => {
+                Some(vec![Iovec { iov_base: pointer, iov_len: count }])
+            }
+            libc::SYS_readv | libc::SYS_preadv2 | libc::SYS_writev | libc::SYS_pwritev | libc::SYS_pwritev2 => {
+                memory.read_iovecs(pointer, count).ok()
+            }
+            libc::SYS_recvmsg | libc::SYS_sendmsg => memory.read_message_iovecs(&memory.read(pointer).ok()?).ok(),
+            _ => None,
+        }
+    }
+
+    /// Returns the syscall for the rest of the buffer in which a restarted read or write has stopped.
+    pub fn rest_of(&self, tid: Tid, syscall: &Registers, buffers: &[Iovec]) -> Registers {
+        let (transferred, mut end) = (self.tasks[tid].transferred(), 0);
+        let current = buffers.iter().find(|buffer| {
+            end += buffer.iov_len;
+            end > transferred
+        });
+        let Some(Iovec { iov_base, iov_len }) = current.filter(|_| transferred > 0) else { return *syscall };
+        let ([fd, _, message_flags, flags, ..], remaining) = (syscall.args(), end - transferred);
+        let (number, flags) = match syscall.number() {
+            libc::SYS_recvfrom | libc::SYS_sendto => (syscall.number(), flags),
+            libc::SYS_recvmsg => (libc::SYS_recvfrom, message_flags),
+            libc::SYS_sendmsg => (libc::SYS_sendto, message_flags),
+            _ => (libc::SYS_write, 0),
+        };
+        syscall.replaced_by(number, [fd, iov_base + iov_len - remaining, remaining, flags, 0, 0])
+    }
+
+    /// Returns how much a read or write has transferred that the watchdog has interrupted; `None` if the
+    /// thread is in no such syscall, or if that is complete or has failed.
+    pub fn unfinished_transfer(&self, tid: Tid, syscall: &Registers) -> Option<u64> {
+        if syscall.was_interrupted() {
+            return syscall.can_have_trap_mark().then_some(0);
+        }
+        let is_write = [libc::SYS_write, libc::SYS_writev].contains(&syscall.number());
+        let total = Iovec::total_length(&self.buffers_of(tid, syscall).filter(|_| is_write)?);
+        let is_blocking = !self.descriptor(tid, syscall.fd()).ok()?.flags(tid).contains(OFlags::NONBLOCK);
+        u64::try_from(syscall.result()).ok().filter(|written| is_blocking && (1..total).contains(written))
+    }
+}

@@ -1,0 +1,216 @@
+//! Why a thread is blocked, and the index that finds blocked threads by cause and by deadline.
+//!
+//! No operation looks at a thread that it does not concern, so threads that wait cost nothing.
+
+use std::collections::BTreeMap;
+use std::os::fd::OwnedFd;
+use std::rc::Rc;
+
+use crate::abi::Address;
+use crate::descriptors::{Descriptor, DescriptorId};
+use crate::ids::{Pid, Tid};
+use crate::registers::Registers;
+use crate::run_queue::Ticket;
+use crate::time::Nanoseconds;
+
+/// The syscall in which a thread is blocked.
+#[derive(Clone)]
+pub struct Wait {
+    pub syscall: Registers,
+    pub reason: WaitReason,
+    pub deadline: Option<Nanoseconds>,
+    pub ticket: Ticket,
+    pub stop: Stop,
+    /// How many bytes a read or write has transferred before it blocked.
+    pub transferred: u64,
+}
+
+/// The ptrace stop in which a blocked thread stays.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stop {
+    /// The kernel has not executed the syscall. Its handler can run again without resuming the thread.
+    SyscallEntry,
+    /// The kernel has executed a form of the syscall that does not block, and found nothing.
+    SyscallExit,
+}
+
+/// What a blocked thread waits for, apart from its deadline and from signals.
+#[derive(Clone)]
+pub(crate) enum WaitReason {
+    /// A wakeup of this futex whose bitset overlaps this one.
+    Futex { key: FutexKey, bitset: u32 },
+    /// Nothing else.
+    Sleep,
+    /// Nothing else: it has been busy-waiting, and has to pause. Input ends the pause early.
+    Throttled { since: Nanoseconds, result: i64 },
+    /// The end of the TCP handshake of the socket with this cookie.
+    Connect { cookie: u64 },
+    /// Something that the syscall's handler detects. It runs again when one of the channels is notified.
+    Event(Watch),
+    /// `SIGCONT`: its process is in a group-stop.
+    GroupStop,
+    /// The exit or `execve` of the child that it has created with `vfork`.
+    Vfork { child: Pid },
+}
+
+/// The channels on which a thread waits, and what it keeps open meanwhile.
+#[derive(Clone, Default)]
+pub struct Watch {
+    pub channels: Vec<Channel>,
+    /// As in Linux, a file stays open while a thread waits for it, even if another thread closes the fd.
+    pub files: Vec<Rc<Descriptor>>,
+    /// The reading end of a FIFO that the thread waits to open.
+    pub fifo: Option<Rc<OwnedFd>>,
+}
+
+/// A kind of event for which threads wait.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Channel {
+    Futex(FutexKey),
+    /// The file may have become ready.
+    File(DescriptorId),
+    /// The process has been sent a signal, or one of its children has changed its state.
+    Signals(Pid),
+    /// The process has submitted asynchronous I/O.
+    Aio(Pid),
+    /// A semaphore or a message queue may have changed.
+    Ipc,
+    /// A file lock may be free, or a FIFO may have been opened. That includes other nodes, which share files.
+    FileSystem,
+    /// Any thread has run, or a step has begun. This is for files that the supervisor cannot watch.
+    Anything,
+    /// A line has arrived on stdin.
+    Input,
+    Connect(u64),
+    Vfork(Pid),
+}
+
+/// Identifies a futex, as the kernel's `union futex_key` does.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum FutexKey {
+    Private(Pid, Address),
+    /// In a shared mapping: the device and inode of its file, and the offset in that.
+    Shared {
+        file_id: String,
+        offset: u64,
+    },
+}
+
+impl WaitReason {
+    /// Returns the reason for waiting on a single channel.
+    pub fn on(channel: Channel) -> Self {
+        Self::Event(Watch { channels: vec![channel], ..Watch::default() })
+    }
+
+    fn channels(&self) -> Vec<Channel> {
+        match self {
+            Self::Futex { key, .. } => vec![Channel::Futex(key.clone())],
+            Self::Throttled { .. } => vec![Channel::Input],
+            Self::Connect { cookie } => vec![Channel::Connect(*cookie)],
+            Self::Event(watch) => watch.channels.clone(),
+            Self::Vfork { child } => vec![Channel::Vfork(*child)],
+            Self::Sleep | Self::GroupStop => Vec::new(),
+        }
+    }
+}
+
+/// The index of the blocked threads. Each list has the longest waiter first.
+#[derive(Default)]
+pub struct Waiters {
+    by_channel: BTreeMap<Channel, BTreeMap<Ticket, Tid>>,
+    by_deadline: BTreeMap<(Nanoseconds, Ticket), Tid>,
+    /// The threads of which a channel has been notified since they blocked.
+    notified: BTreeMap<Ticket, Tid>,
+}
+
+impl Waiters {
+    pub fn add(&mut self, tid: Tid, wait: &Wait) {
+        for channel in wait.reason.channels() {
+            self.by_channel.entry(channel).or_default().insert(wait.ticket, tid);
+        }
+        self.by_deadline.extend(wait.deadline.map(|deadline| ((deadline, wait.ticket), tid)));
+    }
+
+    pub fn remove(&mut self, wait: &Wait) {
+        for channel in wait.reason.channels() {
+            if let Some(waiters) = self.by_channel.get_mut(&channel) {
+                waiters.remove(&wait.ticket);
+                if waiters.is_empty() {
+                    self.by_channel.remove(&channel);
+                }
+            }
+        }
+        if let Some(deadline) = wait.deadline {
+            self.by_deadline.remove(&(deadline, wait.ticket));
+        }
+        self.notified.remove(&wait.ticket);
+    }
+
+    pub fn on(&self, channel: &Channel) -> impl Iterator<Item = Tid> + use<'_> {
+        self.by_channel.get(channel).into_iter().flat_map(|waiters| waiters.values().copied())
+    }
+
+    /// Returns the threads that have a deadline, the earliest first.
+    pub fn deadlines(&self) -> impl Iterator<Item = (Nanoseconds, Tid)> {
+        self.by_deadline.iter().map(|((deadline, _), tid)| (*deadline, *tid))
+    }
+
+    /// Makes the threads on a channel try their syscalls again, when no thread is runnable.
+    pub fn notify(&mut self, channel: &Channel) {
+        self.notified.extend(self.by_channel.get(channel).into_iter().flatten());
+    }
+
+    /// Like [`Waiters::notify`], but leaves out the thread that has caused the event.
+    pub fn notify_others(&mut self, channel: &Channel, cause: Tid) {
+        self.notified.extend(self.by_channel.get(channel).into_iter().flatten().filter(|(_, tid)| **tid != cause));
+    }
+
+    pub fn notify_thread(&mut self, ticket: Ticket, tid: Tid) {
+        self.notified.insert(ticket, tid);
+    }
+
+    pub fn notified_count(&self) -> usize {
+        self.notified.len()
+    }
+
+    pub fn take_notified(&mut self) -> Option<Tid> {
+        self.notified.pop_first().map(|(_, tid)| tid)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::run_queue::RunQueue;
+
+    fn block(waiters: &mut Waiters, queue: &mut RunQueue, tid: i32, channel: Channel, deadline: Option<u64>) -> Wait {
+        let (syscall, reason, ticket) = (Registers::zeroed(), WaitReason::on(channel), queue.next_ticket());
+        let wait = Wait { syscall, reason, deadline, ticket, stop: Stop::SyscallEntry, transferred: 0 };
+        waiters.add(Tid::from_raw(tid), &wait);
+        wait
+    }
+
+    #[test]
+    fn notified_threads_come_in_the_order_in_which_they_blocked() {
+        let (mut waiters, mut queue) = (Waiters::default(), RunQueue::default());
+        for (tid, channel) in [(30, Channel::Ipc), (10, Channel::FileSystem), (20, Channel::Ipc), (5, Channel::Input)] {
+            block(&mut waiters, &mut queue, tid, channel, None);
+        }
+        waiters.notify(&Channel::FileSystem);
+        waiters.notify(&Channel::Ipc);
+        let order: Vec<_> = std::iter::from_fn(|| waiters.take_notified()).map(Tid::as_raw).collect();
+        assert_eq!(order, [30, 10, 20]);
+    }
+
+    #[test]
+    fn a_thread_that_wakes_leaves_every_list() {
+        let (mut waiters, mut queue) = (Waiters::default(), RunQueue::default());
+        let first = block(&mut waiters, &mut queue, 1, Channel::Ipc, Some(7));
+        block(&mut waiters, &mut queue, 2, Channel::Input, Some(9));
+        waiters.notify(&Channel::Ipc);
+        waiters.remove(&first);
+        assert_eq!(waiters.take_notified(), None);
+        assert_eq!(waiters.on(&Channel::Ipc).count(), 0);
+        assert_eq!(waiters.deadlines().collect::<Vec<_>>(), [(9, Tid::from_raw(2))]);
+    }
+}
