@@ -2,15 +2,18 @@
 //! x86-64, preemption between syscalls (so it finds no data race, and a spin loop never ends), and
 //! the disk: files belong to the kernel, and `fsync` does nothing.
 //!
-//! A seccomp filter stops the program at the syscalls that involve time, blocking, randomness or
-//! pids. The supervisor emulates these, and runs one thread at a time until it blocks. When all
+//! A seccomp filter stops the program at the syscalls that involve time, blocking, randomness, pids
+//! or the host. The supervisor emulates these, and runs one thread at a time until it blocks. When all
 //! threads are blocked the step ends, and the master learns the next deadline. So the same inputs
 //! at the same times produce the same outputs.
 //!
 //! # The path of a syscall
-//! `stops.rs` looks it up in the table of `syscalls/mod.rs`, whose handler returns a `SyscallAction` or
-//! an errno. A thread that has to block stays in its ptrace stop, with a `Wait` that holds its
-//! registers. `scheduler.rs` wakes it when the cause is gone or the deadline has come.
+//! `syscalls/table.rs` gives every syscall a class, and `seccomp.rs` compiles these into the filter.
+//! The filter passes, skips or refuses a syscall without a stop. If the syscall is emulated, `stops.rs`
+//! calls its handler, which returns a `SyscallAction` or an errno. An unknown one fails with `ENOSYS`.
+//! A thread that has to block stays in its ptrace stop, with a `Wait` that holds its registers.
+//! `wait.rs` indexes it by cause and deadline, and `scheduler.rs` wakes it when the cause is gone or
+//! the deadline has come.
 //!
 //! # Files, in reading order
 //! | file | job |
@@ -18,14 +21,18 @@
 //! | `lockstep.rs` | speaks the node protocol on behalf of the program |
 //! | `state.rs`, `tasks.rs`, `process.rs`, `thread.rs`, `ids.rs` | the `Supervisor`, its processes and threads |
 //! | `scheduler.rs`, `run_queue.rs` | decide which thread runs next, and when time advances |
-//! | `stops.rs` | resumes a thread, and dispatches its ptrace stops |
-//! | `syscalls/` | the syscall table and its handlers; `seccomp.rs` has the filters, also for `fsync` |
-//! | `clock.rs`, `time.rs`, `timers.rs` | virtual time |
-//! | `vdso.rs`, `tsc.rs`, `random_device.rs` | what needs no syscall: the vDSO, `rdtsc`, `rdrand` in C++ |
+//! | `stops.rs`, `action.rs` | resume a thread, dispatch its ptrace stops, and apply a handler's decision |
+//! | `syscalls/`, `seccomp.rs` | the syscall table, its handlers, and the filter |
+//! | `wait.rs`, `readiness.rs`, `kernel_signals.rs` | why a thread is blocked, and what wakes it |
+//! | `descriptors.rs` | what each fd refers to |
+//! | `clock.rs`, `time.rs`, `timers.rs`, `cpu_time.rs` | virtual time and CPU time |
+//! | `machine/` | what a node sees in place of the host: limits, mounts, inodes, `/proc` and `/sys` |
+//! | `random.rs` | the node's random bytes |
+//! | `vdso.rs`, `instructions.rs`, `random_device.rs` | what needs no syscall: the vDSO, `rdtsc`, `cpuid`, `rdrand` in C++ |
 //! | `spawn.rs`, `lifecycle.rs`, `exec.rs`, `program_end.rs` | start, `clone`, exit and `execve` |
 //! | `memory.rs`, `abi.rs`, `registers.rs`, `tracing.rs` | typed access to a tracee |
 //! | `streams.rs` | the pipes for stdin and stdout |
-//! | `network/` | sockets, the node's IP stack, and the commands that run beside the program |
+//! | `network/` | sockets, interfaces, netlink, the node's IP stack, and the commands that run alongside the program |
 //! | `watchdog.rs`, `spin_backtrace.rs`, `symbols.rs` | find a thread that never stops, and say where it is |
 
 #![cfg(target_arch = "x86_64")]
