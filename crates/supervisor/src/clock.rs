@@ -42,6 +42,8 @@ pub(crate) struct Clock {
 pub struct PollCounts {
     /// Empty polls since a thread last blocked.
     empty_polls: u64,
+    /// Calls of `sched_yield` since a thread last blocked or did visible work.
+    yields: u64,
     /// How often threads have blocked, not counting the pauses of the throttle.
     blocks: u64,
 }
@@ -182,14 +184,30 @@ impl Clock {
     /// Counts polls that found nothing. Returns until when to throttle the thread, if so.
     pub fn count_empty_polls(&mut self, count: u64) -> Option<Nanoseconds> {
         self.polls.empty_polls += count;
-        let excess = self.polls.empty_polls.saturating_sub(FREE_POLLS);
+        self.pause_after(self.polls.empty_polls)
+    }
+
+    /// Counts a `sched_yield`. Returns until when to throttle the thread, if so.
+    pub fn count_yield(&mut self) -> Option<Nanoseconds> {
+        /// A yield is a much stronger sign of busy-waiting than an empty poll.
+        const POLLS_PER_YIELD: u64 = 50;
+        self.polls.yields += 1;
+        self.pause_after(self.polls.yields * POLLS_PER_YIELD)
+    }
+
+    pub fn forget_yields(&mut self) {
+        self.polls.yields = 0;
+    }
+
+    fn pause_after(&self, polls: u64) -> Option<Nanoseconds> {
+        let excess = polls.saturating_sub(FREE_POLLS);
         // The pause grows from 1 µs to 2 ms, which bounds how far a timed loop overshoots.
         (excess > 0).then(|| self.now + (MICROSECOND << (excess / 8).min(11)))
     }
 
     /// Records that a thread has blocked, which shows that the program is not busy-waiting.
     pub fn count_block(&mut self) {
-        (self.polls.empty_polls, self.throttled_reads) = (0, 0);
+        (self.polls.empty_polls, self.polls.yields, self.throttled_reads) = (0, 0, 0);
         self.polls.blocks += 1;
     }
 

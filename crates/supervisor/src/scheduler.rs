@@ -31,7 +31,7 @@ impl Supervisor {
     pub fn feed_stdin(&mut self, line: &str) {
         self.streams.feed(line.as_bytes());
         // A thread that busy-polls stdin would see the line at once.
-        self.tasks.blocked_on(&Channel::Input).into_iter().for_each(|tid| self.time_out(tid));
+        self.tasks.blocked_on(&Channel::Pause).into_iter().for_each(|tid| self.time_out(tid));
     }
 
     /// Runs a step: lets the program work from `start` until all its threads are blocked. Returns

@@ -8,7 +8,7 @@ use nix::sys::ptrace;
 use crate::action::{Handled, OnExit, Resume, SyscallAction};
 use crate::ids::Tid;
 use crate::registers::{Registers, failure};
-use crate::run_queue::{MAX_COST_PER_TURN, STOP_COST};
+use crate::run_queue::{FILE_STOP_COST, MAX_COST_PER_TURN, STOP_COST};
 use crate::state::{ExitReason, Supervisor};
 use crate::syscalls::{cost_of, handle};
 use crate::time::Nanoseconds;
@@ -115,7 +115,11 @@ impl Supervisor {
             syscall = original;
         }
         self.tasks[tid].last_syscall = syscall.number();
-        self.count_stop(tid, cost_of(syscall.number()));
+        let cost = cost_of(syscall.number());
+        self.count_stop(tid, cost);
+        if cost == FILE_STOP_COST || syscall.number() == libc::SYS_futex {
+            self.end_yield_pauses();
+        }
         match syscall.number() {
             libc::SYS_exit_group => self.exit_group(tid, syscall.args()[0] as u8).map(|()| None),
             libc::SYS_exit => self.exit_thread(tid).map(|()| None),

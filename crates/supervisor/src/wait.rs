@@ -79,8 +79,8 @@ pub enum Channel {
     FileSystem,
     /// Any thread has run, or a step has begun. This is for files that the supervisor cannot watch.
     Anything,
-    /// A line has arrived on stdin.
-    Input,
+    /// Something has happened that may end a busy-wait.
+    Pause,
     Connect(u64),
     Vfork(Pid),
 }
@@ -105,7 +105,7 @@ impl WaitReason {
     fn channels(&self) -> Vec<Channel> {
         match self {
             Self::Futex { key, .. } => vec![Channel::Futex(key.clone())],
-            Self::Throttled { .. } => vec![Channel::Input],
+            Self::Throttled { .. } => vec![Channel::Pause],
             Self::Connect { cookie } => vec![Channel::Connect(*cookie)],
             Self::Event(watch) => watch.channels.clone(),
             Self::Vfork { child } => vec![Channel::Vfork(*child)],
@@ -193,7 +193,7 @@ mod tests {
     #[test]
     fn notified_threads_come_in_the_order_in_which_they_blocked() {
         let (mut waiters, mut queue) = (Waiters::default(), RunQueue::default());
-        for (tid, channel) in [(30, Channel::Ipc), (10, Channel::FileSystem), (20, Channel::Ipc), (5, Channel::Input)] {
+        for (tid, channel) in [(30, Channel::Ipc), (10, Channel::FileSystem), (20, Channel::Ipc), (5, Channel::Pause)] {
             block(&mut waiters, &mut queue, tid, channel, None);
         }
         waiters.notify(&Channel::FileSystem);
@@ -206,7 +206,7 @@ mod tests {
     fn a_thread_that_wakes_leaves_every_list() {
         let (mut waiters, mut queue) = (Waiters::default(), RunQueue::default());
         let first = block(&mut waiters, &mut queue, 1, Channel::Ipc, Some(7));
-        block(&mut waiters, &mut queue, 2, Channel::Input, Some(9));
+        block(&mut waiters, &mut queue, 2, Channel::Pause, Some(9));
         waiters.notify(&Channel::Ipc);
         waiters.remove(&first);
         assert_eq!(waiters.take_notified(), None);

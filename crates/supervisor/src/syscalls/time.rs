@@ -10,7 +10,7 @@ use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::time::{CLOCK_TICK, ClockId, Nanoseconds, SECOND};
-use crate::wait::WaitReason;
+use crate::wait::{Channel, WaitReason};
 
 pub fn clock_gettime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [clock, result, ..] = syscall.args();
@@ -99,17 +99,27 @@ fn read_sleep_time(supervisor: &Supervisor, tid: Tid, address: Address) -> Resul
     if time.is_valid() { Ok(time) } else { Err(Errno::INVAL) }
 }
 
-/// Moves the thread to the back of the run queue.
+/// Moves the thread to the back of the run queue. If that is empty, threads that wait for files and
+/// the network go first.
 pub fn sched_yield(supervisor: &mut Supervisor, _: Tid, _: &Registers) -> Handled {
-    /// A yield is a much stronger sign of busy-waiting than an empty poll.
-    const POLLS_PER_YIELD: u64 = 50;
-    Ok(match supervisor.clock.count_empty_polls(POLLS_PER_YIELD) {
+    let now = supervisor.clock.now();
+    Ok(match supervisor.clock.count_yield().or(supervisor.run_queue.last().is_none().then_some(now)) {
         Some(until) => Throttle { until, result: 0 },
-        None => Block(WaitReason::Sleep, Some(supervisor.clock.now())),
+        None => Block(WaitReason::Sleep, Some(now)),
     })
 }
 
 impl Supervisor {
+    /// Notes that a thread does real work. That may be what the threads that spin on `sched_yield` wait for.
+    pub fn end_yield_pauses(&mut self) {
+        self.clock.forget_yields();
+        for tid in self.tasks.blocked_on(&Channel::Pause) {
+            if self.tasks.wait(tid).is_some_and(|wait| wait.syscall.number() == libc::SYS_sched_yield) {
+                self.time_out(tid);
+            }
+        }
+    }
+
     /// Brings the vDSO of a thread's process up to date, before the thread runs.
     pub fn refresh_vdso_clock(&mut self, tid: Tid) {
         let process = self.tasks.process_of_mut(tid);
