@@ -76,12 +76,14 @@ impl Supervisor {
     /// Arms a timer, or disarms it if the value is 0. Returns its previous setting.
     pub fn set_cpu_timer(&mut self, target: Target, clock: CpuClock, setting: Setting) -> Setting {
         let old = self.cpu_timer_setting(target).unwrap_or_default();
-        self.disarm_cpu_timers(|other| other == target);
+        self.disarm_timers(|other| other == target);
         self.cpu_timers.extend((setting.value > 0).then_some(CpuTimer { target, clock, setting }));
         old
     }
 
-    pub fn disarm_cpu_timers(&mut self, matches: impl Fn(Target) -> bool) {
+    /// Disarms timers on any kind of clock.
+    pub fn disarm_timers(&mut self, matches: impl Fn(Target) -> bool) {
         self.cpu_timers.retain(|timer| !matches(timer.target));
+        self.timers.disarm_where(matches);
     }
 }

@@ -15,7 +15,7 @@ use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::rc::Rc;
 
 use nix::libc;
-use rustix::fs::{OFlags, fcntl_getfl};
+use rustix::fs::{OFlags, fcntl_getfl, fstatfs};
 use rustix::io::Errno;
 use rustix::net::sockopt::socket_cookie;
 
@@ -29,6 +29,10 @@ use crate::syscalls::directories::Listing;
 
 /// The major device number of `/dev/null`, `/dev/zero` and their kin.
 const MEMORY_DEVICES: u32 = 1;
+
+/// The size that every POSIX message queue has, and the type of its file system.
+const QUEUE_BYTES: u64 = 80;
+const MQUEUE_MAGIC: i64 = 0x1980_0202;
 
 /// The known fds of a process.
 #[derive(Default)]
@@ -71,7 +75,7 @@ pub enum FileKind {
     },
     Epoll,
     Signalfd,
-    /// An eventfd (and so a timerfd), a pidfd or an inotify instance.
+    /// An eventfd (and so a timerfd), a pidfd, an inotify instance or a POSIX message queue.
     Notifier,
     /// The process is not dumpable, so the kernel reveals nothing.
     Unknown,
@@ -138,7 +142,11 @@ impl Supervisor {
     }
 
     fn kind_of(&self, tid: Tid, fd: Fd, file: &Metadata, dup: Option<&File>) -> FileKind {
+        let is_queue = || {
+            file.size() == QUEUE_BYTES && dup.is_some_and(|dup| fstatfs(dup).is_ok_and(|it| it.f_type == MQUEUE_MAGIC))
+        };
         match file.file_type() {
+            kind if kind.is_file() && is_queue() => FileKind::Notifier,
             kind if kind.is_file() => self.substitutes.find(file).map_or(FileKind::Regular, FileKind::Substitute),
             kind if kind.is_dir() => FileKind::Directory,
             kind if kind.is_fifo() => FileKind::Pipe,

@@ -14,6 +14,7 @@ use crate::process::{SCRATCH_BYTES, VDSO_DATA_OFFSET, is_go};
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::thread::Thread;
+use crate::timers::{Target, TimerId};
 use crate::vdso::{VdsoClock, add_to_vdso, patch_vdso};
 use crate::wait::Channel;
 
@@ -47,6 +48,11 @@ impl Supervisor {
         (process.memory, process.scratch, process.is_go) = (memory, scratch, is_go);
         (process.descriptors, process.vdso_clock) = (Rc::default(), VdsoClock::stale());
         process.aio_contexts.clear();
+        // Interval timers survive, and POSIX timers do not.
+        process.expired_timers.retain(|(id, _)| *id == TimerId::ITIMER);
+        let is_deleted =
+            |target| matches!(target, Target::Signal(owner, id, _) if owner == pid && id != TimerId::ITIMER);
+        self.disarm_timers(is_deleted);
         self.tasks.waiters.notify(&Channel::FileSystem);
         self.release_vfork_parent(pid);
         Ok(())

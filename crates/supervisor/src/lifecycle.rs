@@ -114,7 +114,9 @@ impl Supervisor {
     /// Handles a thread that has died with its process.
     pub fn on_thread_death(&mut self, status: WaitStatus) {
         let tid = status.tid();
-        let Some(&Thread { pid, .. }) = self.tasks.thread(tid) else { return };
+        // A leader that has called `pthread_exit` has left the table, but reports for its process.
+        let leader_of = Some(tid.as_pid()).filter(|pid| self.tasks.is_alive(*pid));
+        let Some(pid) = self.tasks.thread(tid).map(|thread| thread.pid).or(leader_of) else { return };
         self.remove_thread(tid);
         if tid == Tid::leader_of(pid) {
             self.on_process_exit(pid, ExitReason::of(status));
@@ -163,8 +165,8 @@ impl Supervisor {
             .for_each(|channel| self.tasks.waiters.notify(channel));
         self.kernel_signals.note_exit();
         self.release_vfork_parent(pid);
-        self.timers.disarm_all_of(pid);
-        self.disarm_cpu_timers(|target| matches!(target, Target::Signal(owner, ..) if owner == pid));
+        // Its timerfds may be open in other processes.
+        self.disarm_timers(|target| matches!(target, Target::Signal(owner, ..) if owner == pid));
         self.tasks[pid].is_zombie = true;
         self.reparent_children_of(pid);
         self.hand_to_parent(pid);

@@ -21,7 +21,7 @@ use crate::state::Supervisor;
 use crate::tracing::pending_signals;
 use crate::wait::{Channel, WaitReason, Watch};
 
-const NO_TIMEOUT: Option<&Timespec> = Some(&Timespec { tv_sec: 0, tv_nsec: 0 });
+const ZERO_TIMEOUT: Option<&Timespec> = Some(&Timespec { tv_sec: 0, tv_nsec: 0 });
 /// How many edges are fetched with one syscall.
 const EDGES_PER_BATCH: usize = 256;
 /// The kernel's `DEFAULT_POLLMASK`, for files that never block.
@@ -91,7 +91,7 @@ impl Supervisor {
         loop {
             edges.clear();
             // With a zero timeout and a valid instance, this cannot fail.
-            let _ = epoll::wait(&**epoll, spare_capacity(edges), NO_TIMEOUT);
+            let _ = epoll::wait(&**epoll, spare_capacity(edges), ZERO_TIMEOUT);
             edges.iter().for_each(|edge| self.tasks.waiters.notify(&Channel::File(DescriptorId(edge.data.u64()))));
             if edges.len() < EDGES_PER_BATCH {
                 return;
@@ -106,7 +106,7 @@ impl Supervisor {
             pollfds.push(PollFd::new(self.pollable_dup(tid, file)?, *wanted));
         }
         if !pollfds.is_empty() {
-            poll(&mut pollfds, NO_TIMEOUT).ok()?;
+            poll(&mut pollfds, ZERO_TIMEOUT).ok()?;
         }
         let mut polled = pollfds.iter().map(PollFd::revents);
         let events = interests.iter().map(|(file, wanted)| match file.kind {
@@ -193,5 +193,5 @@ fn signalfd_events(tid: Tid, fd: Fd) -> Option<PollFlags> {
 
 /// Returns whether a read of one of the supervisor's own fds would not block.
 pub fn is_readable(fd: &impl std::os::fd::AsFd) -> bool {
-    poll(&mut [PollFd::new(fd, PollFlags::IN)], NO_TIMEOUT).is_ok_and(|ready| ready > 0)
+    poll(&mut [PollFd::new(fd, PollFlags::IN)], ZERO_TIMEOUT).is_ok_and(|ready| ready > 0)
 }

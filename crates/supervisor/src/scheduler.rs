@@ -104,6 +104,9 @@ impl Supervisor {
         let Some(network) = &mut self.network else { return false };
         let (has_progressed, events) = network.exchange(self.clock.now());
         events.into_iter().for_each(|event| self.on_connection_event(event));
+        if has_progressed {
+            self.kernel_signals.note_progress();
+        }
         has_progressed
     }
 

@@ -20,8 +20,9 @@ impl Supervisor {
     pub fn run_turn(&mut self, mut tid: Tid, first: Resume) -> io::Result<()> {
         let (mut next, start) = (Some(first), self.run_queue.cost());
         while let Some(resume) = next {
-            // Until the exit of a syscall, the scratch area and a file's flags may be in use.
-            if self.run_queue.cost() - start >= MAX_COST_PER_TURN && !matches!(resume, Resume::ToSyscallExit(..)) {
+            // Between the handler of a syscall and its end, no other thread may change what the handler has seen.
+            let is_over = self.run_queue.cost() - start >= MAX_COST_PER_TURN;
+            if is_over && matches!(resume, Resume::WithRegisters(_)) {
                 self.make_runnable(tid, resume);
                 break;
             }
@@ -30,7 +31,12 @@ impl Supervisor {
             let status = self.await_stop(tid)?;
             // A thread that calls `execve` takes over the tid of its leader.
             tid = status.tid();
-            next = self.on_stop(status, resume)?;
+            next = match status {
+                WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_SECCOMP) if is_over => {
+                    Some(Resume::WithRegisters(Registers::of(tid)?.rewound()))
+                }
+                _ => self.on_stop(status, resume)?,
+            };
         }
         Ok(())
     }

@@ -102,9 +102,8 @@ impl Timers {
         }
     }
 
-    /// Disarms the timers that signal a process. Its timerfds may be open in other processes.
-    pub fn disarm_all_of(&mut self, pid: Pid) {
-        self.armed.retain(|timer| !matches!(timer.target, Target::Signal(owner, ..) if owner == pid));
+    pub fn disarm_where(&mut self, matches: impl Fn(Target) -> bool) {
+        self.armed.retain(|timer| !matches(timer.target));
     }
 
     pub fn setting(&self, target: Target, now: Nanoseconds) -> Setting {

@@ -39,9 +39,9 @@ pub enum Stop {
 pub(crate) enum WaitReason {
     /// A wakeup of this futex whose bitset overlaps this one.
     Futex { key: FutexKey, bitset: u32 },
-    /// Nothing else.
+    /// Only its deadline or a signal.
     Sleep,
-    /// Nothing else: it has been busy-waiting, and has to pause. Input ends the pause early.
+    /// The end of a pause, because it has been busy-waiting. Its syscall then returns `result`.
     Throttled { since: Nanoseconds, result: i64 },
     /// The end of the TCP handshake of the socket with this cookie.
     Connect { cookie: u64 },

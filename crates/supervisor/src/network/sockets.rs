@@ -15,7 +15,7 @@ use rustix::net::{SendFlags, SocketAddrUnix, send};
 use smoltcp::wire::Ipv4Cidr;
 use splitbrain_core::addresses::{from_ipv4_alias, to_ipv4_alias};
 
-use crate::abi::{Address, Linger, NULL, Plain, SockaddrIn, SockaddrIn6, Timeval};
+use crate::abi::{Address, Linger, Msghdr, NULL, Plain, SockaddrIn, SockaddrIn6, Timeval, field_address};
 use crate::action::SyscallAction::{Block, PassThrough, Return};
 use crate::action::{Handled, execute, on_success};
 use crate::descriptors::FileKind;
@@ -333,6 +333,39 @@ impl Supervisor {
     pub fn move_addr_to_user(&self, tid: Tid, buffer: Address, length: Address, bytes: &[u8]) -> Result<(), Errno> {
         let memory = self.memory(tid);
         write_truncated(memory, buffer, length, memory.read(length)?, bytes)
+    }
+
+    /// Lets a read proceed whose sender the kernel must not report, because that is the supervisor.
+    pub fn receive_without_sender(&self, tid: Tid, syscall: &Registers) -> Handled {
+        let (read, [_, message, _, _, sender, _]) = (*syscall, syscall.args());
+        let name = field_address!(message, Msghdr, msg_name);
+        match (syscall.number(), self.memory(tid)) {
+            (libc::SYS_recvfrom, _) if sender != NULL => on_success(syscall.with_arg(4, NULL), move |it, length| {
+                it.report_no_sender(tid, &read).map(|()| length)
+            }),
+            (libc::SYS_recvmsg, memory) if memory.read::<Address>(name)? != NULL => {
+                let own: Address = memory.read(name)?;
+                self.tasks.process_of(tid).memory.poke(name, &NULL);
+                execute(*syscall, move |supervisor, result| {
+                    supervisor.tasks.process_of(tid).memory.poke(name, &own);
+                    if result >= 0 { supervisor.report_no_sender(tid, &read) } else { Ok(()) }.map(|()| PassThrough)
+                })
+            }
+            _ => Ok(PassThrough),
+        }
+    }
+
+    /// Writes what a read from a TCP socket returns besides data: no address, flags or control messages.
+    pub fn report_no_sender(&self, tid: Tid, syscall: &Registers) -> Result<(), Errno> {
+        let (memory, [_, message, _, _, sender, length]) = (self.memory(tid), syscall.args());
+        match syscall.number() {
+            libc::SYS_recvmsg => {
+                let header = Msghdr { msg_namelen: 0, msg_controllen: 0, msg_flags: 0, ..memory.read(message)? };
+                memory.write(message, &header)
+            }
+            _ if sender == NULL => Ok(()),
+            _ => memory.write(length, &0_u32),
+        }
     }
 
     /// Lets an `accept` proceed. On an IP socket, keeps the kernel from reporting an `AF_UNIX` peer.

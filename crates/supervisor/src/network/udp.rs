@@ -291,7 +291,7 @@ impl Supervisor {
 
     /// Lets a read proceed. On a UDP socket, keeps the kernel from reporting an `AF_UNIX` sender.
     pub fn receive_on_ip_socket(&mut self, tid: Tid, syscall: &Registers) -> Handled {
-        let Some(socket) = self.udp_socket(tid, syscall) else { return Ok(PassThrough) };
+        let Some(socket) = self.udp_socket(tid, syscall) else { return self.receive_without_sender(tid, syscall) };
         // After these checks, `EFAULT` from the kernel means that it has consumed a datagram.
         let ReadArgs { buffers, msg_name } = self.check_read_args(tid, syscall)?;
         // Linux cuts a single buffer before it checks the range, except in `read`.

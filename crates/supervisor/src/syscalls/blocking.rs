@@ -11,6 +11,7 @@ use rustix::io::Errno;
 use crate::abi::{Address, NULL, Plain as _, Rusage, SiginfoHead, Timeval};
 use crate::action::SyscallAction::{self, Block, PassThrough, Return, Throttle};
 use crate::action::{Handled, execute};
+use crate::descriptors::FileKind;
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
@@ -27,7 +28,7 @@ pub fn sigtimedwait(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) 
         _ if result == failure(Errno::AGAIN) => {
             Ok(supervisor.wait_or_poll(|_| WaitReason::on(channel), deadline, result))
         }
-        0.. if info != NULL => supervisor.translate_si_pid(tid, info).map(|_| PassThrough),
+        0.. if info != NULL => supervisor.translate_siginfo(tid, info).map(|()| PassThrough),
         _ => Ok(PassThrough),
     })
 }
@@ -121,6 +122,9 @@ impl Supervisor {
             (_, libc::SYS_select | libc::SYS_pselect6) => self.time_out_select(tid, &syscall),
             (_, libc::SYS_io_getevents) => self.take_aio_events(tid, &syscall),
             (_, libc::SYS_futex | libc::SYS_mq_timedsend | libc::SYS_mq_timedreceive) => Err(Errno::TIMEDOUT),
+            (WaitReason::Event(watch), _) if watch.files.iter().any(|file| matches!(file.kind, FileKind::Device)) => {
+                Ok(0)
+            }
             _ => Err(Errno::AGAIN),
         };
         self.wake(tid, result.unwrap_or_else(failure));

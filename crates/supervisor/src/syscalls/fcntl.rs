@@ -1,4 +1,6 @@
 //! The syscalls on an fd as such: closing it, file locks, the owner of `SIGIO`, and `ioctl`.
+//!
+//! Deliberately missing: the detection of deadlocks between record locks (`EDEADLK`).
 
 use nix::libc;
 use rustix::io::Errno;

@@ -9,7 +9,7 @@ use nix::libc;
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
 
-use crate::action::SyscallAction::{Block, PassThrough};
+use crate::action::SyscallAction::{Block, PassThrough, Throttle};
 use crate::action::{Handled, execute, on_success, rewrite};
 use crate::descriptors::fd_link;
 use crate::ids::{Fd, Tid};
@@ -151,10 +151,11 @@ fn open_fifo(supervisor: &mut Supervisor, tid: Tid, open: Registers, path: &Host
         }
         _ => None,
     };
-    execute(open, move |supervisor, _| {
+    execute(open, move |supervisor, result| {
         drop(other_end);
         supervisor.tasks.waiters.notify(&Channel::FileSystem);
-        Ok(PassThrough)
+        // Those who wait for this end go first, before this thread can read, or remove the FIFO.
+        Ok(if result < 0 { PassThrough } else { Throttle { until: supervisor.clock.now(), result } })
     })
 }
 

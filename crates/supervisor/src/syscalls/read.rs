@@ -8,6 +8,7 @@ use rustix::fs::OFlags;
 use rustix::io::{Errno, ioctl_fionread};
 use rustix::net::SocketType;
 use rustix::net::sockopt::{Timeout, socket_type};
+use rustix::termios::{LocalModes, SpecialCodeIndex, tcgetattr};
 
 use crate::abi::{Address, Iovec, Msghdr, NULL, Plain as _, Pollfd, Timespec};
 use crate::action::SyscallAction::{Block, PassThrough, Restart, Throttle};
@@ -19,6 +20,8 @@ use crate::memory::access_ok;
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
 use crate::syscalls::transfer::Transfer;
+use crate::time::{MILLISECOND, Nanoseconds};
+use crate::wait::{Wait, WaitReason};
 
 /// Where a read puts what it receives.
 pub struct ReadArgs {
@@ -48,6 +51,12 @@ pub fn recv_flags(syscall: &Registers) -> i32 {
 /// `read`, its vectored forms, `recvfrom`, `recvmsg`, `recvmmsg`, `accept` and `accept4`.
 pub fn read(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let Ok(file) = supervisor.descriptor(tid, syscall.fd()) else { return Ok(PassThrough) };
+    if let Some(Wait { reason: WaitReason::Event(watch), .. }) = &supervisor.tasks[tid].interrupted
+        && watch.files.first().is_some_and(|awaited| awaited.inode != file.inode)
+    {
+        // Another thread has closed the fd meanwhile. The data of the next file with that number is not for this one.
+        return Err(Errno::BADF);
+    }
     match &file.kind {
         FileKind::Substitute(substitute) if is_plain_read(syscall) => match substitute.file.content {
             Content::Random => supervisor.fill_with_random(tid, &supervisor.check_read_args(tid, syscall)?.buffers),
@@ -98,8 +107,27 @@ fn wait_for_data(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, fil
     if flags & OFlags::ACCMODE == OFlags::WRONLY || is_plain_read(syscall) && Iovec::total_length(&buffers) == 0 {
         return None;
     }
-    let deadline = supervisor.socket_deadline(&file, Timeout::Recv);
+    if matches!(file.kind, FileKind::Pipe)
+        && file.dup.is_some()
+        && !supervisor.inodes.mounts.is_pipe_device(file.inode.device)
+    {
+        // A FIFO that has never had a writer is at its end, although `poll` does not say so.
+        let interests = vec![(file, PollFlags::IN)];
+        return Some(
+            supervisor.attempt_transfer(tid, Transfer { rest: *syscall, interests, total: 0, deadline: None }),
+        );
+    }
+    let terminal_deadline = || terminal_timeout(&file).map(|timeout| supervisor.clock.now() + timeout);
+    let deadline = supervisor.socket_deadline(&file, Timeout::Recv).or_else(terminal_deadline);
     Some(Ok(Block(supervisor.watch(tid, vec![(file, PollFlags::IN)]), deadline)))
+}
+
+/// Returns after how long the read of a terminal returns 0, if it is set up that way. See termios(3).
+fn terminal_timeout(file: &Descriptor) -> Option<Nanoseconds> {
+    let settings = tcgetattr(file.dup.as_ref().filter(|_| matches!(file.kind, FileKind::Device))?).ok()?;
+    let has_timeout =
+        !settings.local_modes.contains(LocalModes::ICANON) && settings.special_codes[SpecialCodeIndex::VMIN] == 0;
+    has_timeout.then(|| u64::from(settings.special_codes[SpecialCodeIndex::VTIME]) * 100 * MILLISECOND)
 }
 
 fn waits_for_all(tid: Tid, syscall: &Registers, file: &Descriptor) -> bool {
@@ -114,12 +142,17 @@ fn read_all(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: Rc
     let buffers = supervisor.check_read_args(tid, syscall)?.buffers;
     let (total, deadline) = (Iovec::total_length(&buffers), supervisor.socket_deadline(&file, Timeout::Recv));
     if recv_flags(syscall) & libc::MSG_PEEK == 0 {
-        let (rest, interests) = (supervisor.rest_of(tid, syscall, &buffers), vec![(file, PollFlags::IN)]);
+        let mut rest = supervisor.rest_of(tid, syscall, &buffers);
+        if supervisor.ip_socket(tid, file.fd).is_some() {
+            supervisor.report_no_sender(tid, syscall)?;
+            rest = supervisor.next_buffer_of(tid, syscall, &buffers);
+        }
+        let interests = vec![(file, PollFlags::IN)];
         return supervisor.attempt_transfer(tid, Transfer { rest, interests, total, deadline });
     }
     let has_all = file.dup.as_ref().is_none_or(|dup| ioctl_fionread(dup).is_ok_and(|bytes| bytes >= total));
     if has_all || supervisor.is_ready(tid, &file, PollFlags::RDHUP) == Some(true) {
-        return Ok(PassThrough);
+        return supervisor.route_receive(tid, syscall);
     }
     Ok(Block(supervisor.watch(tid, vec![(file, PollFlags::IN | PollFlags::RDHUP)]), deadline))
 }

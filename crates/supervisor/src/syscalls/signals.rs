@@ -62,7 +62,11 @@ pub fn kill(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
         VirtualPid::INIT | VirtualPid::SUPERVISOR => {
             return if signal == Signal::NONE { Ok(Return(0)) } else { Err(Errno::PERM) };
         }
-        pid => tasks.real_pid(pid).map(|pid| (vec![pid], pid)).ok_or(Errno::SRCH)?,
+        // The id of any thread stands for its process.
+        id => {
+            let pid = tasks.real_tid(id).map(|tid| tasks[tid].pid).or_else(|| tasks.real_pid(id)).ok_or(Errno::SRCH)?;
+            (vec![pid], pid)
+        }
     };
     if !recipients.iter().any(|pid| tasks.is_alive(*pid)) {
         // Signalling a zombie succeeds.
@@ -110,7 +114,7 @@ pub fn tgkill(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     let rewritten = syscall.with_pid(0, pid).with_pid(tid_index, target.as_pid());
     if signal == Signal::SIGKILL && pid != supervisor.tasks[tid].pid {
         supervisor.release_robust_futexes_of(pid);
-        return kill_and_await(rewritten, vec![pid]);
+        return send_and_await_killed(rewritten, vec![pid]);
     }
     if signal != Signal::NONE {
         if !supervisor.temporary_sigmask(target).is_some_and(|mask| signal.is_in(mask)) {
@@ -122,7 +126,7 @@ pub fn tgkill(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     rewrite(rewritten)
 }
 
-fn kill_and_await(kill: Registers, killed: Vec<Pid>) -> Handled {
+fn send_and_await_killed(kill: Registers, killed: Vec<Pid>) -> Handled {
     execute(kill, |_, result| Ok(if result < 0 { PassThrough } else { AwaitExit(killed) }))
 }
 
@@ -135,7 +139,7 @@ pub fn pidfd_send_signal(supervisor: &mut Supervisor, tid: Tid, syscall: &Regist
     let [_, signal, info, ..] = syscall.args();
     supervisor.memory(tid).read_optional::<Siginfo>(info)?;
     let pid = fdinfo_field(tid.as_pid(), syscall.fd(), "Pid:").and_then(|pid| pid.parse().ok()).ok_or(Errno::BADF)?;
-    let pid = Some(Pid::from_raw(pid)).filter(|pid| supervisor.tasks.is_alive(*pid)).ok_or(Errno::SRCH)?;
+    let pid = Some(Pid::from_raw(pid)).filter(|pid| supervisor.tasks.process(*pid).is_some()).ok_or(Errno::SRCH)?;
     supervisor.send_signal(tid, *syscall, &[pid], Signal(signal as i32))
 }
 
@@ -174,7 +178,7 @@ impl Supervisor {
             recipients.iter().for_each(|pid| self.interrupt_process(*pid, signal));
             recipients.iter().for_each(|pid| self.end_group_stop(*pid, signal));
         }
-        kill_and_await(rewritten, killed)
+        send_and_await_killed(rewritten, killed)
     }
 
     /// Wakes the thread that will handle a signal to a process.
@@ -211,7 +215,11 @@ impl Supervisor {
 
     /// Returns the signal mask that is an argument of the syscall in which a thread is blocked.
     fn temporary_sigmask(&self, tid: Tid) -> Option<u64> {
-        let [address, _] = sigmask_argument(self.memory(tid), &self.tasks.wait(tid)?.syscall).ok()?;
+        self.sigmask_of(tid, &self.tasks.wait(tid)?.syscall)
+    }
+
+    fn sigmask_of(&self, tid: Tid, syscall: &Registers) -> Option<u64> {
+        let [address, _] = sigmask_argument(self.memory(tid), syscall).ok()?;
         self.memory(tid).read_optional(address).ok()?
     }
 
@@ -314,6 +322,11 @@ impl Supervisor {
             self.tasks[tid].interrupted = registers.was_interrupted().then_some(wait);
             return Ok(());
         }
+        if self.sigmask_of(tid, &wait.syscall).is_some_and(|mask| signal.is_in(mask)) {
+            // Another signal has woken the thread. This one must not end its syscall.
+            self.tasks[tid].interrupted = Some(wait);
+            return Ok(());
+        }
         if wait.transferred > 0 {
             // Only a handler ends a transfer early.
             if has_handler(self.tasks[tid].pid, signal) {
@@ -361,13 +374,18 @@ impl Supervisor {
         // Without `SA_SIGINFO` the kernel leaves the struct uninitialized.
         if self.memory(tid).read::<SiginfoHead>(info).is_ok_and(|info| info.si_signo == signal.0) {
             // Without a syscall to fail, a fault has no one to go to. It must not end the supervisor.
-            let _ = self.translate_si_pid(tid, info);
-            if signal == Signal::SIGCHLD {
-                // These are the real CPU times of the child.
-                let _ = self.memory(tid).write(field_address!(info, Siginfo, rest), &[0_u64; 2]);
-            }
+            let _ = self.translate_siginfo(tid, info);
         }
         Ok(())
+    }
+
+    /// Removes what is real from a whole `siginfo`: the sender's pid, and the CPU times of a child.
+    pub fn translate_siginfo(&self, tid: Tid, address: Address) -> Result<(), Errno> {
+        self.translate_si_pid(tid, address)?;
+        match self.memory(tid).read(address)? {
+            libc::SIGCHLD => self.memory(tid).write(field_address!(address, Siginfo, rest), &[0_u64; 2]),
+            _ => Ok(()),
+        }
     }
 
     /// Replaces the real pid in a `siginfo` by the virtual one. Returns the real one.

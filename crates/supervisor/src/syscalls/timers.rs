@@ -121,8 +121,7 @@ pub fn timer_gettime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers)
 
 pub fn timer_delete(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let (target, _) = posix_timer(supervisor, tid, syscall)?;
-    supervisor.timers.disarm(target);
-    supervisor.disarm_cpu_timers(|other| other == target);
+    supervisor.disarm_timers(|other| other == target);
     Ok(Return(0))
 }
 
@@ -143,7 +142,7 @@ pub fn timerfd_create(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers
 pub fn timerfd_settime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [_, flags, new, old_address, ..] = syscall.args();
     let new = supervisor.memory(tid).read(new)?;
-    let id = eventfd_id(tid.as_pid(), syscall.fd()).ok_or(Errno::INVAL)?;
+    let id = supervisor.timerfd(tid, syscall.fd())?;
     let Some(mut eventfd) = supervisor.tasks.process_of(tid).dup_fd(syscall.fd()).map(File::from) else {
         return Ok(Unsupported("timerfd on a host that denies the pidfd_getfd syscall"));
     };
@@ -169,8 +168,7 @@ pub fn timerfd_settime(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
 }
 
 pub fn timerfd_gettime(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let target = eventfd_id(tid.as_pid(), syscall.fd()).map(Target::Timerfd);
-    let setting = target.map(|target| supervisor.timers.setting(target, supervisor.clock.now())).unwrap_or_default();
+    let setting = supervisor.timer_setting(Target::Timerfd(supervisor.timerfd(tid, syscall.fd())?));
     supervisor.memory(tid).write(syscall.args()[1], &itimerspec_of(setting))?;
     Ok(Return(0))
 }
@@ -225,6 +223,11 @@ impl Supervisor {
             }
         }
         old
+    }
+
+    fn timerfd(&self, tid: Tid, fd: Fd) -> Result<EventfdId, Errno> {
+        self.descriptor(tid, fd)?;
+        eventfd_id(tid.as_pid(), fd).filter(|id| self.timers.timerfd_clock(*id).is_some()).ok_or(Errno::INVAL)
     }
 
     fn timer_setting(&self, target: Target) -> Setting {

@@ -71,7 +71,7 @@ impl Supervisor {
     pub fn socket_deadline(&self, file: &Descriptor, direction: Timeout) -> Option<Nanoseconds> {
         let dup = file.dup.as_ref().filter(|_| matches!(file.kind, FileKind::Socket { .. }))?;
         let timeout = socket_timeout(dup, direction).ok()??;
-        Some(self.clock.now() + u64::try_from(timeout.as_nanos()).unwrap_or(Nanoseconds::MAX / 2))
+        Some(self.clock.now().saturating_add(u64::try_from(timeout.as_nanos()).unwrap_or(Nanoseconds::MAX)))
     }
 
     /// Returns the buffers of a read or write; `None` for another syscall, or for a bad pointer.
@@ -89,14 +89,19 @@ impl Supervisor {
         }
     }
 
-    /// Returns the syscall for the rest of the buffer in which a restarted read or write has stopped.
+    /// Returns the syscall with which a read or write begins or continues.
     pub fn rest_of(&self, tid: Tid, syscall: &Registers, buffers: &[Iovec]) -> Registers {
+        if self.tasks[tid].transferred() == 0 { *syscall } else { self.next_buffer_of(tid, syscall, buffers) }
+    }
+
+    /// Returns a syscall without addresses for the first buffer that has not been transferred in full.
+    pub fn next_buffer_of(&self, tid: Tid, syscall: &Registers, buffers: &[Iovec]) -> Registers {
         let (transferred, mut end) = (self.tasks[tid].transferred(), 0);
         let current = buffers.iter().find(|buffer| {
             end += buffer.iov_len;
             end > transferred
         });
-        let Some(Iovec { iov_base, iov_len }) = current.filter(|_| transferred > 0) else { return *syscall };
+        let Some(Iovec { iov_base, iov_len }) = current else { return *syscall };
         let ([fd, _, message_flags, flags, ..], remaining) = (syscall.args(), end - transferred);
         let (number, flags) = match syscall.number() {
             libc::SYS_recvfrom | libc::SYS_sendto => (syscall.number(), flags),

@@ -1,7 +1,8 @@
 //! `AF_UNIX` sockets. They are the kernel's, apart from the pids in credentials, and from abstract names.
 //!
 //! Abstract names belong to the host's network namespace. Those of stream sockets get a prefix, so that
-//! nodes do not collide with each other or with the host. Deliberately missing: that for datagrams.
+//! nodes do not collide with each other or with the host. Deliberately missing: that for datagrams, and
+//! for the address that `accept` returns.
 
 use std::rc::Rc;
 
