@@ -4,9 +4,17 @@ mod any_program;
 #[cfg(target_arch = "x86_64")]
 mod clocks;
 #[cfg(target_arch = "x86_64")]
+mod clusters;
+#[cfg(target_arch = "x86_64")]
 mod compiled_programs;
+#[cfg(target_arch = "x86_64")]
+mod machine;
 mod names;
 mod node_commands;
 mod program_ends;
+#[cfg(target_arch = "x86_64")]
+mod setup;
+#[cfg(target_arch = "x86_64")]
+mod waits;
 #[cfg(target_arch = "x86_64")]
 mod wrong_programs;

@@ -1,0 +1,100 @@
+//! Tests that a node is a machine of its own, which shows nothing of the host or of how `master` was started.
+
+use std::fs;
+
+use insta::assert_snapshot;
+use tempfile::TempDir;
+use test_needs::needs;
+
+use super::setup::{IDLE_SERVERS, directory_with, master_after, output_of, stdout_of};
+use crate::support::binary::Run;
+
+fn with_program() -> TempDir {
+    directory_with(&["cc"], "machine.c")
+}
+
+fn last_allowed_cpu() -> String {
+    let status = fs::read_to_string("/proc/self/status").unwrap();
+    let list = status.lines().find_map(|line| line.strip_prefix("Cpus_allowed_list:")).unwrap();
+    list.trim().rsplit([',', '-']).next().unwrap().to_owned()
+}
+
+#[needs(cc, namespaces, ptrace, taskset)]
+#[test]
+fn the_machine_does_not_depend_on_how_master_starts() {
+    let directory = with_program();
+    let script = format!("{IDLE_SERVERS}exec s1 \"./program facts {{data}}\"\n");
+    let facts = output_of(directory.path(), &script);
+    assert_snapshot!(facts);
+    let cpu = last_allowed_cpu();
+    let launch = format!("umask 077; ulimit -Sn 500; trap '' HUP USR1; exec 7</dev/null; exec nice taskset -c {cpu}");
+    let output = Run::begin(&mut master_after(&launch, directory.path()), script).end();
+    assert_eq!(stdout_of(&output), facts);
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+fn file_times_are_virtual_across_nodes_and_restarts() {
+    let commands = r#"
+exec s1 "./program write shared"
+exec s1 "./program write {data}/own"
+exec s1 "./program age shared"
+wait 100s
+exec s2 "./program age shared"
+kill s1
+restart s1
+exec s1 "./program age {data}/own"
+exec s2 "./program write shared"
+wait 20s
+exec s1 "./program age shared"
+"#;
+    let ages = output_of(with_program().path(), &format!("{IDLE_SERVERS}{commands}"));
+    assert_eq!(ages, "age: 0 s\nage: 100 s\nage: 100 s\nage: 20 s\n");
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+fn a_jump_of_the_date_cancels_a_timerfd() {
+    let script = r#"run "./program timerfd {data}/outcome" network=ip
+cluster servers=1
+wait 1s
+clock s1 jump +10s
+wait 1s
+exec s1 "cat {data}/outcome"
+"#;
+    assert_eq!(output_of(with_program().path(), script), "ECANCELED\n");
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+fn an_unknown_syscall_fails_and_warns_once() {
+    let directory = with_program();
+    let script = IDLE_SERVERS.to_owned() + &"exec s1 \"./program unknown\"\n".repeat(2);
+    let output = Run::start_in(directory.path(), &["--time", "virtual", "--out", "record"], script).end();
+    assert_eq!(stdout_of(&output), "ENOSYS\n".repeat(6));
+    let log = fs::read_to_string(directory.path().join("record/nodes/s1/log")).unwrap();
+    assert_eq!(log, "warning: splitbrain does not know syscall 999, which fails with ENOSYS\n");
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+fn rdrand_is_hidden_if_the_cpu_can_trap_cpuid() {
+    let cpuinfo = fs::read_to_string("/proc/cpuinfo").unwrap();
+    let is_visible = is_x86_feature_detected!("rdrand") && !cpuinfo.contains("cpuid_fault");
+    let output = output_of(with_program().path(), &format!("{IDLE_SERVERS}exec s1 \"./program rdrand\"\n"));
+    assert_eq!(output, format!("RDRAND: {}\n", u8::from(is_visible)));
+}
+
+/// Compiling a module leaves other addresses than loading it from `__pycache__`, and addresses order a set of objects.
+#[needs(python3, namespaces, ptrace)]
+#[test]
+fn the_first_run_of_a_python_module_equals_the_second() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("peer.py"), "class Peer: pass\n").unwrap();
+    let program = "from peer import Peer\nprint([id(peer) for peer in [Peer() for _ in range(8)]])\n";
+    fs::write(directory.path().join("main.py"), program).unwrap();
+    let script = format!("{IDLE_SERVERS}exec s1 \"python3 main.py\"\n");
+    let first = output_of(directory.path(), &script);
+    assert!(first.starts_with('['), "{first}");
+    assert_eq!(output_of(directory.path(), &script), first);
+}
