@@ -149,6 +149,13 @@ static void signal_masks(void) {
             SHOW(handled == SIGUSR1 && sigismember(&mask, SIGUSR1));
         }
     }
+    // The mask of a wait also holds back a signal that the thread does not block otherwise.
+    handled = 0;
+    sigprocmask(SIG_SETMASK, &no_signals, NULL);
+    pid_t child = LATER(kill(getppid(), SIGUSR1));
+    SHOW(ppoll(NULL, 0, &(struct timespec){0, 20000000}, &mask));
+    SHOW(status_of(child));
+    SHOW(handled);
 }
 
 static void signalfd_in_epoll(void) {
@@ -245,9 +252,9 @@ static void orphans(void) {
 }
 
 static void sigio(void) {
-    void (*connects[])(int[2]) = {connect_pipe, connect_unix};
+    void (*connects[])(int[2]) = {connect_pipe, connect_unix, connect_tcp};
     sigset_t set = block(SIGIO);
-    for (int kind = 0, ends[2]; kind < 2; kind++) {
+    for (int kind = 0, ends[2]; kind < 3; kind++) {
         connects[kind](ends);
         fcntl(ends[0], F_SETOWN, getpid());
         fcntl(ends[0], F_SETFL, O_ASYNC);
@@ -305,6 +312,7 @@ static void closed_files(void) {
     close(timerfd_create(CLOCK_MONOTONIC, 0));
     SHOW(scratch_file() == fd);
     SHOW(read(fd, received, 8));
+    SHOW(timerfd_gettime(fd, &(struct itimerspec){0}));
 }
 
 static void process_ids(void) {

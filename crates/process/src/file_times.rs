@@ -8,12 +8,12 @@ use std::path::{Path, PathBuf};
 use splitbrain_host::fixed_modes;
 
 /// The file, which exists from its first use until it is dropped.
-pub struct FileTimes {
+pub struct FileTimesJournal {
     path: PathBuf,
     exists: Cell<bool>,
 }
 
-impl FileTimes {
+impl FileTimesJournal {
     pub fn new(path: PathBuf) -> Self {
         Self { path, exists: Cell::new(false) }
     }
@@ -32,7 +32,7 @@ impl FileTimes {
     }
 }
 
-impl Drop for FileTimes {
+impl Drop for FileTimesJournal {
     fn drop(&mut self) {
         self.remove();
     }

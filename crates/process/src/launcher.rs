@@ -20,7 +20,7 @@ use splitbrain_host::fixed_modes;
 use splitbrain_protocols::node::DATA_FOLDER;
 use splitbrain_sim::cluster::{Beginning, Interruption, ServerProgram, fill_in};
 
-use crate::file_times::FileTimes;
+use crate::file_times::FileTimesJournal;
 use crate::hash_seed::hash_seed;
 use crate::node_process::NodeProcess;
 use crate::pipes::NodePipes;
@@ -44,7 +44,7 @@ pub(super) struct Launcher {
     /// The program `master`.
     pub executable: PathBuf,
     pub shims: Rc<ShimFiles>,
-    pub file_times: Rc<FileTimes>,
+    pub file_times: Rc<FileTimesJournal>,
     pub timekeeping: ProgramTimekeeping,
     pub watchdog: Rc<Watchdog>,
     pub interruption: Interruption,

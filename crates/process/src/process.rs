@@ -25,7 +25,7 @@ use splitbrain_sim::cluster::{
     ReadinessSigns, ServerProgram, Spawner, Transport, fill_in_with_network,
 };
 
-use crate::file_times::FileTimes;
+use crate::file_times::FileTimesJournal;
 use crate::idle::IdleNodes;
 use crate::launcher::{Confinement, Launcher, PrivateFolders, fix_environment};
 use crate::listener::listener_below;
@@ -50,7 +50,7 @@ pub struct Processes {
     watchdog: Option<Rc<Watchdog>>,
     interruption: Interruption,
     shims: Rc<ShimFiles>,
-    file_times: Rc<FileTimes>,
+    file_times: Rc<FileTimesJournal>,
     timekeeping: ProgramTimekeeping,
     /// The processes that [`Spawner::prepare`] has started, and how, until their nodes are spawned.
     prepared: BTreeMap<NodeName, (Timekeeping, NodePipes)>,
@@ -100,7 +100,7 @@ impl Processes {
             watchdog: None,
             interruption,
             shims: Rc::new(ShimFiles::new(absolute.join("shims"))),
-            file_times: Rc::new(FileTimes::new(absolute.join("file-times"))),
+            file_times: Rc::new(FileTimesJournal::new(absolute.join("file-times"))),
             timekeeping: ProgramTimekeeping::default(),
             prepared: BTreeMap::new(),
             prepared_with_network: BTreeMap::new(),

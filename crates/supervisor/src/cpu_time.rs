@@ -6,25 +6,10 @@
 use nix::libc;
 use rustix::io::Errno;
 
-use crate::ids::{Pid, Tid, VirtualPid};
+use crate::ids::{Tid, VirtualPid};
 use crate::state::Supervisor;
 use crate::time::{ClockId, Nanoseconds};
-use crate::timers::{Setting, Target};
-
-/// Whose CPU time a clock shows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CpuClock {
-    Process(Pid),
-    Thread(Tid),
-}
-
-/// An armed timer on a CPU clock. The value of its setting is the CPU time that remains.
-#[derive(Debug)]
-pub struct CpuTimer {
-    target: Target,
-    clock: CpuClock,
-    setting: Setting,
-}
+use crate::timers::{CpuClock, CpuTimer, Setting, Target};
 
 impl Supervisor {
     /// Resolves a clock id of a thread. Returns `None` for a clock that does not count CPU time.

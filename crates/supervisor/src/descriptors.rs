@@ -7,40 +7,22 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
-use std::fs::{self, File, Metadata};
-use std::io::ErrorKind;
+use std::fs::{self};
 use std::ops::RangeInclusive;
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::rc::Rc;
 
-use nix::libc;
-use rustix::fs::{OFlags, fcntl_getfl, fstatfs};
-use rustix::io::Errno;
-use rustix::net::sockopt::socket_cookie;
+use rustix::fs::{OFlags, fcntl_getfl};
 
 use crate::ids::{Fd, Tid};
 use crate::machine::inodes::InodeKey;
-use crate::machine::substitutes::Substitute;
+use crate::machine::virtual_files::Substitute;
+use crate::poller::{DescriptorId, Registration};
 use crate::process::fdinfo_field;
-use crate::readiness::Registration;
-use crate::state::Supervisor;
-use crate::syscalls::directories::Listing;
-
-/// The major device number of `/dev/null`, `/dev/zero` and their kin.
-const MEMORY_DEVICES: u32 = 1;
-
-/// The size that every POSIX message queue has, and the type of its file system.
-const QUEUE_BYTES: u64 = 80;
-const MQUEUE_MAGIC: i64 = 0x1980_0202;
 
 /// The known fds of a process.
 #[derive(Default)]
 pub struct DescriptorTable(RefCell<BTreeMap<Fd, Rc<Descriptor>>>);
-
-/// Identifies an entry of a table. No id is used twice.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct DescriptorId(pub u64);
 
 /// An open fd of a process.
 pub struct Descriptor {
@@ -55,6 +37,15 @@ pub struct Descriptor {
     pub registration: Cell<Option<Registration>>,
     /// The entries of a directory that is being read.
     pub listing: RefCell<Option<Listing>>,
+}
+
+/// The entries of a directory at the time when a program began to read it.
+pub type Listing = Rc<[DirectoryEntry]>;
+
+pub struct DirectoryEntry {
+    pub name: Vec<u8>,
+    pub number: u64,
+    pub mode: u32,
 }
 
 /// What kind of file an fd refers to.
@@ -82,6 +73,14 @@ pub enum FileKind {
 }
 
 impl DescriptorTable {
+    pub fn get(&self, fd: Fd) -> Option<Rc<Descriptor>> {
+        self.0.borrow().get(&fd).cloned()
+    }
+
+    pub fn insert(&self, descriptor: Rc<Descriptor>) {
+        self.0.borrow_mut().insert(descriptor.fd, descriptor);
+    }
+
     /// Drops the entries of fds that the kernel is about to close. A duplicate would keep the file open.
     pub fn forget(&self, fds: RangeInclusive<Fd>) {
         let mut entries = self.0.borrow_mut();
@@ -107,58 +106,6 @@ impl Descriptor {
         let from_proc = || u32::from_str_radix(&fdinfo_field(tid.as_pid(), self.fd, "flags:")?, 8).ok();
         let flags = self.dup.as_ref().and_then(|dup| fcntl_getfl(dup).ok());
         flags.or_else(|| from_proc().map(OFlags::from_bits_retain)).unwrap_or(OFlags::RDWR)
-    }
-}
-
-impl Supervisor {
-    /// Looks up an fd of a thread. Fails with `EBADF` if it is not open.
-    pub fn descriptor(&self, tid: Tid, fd: Fd) -> Result<Rc<Descriptor>, Errno> {
-        let table = &self.tasks.process_of(tid).descriptors;
-        if let Some(known) = table.0.borrow().get(&fd) {
-            return Ok(Rc::clone(known));
-        }
-        let descriptor = Rc::new(self.examine(tid, fd)?);
-        table.0.borrow_mut().insert(fd, Rc::clone(&descriptor));
-        Ok(descriptor)
-    }
-
-    fn examine(&self, tid: Tid, fd: Fd) -> Result<Descriptor, Errno> {
-        let dup = self.tasks.process_of(tid).dup_fd(fd).map(File::from);
-        let metadata = match dup.as_ref().map_or_else(|| fs::metadata(fd_link(tid, fd)), File::metadata) {
-            Err(error) if error.kind() == ErrorKind::NotFound || fd.0 < 0 => return Err(Errno::BADF),
-            metadata => metadata.ok(),
-        };
-        let kind = metadata.as_ref().map_or(FileKind::Unknown, |file| self.kind_of(tid, fd, file, dup.as_ref()));
-        let dup = dup.map(OwnedFd::from).or_else(|| self.streams.dup_if_stdin(metadata.as_ref()?));
-        Ok(Descriptor {
-            id: self.poller.next_id(),
-            fd,
-            inode: metadata.as_ref().map(InodeKey::of).unwrap_or_default(),
-            dup: dup.filter(|_| kind.can_block()).map(Rc::new),
-            kind,
-            registration: Cell::new(None),
-            listing: RefCell::new(None),
-        })
-    }
-
-    fn kind_of(&self, tid: Tid, fd: Fd, file: &Metadata, dup: Option<&File>) -> FileKind {
-        let is_queue = || {
-            file.size() == QUEUE_BYTES && dup.is_some_and(|dup| fstatfs(dup).is_ok_and(|it| it.f_type == MQUEUE_MAGIC))
-        };
-        match file.file_type() {
-            kind if kind.is_file() && is_queue() => FileKind::Notifier,
-            kind if kind.is_file() => self.substitutes.find(file).map_or(FileKind::Regular, FileKind::Substitute),
-            kind if kind.is_dir() => FileKind::Directory,
-            kind if kind.is_fifo() => FileKind::Pipe,
-            kind if kind.is_socket() => FileKind::Socket { cookie: dup.and_then(|dup| socket_cookie(dup).ok()) },
-            kind if kind.is_char_device() && libc::major(file.rdev()) == MEMORY_DEVICES => FileKind::MemoryDevice,
-            kind if kind.is_char_device() || kind.is_block_device() => FileKind::Device,
-            _ => match fs::read_link(fd_link(tid, fd)).unwrap_or_default().to_str() {
-                Some("anon_inode:[eventpoll]") => FileKind::Epoll,
-                Some("anon_inode:[signalfd]") => FileKind::Signalfd,
-                _ => FileKind::Notifier,
-            },
-        }
     }
 }
 

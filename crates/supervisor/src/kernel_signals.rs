@@ -12,28 +12,6 @@ use splitbrain_sys::ptrace::{SignalQueue, queued_signals};
 use crate::state::Supervisor;
 use crate::tracing::Signal;
 
-/// Whether the supervisor has to look for signals from the kernel.
-#[derive(Debug, Default)]
-pub struct KernelSignals {
-    /// Whether any syscall may now cause one.
-    are_expected: bool,
-    is_check_due: bool,
-}
-
-impl KernelSignals {
-    pub fn expect(&mut self) {
-        self.are_expected = true;
-    }
-
-    pub fn note_progress(&mut self) {
-        self.is_check_due |= self.are_expected;
-    }
-
-    pub fn note_exit(&mut self) {
-        self.is_check_due = true;
-    }
-}
-
 impl Supervisor {
     /// Wakes the threads that will handle such signals, if a check is due. All threads must be stopped.
     pub fn deliver_kernel_signals(&mut self) -> io::Result<()> {

@@ -23,8 +23,8 @@
 //! | `scheduler.rs`, `run_queue.rs` | decide which thread runs next, and when time advances |
 //! | `stops.rs`, `action.rs` | resume a thread, dispatch its ptrace stops, and apply a handler's decision |
 //! | `syscalls/`, `seccomp.rs` | the syscall table, its handlers, and the filter |
-//! | `wait.rs`, `readiness.rs`, `kernel_signals.rs` | why a thread is blocked, and what wakes it |
-//! | `descriptors.rs` | what each fd refers to |
+//! | `wait.rs`, `poller.rs`, `readiness.rs`, `kernel_signals.rs` | why a thread is blocked, and what wakes it |
+//! | `descriptors.rs`, `lookup.rs` | what each fd refers to |
 //! | `clock.rs`, `time.rs`, `timers.rs`, `cpu_time.rs` | virtual time and CPU time |
 //! | `machine/` | what a node sees in place of the host: limits, mounts, inodes, `/proc` and `/sys` |
 //! | `random.rs` | the node's random bytes |
@@ -48,9 +48,11 @@ mod instructions;
 mod kernel_signals;
 mod lifecycle;
 mod lockstep;
+mod lookup;
 mod machine;
 mod memory;
 mod network;
+mod poller;
 mod process;
 mod program_end;
 mod random;

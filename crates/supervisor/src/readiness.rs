@@ -4,99 +4,40 @@
 //! edge-triggered epoll instance, so one syscall finds all that have changed. An edge is only a hint:
 //! the handler of the blocked syscall polls again. Spurious edges therefore change no schedule.
 
-use std::cell::Cell;
 use std::fs;
-use std::io;
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
-use rustix::buffer::spare_capacity;
-use rustix::event::epoll::{self, Event, EventData, EventFlags};
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::event::{PollFd, PollFlags, poll};
 
-use crate::descriptors::{Descriptor, DescriptorId, FileKind};
+use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::{Fd, Tid};
+use crate::poller::ZERO_TIMEOUT;
 use crate::process::fdinfo_field;
 use crate::state::Supervisor;
 use crate::tracing::pending_signals;
-use crate::wait::{Channel, WaitReason, Watch};
+use crate::wait::{Channel, EventWait, WaitReason};
 
-const ZERO_TIMEOUT: Option<&Timespec> = Some(&Timespec { tv_sec: 0, tv_nsec: 0 });
-/// How many edges are fetched with one syscall.
-const EDGES_PER_BATCH: usize = 256;
 /// The kernel's `DEFAULT_POLLMASK`, for files that never block.
 const ALWAYS_READY: PollFlags = PollFlags::IN.union(PollFlags::OUT).union(PollFlags::RDNORM).union(PollFlags::WRNORM);
 
 /// A file, and the events that a thread wants from it.
 pub type Interest = (Rc<Descriptor>, PollFlags);
 
-/// The supervisor's epoll instance.
-pub struct Poller {
-    epoll: Rc<OwnedFd>,
-    last_id: Cell<u64>,
-    edges: Vec<Event>,
-}
-
-/// The entry of a file in the [`Poller`]. Closing the duplicate would not remove it.
-pub struct Registration {
-    epoll: Rc<OwnedFd>,
-    dup: Rc<OwnedFd>,
-    events: EventFlags,
-}
-
-impl Drop for Registration {
-    fn drop(&mut self) {
-        // Both fds are open and the entry exists, so this cannot fail.
-        let _ = epoll::delete(&self.epoll, &self.dup);
-    }
-}
-
-impl Poller {
-    pub fn new() -> io::Result<Self> {
-        let epoll = Rc::new(epoll::create(epoll::CreateFlags::CLOEXEC)?);
-        Ok(Self { epoll, last_id: Cell::new(0), edges: Vec::with_capacity(EDGES_PER_BATCH) })
-    }
-
-    pub fn next_id(&self) -> DescriptorId {
-        self.last_id.set(self.last_id.get() + 1);
-        DescriptorId(self.last_id.get())
-    }
-
-    /// Starts to report the edges of a file. Returns `None` if that is impossible.
-    fn register(&self, file: &Descriptor, wanted: PollFlags) -> Option<Channel> {
-        let (dup, data) = (file.dup.as_ref()?, EventData::new_u64(file.id.0));
-        let wanted = EventFlags::from_bits_truncate(wanted.bits().into()) | EventFlags::ET;
-        let registration = match file.registration.take() {
-            Some(mut old) => {
-                if !old.events.contains(wanted) {
-                    old.events |= wanted;
-                    epoll::modify(&self.epoll, dup, data, old.events).ok()?;
-                }
-                old
-            }
-            None => {
-                epoll::add(&self.epoll, dup, data, wanted).ok()?;
-                Registration { epoll: Rc::clone(&self.epoll), dup: Rc::clone(dup), events: wanted }
-            }
-        };
-        file.registration.set(Some(registration));
-        Some(Channel::File(file.id))
-    }
-}
-
 impl Supervisor {
     /// Notifies the waiters of all files that have changed since the last call.
     pub fn collect_edges(&mut self) {
-        let Poller { epoll, edges, .. } = &mut self.poller;
-        loop {
-            edges.clear();
-            // With a zero timeout and a valid instance, this cannot fail.
-            let _ = epoll::wait(&**epoll, spare_capacity(edges), ZERO_TIMEOUT);
-            edges.iter().for_each(|edge| self.tasks.waiters.notify(&Channel::File(DescriptorId(edge.data.u64()))));
-            if edges.len() < EDGES_PER_BATCH {
-                return;
-            }
-        }
+        self.poller.collect(|id| self.tasks.waiters.notify(&Channel::File(id)));
+    }
+
+    fn register(&self, file: &Descriptor, wanted: PollFlags) -> Option<Channel> {
+        file.registration.set(Some(self.poller.register(
+            file.id,
+            file.dup.as_ref()?,
+            file.registration.take(),
+            wanted,
+        )?));
+        Some(Channel::File(file.id))
     }
 
     /// Returns the events of each file, as `poll` would. Returns `None` if only the thread itself can tell.
@@ -131,7 +72,7 @@ impl Supervisor {
 
     /// Returns the reason for waiting until one of these files, which are not ready, may have changed.
     pub fn watch(&self, tid: Tid, interests: Vec<Interest>) -> WaitReason {
-        let mut watch = Watch::default();
+        let mut watch = EventWait::default();
         for (file, wanted) in interests {
             match file.kind {
                 FileKind::Signalfd => watch.channels.push(Channel::Signals(self.tasks[tid].pid)),
@@ -141,7 +82,7 @@ impl Supervisor {
                 // A kernel thread passes data through a terminal, in real time. Polling waits for that thread.
                 FileKind::Device => watch.channels.push(Channel::Anything),
                 _ if file.kind.can_block() => {
-                    watch.channels.push(self.poller.register(&file, wanted).unwrap_or(Channel::Anything));
+                    watch.channels.push(self.register(&file, wanted).unwrap_or(Channel::Anything));
                 }
                 _ => {}
             }
@@ -165,7 +106,7 @@ impl Supervisor {
             match file.kind {
                 FileKind::Signalfd => Some(Channel::Signals(self.tasks[tid].pid)),
                 FileKind::Epoll | FileKind::Device => None,
-                _ => self.poller.register(&file, wanted),
+                _ => self.register(&file, wanted),
             }
         });
         members.collect()

@@ -76,7 +76,7 @@ impl Supervisor {
                 return Ok(Some(self.clock.now() + pause));
             }
             if let Some(tid) = self.run_queue.pop() {
-                let resume = std::mem::take(&mut self.tasks[tid].resume);
+                let resume = self.resumes.remove(&tid).unwrap_or_default();
                 self.run_turn(tid, resume)?;
                 self.note_progress(tid);
             } else if self.run_ready_waiter()? {

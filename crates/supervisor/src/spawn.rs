@@ -3,7 +3,7 @@
 //! The supervisor spawns its own executable as a launcher (`master traced -- COMMAND`). The
 //! launcher asks to be traced, restricts itself, and executes the command.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
@@ -24,19 +24,18 @@ use splitbrain_core::base::{Draw, NodeName};
 use crate::clock::Clock;
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::instructions::trap_rdtsc;
-use crate::kernel_signals::KernelSignals;
 use crate::machine::inodes::{InodeKey, Inodes};
+use crate::machine::ipc_ids::IpcIds;
 use crate::machine::limits::Limits;
-use crate::machine::substitutes::Substitutes;
+use crate::machine::virtual_files::Substitutes;
+use crate::poller::Poller;
 use crate::process::{Process, is_go};
 use crate::random::Random;
-use crate::readiness::Poller;
 use crate::run_queue::RunQueue;
 use crate::seccomp::install_filter;
-use crate::state::{Program, Supervisor};
+use crate::state::{KernelSignals, Program, Supervisor};
 use crate::streams::Streams;
 use crate::syscalls::Profile;
-use crate::syscalls::ipc::IpcIds;
 use crate::tasks::Tasks;
 use crate::thread::Thread;
 use crate::timers::Timers;
@@ -66,6 +65,7 @@ impl Supervisor {
             program: Program { virtual_pid, pid: None, pgid: None, unreported_end: None, termination_request: None },
             tasks: Tasks::new(node),
             run_queue: RunQueue::default(),
+            resumes: BTreeMap::new(),
             poller: Poller::new()?,
             clock: Clock::new(node),
             timers: Timers::default(),

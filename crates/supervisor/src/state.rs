@@ -1,25 +1,24 @@
 //! The supervisor's state, and the transitions of a thread between runnable and blocked.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::abi::{Address, Plain, Timespec};
 use crate::action::Resume;
 use crate::clock::Clock;
-use crate::cpu_time::CpuTimer;
 use crate::ids::{Pid, Tid, VirtualPid};
-use crate::kernel_signals::KernelSignals;
 use crate::machine::inodes::Inodes;
-use crate::machine::substitutes::Substitutes;
+use crate::machine::ipc_ids::IpcIds;
+use crate::machine::virtual_files::Substitutes;
 use crate::memory::UserMemory;
 use crate::network::Network;
+use crate::poller::Poller;
 use crate::random::Random;
-use crate::readiness::Poller;
 use crate::run_queue::RunQueue;
 use crate::streams::Streams;
-use crate::syscalls::ipc::IpcIds;
 use crate::tasks::Tasks;
-use crate::timers::Timers;
+use crate::time::{Nanoseconds, SECOND, UPTIME_SECONDS};
+use crate::timers::{CpuTimer, Timers};
 use crate::tracing::{Signal, WaitStatus};
 use crate::wait::{Wait, WaitReason};
 use crate::watchdog::Watchdog;
@@ -29,6 +28,8 @@ pub struct Supervisor {
     pub program: Program,
     pub tasks: Tasks,
     pub run_queue: RunQueue,
+    /// How each thread in the run queue is resumed, unless it just continues.
+    pub resumes: BTreeMap<Tid, Resume>,
     pub poller: Poller,
     pub clock: Clock,
     pub timers: Timers,
@@ -58,6 +59,28 @@ pub(crate) struct Program {
     /// How it has ended, until the master has been told.
     pub unreported_end: Option<ExitReason>,
     pub termination_request: Option<TerminationRequest>,
+}
+
+/// Whether the supervisor has to look for signals from the kernel.
+#[derive(Debug, Default)]
+pub struct KernelSignals {
+    /// Whether any syscall may now cause one.
+    are_expected: bool,
+    pub is_check_due: bool,
+}
+
+impl KernelSignals {
+    pub fn expect(&mut self) {
+        self.are_expected = true;
+    }
+
+    pub fn note_progress(&mut self) {
+        self.is_check_due |= self.are_expected;
+    }
+
+    pub fn note_exit(&mut self) {
+        self.is_check_due = true;
+    }
 }
 
 /// Who has asked the program to exit.
@@ -96,6 +119,16 @@ impl Supervisor {
         self.tasks.process_of(tid).memory.as_user(tid)
     }
 
+    /// Without a network of its own a node uses the host's resolver, which does not know its name.
+    pub fn hostname(&self) -> &str {
+        self.network.as_ref().map_or("localhost", |network| &network.hostname)
+    }
+
+    /// Returns the date that directories, devices and pipes have until a node changes them.
+    pub fn boot_date(&self) -> Nanoseconds {
+        self.clock.start_date().saturating_sub(UPTIME_SECONDS * SECOND)
+    }
+
     /// For code that only runs on a node with a network.
     pub fn network(&self) -> &Network {
         self.network.as_ref().expect("node has a network")
@@ -107,13 +140,14 @@ impl Supervisor {
 
     pub fn make_runnable(&mut self, tid: Tid, resume: Resume) {
         self.tasks.unblock(tid);
-        self.tasks[tid].resume = resume;
+        self.resumes.insert(tid, resume);
         self.run_queue.push(tid);
     }
 
     pub fn remove_thread(&mut self, tid: Tid) {
         self.tasks.remove_thread(tid);
         self.run_queue.remove(tid);
+        self.resumes.remove(&tid);
     }
 
     /// Wakes a blocked thread, whose syscall returns `result`.

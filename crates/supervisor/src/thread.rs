@@ -1,7 +1,6 @@
 //! A thread of the program.
 
 use crate::abi::{Address, NULL};
-use crate::action::Resume;
 use crate::ids::{Pid, VirtualPid};
 use crate::time::Nanoseconds;
 use crate::wait::Wait;
@@ -11,8 +10,6 @@ pub struct Thread {
     pub virtual_tid: VirtualPid,
     /// The process to which it belongs.
     pub pid: Pid,
-    /// How its next turn begins.
-    pub resume: Resume,
     /// The futex that the kernel clears when the thread exits, or null. See set_tid_address(2).
     pub clear_child_tid: Address,
     /// Its `robust_list_head`, or null.
@@ -32,7 +29,6 @@ impl Thread {
         Self {
             virtual_tid,
             pid,
-            resume: Resume::Continue,
             clear_child_tid: NULL,
             robust_list: NULL,
             interrupted: None,

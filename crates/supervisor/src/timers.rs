@@ -80,6 +80,21 @@ pub struct PosixTimer {
     pub thread: Option<Tid>,
 }
 
+/// Whose CPU time a clock shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CpuClock {
+    Process(Pid),
+    Thread(Tid),
+}
+
+/// An armed timer on a CPU clock. The value of its setting is the CPU time that remains.
+#[derive(Debug)]
+pub struct CpuTimer {
+    pub target: Target,
+    pub clock: CpuClock,
+    pub setting: Setting,
+}
+
 /// The setting of a timer, as in an `itimerspec`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Setting {

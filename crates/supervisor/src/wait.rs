@@ -7,8 +7,9 @@ use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
 use crate::abi::Address;
-use crate::descriptors::{Descriptor, DescriptorId};
+use crate::descriptors::Descriptor;
 use crate::ids::{Pid, Tid};
+use crate::poller::DescriptorId;
 use crate::registers::Registers;
 use crate::run_queue::Ticket;
 use crate::time::Nanoseconds;
@@ -46,7 +47,7 @@ pub(crate) enum WaitReason {
     /// The end of the TCP handshake of the socket with this cookie.
     Connect { cookie: u64 },
     /// Something that the syscall's handler detects. It runs again when one of the channels is notified.
-    Event(Watch),
+    Event(EventWait),
     /// `SIGCONT`: its process is in a group-stop.
     GroupStop,
     /// The exit or `execve` of the child that it has created with `vfork`.
@@ -55,7 +56,7 @@ pub(crate) enum WaitReason {
 
 /// The channels on which a thread waits, and what it keeps open meanwhile.
 #[derive(Clone, Default)]
-pub struct Watch {
+pub struct EventWait {
     pub channels: Vec<Channel>,
     /// As in Linux, a file stays open while a thread waits for it, even if another thread closes the fd.
     pub files: Vec<Rc<Descriptor>>,
@@ -99,7 +100,7 @@ pub enum FutexKey {
 impl WaitReason {
     /// Returns the reason for waiting on a single channel.
     pub fn on(channel: Channel) -> Self {
-        Self::Event(Watch { channels: vec![channel], ..Watch::default() })
+        Self::Event(EventWait { channels: vec![channel], ..EventWait::default() })
     }
 
     fn channels(&self) -> Vec<Channel> {

@@ -17,6 +17,7 @@ use crate::abi::NULL;
 use crate::descriptors::{FileKind, fd_link};
 use crate::ids::{Fd, Tid};
 use crate::machine::system_files::has_virtual_files;
+use crate::machine::virtual_files::{Content, VirtualEntry, VirtualFile};
 use crate::registers::Registers;
 use crate::state::Supervisor;
 
@@ -41,42 +42,16 @@ pub enum LastLink {
 }
 
 /// Where a path leads.
-pub enum Place {
+pub enum PathTarget {
     Virtual(VirtualFile),
     Host(HostPath),
 }
 
-/// A file that exists only in the supervisor.
-#[derive(Clone, Debug)]
-pub struct VirtualFile {
-    pub path: String,
-    pub content: Content,
-}
-
-#[derive(Clone, Debug)]
-pub enum Content {
-    Text(Vec<u8>),
-    /// An endless stream from the node's generator.
-    Random,
-    /// A new UUID at each `open`.
-    Uuid,
-    /// The names of its entries.
-    Directory(Vec<String>),
-    Link(String),
-}
-
-/// What a directory of virtual files has under a name.
-pub enum Entry {
-    Virtual(Content),
-    /// The host's file with this path, which reveals nothing of the host.
-    Host(String),
-}
-
 /// A path for the kernel.
 pub struct HostPath {
-    /// As the program has passed it. It is empty if the syscall concerns the fd itself.
+    /// The path that the program has passed. It is empty if the syscall concerns the fd itself.
     pub given: Vec<u8>,
-    /// The same file, as the supervisor reaches it.
+    /// The path by which the supervisor reaches the file.
     pub for_supervisor: PathBuf,
     /// Whether the kernel must get `for_supervisor`, because the program's path has virtual parts.
     pub is_translated: bool,
@@ -121,7 +96,13 @@ impl HostPath {
 
 impl Supervisor {
     /// Resolves a path argument. A null or empty one stands for the directory fd.
-    pub fn locate(&mut self, tid: Tid, syscall: &Registers, arg: PathArg, last_link: LastLink) -> Result<Place, Errno> {
+    pub fn locate(
+        &mut self,
+        tid: Tid,
+        syscall: &Registers,
+        arg: PathArg,
+        last_link: LastLink,
+    ) -> Result<PathTarget, Errno> {
         let (args, memory) = (syscall.args(), self.memory(tid));
         let given = match args[arg.path] {
             NULL if arg.dirfd.is_some() => Vec::new(),
@@ -133,10 +114,16 @@ impl Supervisor {
         self.locate_path(tid, arg.dirfd.map_or(Fd::CWD, |index| Fd::from_arg(args[index])), given, last_link)
     }
 
-    pub fn locate_path(&mut self, tid: Tid, dirfd: Fd, given: Vec<u8>, last_link: LastLink) -> Result<Place, Errno> {
+    pub fn locate_path(
+        &mut self,
+        tid: Tid,
+        dirfd: Fd,
+        given: Vec<u8>,
+        last_link: LastLink,
+    ) -> Result<PathTarget, Errno> {
         let base = HostPath::of_fd(tid, dirfd);
         if given.is_empty() {
-            return Ok(Place::Host(base));
+            return Ok(PathTarget::Host(base));
         }
         let is_absolute = given.starts_with(b"/");
         let virtual_base = if is_absolute { None } else { self.virtual_directory(tid, dirfd) };
@@ -150,12 +137,12 @@ impl Supervisor {
         if let (Some(start), Ok(text)) = (start, str::from_utf8(&given)) {
             let (entry, path, was_virtual) = self.resolve(tid, &format!("{start}/{text}"), last_link)?;
             let real = match entry {
-                Some(Entry::Virtual(content)) => return Ok(Place::Virtual(VirtualFile { path, content })),
-                Some(Entry::Host(real)) => Some(real),
+                Some(VirtualEntry::Virtual(content)) => return Ok(PathTarget::Virtual(VirtualFile { path, content })),
+                Some(VirtualEntry::Host(real)) => Some(real),
                 None => (was_virtual || virtual_base.is_some()).then_some(path),
             };
             if let Some(real) = real {
-                return Ok(Place::Host(HostPath {
+                return Ok(PathTarget::Host(HostPath {
                     given,
                     for_supervisor: real.into(),
                     is_translated: true,
@@ -169,7 +156,7 @@ impl Supervisor {
             false => [base.for_supervisor.as_os_str().as_bytes(), b"/"].concat(),
         };
         let for_supervisor = OsString::from_vec([&prefix[..], &given].concat()).into();
-        Ok(Place::Host(HostPath { given, for_supervisor, is_translated: false, last_link }))
+        Ok(PathTarget::Host(HostPath { given, for_supervisor, is_translated: false, last_link }))
     }
 
     /// Returns the registers with which the kernel reaches a path.
@@ -203,12 +190,17 @@ impl Supervisor {
 
     /// Walks an absolute path. Returns its entry unless the host has it, the path without `.`, `..` and
     /// virtual links, and whether it has led through a virtual file.
-    fn resolve(&mut self, tid: Tid, path: &str, last_link: LastLink) -> Result<(Option<Entry>, String, bool), Errno> {
+    fn resolve(
+        &mut self,
+        tid: Tid,
+        path: &str,
+        last_link: LastLink,
+    ) -> Result<(Option<VirtualEntry>, String, bool), Errno> {
         let components = |path: &str| path.rsplit('/').map(str::to_owned).collect::<Vec<_>>();
         let (mut rest, mut walked, mut links, mut was_virtual) = (components(path), Vec::new(), 0, false);
         let mut entry = None;
         while let Some(name) = rest.pop() {
-            if matches!(entry, Some(Entry::Virtual(Content::Text(_) | Content::Random | Content::Uuid))) {
+            if matches!(entry, Some(VirtualEntry::Virtual(Content::Text(_) | Content::Random | Content::Uuid))) {
                 return Err(Errno::NOTDIR);
             }
             match name.as_str() {
@@ -221,7 +213,9 @@ impl Supervisor {
             entry = self.entry_at(tid, &walked, is_last)?;
             was_virtual |= entry.is_some();
             match &mut entry {
-                Some(Entry::Virtual(Content::Link(target))) if !rest.is_empty() || last_link == LastLink::Follow => {
+                Some(VirtualEntry::Virtual(Content::Link(target)))
+                    if !rest.is_empty() || last_link == LastLink::Follow =>
+                {
                     links += 1;
                     if links > MAX_LINKS {
                         return Err(Errno::LOOP);
@@ -230,7 +224,7 @@ impl Supervisor {
                     rest.extend(components(target));
                     entry = None;
                 }
-                Some(Entry::Host(real)) => rest.drain(..).rev().for_each(|name| *real += &format!("/{name}")),
+                Some(VirtualEntry::Host(real)) => rest.drain(..).rev().for_each(|name| *real += &format!("/{name}")),
                 _ => {}
             }
         }
@@ -238,7 +232,7 @@ impl Supervisor {
     }
 
     /// Returns `None` for a file of the host. A directory has its entries only if `is_listed`.
-    fn entry_at(&mut self, tid: Tid, path: &[String], is_listed: bool) -> Result<Option<Entry>, Errno> {
+    fn entry_at(&mut self, tid: Tid, path: &[String], is_listed: bool) -> Result<Option<VirtualEntry>, Errno> {
         let path: Vec<_> = path.iter().map(String::as_str).collect();
         match path[..] {
             ["proc", id, ref rest @ ..] if id.starts_with(|first: char| first.is_ascii_digit()) => {
@@ -247,7 +241,7 @@ impl Supervisor {
             ["proc" | "sys", ..] => self.system_entry(tid, &path.join("/"), is_listed).ok_or(Errno::NOENT).map(Some),
             [directory, _, ..] if has_virtual_files(directory) => {
                 let entry = self.system_entry(tid, &path.join("/"), false);
-                Ok(entry.filter(|entry| !matches!(entry, Entry::Virtual(Content::Directory(_)))))
+                Ok(entry.filter(|entry| !matches!(entry, VirtualEntry::Virtual(Content::Directory(_)))))
             }
             _ => Ok(None),
         }

@@ -9,7 +9,7 @@ use crate::descriptors::open_fds;
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::machine::inodes::number_of_name;
 use crate::machine::mounts::{mountinfo, mounts};
-use crate::machine::paths::{Content, Entry};
+use crate::machine::virtual_files::{Content, VirtualEntry};
 use crate::state::Supervisor;
 use crate::time::{CLOCK_TICK, SECOND, UPTIME_SECONDS};
 use crate::wait::WaitReason;
@@ -60,7 +60,7 @@ struct Task {
 
 impl Supervisor {
     /// Looks up `path` in the directory `/proc/ID`. A directory has its entries only if `is_listed`.
-    pub fn process_entry(&mut self, id: &str, path: &[&str], is_listed: bool) -> Option<Entry> {
+    pub fn process_entry(&mut self, id: &str, path: &[&str], is_listed: bool) -> Option<VirtualEntry> {
         let task = self.task_named(id)?;
         match path {
             ["task", thread, rest @ ..] if rest.first() != Some(&"task") => {
@@ -76,7 +76,7 @@ impl Supervisor {
         Some(Task { pid: self.tasks.thread(tid).map_or(tid.as_pid(), |thread| thread.pid), tid })
     }
 
-    fn task_entry(&mut self, task: Task, path: &[&str], is_listed: bool) -> Option<Entry> {
+    fn task_entry(&mut self, task: Task, path: &[&str], is_listed: bool) -> Option<VirtualEntry> {
         let real = format!("/proc/{}/task/{}", task.pid, task.tid);
         let content = match path {
             [] | ["fd" | "fdinfo" | "task"] if !is_listed => Content::Directory(Vec::new()),
@@ -91,21 +91,23 @@ impl Supervisor {
                 let ids = self.tasks[task.pid].threads.iter().map(|tid| self.tasks[*tid].virtual_tid.to_string());
                 Content::Directory(ids.collect())
             }
-            ["net", ..] if self.network.is_none() => return Some(Entry::Host(format!("{real}/net"))),
+            ["net", ..] if self.network.is_none() => return Some(VirtualEntry::Host(format!("{real}/net"))),
             ["net", rest @ ..] => self.network_file(rest)?,
             ["cwd"] if self.tasks[task.pid].virtual_cwd.is_some() => {
                 Content::Link(self.tasks[task.pid].virtual_cwd.clone()?)
             }
-            ["fd", fd] => return Some(Entry::Host(format!("{real}/fd/{fd}"))),
+            ["fd", fd] => return Some(VirtualEntry::Host(format!("{real}/fd/{fd}"))),
             ["fdinfo", fd] => {
                 Content::Text(self.fdinfo(&fs::read_to_string(format!("{real}/fdinfo/{fd}")).ok()?).into())
             }
             // `coredump_filter` exists only for a process.
-            [name] if OF_KERNEL.contains(name) => return Some(Entry::Host(format!("/proc/{}/{name}", task.tid))),
+            [name] if OF_KERNEL.contains(name) => {
+                return Some(VirtualEntry::Host(format!("/proc/{}/{name}", task.tid)));
+            }
             [name] => Content::Text(FILES.iter().find(|(known, _)| known == name)?.1(self, task, &real).into()),
             _ => return None,
         };
-        Some(Entry::Virtual(content))
+        Some(VirtualEntry::Virtual(content))
     }
 
     /// Returns the parent as `getppid` reports it.

@@ -3,8 +3,8 @@
 //! The thread creates one itself, so it can read that under any uid. The supervisor fills it when the
 //! virtual file is opened, and later knows it by its inode, in whichever process it turns up.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File, Metadata};
+use std::collections::BTreeSet;
+use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
 use std::rc::Rc;
 use std::sync::LazyLock;
@@ -16,7 +16,7 @@ use crate::action::{Handled, on_success};
 use crate::descriptors::{fd_link, open_fds};
 use crate::ids::{Fd, Tid};
 use crate::machine::inodes::InodeKey;
-use crate::machine::paths::{Content, VirtualFile};
+use crate::machine::virtual_files::{Content, Substitute, VirtualFile};
 use crate::registers::Registers;
 use crate::state::Supervisor;
 
@@ -25,26 +25,6 @@ const MAX_CLOSED: usize = 32;
 /// The size of the file that stands in for `/dev/urandom`. Reads are emulated and never run out. Other
 /// syscalls, such as `sendfile`, get these bytes.
 const RANDOM_FILE_BYTES: usize = 1 << 16;
-
-/// A virtual file that some process may have open.
-pub struct Substitute {
-    pub file: VirtualFile,
-    /// Keeps the kernel from giving the inode to another file.
-    _backing: File,
-}
-
-/// The substitutes of a node.
-#[derive(Default)]
-pub struct Substitutes {
-    by_inode: BTreeMap<InodeKey, Rc<Substitute>>,
-    open_at_last_sweep: usize,
-}
-
-impl Substitutes {
-    pub fn find(&self, file: &Metadata) -> Option<Rc<Substitute>> {
-        self.by_inode.get(&InodeKey::of(file)).cloned()
-    }
-}
 
 impl Supervisor {
     /// Turns the `open` of a virtual file into the creation of its substitute.

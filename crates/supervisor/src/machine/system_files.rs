@@ -9,13 +9,13 @@ use splitbrain_container::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF};
 use splitbrain_core::base::Draw;
 
 use crate::ids::Tid;
-use crate::machine::paths::{Content, Entry};
+use crate::machine::ipc_ids::IpcKind;
 use crate::machine::substitutes::uuid_line;
+use crate::machine::virtual_files::{Content, VirtualEntry};
 use crate::machine::{FREE_MEMORY_BYTES, KERNEL_RELEASE, KERNEL_VERSION, MEMORY_BYTES};
 use crate::network::interfaces::interface_entry;
 use crate::random::Random;
 use crate::state::Supervisor;
-use crate::syscalls::ipc::IpcKind;
 use crate::time::{CLOCK_TICK, ClockId, SECOND};
 
 /// Where the content of a file comes from.
@@ -178,11 +178,11 @@ pub fn has_virtual_files(directory: &str) -> bool {
 
 impl Supervisor {
     /// Looks up a path without its leading slash. A directory has its entries only if `is_listed`.
-    pub fn system_entry(&mut self, tid: Tid, path: &str, is_listed: bool) -> Option<Entry> {
+    pub fn system_entry(&mut self, tid: Tid, path: &str, is_listed: bool) -> Option<VirtualEntry> {
         if let Some(rest) = path.strip_prefix(INTERFACES).filter(|rest| rest.is_empty() || rest.starts_with('/')) {
             return match &self.network {
-                Some(network) => interface_entry(&network.interfaces(), rest).map(Entry::Virtual),
-                None => Some(Entry::Host(format!("/{path}"))),
+                Some(network) => interface_entry(&network.interfaces(), rest).map(VirtualEntry::Virtual),
+                None => Some(VirtualEntry::Host(format!("/{path}"))),
             };
         }
         let content = match FILES.iter().find(|(known, _)| *known == path).map(|(_, source)| source) {
@@ -194,7 +194,7 @@ impl Supervisor {
             Some(Uuid) => Content::Uuid,
             None => Content::Directory(self.system_directory(path, is_listed)?),
         };
-        Some(Entry::Virtual(content))
+        Some(VirtualEntry::Virtual(content))
     }
 
     fn system_directory(&self, path: &str, is_listed: bool) -> Option<Vec<String>> {

@@ -11,7 +11,7 @@ use crate::abi::{Address, NULL, Plain as _, SockaddrIn};
 use crate::action::Handled;
 use crate::action::SyscallAction::Return;
 use crate::ids::Tid;
-use crate::machine::paths::Content;
+use crate::machine::virtual_files::Content;
 use crate::network::Network;
 use crate::network::device::MTU;
 use crate::state::Supervisor;

@@ -7,7 +7,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 use smoltcp::socket::tcp;
 
 use crate::machine::inodes::InodeKey;
-use crate::machine::paths::Content;
+use crate::machine::virtual_files::Content;
 use crate::network::interfaces::{proc_dev, proc_if_inet6, proc_ipv6_route, proc_route};
 use crate::network::sockets::{Socket, as_ipv6};
 use crate::network::{Network, has_closed};

@@ -38,7 +38,7 @@ use crate::network::sockets::{IpSocket, Sockaddr, Socket, or_localhost};
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
 use crate::syscalls::read::{ReadArgs, recv_flags};
-use crate::syscalls::sockets::Sending;
+use crate::syscalls::transfer::Sending;
 
 /// The largest UDP payload in IPv4.
 const MAX_PAYLOAD_BYTES: usize = 65_507;

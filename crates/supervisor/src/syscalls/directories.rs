@@ -12,10 +12,11 @@ use rustix::io::Errno;
 
 use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, on_success};
-use crate::descriptors::{Descriptor, FileKind, fd_link};
+use crate::descriptors::{Descriptor, DirectoryEntry, FileKind, Listing, fd_link};
 use crate::ids::{Fd, Tid};
 use crate::machine::inodes::InodeKey;
-use crate::machine::paths::{Content, LastLink, PathArg, Place, VirtualFile};
+use crate::machine::paths::{LastLink, PathArg, PathTarget};
+use crate::machine::virtual_files::{Content, VirtualFile};
 use crate::process::fdinfo_field;
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -27,15 +28,6 @@ const NAME_OFFSET: usize = 19;
 
 /// The working directory of the master.
 static PROJECT: LazyLock<PathBuf> = LazyLock::new(|| std::env::current_dir().unwrap_or_default());
-
-/// The entries of a directory at the time when a program began to read it.
-pub type Listing = Rc<[DirectoryEntry]>;
-
-pub struct DirectoryEntry {
-    name: Vec<u8>,
-    number: u64,
-    mode: u32,
-}
 
 impl DirectoryEntry {
     /// Returns a `struct linux_dirent64`. `next` is the file offset after it.
@@ -92,9 +84,9 @@ pub fn chdir(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
             (*syscall, supervisor.virtual_directory(tid, syscall.fd()).filter(|_| syscall.fd() != Fd::CWD))
         }
         _ => match supervisor.locate(tid, syscall, PathArg::FIRST, LastLink::Follow)? {
-            Place::Virtual(VirtualFile { path, content: Content::Directory(_) }) => (*syscall, Some(path)),
-            Place::Virtual(_) => return Err(Errno::NOTDIR),
-            Place::Host(path) => (supervisor.with_host_path(tid, syscall, PathArg::FIRST, &path)?, None),
+            PathTarget::Virtual(VirtualFile { path, content: Content::Directory(_) }) => (*syscall, Some(path)),
+            PathTarget::Virtual(_) => return Err(Errno::NOTDIR),
+            PathTarget::Host(path) => (supervisor.with_host_path(tid, syscall, PathArg::FIRST, &path)?, None),
         },
     };
     let rewritten = match virtual_cwd {
@@ -132,7 +124,7 @@ impl Supervisor {
     }
 
     fn list_virtual_directory(&mut self, tid: Tid, path: &str) -> Option<Listing> {
-        let Ok(Place::Virtual(VirtualFile { content, .. })) =
+        let Ok(PathTarget::Virtual(VirtualFile { content, .. })) =
             self.locate_path(tid, Fd::CWD, path.into(), LastLink::Follow)
         else {
             // Its process has exited.
@@ -141,8 +133,8 @@ impl Supervisor {
         let Content::Directory(names) = content else { return None };
         let entries = [".".to_owned(), "..".to_owned()].into_iter().chain(names).filter_map(|name| {
             let status = match self.locate_path(tid, Fd::CWD, format!("{path}/{name}").into(), LastLink::Keep).ok()? {
-                Place::Virtual(file) => self.status_of_virtual(&file),
-                Place::Host(path) => self.status_of(&path.metadata().ok()?, || name.clone()),
+                PathTarget::Virtual(file) => self.status_of_virtual(&file),
+                PathTarget::Host(path) => self.status_of(&path.metadata().ok()?, || name.clone()),
             };
             Some(DirectoryEntry { name: name.into_bytes(), number: status.number, mode: status.mode })
         });

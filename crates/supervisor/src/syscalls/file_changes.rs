@@ -12,7 +12,7 @@ use crate::action::{Handled, on_success, rewrite};
 use crate::descriptors::FileKind;
 use crate::ids::Tid;
 use crate::machine::inodes::InodeKey;
-use crate::machine::paths::{HostPath, LastLink, PathArg, Place};
+use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::stat::USER_XATTR;
@@ -26,7 +26,9 @@ pub fn create(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
         libc::SYS_symlinkat => PathArg { dirfd: Some(1), path: 2 },
         _ => PathArg::FIRST_AT,
     };
-    let Place::Host(path) = supervisor.locate(tid, syscall, arg, LastLink::Keep)? else { return Err(Errno::EXIST) };
+    let PathTarget::Host(path) = supervisor.locate(tid, syscall, arg, LastLink::Keep)? else {
+        return Err(Errno::EXIST);
+    };
     on_success(supervisor.with_host_path(tid, syscall, arg, &path)?, move |supervisor, result| {
         supervisor.note_new_entry(&path);
         Ok(result)
@@ -188,8 +190,8 @@ impl Supervisor {
         link: LastLink,
     ) -> Result<HostPath, Errno> {
         match self.locate(tid, syscall, arg, link)? {
-            Place::Host(path) => Ok(path),
-            Place::Virtual(_) => Err(Errno::PERM),
+            PathTarget::Host(path) => Ok(path),
+            PathTarget::Virtual(_) => Err(Errno::PERM),
         }
     }
 

@@ -1,7 +1,6 @@
 //! System V shared memory, semaphores and message queues, and POSIX message queues.
 //!
-//! The objects are the kernel's. Their ids are virtual: they count from 0 for each kind, in the order
-//! in which a node first sees them.
+//! The objects are the kernel's. Their ids are virtual.
 
 use std::fs;
 
@@ -12,6 +11,7 @@ use crate::abi::{Address, NULL, Sembuf, Timespec};
 use crate::action::SyscallAction::PassThrough;
 use crate::action::{Handled, on_success, rewrite};
 use crate::ids::{Pid, Tid};
+use crate::machine::ipc_ids::{IpcKind, IpcObject};
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::blocking::attempt;
@@ -20,25 +20,6 @@ use crate::wait::Channel;
 
 /// The offset of `seq` in `struct ipc64_perm`, with which the status of each object begins.
 const SEQUENCE_OFFSET: u64 = 24;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum IpcKind {
-    SharedMemory,
-    Semaphores,
-    Messages,
-}
-
-/// For each kind, the objects in the order of their virtual ids.
-#[derive(Default)]
-pub struct IpcIds([Vec<IpcObject>; 3]);
-
-#[derive(Clone, Copy)]
-struct IpcObject {
-    real_id: i32,
-    /// When the node first saw it, in seconds since 1970. This stands for all its times.
-    date: u64,
-    is_removed: bool,
-}
 
 impl IpcKind {
     fn of(syscall: &Registers) -> Self {
@@ -106,7 +87,9 @@ pub fn semop(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
     const SEMOPM: u32 = 500;
     let [_, sops, nsops, timeout, ..] = syscall.args();
     let deadline = supervisor.read_deadline(tid, if syscall.number() == libc::SYS_semop { NULL } else { timeout })?;
-    let operations = supervisor.memory(tid).read_array::<Sembuf>(sops, SEMOPM.min(nsops as u32) as usize)?;
+    // A fault is left to the kernel, which knows whether another error comes first.
+    let operations =
+        supervisor.memory(tid).read_array::<Sembuf>(sops, SEMOPM.min(nsops as u32) as usize).unwrap_or_default();
     let waits = operations.iter().all(|operation| i32::from(operation.sem_flg) & libc::IPC_NOWAIT == 0);
     let id = supervisor.with_real_ipc_id(tid, syscall)?.0.args()[0];
     let nonblocking = syscall.replaced_by(libc::SYS_semtimedop, [id, sops, nsops, supervisor.zero_timeout(tid), 0, 0]);

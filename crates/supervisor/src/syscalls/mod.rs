@@ -7,24 +7,24 @@
 mod aio;
 mod blocking;
 mod date;
-pub mod directories;
+mod directories;
 mod fcntl;
 mod file_changes;
 pub mod futex;
-pub mod ipc;
+mod ipc;
 mod open;
 mod pids;
 mod poll;
 mod random;
 pub mod read;
 mod signals;
-pub mod sockets;
+mod sockets;
 mod stat;
 mod system;
 mod table;
 mod time;
 mod timers;
-mod transfer;
+pub mod transfer;
 mod unix_sockets;
 mod write;
 

@@ -14,12 +14,13 @@ use crate::action::{Handled, execute, on_success, rewrite};
 use crate::descriptors::fd_link;
 use crate::ids::{Fd, Tid};
 use crate::machine::inodes::InodeKey;
-use crate::machine::paths::{Content, HostPath, LastLink, PathArg, Place, VirtualFile};
+use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
+use crate::machine::virtual_files::{Content, VirtualFile};
 use crate::readiness::is_readable;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::directories::BYTECODE_CACHE;
-use crate::wait::{Channel, Wait, WaitReason, Watch};
+use crate::wait::{Channel, EventWait, Wait, WaitReason};
 
 /// The JVM names a file here after its pid, which JVMs of concurrent runs would share.
 const JVM_PERF_DATA: &[u8] = b"/tmp/hsperfdata_";
@@ -40,13 +41,13 @@ pub fn open(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
     let flags = OFlags::from_bits_retain(syscall.args()[arg.path + 1] as u32);
     let keeps_link = flags.contains(OFlags::NOFOLLOW) || flags.contains(OFlags::CREATE | OFlags::EXCL);
     match supervisor.locate(tid, &syscall, arg, if keeps_link { LastLink::Keep } else { LastLink::Follow })? {
-        Place::Virtual(file) => {
+        PathTarget::Virtual(file) => {
             check_virtual_open(&file, flags)?;
             supervisor.open_substitute(tid, &syscall, file, flags.bits().cast_signed())
         }
-        Place::Host(path) if path.given.is_empty() => Ok(PassThrough),
-        Place::Host(path) if path.given.starts_with(JVM_PERF_DATA) => Err(Errno::ACCESS),
-        Place::Host(path) => {
+        PathTarget::Host(path) if path.given.is_empty() => Ok(PassThrough),
+        PathTarget::Host(path) if path.given.starts_with(JVM_PERF_DATA) => Err(Errno::ACCESS),
+        PathTarget::Host(path) => {
             // Whether `O_DIRECT` works depends on the file system, and it makes no difference to a node.
             let buffered = syscall.with_arg(arg.path + 1, (flags - OFlags::DIRECT).bits().into());
             let is_rewritten = path.is_translated || flags.contains(OFlags::DIRECT);
@@ -127,8 +128,9 @@ fn is_users_terminal(supervisor: &Supervisor, tid: Tid, file: &Metadata) -> bool
 fn open_fifo(supervisor: &mut Supervisor, tid: Tid, open: Registers, path: &HostPath, flags: OFlags) -> Handled {
     let open_end =
         |access| rustix::fs::open(&path.for_supervisor, access | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty());
-    let wait =
-        |fifo| Block(WaitReason::Event(Watch { channels: vec![Channel::FileSystem], files: Vec::new(), fifo }), None);
+    let wait = |fifo| {
+        Block(WaitReason::Event(EventWait { channels: vec![Channel::FileSystem], files: Vec::new(), fifo }), None)
+    };
     let other_end = match flags & OFlags::ACCMODE {
         _ if flags.contains(OFlags::NONBLOCK) => None,
         OFlags::WRONLY => match open_end(OFlags::WRONLY) {
@@ -138,7 +140,7 @@ fn open_fifo(supervisor: &mut Supervisor, tid: Tid, open: Registers, path: &Host
         OFlags::RDONLY => {
             // A reader that waits counts as a reader, and receives what is written meanwhile.
             let reader = match &supervisor.tasks[tid].interrupted {
-                Some(Wait { reason: WaitReason::Event(Watch { fifo: Some(reader), .. }), .. }) => Rc::clone(reader),
+                Some(Wait { reason: WaitReason::Event(EventWait { fifo: Some(reader), .. }), .. }) => Rc::clone(reader),
                 _ => {
                     supervisor.tasks.waiters.notify(&Channel::FileSystem);
                     Rc::new(open_end(OFlags::RDONLY)?)
@@ -179,13 +181,13 @@ fn note_anonymous_file(create: Registers, tid: Tid) -> Handled {
 pub fn execve(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let arg = if syscall.number() == libc::SYS_execve { PathArg::FIRST } else { PathArg::FIRST_AT };
     match supervisor.locate(tid, syscall, arg, LastLink::Follow)? {
-        Place::Virtual(_) => Err(Errno::ACCESS),
+        PathTarget::Virtual(_) => Err(Errno::ACCESS),
         // The kernel resolves `self` alike, and the new program can see the path.
-        Place::Host(path)
+        PathTarget::Host(path)
             if !path.is_translated || path.given.starts_with(b"/proc/self/") || path.given.starts_with(b"/dev/") =>
         {
             Ok(PassThrough)
         }
-        Place::Host(path) => rewrite(supervisor.with_host_path(tid, syscall, arg, &path)?),
+        PathTarget::Host(path) => rewrite(supervisor.with_host_path(tid, syscall, arg, &path)?),
     }
 }

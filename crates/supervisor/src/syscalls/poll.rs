@@ -7,12 +7,12 @@ use nix::libc;
 use rustix::event::PollFlags;
 use rustix::io::Errno;
 
-use crate::abi::{Address, NULL, Plain, Pollfd, Timespec, Timeval};
+use crate::abi::{Address, NULL, Plain, Pollfd, Timespec, Timeval, field_address};
 use crate::action::SyscallAction::{Block, PassThrough, Return};
 use crate::action::{Handled, execute};
 use crate::descriptors::FileKind;
 use crate::ids::{Fd, Tid};
-use crate::memory::access_ok;
+use crate::memory::{UserMemory, access_ok};
 use crate::readiness::Interest;
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -54,13 +54,21 @@ pub fn poll(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
         return attempt_poll(syscall.with_arg(2, zero), tid, interests, deadline);
     };
     indexes.into_iter().zip(events).for_each(|(index, events)| pollfds[index].revents = events.bits().cast_signed());
-    supervisor
-        .memory(tid)
-        .write_bytes(address, &pollfds.iter().copied().flat_map(Pollfd::to_bytes).collect::<Vec<_>>())?;
+    write_revents(supervisor.memory(tid), address, &pollfds)?;
     match pollfds.iter().filter(|pollfd| pollfd.revents != 0).count() {
         0 => interruption.unwrap_or_else(|| Ok(supervisor.wait_or_poll(|it| it.watch(tid, interests), deadline, 0))),
         ready => Ok(Return(ready as i64)),
     }
+}
+
+fn write_revents(memory: UserMemory<'_>, address: Address, pollfds: &[Pollfd]) -> Result<(), Errno> {
+    // Writing all at once is faster, but only `revents` has to be writable.
+    memory.write_bytes(address, &pollfds.iter().copied().flat_map(Pollfd::to_bytes).collect::<Vec<_>>()).or_else(|_| {
+        let addresses = (address..).step_by(size_of::<Pollfd>());
+        addresses
+            .zip(pollfds)
+            .try_for_each(|(at, pollfd)| memory.write(field_address!(at, Pollfd, revents), &pollfd.revents))
+    })
 }
 
 /// Lets the thread itself poll with a zero timeout.

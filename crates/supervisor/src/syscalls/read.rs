@@ -15,11 +15,11 @@ use crate::action::SyscallAction::{Block, PassThrough, Restart, Throttle};
 use crate::action::{Handled, execute};
 use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::Tid;
-use crate::machine::paths::Content;
+use crate::machine::virtual_files::Content;
 use crate::memory::access_ok;
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
-use crate::syscalls::transfer::Transfer;
+use crate::syscalls::transfer::TransferAttempt;
 use crate::time::{MILLISECOND, Nanoseconds};
 use crate::wait::{Wait, WaitReason};
 
@@ -114,7 +114,7 @@ fn wait_for_data(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, fil
         // A FIFO that has never had a writer is at its end, although `poll` does not say so.
         let interests = vec![(file, PollFlags::IN)];
         return Some(
-            supervisor.attempt_transfer(tid, Transfer { rest: *syscall, interests, total: 0, deadline: None }),
+            supervisor.attempt_transfer(tid, TransferAttempt { rest: *syscall, interests, total: 0, deadline: None }),
         );
     }
     let terminal_deadline = || terminal_timeout(&file).map(|timeout| supervisor.clock.now() + timeout);
@@ -148,7 +148,7 @@ fn read_all(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: Rc
             rest = supervisor.next_buffer_of(tid, syscall, &buffers);
         }
         let interests = vec![(file, PollFlags::IN)];
-        return supervisor.attempt_transfer(tid, Transfer { rest, interests, total, deadline });
+        return supervisor.attempt_transfer(tid, TransferAttempt { rest, interests, total, deadline });
     }
     let has_all = file.dup.as_ref().is_none_or(|dup| ioctl_fionread(dup).is_ok_and(|bytes| bytes >= total));
     if has_all || supervisor.is_ready(tid, &file, PollFlags::RDHUP) == Some(true) {

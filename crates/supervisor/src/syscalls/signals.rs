@@ -58,8 +58,8 @@ pub fn kill(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
         VirtualPid(0) => group(getpgid(Some(tasks[tid].pid)).map_err(|_| Errno::SRCH)?),
         VirtualPid(-1) => signal_all_but_first(supervisor, tid, signal)?,
         VirtualPid(id @ ..0) => group(tasks.real_group(VirtualPid(id.saturating_neg())).ok_or(Errno::SRCH)?),
-        // They exist, since they are parents, but they belong to no program.
-        VirtualPid::INIT | VirtualPid::SUPERVISOR => {
+        // Programs check that their parent is alive.
+        VirtualPid::SUPERVISOR => {
             return if signal == Signal::NONE { Ok(Return(0)) } else { Err(Errno::PERM) };
         }
         // The id of any thread stands for its process.

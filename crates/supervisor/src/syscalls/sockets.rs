@@ -14,18 +14,8 @@ use crate::network::{netlink, sockets};
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::read::is_accept;
-use crate::syscalls::unix_sockets::{self, CredentialsPatch};
-
-/// How a write to a socket proceeds.
-#[expect(clippy::large_enum_variant, reason = "it is used at once, and never stored")]
-pub enum Sending {
-    /// It was emulated, and has this result.
-    Done(i64),
-    /// The kernel executes it, with other registers if there are any.
-    ByKernel(Option<Registers>),
-    /// The kernel executes it, and then this has to be undone.
-    WithCredentials(CredentialsPatch),
-}
+use crate::syscalls::transfer::Sending;
+use crate::syscalls::unix_sockets;
 
 enum Family {
     Ip,

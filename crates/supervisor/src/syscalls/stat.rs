@@ -16,7 +16,8 @@ use crate::action::{Handled, on_success, rewrite};
 use crate::ids::Tid;
 use crate::machine::inodes::{FileTimes, InodeKey, number_of_name};
 use crate::machine::mounts::{Mount, PROC, ROOT};
-use crate::machine::paths::{Content, HostPath, LastLink, PathArg, Place, VirtualFile};
+use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
+use crate::machine::virtual_files::{Content, VirtualFile};
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::time::SECOND;
@@ -103,7 +104,7 @@ pub fn stat(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
     };
     let place = match number {
         libc::SYS_fstat if syscall.fd().0 < 0 => return Err(Errno::BADF),
-        libc::SYS_fstat => Place::Host(HostPath::of_fd(tid, syscall.fd())),
+        libc::SYS_fstat => PathTarget::Host(HostPath::of_fd(tid, syscall.fd())),
         _ if flags as i32 & !KNOWN_FLAGS != 0 => return Err(Errno::INVAL),
         _ => supervisor.locate(tid, syscall, arg, LastLink::of_at_flags(flags))?,
     };
@@ -112,11 +113,11 @@ pub fn stat(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
         _ => supervisor.memory(tid).write(result, &status.to_stat()).map(|()| 0),
     };
     let path = match place {
-        Place::Virtual(file) => return report(supervisor, supervisor.status_of_virtual(&file)).map(Return),
-        Place::Host(path) if path.given.is_empty() && flags as i32 & libc::AT_EMPTY_PATH == 0 => {
+        PathTarget::Virtual(file) => return report(supervisor, supervisor.status_of_virtual(&file)).map(Return),
+        PathTarget::Host(path) if path.given.is_empty() && flags as i32 & libc::AT_EMPTY_PATH == 0 => {
             return Ok(PassThrough);
         }
-        Place::Host(path) => path,
+        PathTarget::Host(path) => path,
     };
     let sees_alike = path.given.is_empty() || !supervisor.tasks.process_of(tid).has_own_view;
     match path.metadata() {
@@ -145,8 +146,8 @@ pub fn statfs(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     let path = match syscall.number() {
         libc::SYS_fstatfs => HostPath::of_fd(tid, syscall.fd()),
         _ => match supervisor.locate(tid, syscall, PathArg::FIRST, LastLink::Follow)? {
-            Place::Host(path) => path,
-            Place::Virtual(file) => {
+            PathTarget::Host(path) => path,
+            PathTarget::Virtual(file) => {
                 return supervisor.memory(tid).write(result, &Mount::of_path(&file.path).statfs()).map(|()| Return(0));
             }
         },
@@ -165,12 +166,12 @@ pub fn access(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     let arg = if syscall.number() == libc::SYS_access { PathArg::FIRST } else { PathArg::FIRST_AT };
     let flags = if syscall.number() == libc::SYS_faccessat2 { syscall.args()[3] } else { 0 };
     match supervisor.locate(tid, syscall, arg, LastLink::of_at_flags(flags))? {
-        Place::Virtual(file) => {
+        PathTarget::Virtual(file) => {
             let missing = syscall.args()[arg.path + 1] as u32 & !supervisor.status_of_virtual(&file).mode & 0o7;
             if missing == 0 { Ok(Return(0)) } else { Err(Errno::ACCESS) }
         }
-        Place::Host(path) if path.is_translated => rewrite(supervisor.with_host_path(tid, syscall, arg, &path)?),
-        Place::Host(_) => Ok(PassThrough),
+        PathTarget::Host(path) if path.is_translated => rewrite(supervisor.with_host_path(tid, syscall, arg, &path)?),
+        PathTarget::Host(_) => Ok(PassThrough),
     }
 }
 
@@ -180,10 +181,10 @@ pub fn readlink(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> H
     let [buffer, room] = [1, 2].map(|offset| syscall.args()[arg.path + offset]);
     let room = usize::try_from(room as i32).ok().filter(|room| *room > 0).ok_or(Errno::INVAL)?;
     let target = match supervisor.locate(tid, syscall, arg, LastLink::Keep)? {
-        Place::Virtual(VirtualFile { content: Content::Link(target), .. }) => target.into_bytes(),
-        Place::Virtual(_) => return Err(Errno::INVAL),
-        Place::Host(path) if path.is_translated => supervisor.read_proc_link(&path.for_supervisor)?,
-        Place::Host(_) => return Ok(PassThrough),
+        PathTarget::Virtual(VirtualFile { content: Content::Link(target), .. }) => target.into_bytes(),
+        PathTarget::Virtual(_) => return Err(Errno::INVAL),
+        PathTarget::Host(path) if path.is_translated => supervisor.read_proc_link(&path.for_supervisor)?,
+        PathTarget::Host(_) => return Ok(PassThrough),
     };
     let target = &target[..target.len().min(room)];
     supervisor.memory(tid).write_bytes(buffer, target).map(|()| Return(target.len() as i64))
@@ -198,8 +199,8 @@ pub fn read_xattr(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) ->
     let rewritten = match number {
         libc::SYS_fgetxattr | libc::SYS_flistxattr => *syscall,
         _ => match supervisor.locate(tid, syscall, PathArg::FIRST, last_link)? {
-            Place::Virtual(_) => return if is_list { Ok(Return(0)) } else { Err(Errno::OPNOTSUPP) },
-            Place::Host(path) => supervisor.with_host_path(tid, syscall, PathArg::FIRST, &path)?,
+            PathTarget::Virtual(_) => return if is_list { Ok(Return(0)) } else { Err(Errno::OPNOTSUPP) },
+            PathTarget::Host(path) => supervisor.with_host_path(tid, syscall, PathArg::FIRST, &path)?,
         },
     };
     if is_list {

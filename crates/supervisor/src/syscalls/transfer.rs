@@ -11,18 +11,18 @@ use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 use rustix::io::Errno;
 use rustix::net::sockopt::{Timeout, socket_timeout};
 
-use crate::abi::Iovec;
+use crate::abi::{Address, Iovec};
 use crate::action::SyscallAction::{Block, PassThrough, Restart, Return};
 use crate::action::{Handled, execute};
 use crate::descriptors::{Descriptor, FileKind};
-use crate::ids::Tid;
+use crate::ids::{Tid, VirtualPid};
 use crate::readiness::Interest;
 use crate::registers::{Registers, failure, is_interruption};
 use crate::state::Supervisor;
 use crate::time::Nanoseconds;
 
 /// A blocking syscall that is about to be attempted.
-pub struct Transfer {
+pub struct TransferAttempt {
     /// The syscall for what is still missing.
     pub rest: Registers,
     /// The files for which it may have to wait.
@@ -30,6 +30,23 @@ pub struct Transfer {
     /// The syscall is complete with so many bytes in all. With 0, any result completes it.
     pub total: u64,
     pub deadline: Option<Nanoseconds>,
+}
+
+/// How a write to a socket proceeds.
+#[expect(clippy::large_enum_variant, reason = "it is used at once, and never stored")]
+pub enum Sending {
+    /// It was emulated, and has this result.
+    Done(i64),
+    /// The kernel executes it, with other registers if there are any.
+    ByKernel(Option<Registers>),
+    /// The kernel executes it, and then this has to be undone.
+    WithCredentials(CredentialsPatch),
+}
+
+/// The pid in an `SCM_CREDENTIALS` message, which has been replaced by the real one.
+pub struct CredentialsPatch {
+    pub address: Address,
+    pub virtual_pid: VirtualPid,
 }
 
 /// Makes an open file nonblocking until it is dropped. No other thread runs meanwhile.
@@ -51,7 +68,11 @@ impl Drop for Nonblocking {
 }
 
 impl Supervisor {
-    pub fn attempt_transfer(&mut self, tid: Tid, Transfer { rest, interests, total, deadline }: Transfer) -> Handled {
+    pub fn attempt_transfer(
+        &mut self,
+        tid: Tid,
+        TransferAttempt { rest, interests, total, deadline }: TransferAttempt,
+    ) -> Handled {
         let nonblocking: Vec<_> = interests.iter().filter_map(|(file, _)| Nonblocking::set(file)).collect();
         let before = self.tasks[tid].transferred();
         execute(rest, move |supervisor, result| {

@@ -17,10 +17,10 @@ use crate::action::SyscallAction::{Block, PassThrough};
 use crate::action::{Handled, execute, on_success};
 use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::{Fd, Tid, VirtualPid};
-use crate::machine::paths::{LastLink, Place};
+use crate::machine::paths::{LastLink, PathTarget};
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
-use crate::syscalls::transfer::Nonblocking;
+use crate::syscalls::transfer::{CredentialsPatch, Nonblocking};
 use crate::wait::{Channel, WaitReason};
 
 const FAMILY: [u8; 2] = (libc::AF_UNIX as u16).to_le_bytes();
@@ -28,12 +28,6 @@ const MAX_ADDRESS_BYTES: usize = size_of::<libc::sockaddr_un>();
 const NSCD_SOCKET: &[u8] = b"/var/run/nscd/socket";
 /// How many control messages of one `msghdr` are searched for credentials.
 const MAX_CONTROL_MESSAGES: usize = 64;
-
-/// The pid in an `SCM_CREDENTIALS` message, which has been replaced by the real one.
-pub struct CredentialsPatch {
-    pub address: Address,
-    pub virtual_pid: VirtualPid,
-}
 
 pub fn dispatch(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let file = supervisor.descriptor(tid, syscall.fd())?;
@@ -91,7 +85,7 @@ fn bind(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: &Descr
     let path: Vec<_> = name.iter().copied().take_while(|byte| *byte != 0).collect();
     on_success(with_private_name(supervisor, tid, syscall, file, &name), move |supervisor, result| {
         if !path.is_empty()
-            && let Ok(Place::Host(path)) = supervisor.locate_path(tid, Fd::CWD, path, LastLink::Keep)
+            && let Ok(PathTarget::Host(path)) = supervisor.locate_path(tid, Fd::CWD, path, LastLink::Keep)
         {
             supervisor.note_new_entry(&path);
         }

@@ -13,11 +13,10 @@ use crate::action::SyscallAction::{Block, PassThrough, Return};
 use crate::action::{Handled, execute, on_success, rewrite};
 use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::{Fd, Tid};
-use crate::machine::paths::Content;
+use crate::machine::virtual_files::Content;
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::syscalls::sockets::Sending;
-use crate::syscalls::transfer::Transfer;
+use crate::syscalls::transfer::{Sending, TransferAttempt};
 use crate::wait::{Channel, WaitReason};
 
 /// `write`, `pwrite64`, their vectored forms, `sendto`, `sendmsg` and `sendmmsg`.
@@ -70,7 +69,7 @@ fn write_to_stream(
     let total = if matches!(file.kind, FileKind::Notifier) { 0 } else { total };
     let (rest, deadline) =
         (supervisor.rest_of(tid, syscall, &buffers), supervisor.socket_deadline(&file, Timeout::Send));
-    supervisor.attempt_transfer(tid, Transfer { rest, interests: vec![(file, PollFlags::OUT)], total, deadline })
+    supervisor.attempt_transfer(tid, TransferAttempt { rest, interests: vec![(file, PollFlags::OUT)], total, deadline })
 }
 
 fn send_flags(syscall: &Registers) -> i32 {
@@ -126,7 +125,7 @@ pub fn splice(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
         libc::SYS_vmsplice => (syscall.with_arg(3, flags | u64::from(libc::SPLICE_F_NONBLOCK)), 0),
         _ => (*syscall, 0),
     };
-    supervisor.attempt_transfer(tid, Transfer { rest, interests, total, deadline })
+    supervisor.attempt_transfer(tid, TransferAttempt { rest, interests, total, deadline })
 }
 
 /// The kernel's version depends on the file systems, and fails between two of them.

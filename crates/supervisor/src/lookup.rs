@@ -1,0 +1,75 @@
+//! Fills the descriptor table: asks the kernel what an fd refers to.
+
+use crate::descriptors::{Descriptor, FileKind, fd_link};
+use crate::ids::{Fd, Tid};
+use crate::machine::inodes::InodeKey;
+use crate::state::Supervisor;
+use nix::libc;
+use rustix::fs::fstatfs;
+use rustix::io::Errno;
+use rustix::net::sockopt::socket_cookie;
+use std::cell::{Cell, RefCell};
+use std::fs::{self, File, Metadata};
+use std::io::ErrorKind;
+use std::os::fd::OwnedFd;
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
+use std::rc::Rc;
+
+/// The major device number of `/dev/null`, `/dev/zero` and their kin.
+const MEMORY_DEVICES: u32 = 1;
+
+/// The size that every POSIX message queue has, and the type of its file system.
+const QUEUE_BYTES: u64 = 80;
+const MQUEUE_MAGIC: i64 = 0x1980_0202;
+
+impl Supervisor {
+    /// Looks up an fd of a thread. Fails with `EBADF` if it is not open.
+    pub fn descriptor(&self, tid: Tid, fd: Fd) -> Result<Rc<Descriptor>, Errno> {
+        let table = &self.tasks.process_of(tid).descriptors;
+        if let Some(known) = table.get(fd) {
+            return Ok(known);
+        }
+        let descriptor = Rc::new(self.examine(tid, fd)?);
+        table.insert(Rc::clone(&descriptor));
+        Ok(descriptor)
+    }
+
+    fn examine(&self, tid: Tid, fd: Fd) -> Result<Descriptor, Errno> {
+        let dup = self.tasks.process_of(tid).dup_fd(fd).map(File::from);
+        let metadata = match dup.as_ref().map_or_else(|| fs::metadata(fd_link(tid, fd)), File::metadata) {
+            Err(error) if error.kind() == ErrorKind::NotFound || fd.0 < 0 => return Err(Errno::BADF),
+            metadata => metadata.ok(),
+        };
+        let kind = metadata.as_ref().map_or(FileKind::Unknown, |file| self.kind_of(tid, fd, file, dup.as_ref()));
+        let dup = dup.map(OwnedFd::from).or_else(|| self.streams.dup_if_stdin(metadata.as_ref()?));
+        Ok(Descriptor {
+            id: self.poller.next_id(),
+            fd,
+            inode: metadata.as_ref().map(InodeKey::of).unwrap_or_default(),
+            dup: dup.filter(|_| kind.can_block()).map(Rc::new),
+            kind,
+            registration: Cell::new(None),
+            listing: RefCell::new(None),
+        })
+    }
+
+    fn kind_of(&self, tid: Tid, fd: Fd, file: &Metadata, dup: Option<&File>) -> FileKind {
+        let is_queue = || {
+            file.size() == QUEUE_BYTES && dup.is_some_and(|dup| fstatfs(dup).is_ok_and(|it| it.f_type == MQUEUE_MAGIC))
+        };
+        match file.file_type() {
+            kind if kind.is_file() && is_queue() => FileKind::Notifier,
+            kind if kind.is_file() => self.substitutes.find(file).map_or(FileKind::Regular, FileKind::Substitute),
+            kind if kind.is_dir() => FileKind::Directory,
+            kind if kind.is_fifo() => FileKind::Pipe,
+            kind if kind.is_socket() => FileKind::Socket { cookie: dup.and_then(|dup| socket_cookie(dup).ok()) },
+            kind if kind.is_char_device() && libc::major(file.rdev()) == MEMORY_DEVICES => FileKind::MemoryDevice,
+            kind if kind.is_char_device() || kind.is_block_device() => FileKind::Device,
+            _ => match fs::read_link(fd_link(tid, fd)).unwrap_or_default().to_str() {
+                Some("anon_inode:[eventpoll]") => FileKind::Epoll,
+                Some("anon_inode:[signalfd]") => FileKind::Signalfd,
+                _ => FileKind::Notifier,
+            },
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! How file times follow the clock of a node.
+//!
+//! A file that a node has created or changed has times from that node's clock. Any other regular file
+//! has its real modification time, because interpreters and build tools validate their caches by it.
+//! Everything else dates from the node's boot. Reading a file changes no time, as with `noatime`.
+
+use crate::machine::inodes::{FileTimes, InodeKey, Record};
+use crate::state::Supervisor;
+use crate::time::{ClockId, MICROSECOND, SECOND};
+use std::fs::Metadata;
+use std::os::unix::fs::MetadataExt as _;
+
+impl Supervisor {
+    /// Returns the times of a file for a program that asks.
+    pub fn read_file_times(&mut self, file: &Metadata) -> FileTimes {
+        self.inodes.record(InodeKey::of(file)).was_read = true;
+        self.file_times(file)
+    }
+
+    fn file_times(&mut self, file: &Metadata) -> FileTimes {
+        self.inodes.forget_predecessor(file);
+        let is_stored = file.is_file() && self.inodes.mounts.of_device(file.dev()).is_persistent();
+        let real = file.mtime().saturating_mul(SECOND.cast_signed()).saturating_add(file.mtime_nsec());
+        let unchanged = FileTimes::all(if is_stored { real } else { self.boot_date().cast_signed() });
+        self.inodes.record(InodeKey::of(file)).times.unwrap_or(unchanged)
+    }
+
+    /// Returns the date of a change to a file. If a program has seen this very date on the file, the
+    /// change takes a microsecond. Otherwise a cache that compares times would miss it.
+    fn date_of_change(&mut self, key: InodeKey) -> i64 {
+        let date = self.clock.read(ClockId::REALTIME).cast_signed();
+        let record = self.inodes.record(key);
+        if std::mem::take(&mut record.was_read) && record.times.is_some_and(|times| times.change == date) {
+            self.clock.advance_to(self.clock.now() + MICROSECOND);
+        }
+        self.clock.read(ClockId::REALTIME).cast_signed()
+    }
+
+    pub fn note_created(&mut self, key: InodeKey) {
+        let times = FileTimes::all(self.clock.read(ClockId::REALTIME).cast_signed());
+        self.inodes.last_created += 1;
+        let number = Some(self.inodes.last_created);
+        *self.inodes.changed_record(key) = Record { number, times: Some(times), ..Record::default() };
+    }
+
+    /// Notes a change of the content of a file, or of the entries of a directory.
+    pub fn note_modified(&mut self, key: InodeKey) {
+        let date = self.date_of_change(key);
+        let times = self.inodes.changed_record(key).times.get_or_insert(FileTimes::all(date));
+        (times.modify, times.change) = (date, date);
+    }
+
+    /// Notes a change of the inode. `file` is its state before, and `edit` gets the date of the change.
+    pub fn note_changed(&mut self, file: &Metadata, edit: impl FnOnce(&mut FileTimes, i64)) {
+        let (mut times, key) = (self.file_times(file), InodeKey::of(file));
+        times.change = self.date_of_change(key);
+        let date = times.change;
+        edit(&mut times, date);
+        self.inodes.changed_record(key).times = Some(times);
+    }
+
+    /// Notes that a name of a file was removed. `file` is its state before.
+    pub fn note_unlinked(&mut self, file: &Metadata) {
+        self.note_changed(file, |_, _| ());
+        self.inodes.changed_record(InodeKey::of(file)).is_deleted = file.is_dir() || file.nlink() <= 1;
+    }
+
+    /// Fixes the times of a file that was opened for writing. A write through a mapping changes the real
+    /// ones without a syscall.
+    pub fn note_opened_for_writing(&mut self, file: &Metadata) {
+        let times = self.file_times(file);
+        if self.inodes.record(InodeKey::of(file)).times.is_none() {
+            self.inodes.changed_record(InodeKey::of(file)).times = Some(times);
+        }
+    }
+}
