@@ -59,10 +59,8 @@ fn dqlite_repeats() {
 #[needs("redis-server", "redis-sentinel", "redis-cli", namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn redis_sentinel_passes() {
-    // Its records are not compared, because the TCP packets of its replication can differ between runs.
-    let records = tempfile::tempdir().unwrap();
-    record("redis-sentinel", &example("redis-sentinel"), "022", &records.path().join("first"));
+fn redis_sentinel_repeats() {
+    assert_repeats("redis-sentinel");
 }
 
 #[needs("/usr/sbin/slapd", ldapadd, namespaces, ptrace)]

@@ -34,7 +34,7 @@ pub use name_server::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, answer_packet};
 pub use namespaces::{
     NetworkPlace, REFUSED, WENT_INTO_BACKGROUND, enter_private_folders, run_first_process, run_in_namespaces,
 };
-pub use private_folders::{FOLDER_OF_NODES, PRIVATE_DIRECTORIES, SharedFolders};
+pub use private_folders::{FOLDER_OF_NODES, PRIVATE_DIRECTORIES, PROJECT_FOLDER, SharedFolders};
 pub use process_tree::{Orphans, follow_parent};
 pub use relay::{RelayRoute, relay};
 pub use removal::remove_after_master;

@@ -25,6 +25,9 @@ const MACHINE: &str = "/run/splitbrain";
 /// their data into logs and messages.
 pub const FOLDER_OF_NODES: &str = "/run/splitbrain/nodes";
 
+/// Where a node in virtual time also finds the master's working directory, whose own path differs between checkouts.
+pub const PROJECT_FOLDER: &str = "/run/splitbrain/project";
+
 /// The directories of which each node has its own.
 pub const PRIVATE_DIRECTORIES: [&str; 3] = ["/tmp", "/dev/shm", "/run"];
 
@@ -42,6 +45,8 @@ pub struct SharedFolders {
 pub(super) fn mount_private_folders(kept: Option<OwnedFd>, shared: &SharedFolders) -> io::Result<[OwnedFd; 3]> {
     let here = env::current_dir();
     let nodes = shared.nodes.as_ref().map(|nodes| copy_mount(nodes, OpenTreeFlags::AT_RECURSIVE)).transpose()?;
+    // A working directory that this user cannot enter has no second path.
+    let project = nodes.as_ref().and_then(|_| copy_mount(Path::new("."), OpenTreeFlags::AT_RECURSIVE).ok());
     let shared = &shared.in_place;
     let [temporary, memory] = ["/tmp", "/dev/shm"].map(CoveredFolder::new);
     let (temporary, memory) = (temporary?, memory?);
@@ -61,6 +66,10 @@ pub(super) fn mount_private_folders(kept: Option<OwnedFd>, shared: &SharedFolder
     if let Some(nodes) = nodes {
         fs::create_dir_all(FOLDER_OF_NODES)?;
         attach(&nodes, Path::new(FOLDER_OF_NODES))?;
+    }
+    if let Some(project) = project {
+        fs::create_dir_all(PROJECT_FOLDER)?;
+        attach(&project, Path::new(PROJECT_FOLDER))?;
     }
     // The working directory still refers to the folder below the new mounts. Enter it again by its path, so that
     // relative paths lead to what is mounted now. A folder that cannot be entered was no working directory before.

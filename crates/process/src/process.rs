@@ -40,6 +40,9 @@ use crate::starting;
 use crate::timekeeping::{ProgramTimekeeping, TimeMode, Timekeeping};
 use crate::watchdog::Watchdog;
 
+/// As the `folder` of a program: the master's working directory, in virtual time under a path that is the same everywhere.
+const PROJECT: &str = "{project}";
+
 /// Starts nodes as processes.
 pub struct Processes {
     executable: PathBuf,
@@ -448,7 +451,9 @@ impl Processes {
         if name.is_server() {
             words.extend(program.words.iter().map(fill_in));
             variables.extend(program.environment.iter().map(|(name, value)| (name.clone(), fill_in(value))));
-            if let Some(folder) = program.folder.as_ref().map(fill_in) {
+            if program.folder.as_deref() == Some(PROJECT) {
+                place.push("--in-project".to_owned());
+            } else if let Some(folder) = program.folder.as_ref().map(fill_in) {
                 // The folder of a confined program is none of this machine.
                 if self.confinement.is_none() {
                     let attempt = || format!("open `{folder}`, the working directory of {name}");
@@ -527,7 +532,7 @@ impl Processes {
         command.env(DATA_FOLDER, &data).arg0(name.to_string()).arg("guard-with-network");
         command.arg("--name").arg(name.to_string()).arg("--address").arg(address_of(name).to_string());
         command.arg("--hosts").arg(&self.hosts.path);
-        let folder = program.folder.as_ref().filter(|_| name.is_server());
+        let folder = program.folder.as_ref().filter(|folder| name.is_server() && *folder != PROJECT);
         let folder = folder.map(|folder| Spawner::fill_in(self, folder, name));
         if let Some(folder) = &folder {
             let attempt = || format!("open `{folder}`, the working directory of {name}");

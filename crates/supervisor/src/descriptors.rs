@@ -5,7 +5,7 @@
 //! replaced. Emulated state belongs to the open file (a socket's cookie, a substitute's inode), never
 //! to the number. So an fd from `dup`, `fork`, `execve` or `SCM_RIGHTS` needs no bookkeeping.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::fs::{self};
 use std::ops::RangeInclusive;
@@ -19,6 +19,7 @@ use crate::machine::inodes::InodeKey;
 use crate::machine::virtual_files::Substitute;
 use crate::poller::{DescriptorId, Registration};
 use crate::process::fdinfo_field;
+use crate::timers::EventfdId;
 
 /// The known fds of a process.
 #[derive(Default)]
@@ -35,6 +36,8 @@ pub struct Descriptor {
     pub dup: Option<Rc<OwnedFd>>,
     /// Its entry in the supervisor's epoll instance, once a thread has waited for it.
     pub registration: Cell<Option<Registration>>,
+    /// What identifies an eventfd, once a syscall for timerfds has asked.
+    pub eventfd_id: OnceCell<Option<EventfdId>>,
     /// The entries of a directory that is being read.
     pub listing: RefCell<Option<Listing>>,
 }

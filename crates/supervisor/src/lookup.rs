@@ -8,7 +8,7 @@ use nix::libc;
 use rustix::fs::fstatfs;
 use rustix::io::Errno;
 use rustix::net::sockopt::socket_cookie;
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::fs::{self, File, Metadata};
 use std::io::ErrorKind;
 use std::os::fd::OwnedFd;
@@ -49,6 +49,7 @@ impl Supervisor {
             dup: dup.filter(|_| kind.can_block()).map(Rc::new),
             kind,
             registration: Cell::new(None),
+            eventfd_id: OnceCell::new(),
             listing: RefCell::new(None),
         })
     }

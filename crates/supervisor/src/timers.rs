@@ -4,8 +4,8 @@
 //! timerfd readable here.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
-use std::io::Write as _;
+use std::os::fd::OwnedFd;
+use std::rc::Rc;
 
 use crate::clock::ClockJump;
 use crate::ids::{Pid, Tid};
@@ -48,7 +48,7 @@ pub(crate) struct Timer {
     pub interval: Nanoseconds,
     pub on_clock_jump: OnClockJump,
     /// For a timerfd, a duplicate of the eventfd that stands in for it.
-    pub eventfd: Option<File>,
+    pub eventfd: Option<Rc<OwnedFd>>,
 }
 
 /// Identifies a timer by what it notifies.
@@ -164,9 +164,9 @@ impl Timers {
                 self.cancelled.insert(id);
                 count += 1;
             }
-            if let Some(mut eventfd) = timer.eventfd.as_ref().filter(|_| count > 0) {
+            if let Some(eventfd) = timer.eventfd.as_ref().filter(|_| count > 0) {
                 // This fails only if the counter is at its maximum.
-                let _ = eventfd.write_all(&count.to_le_bytes());
+                let _ = rustix::io::write(eventfd, &count.to_le_bytes());
             }
         }
     }
@@ -206,7 +206,6 @@ impl Timers {
 #[cfg(test)]
 mod tests {
     use std::io::{Read as _, pipe};
-    use std::os::fd::OwnedFd;
 
     use super::*;
     use crate::clock::Clock;
@@ -217,7 +216,7 @@ mod tests {
     /// Arms a timerfd for 10 s, and moves the date ahead. Returns the timers, and what was written to the eventfd.
     fn after_jump(on_clock_jump: OnClockJump, interval: Nanoseconds, by: Nanoseconds) -> (Timers, Option<u64>) {
         let ((mut reader, writer), clock, mut timers) = (pipe().unwrap(), Clock::new(0), Timers::default());
-        let eventfd = Some(File::from(OwnedFd::from(writer)));
+        let eventfd = Some(Rc::new(OwnedFd::from(writer)));
         timers.arm(Timer { target: Target::Timerfd(ID), deadline: 10 * SECOND, interval, on_clock_jump, eventfd });
         timers.apply_jump(clock.jump_to(clock.start_date() + by).unwrap());
         timers.armed[0].eventfd = None;

@@ -18,7 +18,7 @@ const FIRST_NAMED_NUMBER: u64 = 1 << 51;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct InodeKey {
     pub device: u64,
-    inode: u64,
+    pub inode: u64,
 }
 
 impl InodeKey {
@@ -95,6 +95,10 @@ impl Inodes {
         let namesakes = self.namesakes.entry(first).and_modify(|count| *count += 1).or_default();
         let number = first + *namesakes;
         *self.record(key).number.insert(number)
+    }
+
+    pub fn known_number(&mut self, key: InodeKey) -> Option<u64> {
+        Some(self.record(key)).filter(|record| !record.is_deleted)?.number
     }
 
     /// Returns whether a node has created a file in this run.

@@ -1,14 +1,16 @@
 //! Listing a directory, and the working directory. Entries are sorted by name on every file system.
 
-use std::ffi::OsStr;
-use std::fs;
+use std::ffi::{OsStr, OsString};
+use std::fs::{self, Metadata};
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
+use std::os::unix::fs::{DirEntryExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::LazyLock;
 
 use nix::libc;
 use rustix::io::Errno;
+use splitbrain_container::PROJECT_FOLDER;
 
 use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, on_success};
@@ -110,17 +112,29 @@ impl Supervisor {
     }
 
     fn list_host_directory(&mut self, directory: &Path) -> Option<Listing> {
-        let entries = fs::read_dir(directory).ok()?.flatten();
         let mut entries: Vec<_> =
-            entries.filter_map(|entry| Some((entry.file_name(), entry.metadata().ok()?))).collect();
+            fs::read_dir(directory).ok()?.flatten().map(|entry| (entry.file_name(), entry)).collect();
         entries.retain(|(name, _)| name != BYTECODE_CACHE || !self.hides_cache(&directory.join(name)));
         entries.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
-        let dots = [".", ".."].map(|name| Some((name.into(), fs::metadata(directory.join(name)).ok()?)));
-        let entries = dots.into_iter().flatten().chain(entries).map(|(name, file)| {
-            let number = self.number_of(&file, || name.to_string_lossy().into_owned());
-            DirectoryEntry { number, mode: std::os::unix::fs::MetadataExt::mode(&file), name: name.into_vec() }
-        });
-        Some(entries.collect())
+        let own = fs::metadata(directory).ok()?;
+        let mut listing = vec![self.describe_entry(".".into(), &own)];
+        listing.extend(fs::metadata(directory.join("..")).map(|parent| self.describe_entry("..".into(), &parent)));
+        for (name, entry) in entries {
+            // Some runtimes list the same directories for each module that they load.
+            let is_file = entry.file_type().is_ok_and(|kind| kind.is_file());
+            listing.extend(
+                match self.inodes.known_number(InodeKey { device: own.dev(), inode: entry.ino() }).filter(|_| is_file) {
+                    Some(number) => Some(DirectoryEntry { name: name.into_vec(), number, mode: libc::S_IFREG }),
+                    None => entry.metadata().ok().map(|file| self.describe_entry(name, &file)),
+                },
+            );
+        }
+        Some(listing.into())
+    }
+
+    fn describe_entry(&mut self, name: OsString, file: &Metadata) -> DirectoryEntry {
+        let number = self.number_of(file, || name.to_string_lossy().into_owned());
+        DirectoryEntry { name: name.into_vec(), number, mode: file.mode() }
     }
 
     fn list_virtual_directory(&mut self, tid: Tid, path: &str) -> Option<Listing> {
@@ -147,7 +161,10 @@ impl Supervisor {
         let Ok(cache) = fs::canonicalize(cache) else { return false };
         let is_installed =
             |part: &OsStr| part.as_bytes().ends_with(b"-packages") || part.as_bytes().starts_with(b"python3");
-        let is_in_project = cache.strip_prefix(&*PROJECT).is_ok_and(|below| !below.iter().any(is_installed));
+        let is_in_project = cache
+            .strip_prefix(PROJECT_FOLDER)
+            .or(cache.strip_prefix(&*PROJECT))
+            .is_ok_and(|below| !below.iter().any(is_installed));
         is_in_project && !fs::metadata(&cache).is_ok_and(|cache| self.inodes.was_created(InodeKey::of(&cache)))
     }
 

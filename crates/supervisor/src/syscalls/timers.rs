@@ -4,8 +4,9 @@
 //! A timer's signal is sent as `SIGSTOP`, which no program can block or ignore. At the resulting
 //! ptrace stop, it is exchanged for the right signal and `siginfo`.
 
-use std::fs::File;
-use std::io::{self, Read as _, Write as _};
+use std::io;
+use std::os::fd::OwnedFd;
+use std::rc::Rc;
 
 use nix::libc;
 use nix::sys::signal;
@@ -143,7 +144,7 @@ pub fn timerfd_settime(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
     let [_, flags, new, old_address, ..] = syscall.args();
     let new = supervisor.memory(tid).read(new)?;
     let id = supervisor.timerfd(tid, syscall.fd())?;
-    let Some(mut eventfd) = supervisor.tasks.process_of(tid).dup_fd(syscall.fd()).map(File::from) else {
+    let Some(eventfd) = supervisor.descriptor(tid, syscall.fd())?.dup.clone() else {
         return Ok(Unsupported("timerfd on a host that denies the pidfd_getfd syscall"));
     };
     let absolute = supervisor.timers.timerfd_clock(id).filter(|_| flags & libc::TFD_TIMER_ABSTIME as u64 != 0);
@@ -154,7 +155,7 @@ pub fn timerfd_settime(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
     };
     if is_readable(&eventfd) {
         // Setting a timerfd discards the expirations that were not read.
-        let _ = eventfd.read(&mut [0; size_of::<u64>()]);
+        let _ = rustix::io::read(&eventfd, &mut [0; size_of::<u64>()]);
     }
     let setting = setting_of(supervisor, new, absolute);
     let was_cancelled =
@@ -206,7 +207,7 @@ impl Supervisor {
         target: Target,
         new: Setting,
         on_clock_jump: OnClockJump,
-        eventfd: Option<File>,
+        eventfd: Option<Rc<OwnedFd>>,
     ) -> Setting {
         let now = self.clock.now();
         let old = self.timers.setting(target, now);
@@ -226,8 +227,8 @@ impl Supervisor {
     }
 
     fn timerfd(&self, tid: Tid, fd: Fd) -> Result<EventfdId, Errno> {
-        self.descriptor(tid, fd)?;
-        eventfd_id(tid.as_pid(), fd).filter(|id| self.timers.timerfd_clock(*id).is_some()).ok_or(Errno::INVAL)
+        let id = *self.descriptor(tid, fd)?.eventfd_id.get_or_init(|| eventfd_id(tid.as_pid(), fd));
+        id.filter(|id| self.timers.timerfd_clock(*id).is_some()).ok_or(Errno::INVAL)
     }
 
     fn timer_setting(&self, target: Target) -> Setting {
@@ -236,7 +237,7 @@ impl Supervisor {
 
     /// Fails the read of a timerfd with `ECANCELED` if a jump of the date has cancelled it.
     pub fn check_timerfd_cancelled(&mut self, tid: Tid, file: &Descriptor) -> Result<(), Errno> {
-        let id = self.timers.has_cancelled().then(|| eventfd_id(tid.as_pid(), file.fd)).flatten();
+        let id = self.timers.has_cancelled().then(|| self.timerfd(tid, file.fd).ok()).flatten();
         let Some(dup) = file.dup.as_ref().filter(|_| id.is_some_and(|id| self.timers.take_cancelled(id))) else {
             return Ok(());
         };
@@ -249,13 +250,13 @@ impl Supervisor {
     pub fn fire_next_timer(&mut self) {
         let Some(timer) = self.timers.next() else { return };
         let target = timer.target;
-        if let (Target::Timerfd(id), Some(mut eventfd)) = (target, timer.eventfd.as_ref()) {
+        if let (Target::Timerfd(id), Some(eventfd)) = (target, timer.eventfd.as_ref()) {
             // Other fds may refer to a closed one. An expiration that was never read is the hint to check.
             if timer.interval > 0 && is_readable(eventfd) && !self.is_eventfd_open(id) {
                 return self.timers.disarm(target);
             }
             // This fails only if the counter is at its maximum.
-            let _ = eventfd.write_all(&1_u64.to_le_bytes());
+            let _ = rustix::io::write(eventfd, &1_u64.to_le_bytes());
         }
         self.tasks.waiters.notify(&Channel::Anything);
         self.timers.rearm(target);
