@@ -447,13 +447,12 @@ impl Processes {
             "--commands".to_owned(),
             commands.display().to_string(),
         ];
+        place.extend((program.folder.as_deref() == Some(PROJECT)).then(|| "--in-project".to_owned()));
         let mut signs = ReadinessSigns::default();
         if name.is_server() {
             words.extend(program.words.iter().map(fill_in));
             variables.extend(program.environment.iter().map(|(name, value)| (name.clone(), fill_in(value))));
-            if program.folder.as_deref() == Some(PROJECT) {
-                place.push("--in-project".to_owned());
-            } else if let Some(folder) = program.folder.as_ref().map(fill_in) {
+            if let Some(folder) = program.folder.as_ref().filter(|folder| *folder != PROJECT).map(fill_in) {
                 // The folder of a confined program is none of this machine.
                 if self.confinement.is_none() {
                     let attempt = || format!("open `{folder}`, the working directory of {name}");

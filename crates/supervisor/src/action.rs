@@ -16,7 +16,6 @@ pub type Handled = Result<SyscallAction, Errno>;
 pub type OnExit = Box<dyn FnOnce(&mut Supervisor, i64) -> Handled>;
 
 /// What becomes of a syscall. It is decided at the entry, and after [`SyscallAction::Execute`] again at the exit.
-#[expect(clippy::large_enum_variant, reason = "an action is applied at once, and never stored")]
 pub enum SyscallAction {
     /// The kernel executes it unchanged. At the exit: the program gets the kernel's result.
     PassThrough,

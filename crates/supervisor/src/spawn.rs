@@ -118,7 +118,7 @@ impl Supervisor {
     ) -> io::Result<Pid> {
         let mut command = node_command("/proc/self/exe", 0);
         command.arg("traced").args(self.network.is_some().then_some("--with-network")).arg("--").args(argv);
-        if let Some(directory) = directory {
+        if let Some(directory) = directory.or_else(|| self.network.as_ref()?.config.project_directory.clone()) {
             command.current_dir(directory);
         }
         // A program may signal its whole process group, so it gets one of its own.

@@ -139,7 +139,7 @@ impl Timers {
         let skipped = self.take_skipped(target);
         match self.armed.iter_mut().find(|timer| timer.target == target) {
             Some(timer) if timer.interval > 0 => {
-                timer.deadline = timer.deadline.saturating_add(timer.interval - skipped)
+                timer.deadline = timer.deadline.saturating_add(timer.interval - skipped);
             }
             _ => self.armed.retain(|timer| timer.target != target),
         }

@@ -103,7 +103,12 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
                     address: read(&address)?,
                     hosts: words.value_of("--hosts")?.into(),
                     output_directory: words.value_of("--commands")?.into(),
-                    working_directory: working_directory(&mut words)?,
+                    // Without private directories the project has only its own path.
+                    project_directory: words
+                        .flag("--in-project")
+                        .then(|| container::PROJECT_FOLDER.into())
+                        .filter(|path: &PathBuf| path.exists()),
+                    working_directory: words.optional("--folder")?.map(Into::into),
                     access: access(&mut words)?,
                 }),
                 None => None,
@@ -184,16 +189,6 @@ impl<I: Iterator<Item = OsString>> Words<I> {
 fn protocol(name: &OsStr) -> io::Result<&'static Protocol> {
     let name: String = read(name)?;
     Protocol::named(&name).ok_or_else(|| unknown(&name))
-}
-
-/// Reads where a program that talks TCP starts, unless that is the master's working directory.
-#[cfg(target_arch = "x86_64")]
-fn working_directory(words: &mut Words<impl Iterator<Item = OsString>>) -> io::Result<Option<PathBuf>> {
-    if words.flag("--in-project") {
-        // Without private directories the project has only its own path.
-        return Ok(Some(PathBuf::from(container::PROJECT_FOLDER)).filter(|folder| folder.exists()));
-    }
-    Ok(words.optional("--folder")?.map(Into::into))
 }
 
 /// Reads how requests of workloads reach a program that talks TCP.

@@ -68,7 +68,7 @@ pub struct Inodes {
 impl Inodes {
     /// Each node, in each of its incarnations, has a range of its own for the files that it creates.
     pub fn new(node: NodeName, incarnation: u64) -> Self {
-        let range = (node.kind as u64 * 1_000 + u64::from(node.number % 1_000)) << 10 | incarnation % (1 << 10);
+        let range = (node.kind as u64 * 1_000 + u64::from(node.number % 1_000)) * 1_024 + incarnation % 1_024;
         Self {
             mounts: Mounts::of_this_process(),
             records: BTreeMap::new(),

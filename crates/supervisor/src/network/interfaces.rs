@@ -22,7 +22,10 @@ const IFREQ_BYTES: usize = 40;
 pub const PREFIX_LENGTH: u8 = 8;
 pub const QUEUE_LENGTH: u32 = 1_000;
 
-const SYSFS_FILES: [(&str, fn(&Interface) -> String); 8] = [
+/// Returns the content of a file about an interface.
+type Describe = fn(&Interface) -> String;
+
+const SYSFS_FILES: [(&str, Describe); 8] = [
     ("address", |it| it.hardware_address.map(|byte| format!("{byte:02x}")).join(":")),
     ("carrier", |_| "1".to_owned()),
     ("flags", |it| format!("{:#x}", it.flags() & 0xffff & !libc::IFF_RUNNING.cast_unsigned())),

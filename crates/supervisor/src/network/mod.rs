@@ -68,6 +68,8 @@ pub struct NetworkConfig {
     pub hosts: PathBuf,
     /// The directory for the output of commands.
     pub output_directory: PathBuf,
+    /// Another path of the master's working directory, under which the program and commands start there.
+    pub project_directory: Option<PathBuf>,
     /// The program's working directory, if that is not the master's.
     pub working_directory: Option<PathBuf>,
     /// How requests of workloads reach the program, if they do.

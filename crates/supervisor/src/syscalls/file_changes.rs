@@ -42,7 +42,7 @@ pub fn remove(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     let (file, parent) = (path.metadata().ok(), path.parent_metadata());
     on_success(supervisor.with_host_path(tid, syscall, arg, &path)?, move |supervisor, result| {
         file.iter().for_each(|file| supervisor.note_unlinked(file));
-        supervisor.note_directories_changed([parent]);
+        supervisor.note_directories_changed(&[parent]);
         Ok(result)
     })
 }
@@ -70,7 +70,7 @@ pub fn link_or_rename(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers
             None => {}
         }
         file.iter().for_each(|file| supervisor.note_changed(file, |_, _| ()));
-        supervisor.note_directories_changed(parents);
+        supervisor.note_directories_changed(&parents);
         Ok(result)
     })
 }
@@ -79,7 +79,7 @@ pub fn link_or_rename(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers
 pub fn resize(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let arg = (syscall.number() == libc::SYS_truncate).then_some((PathArg::FIRST, LastLink::Follow));
     change(supervisor, tid, syscall, arg, |supervisor, file| {
-        supervisor.note_changed(file, |times, date| times.modify = date)
+        supervisor.note_changed(file, |times, date| times.modify = date);
     })
 }
 
@@ -197,11 +197,11 @@ impl Supervisor {
 
     /// Notes that the kernel has created the file at a path.
     pub fn note_new_entry(&mut self, path: &HostPath) {
-        self.note_directories_changed([path.parent_metadata()]);
+        self.note_directories_changed(&[path.parent_metadata()]);
         path.metadata().iter().for_each(|file| self.note_created(InodeKey::of(file)));
     }
 
-    fn note_directories_changed<const N: usize>(&mut self, directories: [Option<Metadata>; N]) {
+    fn note_directories_changed(&mut self, directories: &[Option<Metadata>]) {
         directories
             .iter()
             .flatten()

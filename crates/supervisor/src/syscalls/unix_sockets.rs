@@ -4,8 +4,6 @@
 //! nodes do not collide with each other or with the host. Deliberately missing: that for datagrams, and
 //! for the address that `accept` returns.
 
-use std::rc::Rc;
-
 use nix::libc;
 use rustix::fs::OFlags;
 use rustix::io::Errno;
@@ -35,7 +33,7 @@ pub fn dispatch(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> H
     match syscall.number() {
         _ if !matches!(file.kind, FileKind::Socket { .. }) => Ok(PassThrough),
         libc::SYS_bind => bind(supervisor, tid, syscall, &file),
-        libc::SYS_connect => connect(supervisor, tid, syscall, file),
+        libc::SYS_connect => connect(supervisor, tid, syscall, &file),
         libc::SYS_getsockname | libc::SYS_getpeername if supervisor.network.is_some() => {
             get_name(supervisor, tid, syscall)
         }
@@ -93,15 +91,15 @@ fn bind(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: &Descr
     })
 }
 
-fn connect(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: Rc<Descriptor>) -> Handled {
+fn connect(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: &Descriptor) -> Handled {
     let Some(name) = read_name(supervisor, tid, syscall) else { return Ok(PassThrough) };
     // The host's name service cache does not know the nodes, and answers in real time.
     if name.starts_with(NSCD_SOCKET) {
         return Err(Errno::NOENT);
     }
     let is_blocking = !file.flags(tid).contains(OFlags::NONBLOCK);
-    let (nonblocking, deadline) = (Nonblocking::set(&file), supervisor.socket_deadline(&file, Timeout::Send));
-    execute(with_private_name(supervisor, tid, syscall, &file, &name), move |_, result| {
+    let (nonblocking, deadline) = (Nonblocking::set(file), supervisor.socket_deadline(file, Timeout::Send));
+    execute(with_private_name(supervisor, tid, syscall, file, &name), move |_, result| {
         drop(nonblocking);
         // The backlog is full. No event of this socket tells when that changes.
         let must_wait = is_blocking && result == failure(Errno::AGAIN);

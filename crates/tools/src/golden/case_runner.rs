@@ -83,7 +83,7 @@ impl CaseRunner<'_> {
         };
         match self.run_and_compare(&mut outcome) {
             Ok(records) if !self.starter.processes.is_shutting_down() => {
-                self.add_evidence(&mut outcome, position, &records)
+                self.add_evidence(&mut outcome, position, &records);
             }
             Ok(_) => {}
             Err(failure) => {
