@@ -1,4 +1,4 @@
-//! Notices the signals that the kernel sends by itself: the parent-death signal, `SIGIO`, those of a
+//! Detects the signals that the kernel generates: the parent-death signal, `SIGIO`, those of a
 //! terminal, and those for an orphaned process group.
 //!
 //! A thread that is blocked in the supervisor would not see them. So the supervisor looks at the

@@ -155,7 +155,7 @@ impl Supervisor {
         Some(entries.collect())
     }
 
-    /// Returns whether Python's cache in this directory is hidden. That of the user's own modules exists
+    /// Returns whether Python's cache in this directory is hidden. The cache of the user's modules exists
     /// only where they have run before, and using it changes the addresses of objects.
     pub fn hides_cache(&self, cache: &Path) -> bool {
         let Ok(cache) = fs::canonicalize(cache) else { return false };
