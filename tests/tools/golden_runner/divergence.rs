@@ -12,6 +12,8 @@ const COUNT: &str = "echo >> count; n=$(wc -l < count)\n";
 fn cluster(s1: &str, s2: &str, commands: &str) -> Folder {
     let script = format!("run \"bash {{name}}.sh\" network=ip\ncluster servers=2 clients=1\n{commands}");
     let folder = Folder::with(&[("a.txt", &script)]);
+    // Otherwise the first run would differ by creating the file.
+    folder.write("count", "");
     folder.write("s1.sh", format!("{s1}\nexec sleep 100\n"));
     folder.write("s2.sh", format!("{COUNT}{s2}\nexec sleep 100\n"));
     folder.write("snapshots/a/transcript.txt", "# printed lines only\n");
