@@ -14,12 +14,11 @@ use nix::sched::{CpuSet, sched_getcpu, sched_setaffinity};
 use nix::sys::ptrace::{self, Options};
 use nix::sys::signal::{Signal, raise};
 use nix::sys::wait::{WaitPidFlag, waitpid};
-use rustix::fs::Mode;
-use rustix::process::umask;
 use splitbrain_container::{
     SERVER_CAPABILITIES, TURN_SECONDS, keep_capabilities, node_command, not_started, restrict_socket_families,
 };
 use splitbrain_core::base::{Draw, NodeName};
+use splitbrain_core::wire::DATA_FOLDER;
 
 use crate::clock::Clock;
 use crate::ids::{Pid, Tid, VirtualPid};
@@ -41,8 +40,6 @@ use crate::thread::Thread;
 use crate::timers::Timers;
 use crate::watchdog::Watchdog;
 
-/// Names the directory in which the program keeps its files.
-const DATA_DIRECTORY: &str = "SPLITBRAIN_DATA";
 const NO_BYTECODE_CACHE: &str = "PYTHONDONTWRITEBYTECODE";
 
 impl Supervisor {
@@ -90,7 +87,7 @@ impl Supervisor {
         self.number_working_directories();
         // The master may have given a new or wiped directory the inode of a file that a node has known.
         let data =
-            std::env::var_os(DATA_DIRECTORY).filter(|data| fs::read_dir(data).is_ok_and(|mut it| it.next().is_none()));
+            std::env::var_os(DATA_FOLDER).filter(|data| fs::read_dir(data).is_ok_and(|mut it| it.next().is_none()));
         for file in data.into_iter().chain(["/proc/self/fd/2".into()]).filter_map(|path| fs::metadata(path).ok()) {
             self.note_created(InodeKey::of(&file));
         }
@@ -167,7 +164,6 @@ fn become_tracee(profile: Profile) -> io::Result<()> {
     // Nothing of the shell that has started the master may reach the program.
     splitbrain_sys::close_other_fds_on_exec()?;
     splitbrain_sys::reset_signal_actions();
-    umask(Mode::WGRP | Mode::WOTH);
     Limits::default().apply_to_this_process()?;
     keep_capabilities(SERVER_CAPABILITIES)?;
     if profile.has_network {

@@ -14,7 +14,7 @@ mod step;
 pub use line_node::{PIPE_BYTES, conclude, refusal_of_message, serve};
 pub use program::{client, client_in_session, server};
 pub use shell::{
-    DATA_FOLDER, DEFAULT_CLUSTER, Shell, ShellError, SteppedNode, Storage, storage_from_environment, storage_in,
-    storage_of_host,
+    DEFAULT_CLUSTER, Shell, ShellError, SteppedNode, Storage, storage_from_environment, storage_in, storage_of_host,
 };
+pub use splitbrain_core::wire::DATA_FOLDER;
 pub use step::{LineError, NodeOutput, StepInput, StepOutput};

@@ -13,9 +13,9 @@ use splitbrain_core::base::{NodeName, Time};
 use splitbrain_core::machine::{
     AnyInput, AnyMachine, DecodeError, InputError, Output, Outputs, Payload, Program, Setup,
 };
-use splitbrain_core::wire::StateChange;
 use splitbrain_core::wire::control::{Init, Inspect, InspectOk};
 use splitbrain_core::wire::disk::{DiskSpace, FileName};
+use splitbrain_core::wire::{DATA_FOLDER, StateChange};
 
 use crate::node::log::{LockedFolder, Log, LogError, LogFile, LogOwner, Medium, OpenMode, OpenedLog};
 use crate::node::step::{NodeOutput, StepInput, StepOutput};
@@ -41,11 +41,6 @@ impl Storage {
         Log::open(medium, OpenMode { owner: &owner, room, place })
     }
 }
-
-/// The environment variable with the folder for a server's files.
-///
-/// It is not a field of `init`: lines are hashed, compared and recorded, and a path is different on each machine.
-pub const DATA_FOLDER: &str = "SPLITBRAIN_DATA";
 
 /// The name of the cluster if none is given.
 pub const DEFAULT_CLUSTER: &str = "main";
