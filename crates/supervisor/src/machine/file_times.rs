@@ -1,14 +1,22 @@
 //! How file times follow the clock of a node.
 //!
-//! A file that a node has created or changed has times from that node's clock. Any other regular file
-//! has its real modification time, because interpreters and build tools validate their caches by it.
-//! Everything else dates from the node's boot. Reading a file changes no time, as with `noatime`.
+//! A file that a node has created or changed has times from that node's clock. Everything else dates
+//! from the node's boot. Reading a file changes no time, as with `noatime`.
+//!
+//! If all of the host's files had the same time, `make` would keep an output whose source was edited
+//! before the run. So the nanoseconds keep their order, and only the seconds are the same in every
+//! checkout. Moving the real times back by decades would keep more, but Go would then delete its cache.
 
 use crate::machine::inodes::{FileTimes, InodeKey, Record};
 use crate::state::Supervisor;
 use crate::time::{ClockId, MICROSECOND, SECOND};
 use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt as _;
+
+/// Files from before 2000 keep their dates. These are deliberate, and not the time of a checkout.
+const FIRST_HIDDEN_DATE: i64 = 946_684_800 * SECOND.cast_signed();
+/// Each real second from this one on counts as a nanosecond. That lasts from 2020 to 2052.
+const FIRST_ORDERED_SECOND: i64 = 1_600_000_000;
 
 impl Supervisor {
     /// Returns the times of a file for a program that asks.
@@ -21,8 +29,13 @@ impl Supervisor {
         self.inodes.forget_predecessor(file);
         let is_stored = file.is_file() && self.inodes.mounts.of_device(file.dev()).is_persistent();
         let real = file.mtime().saturating_mul(SECOND.cast_signed()).saturating_add(file.mtime_nsec());
-        let unchanged = FileTimes::all(if is_stored { real } else { self.boot_date().cast_signed() });
-        self.inodes.record(InodeKey::of(file)).times.unwrap_or(unchanged)
+        let boot = self.boot_date().cast_signed();
+        let record = self.inodes.record(InodeKey::of(file));
+        record.times.unwrap_or(FileTimes::all(match is_stored {
+            false => boot,
+            true if record.needs_real_date || real < FIRST_HIDDEN_DATE.min(boot) => real,
+            true => boot + file.mtime().saturating_sub(FIRST_ORDERED_SECOND).clamp(0, SECOND.cast_signed() - 1),
+        }))
     }
 
     /// Returns the date of a change to a file. If a program has seen this very date on the file, the

@@ -14,6 +14,10 @@ use crate::machine::mounts::Mounts;
 /// exact as JavaScript numbers.
 const FIRST_NAMED_NUMBER: u64 = 1 << 51;
 
+/// The tools for these files ignore nanoseconds, and most compare the real date with one in a cache.
+const EXTENSIONS_WITH_REAL_DATE: [&str; 12] =
+    ["py", "jar", "java", "kt", "scala", "clj", "erl", "hrl", "ex", "exs", "rb", "ts"];
+
 /// The host's device and inode number of a file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct InodeKey {
@@ -50,6 +54,8 @@ pub(super) struct Record {
     pub is_deleted: bool,
     /// Whether a program has read its times since they last changed.
     pub was_read: bool,
+    /// Whether it has its real modification time until a node changes it.
+    pub needs_real_date: bool,
 }
 
 /// All files that a node has looked at or changed.
@@ -91,7 +97,10 @@ impl Inodes {
         if let Some(number) = self.record(key).number {
             return number;
         }
-        let first = number_of_name(&name());
+        let name = name();
+        self.record(key).needs_real_date =
+            name.rsplit_once('.').is_some_and(|(_, extension)| EXTENSIONS_WITH_REAL_DATE.contains(&extension));
+        let first = number_of_name(&name);
         let namesakes = self.namesakes.entry(first).and_modify(|count| *count += 1).or_default();
         let number = first + *namesakes;
         *self.record(key).number.insert(number)
