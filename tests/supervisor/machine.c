@@ -88,6 +88,10 @@ static void files(void) {
     print_directory(".");
     stat("q", &file);
     printf("new file: mode %o, device %lx, inode %lu\n", file.st_mode, file.st_dev, file.st_ino);
+    int sparse = open("q", O_WRONLY);
+    pwrite(sparse, (char[65536]){1}, 65536, 1 << 20);
+    fstat(sparse, &file);
+    printf("blocks of a hole, a byte and zeros: %ld\n", file.st_blocks);
 }
 
 static const char *address_of(struct sockaddr *address) { return inet_ntoa(((struct sockaddr_in *)address)->sin_addr); }
@@ -113,6 +117,10 @@ static void network(void) {
     bind(listener, (void *)&address, sizeof address);
     listen(listener, 1);
     print_file("/proc/net/tcp");
+    int local = socket(AF_UNIX, SOCK_STREAM, 0);
+    bind(local, &(struct sockaddr){AF_UNIX}, sizeof(sa_family_t));
+    print_file("/proc/net/unix");
+    print_file("/proc/net/sockstat");
     printf("sock_diag opens: %d\n", socket(AF_NETLINK, SOCK_RAW, NETLINK_SOCK_DIAG) >= 0);
 }
 

@@ -1,6 +1,9 @@
 //! Tests that a node is a machine of its own, which shows nothing of the host or of how `master` was started.
 
-use std::fs;
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::Command;
+use std::time::{Duration, UNIX_EPOCH};
 
 use insta::assert_snapshot;
 use tempfile::TempDir;
@@ -50,6 +53,34 @@ exec s1 "./program age shared"
 "#;
     let ages = output_of(with_program().path(), &format!("{IDLE_SERVERS}{commands}"));
     assert_eq!(ages, "age: 0 s\nage: 100 s\nage: 100 s\nage: 20 s\n");
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+fn files_locks_sockets_and_proc_behave_as_on_linux() {
+    let directory = directory_with(&["cc"], "like_linux.c");
+    let native = stdout_of(&Command::new(directory.path().join("program")).current_dir(&directory).output().unwrap());
+    assert!(native.ends_with(": ok\n") && !native.contains("FAILED"), "{native}");
+    let supervised = output_of(directory.path(), &format!("{IDLE_SERVERS}exec s1 \"./program\"\n"));
+    assert!(supervised == native, "{supervised}");
+}
+
+/// Writes a file whose real modification time is so many seconds after 2025-06-15.
+fn write_dated(path: &Path, seconds: u64) {
+    fs::write(path, "").unwrap();
+    File::open(path).unwrap().set_modified(UNIX_EPOCH + Duration::from_secs(1_750_000_000 + seconds)).unwrap();
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn files_of_the_host_keep_their_order_and_are_older_than_outputs() {
+    let directory = tempfile::tempdir().unwrap();
+    for (name, seconds) in [("source", 0), ("built", 1), ("edited", 2), ("later", 40_000_000), ("module.py", 0)] {
+        write_dated(&directory.path().join(name), seconds);
+    }
+    let list = "touch new; ls -t new source built edited later; stat -c %Y source later module.py";
+    let output = output_of(directory.path(), &format!("{IDLE_SERVERS}exec s1 \"sh -c '{list}'\"\n"));
+    assert_eq!(output, "new\nlater\nedited\nbuilt\nsource\n946683800\n946683800\n1750000000\n");
 }
 
 #[needs(cc, namespaces, ptrace)]

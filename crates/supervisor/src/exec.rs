@@ -84,11 +84,16 @@ impl Supervisor {
                     add_to_vdso(memory, entry.a_val, &trap_cpuid_and_jump(entry_point)).unwrap_or(entry_point);
             }
         }
-        registers.0.rsp = (start - SCRATCH_BYTES) / STACK_ALIGNMENT * STACK_ALIGNMENT;
+        registers.0.rsp = moved_stack_start(start);
         memory.poke_bytes(registers.0.rsp, &memory.peek_bytes(start, (end - start) as usize));
         registers.store(tid)?;
         Ok(scratch)
     }
+}
+
+/// Returns the initial stack pointer of a program, given the one that the kernel has chosen.
+pub fn moved_stack_start(start: Address) -> Address {
+    start.saturating_sub(SCRATCH_BYTES) / STACK_ALIGNMENT * STACK_ALIGNMENT
 }
 
 /// Returns the entries of the auxiliary vector with their addresses, the final `AT_NULL` included.

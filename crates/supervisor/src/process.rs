@@ -135,7 +135,8 @@ pub fn is_go(executable: &Path) -> bool {
 
 /// What is mapped at an address.
 pub struct Mapping {
-    pub is_shared: bool,
+    is_shared: bool,
+    pub is_writable: bool,
     /// The device and inode of the mapped file.
     pub file_id: String,
     pub path: Option<String>,
@@ -148,21 +149,28 @@ pub fn mapping_at(pid: Pid, address: Address) -> Option<Mapping> {
     let maps = fs::read_to_string(format!("/proc/{pid}/maps")).ok()?;
     maps.lines().find_map(|line| {
         // "7f00-7f10 rw-s 00001000 00:01 1025 /dev/shm/name"
-        let mut fields = line.split_ascii_whitespace();
+        let mut fields = line.splitn(6, ' ');
         let (start, end) = fields.next()?.split_once('-')?;
         let hex = |text| u64::from_str_radix(text, 16).ok();
         let (start, end) = (hex(start)?, hex(end)?);
-        let is_shared = fields.next()?.ends_with('s');
+        let access = fields.next()?;
         let offset = hex(fields.next()?)?;
         let file_id = format!("{} {}", fields.next()?, fields.next()?);
-        let path = fields.next().map(str::to_owned);
-        (start..end).contains(&address).then(|| Mapping { is_shared, file_id, path, offset: address - start + offset })
+        let path = fields.next().map(str::trim_start).filter(|path| !path.is_empty()).map(str::to_owned);
+        let (is_shared, is_writable) = (access.ends_with('s'), access.contains('w'));
+        let mapping = || Mapping { is_shared, is_writable, file_id, path, offset: address - start + offset };
+        (start..end).contains(&address).then(mapping)
     })
+}
+
+/// Returns the mapping at an address if that is `MAP_SHARED`.
+pub fn shared_mapping_at(pid: Pid, address: Address) -> Option<Mapping> {
+    if is_private_page(pid, address) { None } else { mapping_at(pid, address).filter(|mapping| mapping.is_shared) }
 }
 
 /// Returns whether the page at an address is known to be anonymous and private. Unlike [`mapping_at`],
 /// this does not get slower with the number of mappings, and so of threads.
-pub fn is_private_page(pid: Pid, address: Address) -> bool {
+fn is_private_page(pid: Pid, address: Address) -> bool {
     const PRESENT: u64 = 1 << 63;
     const FILE_OR_SHARED: u64 = 1 << 61;
     let mut entry = [0; size_of::<u64>()];

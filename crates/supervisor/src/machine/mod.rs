@@ -5,6 +5,8 @@
 //! | `limits.rs` | resource limits |
 //! | `mounts.rs` | the mount table, device numbers and `statfs` |
 //! | `inodes.rs`, `file_times.rs`, `journal.rs` | inode numbers and file times |
+//! | `sparse_files.rs` | the space that a file takes |
+//! | `file_locks.rs` | who holds which lock: `/proc/locks`, and deadlocks |
 //! | `ipc_ids.rs` | the ids of System V objects |
 //! | `paths.rs` | decides whether a path leads to a file of the host or to a virtual one |
 //! | `system_files.rs`, `process_files.rs` | the virtual files in `/proc`, `/sys`, `/dev` and `/etc` |
@@ -12,6 +14,7 @@
 //!
 //! Deliberately missing: a virtual user, a virtual CPU model, and copies of the host's other files.
 
+mod file_locks;
 mod file_times;
 pub mod inodes;
 pub mod ipc_ids;
@@ -20,6 +23,7 @@ pub mod limits;
 pub mod mounts;
 pub mod paths;
 mod process_files;
+pub mod sparse_files;
 mod substitutes;
 mod system_files;
 pub mod virtual_files;

@@ -212,10 +212,14 @@ impl Supervisor {
             let is_last = rest.iter().all(|name| name.is_empty() || name == ".");
             entry = self.entry_at(tid, &walked, is_last)?;
             was_virtual |= entry.is_some();
+            let is_followed = !rest.is_empty() || last_link == LastLink::Follow;
+            if let Some(VirtualEntry::Host(real)) = entry.as_ref().filter(|_| is_followed)
+                && let Some(target) = self.way_back(real, &rest)
+            {
+                entry = Some(VirtualEntry::Virtual(Content::Link(target)));
+            }
             match &mut entry {
-                Some(VirtualEntry::Virtual(Content::Link(target)))
-                    if !rest.is_empty() || last_link == LastLink::Follow =>
-                {
+                Some(VirtualEntry::Virtual(Content::Link(target))) if is_followed => {
                     links += 1;
                     if links > MAX_LINKS {
                         return Err(Errno::LOOP);
@@ -229,6 +233,17 @@ impl Supervisor {
             }
         }
         Ok((entry, format!("/{}", walked.join("/")), was_virtual))
+    }
+
+    /// Returns the target of a link of the kernel, such as `/proc/PID/root` or `/proc/PID/fd/3`, if it or the
+    /// `rest` of the path may lead to a virtual file.
+    fn way_back(&self, link: &str, rest: &[String]) -> Option<String> {
+        let file = fs::metadata(link).ok()?;
+        if let Some(substitute) = self.substitutes.find(&file) {
+            return matches!(substitute.file.content, Content::Directory(_)).then(|| substitute.file.path.clone());
+        }
+        let is_special = file.is_dir() && rest.iter().any(|name| SPECIAL_DIRECTORIES.contains(&name.as_bytes()));
+        is_special.then(|| fs::read_link(link))?.ok()?.into_os_string().into_string().ok()
     }
 
     /// Returns `None` for a file of the host. A directory has its entries only if `is_listed`.

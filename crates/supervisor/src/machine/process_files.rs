@@ -1,13 +1,16 @@
 //! The virtual directory `/proc/PID`: virtual pids, and fixed values for what depends on the host.
 
+use std::collections::BTreeSet;
 use std::fs;
 
 use nix::libc;
 
 use crate::abi::PAGE_BYTES;
 use crate::descriptors::open_fds;
+use crate::exec::moved_stack_start;
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::machine::inodes::number_of_name;
+use crate::machine::limits::Limits;
 use crate::machine::mounts::{mountinfo, mounts};
 use crate::machine::virtual_files::{Content, VirtualEntry};
 use crate::state::Supervisor;
@@ -22,13 +25,26 @@ const PAGE_KIB: u64 = PAGE_BYTES / 1_024;
 /// The entries that the kernel provides as they are.
 const OF_KERNEL: [&str; 11] =
     ["auxv", "cmdline", "comm", "coredump_filter", "cwd", "environ", "exe", "mem", "oom_adj", "oom_score_adj", "root"];
-const DIRECTORIES: [&str; 4] = ["fd", "fdinfo", "net", "task"];
+const DIRECTORIES: [&str; 5] = ["fd", "fdinfo", "net", "ns", "task"];
+/// The inode numbers that Linux gives its initial namespaces.
+const NAMESPACES: [(&str, u32); 8] = [
+    ("cgroup", 0xefff_fffb),
+    ("ipc", 0xefff_ffff),
+    ("mnt", 0xf000_0001),
+    ("net", 0xf000_0000),
+    ("pid", 0xefff_fffc),
+    ("time", 0xefff_fffa),
+    ("user", 0xefff_fffd),
+    ("uts", 0xefff_fffe),
+];
+/// The parents that are no processes of the node. `/proc` does not list them.
+const ANCESTORS: [(VirtualPid, &str); 2] = [(VirtualPid::INIT, "init"), (VirtualPid::SUPERVISOR, "splitbrain")];
 
 /// Returns the content of a file about the process or thread with this real directory.
 type Compute = fn(&Supervisor, Task, &str) -> String;
 
 const FILES: [(&str, Compute); 17] = [
-    ("cgroup", |_, _, _| "0::/\n".to_owned()),
+    ("cgroup", |_, _, _| CGROUP.to_owned()),
     ("children", |it, task, _| it.children_line(task)),
     ("cpuset", |_, _, _| "/\n".to_owned()),
     ("gid_map", |_, _, _| ID_MAP.to_owned()),
@@ -47,6 +63,7 @@ const FILES: [(&str, Compute); 17] = [
     ("uid_map", |_, _, _| ID_MAP.to_owned()),
 ];
 
+const CGROUP: &str = "0::/\n";
 const ID_MAP: &str = "         0          0 4294967295\n";
 const IO: &str = "rchar: 0\nwchar: 0\nsyscr: 0\nsyscw: 0\nread_bytes: 0\nwrite_bytes: 0\ncancelled_write_bytes: 0\n";
 
@@ -61,6 +78,9 @@ struct Task {
 impl Supervisor {
     /// Looks up `path` in the directory `/proc/ID`. A directory has its entries only if `is_listed`.
     pub fn process_entry(&mut self, id: &str, path: &[&str], is_listed: bool) -> Option<VirtualEntry> {
+        if let Some((pid, name)) = ANCESTORS.into_iter().find(|(pid, _)| pid.to_string() == id) {
+            return ancestor_entry(pid, name, path).map(VirtualEntry::Virtual);
+        }
         let task = self.task_named(id)?;
         match path {
             ["task", thread, rest @ ..] if rest.first() != Some(&"task") => {
@@ -93,6 +113,7 @@ impl Supervisor {
             }
             ["net", ..] if self.network.is_none() => return Some(VirtualEntry::Host(format!("{real}/net"))),
             ["net", rest @ ..] => self.network_file(rest)?,
+            ["ns", rest @ ..] => namespace_entry(rest)?,
             ["cwd"] if self.tasks[task.pid].virtual_cwd.is_some() => {
                 Content::Link(self.tasks[task.pid].virtual_cwd.clone()?)
             }
@@ -156,8 +177,10 @@ impl Supervisor {
             23 => (VIRTUAL_PAGES * PAGE_BYTES).to_string(),
             24 => RESIDENT_PAGES.to_string(),
             25 => process.limits.0[libc::RLIMIT_RSS as usize][0].to_string(),
-            // The terminal, the number of threads, the addresses of segments, and signals.
-            7 | 20 | 26..=28 | 31..=34 | 38 | 45..=51 => field.to_owned(),
+            28 => moved_stack_start(field.parse().unwrap_or(0)).to_string(),
+            // The terminal, the number of threads, the addresses of segments, and signals. The addresses of
+            // the arguments and of the environment would show the size of that.
+            7 | 20 | 26 | 27 | 31..=34 | 38 | 45..=47 => field.to_owned(),
             _ => "0".to_owned(),
         });
         Some(format!(
@@ -208,6 +231,49 @@ impl Supervisor {
     pub fn is_in_host_session(&self, pid: Pid) -> bool {
         nix::unistd::getsid(Some(pid)) == nix::unistd::getsid(None)
     }
+}
+
+/// Looks up a path in the directory of one of the [`ANCESTORS`], which sleeps and belongs to root.
+fn ancestor_entry(pid: VirtualPid, name: &str, path: &[&str]) -> Option<Content> {
+    let parent = i32::from(pid != VirtualPid::INIT);
+    let ids = "Uid:\t0\t0\t0\t0\nGid:\t0\t0\t0\t0";
+    let files = [
+        ("cgroup", CGROUP.to_owned()),
+        ("cmdline", format!("{name}\0")),
+        ("comm", format!("{name}\n")),
+        ("environ", String::new()),
+        ("limits", Limits::default().table()),
+        ("mountinfo", mountinfo()),
+        ("mounts", mounts()),
+        ("stat", format!("{pid} ({name}) S {parent} {pid} {pid} 0 -1{} 20 0 1{}\n", " 0".repeat(9), " 0".repeat(32))),
+        ("statm", "0 0 0 0 0 0 0\n".to_owned()),
+        (
+            "status",
+            format!(
+                "Name:\t{name}\nState:\tS (sleeping)\nTgid:\t{pid}\nPid:\t{pid}\nPPid:\t{parent}\n{ids}\nThreads:\t1\n"
+            ),
+        ),
+    ];
+    match path {
+        [] => {
+            let names: BTreeSet<_> = files.iter().map(|(name, _)| *name).chain(["ns", "root"]).collect();
+            Some(Content::Directory(names.into_iter().map(str::to_owned).collect()))
+        }
+        ["ns", rest @ ..] => namespace_entry(rest),
+        ["root"] => Some(Content::Link("/".to_owned())),
+        _ => files.into_iter().find(|(known, _)| path == [*known]).map(|(_, text)| Content::Text(text.into())),
+    }
+}
+
+/// Looks up a path in `/proc/PID/ns`. Each link there leads to an empty file that is not listed.
+fn namespace_entry(path: &[&str]) -> Option<Content> {
+    if path.is_empty() {
+        return Some(Content::Directory(NAMESPACES.map(|(kind, _)| kind.to_owned()).into()));
+    }
+    NAMESPACES.into_iter().find_map(|(kind, number)| match format!("{kind}:[{number}]") {
+        target if path == [kind] => Some(Content::Link(target)),
+        target => (path == [&target]).then_some(Content::Text(Vec::new())),
+    })
 }
 
 fn read(directory: &str, name: &str) -> String {

@@ -1,24 +1,47 @@
 //! The list of a node's sockets, for `ss`, `netstat` and `lsof`, and the directory `/proc/net`.
 //!
-//! Deliberately missing: the lengths of queues, timers, and `AF_UNIX` sockets.
+//! Deliberately missing: the lengths of queues, timers, counters of packets, and the peers of `AF_UNIX` sockets.
 
+use std::collections::BTreeMap;
+use std::fs::File;
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 
+use rustix::net::sockopt::{socket_acceptconn, socket_cookie, socket_domain, socket_type};
+use rustix::net::{AddressFamily, getpeername, getsockname};
 use smoltcp::socket::tcp;
 
+use crate::descriptors::open_fds;
+use crate::ids::Tid;
 use crate::machine::inodes::InodeKey;
 use crate::machine::virtual_files::Content;
 use crate::network::interfaces::{proc_dev, proc_if_inet6, proc_ipv6_route, proc_route};
 use crate::network::sockets::{Socket, as_ipv6};
 use crate::network::{Network, has_closed};
 use crate::state::Supervisor;
+use crate::syscalls::unix_sockets::listed_name;
 
-const FILES: [&str; 11] =
-    ["dev", "if_inet6", "ipv6_route", "raw", "raw6", "route", "tcp", "tcp6", "udp", "udp6", "unix"];
+const FILES: [&str; 14] = [
+    "dev",
+    "if_inet6",
+    "ipv6_route",
+    "raw",
+    "raw6",
+    "route",
+    "snmp",
+    "sockstat",
+    "sockstat6",
+    "tcp",
+    "tcp6",
+    "udp",
+    "udp6",
+    "unix",
+];
 const UNCONNECTED: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
 /// The states of `include/net/tcp_states.h` that have no counterpart in `smoltcp`, or also serve UDP.
 const ESTABLISHED: u8 = 1;
+const TIME_WAIT: u8 = 6;
 const CLOSE: u8 = 7;
+const CLOSE_WAIT: u8 = 8;
 const LISTEN: u8 = 10;
 
 /// Which sockets a table lists.
@@ -26,6 +49,13 @@ const LISTEN: u8 = 10;
 pub struct TableKind {
     pub is_stream: bool,
     pub is_v6: bool,
+}
+
+impl TableKind {
+    /// Takes the name of a file in `/proc/net`.
+    fn named(name: &str) -> Self {
+        Self { is_stream: name.starts_with("tcp"), is_v6: name.ends_with('6') }
+    }
 }
 
 /// A row of a table.
@@ -77,9 +107,9 @@ fn state_number(state: tcp::State) -> u8 {
         tcp::State::Listen | tcp::State::SynReceived => 3,
         tcp::State::FinWait1 => 4,
         tcp::State::FinWait2 => 5,
-        tcp::State::TimeWait => 6,
+        tcp::State::TimeWait => TIME_WAIT,
         tcp::State::Closed => CLOSE,
-        tcp::State::CloseWait => 8,
+        tcp::State::CloseWait => CLOSE_WAIT,
         tcp::State::LastAck => 9,
         tcp::State::Closing => 11,
     }
@@ -108,19 +138,89 @@ impl Supervisor {
             ["if_inet6"] => proc_if_inet6(&interfaces),
             ["ipv6_route"] => proc_ipv6_route(&interfaces),
             ["route"] => proc_route(&interfaces),
-            ["raw" | "raw6"] => table_text(&[]),
-            [name @ ("tcp" | "tcp6" | "udp" | "udp6")] => table_text(
-                &self.socket_table(TableKind { is_stream: name.starts_with("tcp"), is_v6: name.ends_with('6') }),
-            ),
-            ["unix"] => "Num       RefCount Protocol Flags    Type St Inode Path\n".to_owned(),
+            [name @ ("raw" | "raw6")] => table_text(name, &[]),
+            ["snmp"] => self.snmp(),
+            ["sockstat"] => self.sockstat(),
+            ["sockstat6"] => {
+                let [tcp, udp] = ["tcp6", "udp6"].map(|name| self.count_sockets(name, |state| state != TIME_WAIT));
+                format!(
+                    "TCP6: inuse {tcp}\nUDP6: inuse {udp}\nUDPLITE6: inuse 0\nRAW6: inuse 0\nFRAG6: inuse 0 memory 0\n"
+                )
+            }
+            [name @ ("tcp" | "tcp6" | "udp" | "udp6")] => table_text(name, &self.socket_table(TableKind::named(name))),
+            ["unix"] => {
+                let rows: String = self.unix_rows().into_values().collect();
+                format!("Num       RefCount Protocol Flags    Type St Inode Path\n{rows}")
+            }
             _ => return None,
         };
         Some(Content::Text(text.into()))
     }
+
+    fn count_sockets(&mut self, table: &str, has_state: impl Fn(u8) -> bool) -> usize {
+        self.network_mut().open_sockets(TableKind::named(table)).iter().filter(|(state, ..)| has_state(*state)).count()
+    }
+
+    fn count_tcp_sockets(&mut self, has_state: fn(u8) -> bool) -> usize {
+        self.count_sockets("tcp", has_state) + self.count_sockets("tcp6", has_state)
+    }
+
+    fn sockstat(&mut self) -> String {
+        let [tcp, tcp6, udp, udp6] =
+            ["tcp", "tcp6", "udp", "udp6"].map(|name| self.count_sockets(name, |state| state != TIME_WAIT));
+        let (waiting, allocated) = (self.count_tcp_sockets(|state| state == TIME_WAIT), tcp + tcp6);
+        let used = allocated + udp + udp6 + self.unix_rows().len();
+        format!(
+            "sockets: used {used}\nTCP: inuse {tcp} orphan 0 tw {waiting} alloc {allocated} mem 0\n\
+             UDP: inuse {udp} mem 0\nUDPLITE: inuse 0\nRAW: inuse 0\nFRAG: inuse 0 memory 0\n"
+        )
+    }
+
+    fn snmp(&mut self) -> String {
+        let established = self.count_tcp_sockets(|state| [ESTABLISHED, CLOSE_WAIT].contains(&state));
+        format!(
+            "Ip: Forwarding DefaultTTL InReceives InHdrErrors InAddrErrors ForwDatagrams InUnknownProtos InDiscards \
+             InDelivers OutRequests OutDiscards OutNoRoutes\nIp: 2 64 0 0 0 0 0 0 0 0 0 0\n\
+             Tcp: RtoAlgorithm RtoMin RtoMax MaxConn ActiveOpens PassiveOpens AttemptFails EstabResets CurrEstab InSegs \
+             OutSegs RetransSegs InErrs OutRsts InCsumErrors\nTcp: 1 200 120000 -1 0 0 0 0 {established} 0 0 0 0 0 0\n\
+             Udp: InDatagrams NoPorts InErrors OutDatagrams RcvbufErrors SndbufErrors InCsumErrors\nUdp: 0 0 0 0 0 0 0\n"
+        )
+    }
+
+    /// Returns the lines for the `AF_UNIX` sockets that processes have open, by inode number.
+    fn unix_rows(&mut self) -> BTreeMap<u64, String> {
+        let mut rows = BTreeMap::new();
+        for pid in self.tasks.live_processes() {
+            for fd in open_fds(Tid::leader_of(pid)) {
+                rows.extend(self.tasks[pid].dup_fd(fd).and_then(|dup| self.unix_row(&dup.into())));
+            }
+        }
+        rows
+    }
+
+    fn unix_row(&mut self, socket: &File) -> Option<(u64, String)> {
+        const ACCEPTS: u32 = 1 << 16;
+        /// `SS_UNCONNECTED` and `SS_CONNECTED`.
+        const STATES: [u8; 2] = [1, 3];
+        let cookie = socket_cookie(socket).ok()?;
+        let is_emulated = self.network().has_ip_socket(cookie) || self.network().netlink.has(cookie);
+        if is_emulated || socket_domain(socket) != Ok(AddressFamily::UNIX) {
+            return None;
+        }
+        let flags = if socket_acceptconn(socket).ok()? { ACCEPTS } else { 0 };
+        let (kind, state) = (socket_type(socket).ok()?.as_raw(), STATES[usize::from(getpeername(socket).is_ok())]);
+        let name = listed_name(getsockname(socket).ok()?).map(|name| format!(" {name}")).unwrap_or_default();
+        let inode = self.number_of_socket(InodeKey::of(&socket.metadata().ok()?));
+        Some((inode, format!("{:016}: 00000002 00000000 {flags:08X} {kind:04X} {state:02X} {inode:5}{name}\n", 0)))
+    }
 }
 
-fn table_text(rows: &[SocketRow]) -> String {
-    let header = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n";
+fn table_text(name: &str, rows: &[SocketRow]) -> String {
+    let ends = match TableKind::named(name).is_v6 {
+        true => format!("{:38}{:38}", "local_address", "remote_address"),
+        false => "local_address rem_address   ".to_owned(),
+    };
+    let header = format!("  sl  {ends}st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n");
     let lines = rows.iter().enumerate().map(|(slot, SocketRow { state, ends, uid, inode })| {
         let [local, remote] = ends.map(|(address, port)| {
             // The kernel prints each 32-bit word in the CPU's byte order.
@@ -135,7 +235,7 @@ fn table_text(rows: &[SocketRow]) -> String {
             "{slot:4}: {local} {remote} {state:02X} {idle} {uid:5}        0 {inode} 1 0000000000000000 100 0 0 10 0\n"
         )
     });
-    header.to_owned() + &lines.collect::<String>()
+    header + &lines.collect::<String>()
 }
 
 pub fn octets_of(address: IpAddr) -> Vec<u8> {

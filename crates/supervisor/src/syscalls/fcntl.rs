@@ -1,14 +1,14 @@
-//! The syscalls on an fd as such: closing it, file locks, the owner of `SIGIO`, and `ioctl`.
-//!
-//! Deliberately missing: the detection of deadlocks between record locks (`EDEADLK`).
+//! The syscalls on an fd as such: closing it, file locks, the owner of `SIGIO`, `ioctl` and `epoll_ctl`.
+
+use std::fs;
 
 use nix::libc;
 use rustix::io::Errno;
 
 use crate::abi::{Address, Flock, Plain as _, field_address};
-use crate::action::SyscallAction::PassThrough;
+use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, on_success, rewrite};
-use crate::descriptors::FileKind;
+use crate::descriptors::{FileKind, fd_link};
 use crate::ids::{Fd, Pid, Tid, VirtualPid};
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -39,11 +39,28 @@ pub fn close(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
     Ok(PassThrough)
 }
 
+/// `EPOLL_CTL_ADD`. Programs watch the mount table, but the kernel cannot poll its substitute. Mounts
+/// never change, so there is nothing to register.
+pub fn epoll_add(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [_, _, fd, event, ..] = syscall.args();
+    // The descriptor table would duplicate each socket, which most never need.
+    let file = fs::metadata(fd_link(tid, Fd::from_arg(fd))).ok().and_then(|file| supervisor.substitutes.find(&file));
+    if !file.is_some_and(|it| it.file.path.ends_with("/mounts") || it.file.path.ends_with("/mountinfo")) {
+        return Ok(PassThrough);
+    }
+    supervisor.memory(tid).read_bytes(event, size_of::<libc::epoll_event>())?;
+    match supervisor.descriptor(tid, syscall.fd())?.kind {
+        FileKind::Epoll => Ok(Return(0)),
+        _ => Err(Errno::INVAL),
+    }
+}
+
 /// The commands for which `table.rs` stops the program.
 pub fn fcntl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [_, command, arg, ..] = syscall.args();
     let lock = |command: i32, waits| attempt(syscall.with_arg(1, command as u64), Channel::FileSystem, waits, None);
     match command as i32 {
+        libc::F_SETLKW if supervisor.would_deadlock(tid, syscall) => Err(Errno::DEADLK),
         libc::F_SETLKW => lock(libc::F_SETLK, Some(Errno::AGAIN)),
         libc::F_OFD_SETLKW => lock(libc::F_OFD_SETLK, Some(Errno::AGAIN)),
         command @ (libc::F_SETLK | libc::F_OFD_SETLK) => lock(command, None),

@@ -1,7 +1,7 @@
 //! The syscalls that change a directory or an inode. The kernel executes them, and the supervisor
 //! notes the new file times.
 
-use std::fs::Metadata;
+use std::fs::{self, Metadata};
 
 use nix::libc;
 use rustix::io::Errno;
@@ -10,9 +10,10 @@ use crate::abi::{Timespec, Timeval};
 use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, on_success, rewrite};
 use crate::descriptors::FileKind;
-use crate::ids::Tid;
+use crate::ids::{Fd, Tid};
 use crate::machine::inodes::InodeKey;
 use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
+use crate::process::shared_mapping_at;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::stat::USER_XATTR;
@@ -173,12 +174,33 @@ pub fn sync(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
     }
 }
 
-/// `msync` with `MS_SYNC`. The kernel only checks the arguments.
-pub fn msync(_: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
-    match syscall.args()[2] as i32 {
-        flags if flags & libc::MS_ASYNC != 0 => Err(Errno::INVAL),
-        flags => rewrite(syscall.with_arg(2, (flags & !libc::MS_SYNC) as u64)),
+/// `mmap` of a file, shared and writable. The supervisor cannot see the writes, and the real times
+/// depend on the host's writeback. So the file counts as modified now, and at each `msync`.
+pub fn map_for_writing(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let file = supervisor.descriptor(tid, Fd::from_arg(syscall.args()[4]))?;
+    on_success(*syscall, move |supervisor, address| {
+        if matches!(file.kind, FileKind::Regular) {
+            supervisor.note_modified(file.inode);
+        }
+        Ok(address)
+    })
+}
+
+/// The kernel only checks the arguments.
+pub fn msync(_: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    const BOTH_MODES: u64 = (libc::MS_SYNC | libc::MS_ASYNC) as u64;
+    let [address, _, flags, ..] = syscall.args();
+    if flags & BOTH_MODES == BOTH_MODES {
+        return Err(Errno::INVAL);
     }
+    on_success(syscall.with_arg(2, flags & !BOTH_MODES), move |supervisor, result| {
+        let mapping = shared_mapping_at(tid.as_pid(), address).filter(|mapping| mapping.is_writable);
+        // On some file systems, the device that the kernel lists for a mapping is not that of `stat`.
+        if let Some(file) = mapping.and_then(|mapping| fs::metadata(mapping.path?).ok()) {
+            supervisor.note_modified(InodeKey::of(&file));
+        }
+        Ok(result)
+    })
 }
 
 impl Supervisor {

@@ -10,7 +10,7 @@ use crate::action::Handled;
 use crate::action::SyscallAction::{Block, PassThrough, Return, Unsupported};
 use crate::ids::{Pid, Tid};
 use crate::memory::access_ok;
-use crate::process::{Mapping, is_private_page, mapping_at};
+use crate::process::{Mapping, shared_mapping_at};
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::date::ends_at_date;
@@ -134,8 +134,7 @@ impl Supervisor {
     /// Returns the key of a futex without `FUTEX_PRIVATE_FLAG`, which depends on its mapping.
     pub fn shared_futex_key(&self, tid: Tid, address: Address) -> FutexKey {
         let pid = self.tasks[tid].pid;
-        let mapping = if is_private_page(pid, address) { None } else { mapping_at(pid, address) };
-        match mapping.filter(|mapping| mapping.is_shared) {
+        match shared_mapping_at(pid, address) {
             Some(Mapping { file_id, offset, .. }) => FutexKey::Shared { file_id, offset },
             None => FutexKey::Private(pid, address),
         }

@@ -7,8 +7,8 @@ use std::fs;
 use nix::libc;
 use rustix::io::Errno;
 
-use crate::abi::{Address, NULL, Sembuf, Timespec};
-use crate::action::SyscallAction::PassThrough;
+use crate::abi::{Address, NULL, PAGE_BYTES, Plain as _, Sembuf, Timespec};
+use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, on_success, rewrite};
 use crate::ids::{Pid, Tid};
 use crate::machine::ipc_ids::{IpcKind, IpcObject};
@@ -27,6 +27,16 @@ impl IpcKind {
             libc::SYS_shmget | libc::SYS_shmat | libc::SYS_shmctl => Self::SharedMemory,
             libc::SYS_semget | libc::SYS_semop | libc::SYS_semtimedop | libc::SYS_semctl => Self::Semaphores,
             _ => Self::Messages,
+        }
+    }
+
+    /// Returns the command that reports the use of this kind, such as `SHM_INFO`. The one before it is
+    /// `*_STAT`, and the one after it `*_STAT_ANY`.
+    fn usage_command(self) -> i32 {
+        match self {
+            Self::SharedMemory => 14,
+            Self::Semaphores => libc::SEM_INFO,
+            Self::Messages => libc::MSG_INFO,
         }
     }
 
@@ -52,9 +62,22 @@ pub fn get(_: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
 /// `shmctl`, `semctl` and `msgctl`.
 pub fn control(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let kind = IpcKind::of(syscall);
-    let [command, status] = [1, 2].map(|index| syscall.args()[index + usize::from(kind == IpcKind::Semaphores)]);
+    let command_arg = 1 + usize::from(kind == IpcKind::Semaphores);
+    let (command, status) = (syscall.args()[command_arg] as i32, syscall.args()[command_arg + 1]);
+    if command == libc::IPC_INFO || command == kind.usage_command() {
+        supervisor.memory(tid).write_bytes(status, &supervisor.ipc_info(kind, command))?;
+        let highest_index = supervisor.ipc_ids.0[kind as usize].iter().rposition(|object| !object.is_removed);
+        return Ok(Return(highest_index.unwrap_or(0) as i64));
+    }
     let (rewritten, object) = supervisor.with_real_ipc_id(tid, syscall)?;
-    match (command as i32, kind) {
+    match (command, kind) {
+        // `*_STAT` takes an index, and returns the id. On a node, these are the same.
+        _ if command.abs_diff(kind.usage_command()) == 1 => {
+            let id = i64::from(syscall.args()[0] as u32);
+            on_success(rewritten.with_arg(command_arg, libc::IPC_STAT as u64), move |supervisor, _| {
+                supervisor.mask_ipc_status(tid, status, kind, object).map(|()| id)
+            })
+        }
         (libc::IPC_STAT, _) => on_success(rewritten, move |supervisor, result| {
             supervisor.mask_ipc_status(tid, status, kind, object).map(|()| result)
         }),
@@ -73,7 +96,6 @@ pub fn control(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Ha
             attempt(rewritten, Channel::Ipc, None, None)
         }
         (libc::SHM_LOCK | libc::SHM_UNLOCK, IpcKind::SharedMemory) => rewrite(rewritten),
-        // The others list the objects of the host. A node's own are in `/proc/sysvipc`.
         _ => Err(Errno::INVAL),
     }
 }
@@ -144,6 +166,37 @@ impl Supervisor {
             memory.write(time, &if memory.read::<u64>(time)? == 0 { 0 } else { object.date })?;
         }
         pids.iter().try_for_each(|offset| self.translate_id_at(tid, status + offset))
+    }
+
+    /// Returns the struct that `IPC_INFO` or the usage command fills. The limits are Linux's defaults, as in
+    /// `/proc/sys/kernel`. The fields are listed in shmctl(2), semctl(2) and msgctl(2).
+    fn ipc_info(&self, kind: IpcKind, command: i32) -> Vec<u8> {
+        const SHMMAX: u64 = u64::MAX - (1 << 24);
+        const SEMMNS: u32 = 1_024_000_000;
+        let column = |name| self.ipc_column(kind, name);
+        let (count, sum) = (column("perms").len(), |name| column(name).iter().sum::<u64>() as u32);
+        let semaphores =
+            |usz: u32, aem| [SEMMNS, 32_000, SEMMNS, SEMMNS, 32_000, 500, 500, usz, 32_767, aem].to_bytes();
+        let messages = |pool: u32, map, tql| [pool, map, 8_192, 16_384, 32_000, 16, tql, 0xffff].to_bytes();
+        match (kind, command) {
+            (IpcKind::SharedMemory, libc::IPC_INFO) => [SHMMAX, 1, 4_096, 4_096, SHMMAX, 0, 0, 0, 0].to_bytes(),
+            (IpcKind::SharedMemory, _) => {
+                let pages = column("size").iter().map(|bytes| bytes.div_ceil(PAGE_BYTES)).sum();
+                [count as u64, pages, 0, 0, 0, 0].to_bytes()
+            }
+            (IpcKind::Semaphores, libc::IPC_INFO) => semaphores(20, 32_767),
+            (IpcKind::Semaphores, _) => semaphores(count as u32, sum("nsems")),
+            (IpcKind::Messages, libc::IPC_INFO) => messages(512_000, 16_384, 16_384),
+            (IpcKind::Messages, _) => messages(count as u32, sum("qnum"), sum("cbytes")),
+        }
+    }
+
+    /// Returns the numbers in a column of [`Supervisor::ipc_table`].
+    fn ipc_column(&self, kind: IpcKind, name: &str) -> Vec<u64> {
+        let table = self.ipc_table(kind);
+        let mut rows = table.lines().map(str::split_ascii_whitespace);
+        let index = rows.next().and_then(|mut header| header.position(|column| column == name));
+        rows.filter_map(|mut row| row.nth(index?)?.parse().ok()).collect()
     }
 
     /// Returns the content of a file in `/proc/sysvipc`, with the objects that the node has seen.

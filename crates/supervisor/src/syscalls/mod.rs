@@ -25,7 +25,7 @@ mod table;
 mod time;
 mod timers;
 pub mod transfer;
-mod unix_sockets;
+pub mod unix_sockets;
 mod write;
 
 use std::sync::LazyLock;

@@ -17,6 +17,7 @@ use crate::ids::Tid;
 use crate::machine::inodes::{FileTimes, InodeKey, number_of_name};
 use crate::machine::mounts::{Mount, PROC, ROOT};
 use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
+use crate::machine::sparse_files::{BLOCK_BYTES, sparse_bytes};
 use crate::machine::virtual_files::{Content, VirtualFile};
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -34,13 +35,15 @@ pub struct FileStatus {
     owner: [u32; 2],
     rdev: u64,
     size: u64,
+    /// The space that it takes, if it has holes.
+    sparse_bytes: Option<u64>,
     times: FileTimes,
 }
 
 impl FileStatus {
-    /// As if the file had no holes. Real file systems differ in how they allocate.
     fn blocks(&self) -> u64 {
-        if self.mode & libc::S_IFMT == libc::S_IFLNK { 0 } else { self.size.next_multiple_of(PAGE_BYTES) / 512 }
+        let bytes = self.sparse_bytes.unwrap_or(self.size.next_multiple_of(PAGE_BYTES));
+        if self.mode & libc::S_IFMT == libc::S_IFLNK { 0 } else { bytes / BLOCK_BYTES }
     }
 
     fn to_stat(&self) -> Stat {
@@ -122,13 +125,13 @@ pub fn stat(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
     let sees_alike = path.given.is_empty() || !supervisor.tasks.process_of(tid).has_own_view;
     match path.metadata() {
         Ok(file) if sees_alike => {
-            let status = supervisor.status_of(&file, || path.file_name());
+            let status = supervisor.status_at(&path, &file);
             report(supervisor, status).map(Return)
         }
         Err(error) if error.kind() == ErrorKind::NotFound && sees_alike && !path.is_translated => Ok(PassThrough),
         file => on_success(supervisor.with_host_path(tid, syscall, arg, &path)?, move |supervisor, _| {
             let Ok(file) = file else { return Ok(0) };
-            let status = supervisor.status_of(&file, || path.file_name());
+            let status = supervisor.status_at(&path, &file);
             report(supervisor, status)
         }),
     }
@@ -212,16 +215,32 @@ pub fn read_xattr(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) ->
 }
 
 impl Supervisor {
-    /// Returns the status of a file of the host. `name` is its last component.
+    fn status_at(&mut self, path: &HostPath, file: &Metadata) -> FileStatus {
+        let sparse_bytes = sparse_bytes(&path.for_supervisor, file);
+        FileStatus { sparse_bytes, ..self.status_of(file, || path.file_name()) }
+    }
+
+    /// Returns the status of a file of the host, as if it had no holes. `name` is its last component.
     pub fn status_of(&mut self, file: &Metadata, name: impl FnOnce() -> String) -> FileStatus {
         if let Some(substitute) = self.substitutes.find(file) {
             return self.status_of_virtual(&substitute.file);
         }
+        // The times depend on the name under which the file gets its number.
+        let (number, owner) = (self.number_of(file, name), [file.uid(), file.gid()]);
         let (times, mount) = (self.read_file_times(file), self.inodes.mounts.of_device(file.dev()));
         // What a directory reports depends on the file system. One link means that the count is unknown.
         let (size, links) = if file.is_dir() { (PAGE_BYTES, file.nlink().min(1)) } else { (file.size(), file.nlink()) };
-        let (number, owner) = (self.number_of(file, name), [file.uid(), file.gid()]);
-        FileStatus { mount, number, mode: file.mode(), links, owner, rdev: file.rdev(), size, times }
+        FileStatus {
+            mount,
+            number,
+            mode: file.mode(),
+            links,
+            owner,
+            rdev: file.rdev(),
+            size,
+            sparse_bytes: None,
+            times,
+        }
     }
 
     pub fn number_of(&mut self, file: &Metadata, name: impl FnOnce() -> String) -> u64 {
@@ -257,7 +276,10 @@ impl Supervisor {
             _ => 0,
         };
         let (owner, times) = (self.owner_of_virtual(&file.path), FileTimes::all(self.boot_date().cast_signed()));
-        FileStatus { mount, number: number_of_name(&file.path), mode, links: 1, owner, rdev, size: size as u64, times }
+        // The file of a namespace is named after its inode number, which is the same for all processes.
+        let of_namespace = || file.path.strip_suffix(']')?.rsplit_once(":[")?.1.parse().ok();
+        let number = of_namespace().unwrap_or_else(|| number_of_name(&file.path));
+        FileStatus { mount, number, mode, links: 1, owner, rdev, size: size as u64, sparse_bytes: None, times }
     }
 
     /// Tools such as `ps` take the owner of `/proc/PID` for the user of the process.

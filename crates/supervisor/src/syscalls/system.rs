@@ -12,6 +12,7 @@ use crate::machine::{FREE_MEMORY_BYTES, KERNEL_RELEASE, KERNEL_VERSION, MEMORY_B
 use crate::random_device;
 use crate::registers::Registers;
 use crate::state::Supervisor;
+use crate::syscalls::file_changes::map_for_writing;
 use crate::time::{CLOCK_TICK, ClockId, SECOND};
 
 pub fn uname(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
@@ -119,10 +120,13 @@ pub fn priority(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> H
 
 /// `mmap` of code or of huge pages. The machine has none of the latter.
 pub fn mmap(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    if syscall.args()[3] as i32 & libc::MAP_HUGETLB != 0 {
-        return Err(Errno::NOMEM);
+    let [_, _, protection, flags, ..] = syscall.args().map(|arg| arg as i32);
+    let is_shared_file = flags & (libc::MAP_SHARED | libc::MAP_ANONYMOUS) == libc::MAP_SHARED;
+    match flags & libc::MAP_HUGETLB {
+        0 if is_shared_file && protection & libc::PROT_WRITE != 0 => map_for_writing(supervisor, tid, syscall),
+        0 => random_device::map_code(supervisor, tid, syscall),
+        _ => Err(Errno::NOMEM),
     }
-    random_device::map_code(supervisor, tid, syscall)
 }
 
 /// The advice that only some kernels know. Huge pages change nothing that a program can see.

@@ -67,6 +67,12 @@ const IOCTL_RULES: &[&[Test]] = &[
 ];
 
 #[rustfmt::skip]
+const MMAP_RULES: &[&[Test]] = &[
+    &[has_any(2, PROT_EXEC)], &[has_any(3, MAP_HUGETLB)],
+    &[has_any(2, PROT_WRITE), Test { mask: (MAP_SHARED | MAP_ANONYMOUS) as u32, ..is(3, MAP_SHARED) }],
+];
+
+#[rustfmt::skip]
 const PRCTL_RULES: &[&[Test]] =
     &[&[is(0, PR_SET_PDEATHSIG)], &[is(0, PR_SET_PTRACER)], &[is(0, PR_SET_TSC)], &[is(0, PR_GET_TSC)]];
 
@@ -127,7 +133,8 @@ pub const TABLE: &[(&[i64], Class)] = &[
     (&[SYS_flock], stop(blocking::flock)),
     (&[SYS_wait4], stop(blocking::wait4)),
     (&[SYS_waitid], stop(blocking::waitid)),
-    (&[SYS_epoll_create, SYS_epoll_create1, SYS_epoll_ctl, SYS_restart_syscall], Pass),
+    (&[SYS_epoll_ctl], Class::Emulate { trap: Trap::If(&[&[is(1, EPOLL_CTL_ADD)]]), handler: fcntl::epoll_add, cost: FILE_STOP_COST }),
+    (&[SYS_epoll_create, SYS_epoll_create1, SYS_restart_syscall], Pass),
 
     // Fds.
     (&[SYS_close, SYS_close_range, SYS_dup2, SYS_dup3], file_stop(fcntl::close)),
@@ -175,10 +182,10 @@ pub const TABLE: &[(&[i64], Class)] = &[
     (&[SYS_shmdt, SYS_mq_open, SYS_mq_unlink, SYS_mq_getsetattr], Pass),
 
     // Memory. The machine has no swap, so locking changes nothing.
-    (&[SYS_mmap], stop_if(&[&[has_any(2, PROT_EXEC)], &[has_any(3, MAP_HUGETLB)]], system::mmap)),
+    (&[SYS_mmap], stop_if(MMAP_RULES, system::mmap)),
     (&[SYS_madvise], stop_if(&[&[is(2, MADV_HUGEPAGE)], &[has_any(2, !0xf), is_not(2, MADV_DONTDUMP), is_not(2, MADV_DODUMP)]], system::madvise)),
     (&[SYS_mincore], stop(system::mincore)),
-    (&[SYS_msync], Class::Emulate { trap: Trap::If(&[&[has_any(2, MS_SYNC)]]), handler: file_changes::msync, cost: FILE_STOP_COST }),
+    (&[SYS_msync], file_stop(file_changes::msync)),
     (&[SYS_membarrier], stop_if(&[&[is(0, 0)]], system::membarrier)),
     (&[SYS_mlock, SYS_mlock2, SYS_munlock, SYS_mlockall, SYS_munlockall], Skip),
     (&[SYS_brk, SYS_munmap, SYS_mremap, SYS_mprotect, SYS_remap_file_pages], Pass),

@@ -1,21 +1,22 @@
 //! `AF_UNIX` sockets. They are the kernel's, apart from the pids in credentials, and from abstract names.
 //!
 //! Abstract names belong to the host's network namespace. Those of stream sockets get a prefix, so that
-//! nodes do not collide with each other or with the host. Deliberately missing: that for datagrams, and
-//! for the address that `accept` returns.
+//! nodes do not collide with each other or with the host. Deliberately missing: that for datagram
+//! sockets, for the names that `SO_PASSCRED` binds implicitly, and for the addresses from `recvmmsg`.
 
 use nix::libc;
 use rustix::fs::OFlags;
 use rustix::io::Errno;
-use rustix::net::SocketType;
 use rustix::net::sockopt::{Timeout, socket_passcred, socket_type};
+use rustix::net::{SocketAddrAny, SocketAddrUnix, SocketType, getpeername, getsockname};
 
-use crate::abi::{Address, Cmsghdr, Msghdr};
-use crate::action::SyscallAction::{Block, PassThrough};
+use crate::abi::{Address, Cmsghdr, Msghdr, NULL, field_address};
+use crate::action::SyscallAction::{Block, PassThrough, Return};
 use crate::action::{Handled, execute, on_success};
 use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::{Fd, Tid, VirtualPid};
 use crate::machine::paths::{LastLink, PathTarget};
+use crate::memory::UserMemory;
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
 use crate::syscalls::transfer::{CredentialsPatch, Nonblocking};
@@ -35,7 +36,7 @@ pub fn dispatch(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> H
         libc::SYS_bind => bind(supervisor, tid, syscall, &file),
         libc::SYS_connect => connect(supervisor, tid, syscall, &file),
         libc::SYS_getsockname | libc::SYS_getpeername if supervisor.network.is_some() => {
-            get_name(supervisor, tid, syscall)
+            get_name(supervisor, tid, syscall, &file)
         }
         libc::SYS_getsockopt if (level as i32, name as i32) == (libc::SOL_SOCKET, libc::SO_PEERCRED) => {
             on_success(*syscall, move |supervisor, result| match supervisor.memory(tid).read::<u32>(length)? as usize {
@@ -55,8 +56,8 @@ fn read_name(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Option<V
 }
 
 /// Returns what the abstract names of this node begin with. Its length is the same on every host.
-fn private_prefix() -> Vec<u8> {
-    [&FAMILY[..], &[0], &std::process::id().to_le_bytes()].concat()
+fn private_prefix() -> [u8; 4] {
+    std::process::id().to_le_bytes()
 }
 
 fn with_private_name(
@@ -69,7 +70,7 @@ fn with_private_name(
     let is_stream = || file.dup.as_ref().is_some_and(|dup| socket_type(dup) != Ok(SocketType::DGRAM));
     let [0, name @ ..] = name else { return *syscall };
     // A name of the maximum length is mostly padding.
-    let mut address = [&private_prefix(), name].concat();
+    let mut address = [&FAMILY[..], &[0], &private_prefix(), name].concat();
     let is_too_long = address.get(MAX_ADDRESS_BYTES..).is_some_and(|excess| excess.iter().any(|byte| *byte != 0));
     if supervisor.network.is_none() || is_too_long || !is_stream() {
         return *syscall;
@@ -80,6 +81,12 @@ fn with_private_name(
 
 fn bind(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: &Descriptor) -> Handled {
     let Some(name) = read_name(supervisor, tid, syscall) else { return Ok(PassThrough) };
+    // Without a name, the kernel would bind five random hex digits.
+    let is_unnamed = || file.dup.as_ref().and_then(|dup| listed_name(getsockname(dup).ok()?)).is_none();
+    let name = match name.is_empty() && is_unnamed() {
+        true => format!("\0{:05x}", supervisor.number_of_socket(file.inode) & 0xf_ffff).into_bytes(),
+        false => name,
+    };
     let path: Vec<_> = name.iter().copied().take_while(|byte| *byte != 0).collect();
     on_success(with_private_name(supervisor, tid, syscall, file, &name), move |supervisor, result| {
         if !path.is_empty()
@@ -107,33 +114,98 @@ fn connect(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: &De
     })
 }
 
-/// `getsockname` and `getpeername`. The kernel writes to the scratch area, so that a short buffer gets
-/// the start of the program's name.
-fn get_name(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+/// `getsockname` and `getpeername`.
+fn get_name(supervisor: &Supervisor, tid: Tid, syscall: &Registers, file: &Descriptor) -> Handled {
     let [_, address, length, ..] = syscall.args();
-    let real_length = supervisor.write_scratch(tid, &(MAX_ADDRESS_BYTES as u32 + 1).to_le_bytes());
-    let real_address = real_length + size_of::<u64>() as u64;
-    on_success(syscall.with_arg(1, real_address).with_arg(2, real_length), move |supervisor, result| {
-        let memory = supervisor.memory(tid);
-        let real = memory.read_bytes(real_address, memory.read::<u32>(real_length)? as usize)?;
-        let shown = real.strip_prefix(&private_prefix()[..]).map(|name| [&FAMILY[..], &[0], name].concat());
-        supervisor.move_addr_to_user(tid, address, length, &shown.unwrap_or(real)).map(|()| result)
+    let real = match syscall.number() {
+        libc::SYS_getsockname => file.dup.as_ref().and_then(|dup| getsockname(dup).ok()),
+        _ => peer_of(file),
+    };
+    let Some(shown) = real.and_then(without_prefix) else { return Ok(PassThrough) };
+    supervisor.move_addr_to_user(tid, address, length, &shown).map(|()| Return(0))
+}
+
+fn peer_of(file: &Descriptor) -> Option<SocketAddrAny> {
+    getpeername(file.dup.as_ref()?).ok()?
+}
+
+/// `rustix` takes an unnamed address for an abstract one, and panics at a path that fills all of `sun_path`.
+fn as_named(real: SocketAddrAny) -> Option<SocketAddrUnix> {
+    let has_name = (FAMILY.len() + 1..=MAX_ADDRESS_BYTES).contains(&(real.addr_len() as usize));
+    has_name.then(|| real.try_into())?.ok()
+}
+
+/// Returns the `sockaddr_un` that the program has given, if the real one has the node's prefix.
+fn without_prefix(real: SocketAddrAny) -> Option<Vec<u8>> {
+    let real = as_named(real)?;
+    Some([&FAMILY[..], &[0], real.abstract_name()?.strip_prefix(&private_prefix())?].concat())
+}
+
+/// Returns the name of a socket as `/proc/net/unix` has it, with `@` for each NUL.
+pub fn listed_name(real: SocketAddrAny) -> Option<String> {
+    let real = as_named(real)?;
+    let name = match real.abstract_name() {
+        Some(name) => [&[0], name.strip_prefix(&private_prefix()).unwrap_or(name)].concat(),
+        None => real.path_bytes()?.to_vec(),
+    };
+    Some(String::from_utf8_lossy(&name).replace('\0', "@"))
+}
+
+/// A read or accept that will not block.
+pub fn receive(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let Ok(file) = supervisor.descriptor(tid, syscall.fd()) else { return Ok(PassThrough) };
+    let has_credentials = || file.dup.as_ref().is_some_and(|dup| socket_passcred(dup) == Ok(true));
+    let message = (syscall.number() == libc::SYS_recvmsg && has_credentials()).then_some(syscall.args()[1]);
+    let is_accept = [libc::SYS_accept, libc::SYS_accept4].contains(&syscall.number());
+    let buffer = AddressBuffer::of(supervisor, tid, syscall)
+        .filter(|_| is_accept || peer_of(&file).and_then(without_prefix).is_some());
+    if message.is_none() && buffer.is_none() {
+        return Ok(PassThrough);
+    }
+    on_success(*syscall, move |supervisor, result| {
+        if let Some(pid) = message.and_then(|message| supervisor.find_credentials(tid, message)) {
+            supervisor.translate_id_at(tid, pid)?;
+        }
+        let connection = if is_accept { supervisor.descriptor(tid, Fd(result as i32))? } else { file };
+        match buffer.zip(peer_of(&connection).and_then(without_prefix)) {
+            Some((buffer, shown)) => buffer.overwrite(supervisor.memory(tid), &shown).map(|()| result),
+            None => Ok(result),
+        }
     })
 }
 
-pub fn receive(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let has_credentials =
-        || Some(socket_passcred(supervisor.descriptor(tid, syscall.fd()).ok()?.dup.as_ref()?) == Ok(true));
-    if syscall.number() != libc::SYS_recvmsg || has_credentials() != Some(true) {
-        return Ok(PassThrough);
+/// Where a read or accept reports the address of the peer.
+struct AddressBuffer {
+    address: Address,
+    length: Address,
+    /// What `length` pointed to before the syscall.
+    room: usize,
+}
+
+impl AddressBuffer {
+    /// Returns `None` if the program wants no address, or if its names have no prefix.
+    fn of(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Option<Self> {
+        supervisor.network.as_ref()?;
+        let (memory, [_, second, third, _, fifth, sixth]) = (supervisor.memory(tid), syscall.args());
+        let (address, length) = match syscall.number() {
+            libc::SYS_accept | libc::SYS_accept4 => (second, third),
+            libc::SYS_recvfrom => (fifth, sixth),
+            libc::SYS_recvmsg => {
+                (memory.read::<Msghdr>(second).ok()?.msg_name, field_address!(second, Msghdr, msg_namelen))
+            }
+            _ => return None,
+        };
+        let room = (address != NULL).then(|| memory.read::<u32>(length))?.ok()? as usize;
+        Some(Self { address, length, room })
     }
-    let message = syscall.args()[1];
-    on_success(*syscall, move |supervisor, result| {
-        supervisor
-            .find_credentials(tid, message)
-            .map_or(Ok(()), |pid| supervisor.translate_id_at(tid, pid))
-            .map(|()| result)
-    })
+
+    /// Replaces the address that the kernel has reported, if any, by a shorter one.
+    fn overwrite(&self, memory: UserMemory<'_>, shown: &[u8]) -> Result<(), Errno> {
+        let (real_length, mut bytes) = (memory.read::<u32>(self.length)? as usize, shown.to_vec());
+        bytes.resize(real_length.min(self.room), 0);
+        memory.write_bytes(self.address, &bytes)?;
+        memory.write(self.length, &(shown.len().min(real_length) as u32))
+    }
 }
 
 impl Supervisor {
