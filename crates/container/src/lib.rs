@@ -5,6 +5,7 @@
 //!   these processes. `command.rs` builds the command lines of guards and nodes.
 //! - `namespaces.rs` gives a program a network namespace, `private_folders.rs` gives it a private `/tmp`, and `relay.rs`
 //!   forwards connections out of that namespace.
+//! - `node_user.rs` runs a program as the same user on every host.
 //! - `capabilities.rs` drops capabilities and `socket_filter.rs` blocks socket families that would let a program reach
 //!   the host. `host_errors.rs` explains why the host could not isolate it.
 //! - `sandbox` runs an untrusted program, for `master grade`.
@@ -18,6 +19,7 @@ mod guard;
 mod host_errors;
 mod name_server;
 mod namespaces;
+mod node_user;
 mod private_folders;
 mod process_tree;
 mod relay;
@@ -34,6 +36,7 @@ pub use name_server::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, answer_packet};
 pub use namespaces::{
     NetworkPlace, REFUSED, WENT_INTO_BACKGROUND, enter_private_folders, run_first_process, run_in_namespaces,
 };
+pub use node_user::NodeUser;
 pub use private_folders::{FOLDER_OF_NODES, PRIVATE_DIRECTORIES, PROJECT_FOLDER, SharedFolders};
 pub use process_tree::{Orphans, follow_parent};
 pub use relay::{RelayRoute, relay};

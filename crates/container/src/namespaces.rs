@@ -39,6 +39,7 @@ use crate::command::own_command;
 use crate::descriptors::{receive_descriptors, send_descriptors};
 use crate::guard::not_started;
 use crate::host_errors::{is_refusal, refusal, while_trying};
+use crate::node_user::NodeUser;
 use crate::private_folders::{SharedFolders, mount_private_folders};
 use crate::relay::{RelayHandle, RelayRoute};
 use crate::socket_filter::restrict_socket_families;
@@ -127,7 +128,7 @@ fn make_namespaces(place: &NetworkPlace, kept: Option<OwnedFd>) -> io::Result<(S
     }
     mount_bind(&place.hosts, "/etc/hosts")
         .map_err(|error| while_trying("mount a file over /etc/hosts")(error.into()))?;
-    let directories = mount_private_folders(kept, &SharedFolders { in_place: place.shared.clone(), nodes: None })
+    let directories = mount_private_folders(kept, &SharedFolders { in_place: place.shared.clone(), nodes: None }, None)
         .map_err(while_trying("mount private directories"))?;
     for name in ["resolv.conf", "nsswitch.conf", "gai.conf"] {
         cover(&Path::new("/etc").join(name), &place.hosts.with_file_name(name))
@@ -171,13 +172,7 @@ pub(super) fn enter_new_namespaces(mut kinds: CloneFlags) -> io::Result<()> {
     if !is_root {
         kinds |= CloneFlags::CLONE_NEWUSER;
     }
-    unshare(kinds).map_err(|error| match error {
-        // Here this error is not about a disk.
-        Errno::ENOSPC => {
-            refusal("the kernel refused to create namespaces: a limit in /proc/sys/user was reached".to_owned())
-        }
-        error => while_trying("create namespaces")(error.into()),
-    })?;
+    create_namespaces(kinds)?;
     if !is_root {
         keep_ids(user, group)?;
     }
@@ -186,16 +181,39 @@ pub(super) fn enter_new_namespaces(mut kinds: CloneFlags) -> io::Result<()> {
     mount_change("/", private).map_err(|error| while_trying("make the mounts private")(error.into()))
 }
 
+/// Makes this process the user. It may have a single thread only, and can no longer mount afterwards.
+fn become_user(user: &NodeUser) -> io::Result<()> {
+    let outside = [geteuid().as_raw(), getegid().as_raw()];
+    create_namespaces(CloneFlags::CLONE_NEWUSER)?;
+    map_ids([user.id(); 2], outside)?;
+    limit_bounding_set(SERVER_CAPABILITIES)
+}
+
+fn create_namespaces(kinds: CloneFlags) -> io::Result<()> {
+    unshare(kinds).map_err(|error| match error {
+        // Here this error is not about a disk.
+        Errno::ENOSPC => {
+            refusal("the kernel refused to create namespaces: a limit in /proc/sys/user was reached".to_owned())
+        }
+        error => while_trying("create namespaces")(error.into()),
+    })
+}
+
 /// Maps the user and the group that this process had outside of its new user namespace to themselves.
 pub(super) fn keep_ids(user: u32, group: u32) -> io::Result<()> {
+    map_ids([user, group], [user, group])
+}
+
+/// Gives this process a uid and a gid in its new user namespace, in place of those that it had outside.
+fn map_ids([user, group]: [u32; 2], [outer_user, outer_group]: [u32; 2]) -> io::Result<()> {
     let map = |file: &str, text: String| fs::write(file, text).map_err(while_trying("create a user namespace"));
     // The kernel accepts the map of groups only after `setgroups` is denied.
     map("/proc/self/setgroups", "deny".to_owned())?;
-    map("/proc/self/uid_map", format!("{user} {user} 1"))?;
-    map("/proc/self/gid_map", format!("{group} {group} 1"))
+    map("/proc/self/uid_map", format!("{user} {outer_user} 1"))?;
+    map("/proc/self/gid_map", format!("{group} {outer_group} 1"))
 }
 
-/// Gives this process, and all that it starts, the host name, the private folders and the System V memory of a node.
+/// Gives this process, and all that it starts, the host name, the private folders, the System V memory and the `user` of a node.
 /// Its network is that of this machine: in virtual time a supervisor answers the calls about sockets.
 ///
 /// Standard input is a socket to the master. The master has sent one byte, and with it the private `/tmp` from the node's
@@ -207,7 +225,7 @@ pub(super) fn keep_ids(user: u32, group: u32) -> io::Result<()> {
 ///
 /// # Errors
 /// The master is gone.
-pub fn enter_private_folders(name: &str, shared: &SharedFolders) -> io::Result<bool> {
+pub fn enter_private_folders(name: &str, shared: &SharedFolders, user: Option<&NodeUser>) -> io::Result<bool> {
     let mut master = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     let (_, mut files) = receive_descriptors(&master, &mut [0])?;
     dup2_stdin(files.pop().ok_or_else(|| io::Error::other("`master` did not send a pipe"))?)?;
@@ -217,7 +235,10 @@ pub fn enter_private_folders(name: &str, shared: &SharedFolders) -> io::Result<b
             // The new user namespace has filled the bounding set, which an ordinary user cannot change after `exec`.
             limit_bounding_set(SERVER_CAPABILITIES)?;
         }
-        mount_private_folders(files.pop(), shared).map_err(while_trying("mount private directories"))
+        let directories =
+            mount_private_folders(files.pop(), shared, user).map_err(while_trying("mount private directories"))?;
+        user.map_or(Ok(()), become_user)?;
+        Ok(directories)
     });
     match &entered {
         Ok(directories) => send_descriptors(&master, &directories.each_ref().map(AsFd::as_fd), b"-")?,

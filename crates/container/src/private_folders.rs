@@ -18,6 +18,8 @@ use std::{env, fs, io};
 use rustix::fs::CWD;
 use rustix::mount::{MountFlags, MoveMountFlags, OpenTreeFlags, mount, move_mount, open_tree};
 
+use crate::node_user::{HOME_FOLDER, NodeUser};
+
 /// Where a node finds the folders of this machine that the private ones cover.
 const MACHINE: &str = "/run/splitbrain";
 
@@ -27,6 +29,9 @@ pub const FOLDER_OF_NODES: &str = "/run/splitbrain/nodes";
 
 /// Where a node in virtual time also finds the master's working directory, whose own path differs between checkouts.
 pub const PROJECT_FOLDER: &str = "/run/splitbrain/project";
+
+/// Where the files of the home are in the private `/tmp`, with which they outlive the program.
+const HOME_IN_TMP: &str = ".splitbrain-home";
 
 /// The directories of which each node has its own.
 pub const PRIVATE_DIRECTORIES: [&str; 3] = ["/tmp", "/dev/shm", "/run"];
@@ -42,7 +47,11 @@ pub struct SharedFolders {
 
 /// Mounts private folders in this mount namespace. `kept` is the `/tmp` of the node's last start. Returns the
 /// [`PRIVATE_DIRECTORIES`], of which the first can be mounted again at the next start.
-pub(super) fn mount_private_folders(kept: Option<OwnedFd>, shared: &SharedFolders) -> io::Result<[OwnedFd; 3]> {
+pub(super) fn mount_private_folders(
+    kept: Option<OwnedFd>,
+    shared: &SharedFolders,
+    user: Option<&NodeUser>,
+) -> io::Result<[OwnedFd; 3]> {
     let here = env::current_dir();
     let nodes = shared.nodes.as_ref().map(|nodes| copy_mount(nodes, OpenTreeFlags::AT_RECURSIVE)).transpose()?;
     // A working directory that this user cannot enter has no second path.
@@ -50,13 +59,18 @@ pub(super) fn mount_private_folders(kept: Option<OwnedFd>, shared: &SharedFolder
     let shared = &shared.in_place;
     let [temporary, memory] = ["/tmp", "/dev/shm"].map(CoveredFolder::new);
     let (temporary, memory) = (temporary?, memory?);
-    mount_run_folder()?;
+    mount_run_folder(user)?;
     let is_first_start = kept.is_none();
     match kept {
         Some(kept) => attach(&kept, &temporary.path)?,
         None => mount_in_memory(&temporary.path, c"mode=1777")?,
     }
     let kept = copy_mount(&temporary.path, OpenTreeFlags::empty())?;
+    if user.is_some() {
+        let home = temporary.path.join(HOME_IN_TMP);
+        [&home, Path::new(HOME_FOLDER)].into_iter().try_for_each(fs::create_dir_all)?;
+        attach(&copy_mount(&home, OpenTreeFlags::empty())?, Path::new(HOME_FOLDER))?;
+    }
     mount_in_memory(&memory.path, c"mode=1777")?;
     let directories = [kept, File::open(&memory.path)?.into(), File::open("/run")?.into()];
     // A link that the program has removed since its first start stays removed.
@@ -133,7 +147,7 @@ impl CoveredFolder {
 }
 
 /// Mounts an empty `/run`, with the folders and links that this machine has there.
-fn mount_run_folder() -> io::Result<()> {
+fn mount_run_folder(user: Option<&NodeUser>) -> io::Result<()> {
     let run = fs::canonicalize("/run")?;
     let device = fs::metadata(&run)?.dev();
     let mut found = Vec::new();
@@ -159,8 +173,10 @@ fn mount_run_folder() -> io::Result<()> {
     }
     // Permissions are set last, because nothing can be created in a folder that is read-only.
     for (_, metadata, path) in found.iter().filter(|(_, metadata, _)| metadata.is_dir()) {
-        // An ordinary user cannot give folders away, and owns all of them.
-        let _ = chown(path, Some(metadata.uid()), Some(metadata.gid()));
+        // An ordinary user cannot give folders away, and owns all of them. So does the only user of a node.
+        if user.is_none() {
+            let _ = chown(path, Some(metadata.uid()), Some(metadata.gid()));
+        }
         fs::set_permissions(path, Permissions::from_mode(metadata.mode()))?;
     }
     Ok(())

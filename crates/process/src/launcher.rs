@@ -13,7 +13,7 @@ use std::sync::Once;
 
 use nix::unistd::{Pid, gettid};
 use splitbrain_container::{
-    FOLDER_OF_NODES, Guarded, SMALL_ALLOCATOR, node_command, receive_descriptors, send_descriptors,
+    FOLDER_OF_NODES, Guarded, NodeUser, SMALL_ALLOCATOR, node_command, receive_descriptors, send_descriptors,
 };
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_host::fixed_modes;
@@ -61,6 +61,10 @@ pub(super) struct PrivateFolders<'a> {
     pub nodes: PathBuf,
     /// The `/tmp` of the node's last start.
     pub kept_tmp: Option<&'a OwnedFd>,
+    /// The user that the script has named.
+    pub user: Option<NodeUser>,
+    /// The option of `run` that cannot work without private folders.
+    pub needed_by: Option<&'static str>,
 }
 
 impl PrivateFolders<'_> {
@@ -123,7 +127,7 @@ impl Launcher {
     /// Without `folders`, or if the kernel refuses them, the node has the folders of this machine.
     ///
     /// # Errors
-    /// See [`Launcher::start`].
+    /// See [`Launcher::start`]. The kernel may also refuse folders that an option needs.
     pub fn start_with_network(
         &self,
         place: &[String],
@@ -142,9 +146,15 @@ impl Launcher {
             for folder in &folders.shared {
                 command.arg("--shared").arg(folder);
             }
+            if let Some(user) = &folders.user {
+                command.arg("--user").arg(&user.name).envs(user.variables());
+                for variable in PLACES_OF_USER {
+                    command.env_remove(variable);
+                }
+            }
             command.arg("--").args(guarded.iter().map(|word| folders.renamed(word)));
             command.envs(variables.iter().map(|(name, value)| (name, folders.renamed(value.as_ref()))));
-            if let Some((pipes, directories)) = self.spawn_with_folders(command, folders.kept_tmp)? {
+            if let Some((pipes, directories)) = self.spawn_with_folders(command, &folders)? {
                 return Ok((pipes, Some(directories)));
             }
         }
@@ -154,14 +164,14 @@ impl Launcher {
     }
 
     /// Starts a guard that [enters private folders](splitbrain_container::enter_private_folders), and returns it with them.
-    /// Returns `None` if the kernel refuses them.
+    /// Returns `None` if the kernel refuses them, and no option needs them.
     fn spawn_with_folders(
         &self,
         command: Command,
-        kept_tmp: Option<&OwnedFd>,
+        folders: &PrivateFolders<'_>,
     ) -> Result<Option<(NodePipes, [OwnedFd; 3])>, SystemError> {
         let log_length = self.log_length();
-        let (child, socket) = spawn_with_socket(command, kept_tmp).map_err(self.not_started())?;
+        let (child, socket) = spawn_with_socket(command, folders.kept_tmp).map_err(self.not_started())?;
         // This comes before the wait, so that an interruption or an early return ends the guard.
         let pipes = self.take_over(child, NodeProcess::Guard, log_length)?;
         let mut reason = [0; MAX_REASON_BYTES];
@@ -170,7 +180,11 @@ impl Launcher {
             return Err(self.not_started()(io::Error::other("it has exited")));
         }
         if files.is_empty() {
-            warn_of_common_folders(&String::from_utf8_lossy(&reason[..length]));
+            let reason = String::from_utf8_lossy(&reason[..length]);
+            match folders.needed_by {
+                Some(option) => return Err(unusable_option(option, &reason)),
+                None => warn_of_common_folders(&reason),
+            }
         }
         Ok(files.try_into().ok().map(|directories| (pipes, directories)))
     }
@@ -322,6 +336,11 @@ fn spawn_with_socket(mut command: Command, kept_tmp: Option<&OwnedFd>) -> io::Re
     Ok((child, socket))
 }
 
+/// Returns the error for an option of `run` that cannot work in this run.
+pub(super) fn unusable_option(option: &str, reason: &str) -> SystemError {
+    SystemError { attempt: format!("apply the `run` option `{option}`"), source: io::Error::other(reason.to_owned()) }
+}
+
 /// Tells the user, once for all runs, that nodes have no private folders. This is no warning of the script: the same run on
 /// another machine has the same transcript.
 fn warn_of_common_folders(reason: &str) {
@@ -360,6 +379,9 @@ const PLACES: [&str; 22] = [
     "RUSTUP_HOME",
     "RUSTUP_TOOLCHAIN",
 ];
+
+/// The `PLACES` that a [`NodeUser`] does not inherit. Their defaults are its own `/tmp` and home.
+const PLACES_OF_USER: [&str; 4] = ["TMPDIR", "XDG_CACHE_HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME"];
 
 /// Gives a command an environment that is equal on every machine, apart from `PLACES`.
 pub fn fix_environment(command: &mut Command) {

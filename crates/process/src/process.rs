@@ -14,7 +14,7 @@ use std::process::Output;
 use std::rc::Rc;
 use std::time::Duration;
 
-use splitbrain_container::{FOLDER_OF_NODES, node_command};
+use splitbrain_container::{FOLDER_OF_NODES, NodeUser, node_command};
 use splitbrain_core::addresses::address_of;
 use splitbrain_core::base::{NodeKind, NodeName, SystemError};
 use splitbrain_core::gateway::{Access, ClientCommands};
@@ -27,7 +27,7 @@ use splitbrain_sim::cluster::{
 
 use crate::file_times::FileTimesJournal;
 use crate::idle::IdleNodes;
-use crate::launcher::{Confinement, Launcher, PrivateFolders, fix_environment};
+use crate::launcher::{Confinement, Launcher, PrivateFolders, fix_environment, unusable_option};
 use crate::listener::listener_below;
 use crate::moved_files::{NodeDirectories, SAVED_FILES, UserFiles};
 use crate::networked::{HostsFile, NetworkedHost, StartedNode, SteppedHost};
@@ -40,7 +40,7 @@ use crate::starting;
 use crate::timekeeping::{ProgramTimekeeping, TimeMode, Timekeeping};
 use crate::watchdog::Watchdog;
 
-/// As the `folder` of a program: the master's working directory, in virtual time under a path that is the same everywhere.
+/// As the `folder` of a program: the master's working directory, under a path that is the same everywhere.
 const PROJECT: &str = "{project}";
 
 /// Starts nodes as processes.
@@ -394,12 +394,21 @@ impl Processes {
     /// clock than that of the machine.
     ///
     /// # Errors
-    /// The user wants virtual time, and this machine has none for such programs.
+    /// The user wants virtual time, and this machine has none for such programs. Or an option cannot work in this run.
     fn runs_in_steps(&mut self, program: &NetworkedProgram) -> Result<bool, SystemError> {
         let mode = self.timekeeping.mode;
         let may_be = mode == TimeMode::Virtual || mode == TimeMode::Auto && program.outside.is_empty();
+        let option = option_that_hides_host(program);
+        if let Some(option) = option.filter(|_| self.confinement.is_some()) {
+            return Err(unusable_option(option, "`master grade` chooses the user and the directory of its sandboxes"));
+        }
+        let in_real_time = |why: &str| match option {
+            Some(option) => Err(unusable_option(option, &format!("it needs virtual time, but {why}"))),
+            None => Ok(false),
+        };
         if !may_be {
-            return Ok(false);
+            let has_outside = mode == TimeMode::Auto;
+            return in_real_time(if has_outside { "`outside` selects real time" } else { "this run uses real time" });
         }
         let executable = &self.executable;
         let refusal = self.refusal_of_steps.get_or_init(|| {
@@ -416,7 +425,8 @@ impl Processes {
                 let attempt = "run a TCP or UDP program in virtual time".to_owned();
                 Err(SystemError { attempt, source: io::Error::other(reason.clone()) })
             }
-            refusal => Ok(refusal.is_none()),
+            Some(reason) => in_real_time(&format!("this host does not support that: {reason}")),
+            None => Ok(true),
         }
     }
 
@@ -447,7 +457,11 @@ impl Processes {
             "--commands".to_owned(),
             commands.display().to_string(),
         ];
-        place.extend((program.folder.as_deref() == Some(PROJECT)).then(|| "--in-project".to_owned()));
+        place.extend(program.user.iter().flat_map(|user| ["--user".to_owned(), user.clone()]));
+        if program.folder.as_deref() == Some(PROJECT) {
+            fs::read_dir(".").map_err(SystemError::while_trying(|| "open the working directory".to_owned()))?;
+            place.push("--in-project".to_owned());
+        }
         let mut signs = ReadinessSigns::default();
         if name.is_server() {
             words.extend(program.words.iter().map(fill_in));
@@ -480,8 +494,14 @@ impl Processes {
         let folder = program.folder.as_ref().filter(|_| name.is_server()).map(fill_in);
         let (shared, kept_tmp) =
             (self.shared_folders(folder.as_deref()), self.directories.get(&name).and_then(NodeDirectories::tmp));
-        let folders =
-            (!self.refuses_folders).then(|| PrivateFolders { shared, nodes: self.absolute_nodes(), kept_tmp });
+        let (user, needed_by) = (program.user.clone().map(|name| NodeUser { name }), option_that_hides_host(program));
+        let folders = (!self.refuses_folders || needed_by.is_some()).then(|| PrivateFolders {
+            shared,
+            nodes: self.absolute_nodes(),
+            kept_tmp,
+            user,
+            needed_by,
+        });
         let (pipes, directories) = launcher.start_with_network(&place, &variables, &words, folders)?;
         self.refuses_folders = directories.is_none();
         self.renames_nodes |= directories.is_some();
@@ -531,7 +551,7 @@ impl Processes {
         command.env(DATA_FOLDER, &data).arg0(name.to_string()).arg("guard-with-network");
         command.arg("--name").arg(name.to_string()).arg("--address").arg(address_of(name).to_string());
         command.arg("--hosts").arg(&self.hosts.path);
-        let folder = program.folder.as_ref().filter(|folder| name.is_server() && *folder != PROJECT);
+        let folder = program.folder.as_ref().filter(|_| name.is_server());
         let folder = folder.map(|folder| Spawner::fill_in(self, folder, name));
         if let Some(folder) = &folder {
             let attempt = || format!("open `{folder}`, the working directory of {name}");
@@ -552,6 +572,12 @@ impl Processes {
         }
         StartedNode::start(name, &mut command, log, self.directories.get(&name).and_then(NodeDirectories::tmp))
     }
+}
+
+/// Returns an option of the program that needs a supervisor and private folders.
+fn option_that_hides_host(program: &NetworkedProgram) -> Option<&'static str> {
+    let project = (program.folder.as_deref() == Some(PROJECT)).then_some("folder={project}");
+    program.user.as_ref().map(|_| "user").or(project)
 }
 
 fn make_folder(path: &Path) -> Result<(), SystemError> {

@@ -3,7 +3,7 @@
 name=$1 data=$2
 
 cp -f ejabberd.yml "$data" || exit
-export HOME="$data" EJABBERD_CONFIG_PATH="$data/ejabberd.yml" EJABBERD_LOG_PATH="$data/ejabberd.log"
+export EJABBERD_CONFIG_PATH="$data/ejabberd.yml" EJABBERD_LOG_PATH="$data/ejabberd.log"
 export ERL_LIBS="/usr/lib/$(uname -m)-linux-gnu"
 cd "$data" || exit
 # With prevent_overlapping_partitions, a late report of a lost connection can disconnect a node that has just returned.

@@ -1,16 +1,10 @@
 # Starts one MariaDB server of a Galera cluster. Usage: galera.sh NAME ADDRESS DATA
 name=$1 address=$2 data=$3
 
-# MariaDB refuses to run as root.
-as_user=
-if test "$(id -u)" = 0; then
-  chown mysql "$data" || exit
-  as_user="setpriv --reuid mysql --regid mysql --clear-groups"
-fi
 cd "$data" || exit
 
 storage="--no-defaults --datadir=$data/db --innodb-log-file-size=8M --innodb-buffer-pool-size=32M"
-server="$as_user mariadbd $storage --socket=/tmp/db.sock --skip-grant-tables --binlog-format=row
+server="mariadbd $storage --socket=/tmp/db.sock --skip-grant-tables --binlog-format=row
   --wsrep-on=ON --wsrep-provider=/usr/lib/galera/libgalera_smm.so --wsrep-provider-options=gcache.size=8M
   --wsrep-cluster-address=gcomm://s1,s2,s3 --wsrep-node-address=$address --wsrep-node-name=$name
   --wsrep-sst-method=rsync"
@@ -21,7 +15,7 @@ if test -d "$data/db"; then
   exec $server --wsrep-start-position="$position"
 fi
 
-$as_user mariadb-install-db $storage --skip-test-db || exit
+mariadb-install-db $storage --skip-test-db || exit
 if test "$name" = s1; then
   exec $server --wsrep-new-cluster
 fi

@@ -1,10 +1,6 @@
 # Starts Patroni, which elects the primary with its built-in Raft. Usage: patroni.sh NAME DATA
 name=$1 data=$2
-
-partners=
-for server in s1 s2 s3; do
-  test "$server" = "$name" || partners="$partners\"$server:2222\","
-done
+partners=$(printf '"%s:2222"\n' s1 s2 s3 | grep -v "$name" | paste -sd ,)
 
 cd "$data" || exit
 cat > patroni.yml <<END
@@ -24,12 +20,4 @@ postgresql:
   parameters: {unix_socket_directories: /tmp}
   authentication: {superuser: {username: postgres}, replication: {username: copy, password: copy}}
 END
-
-# PostgreSQL refuses to run as root.
-as_user=
-if test "$(id -u)" = 0; then
-  chown postgres . patroni.yml || exit
-  as_user="setpriv --reuid postgres --regid postgres --clear-groups"
-fi
-export HOME="$data"
-exec $as_user patroni patroni.yml
+exec patroni patroni.yml

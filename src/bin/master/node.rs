@@ -10,7 +10,7 @@ use std::process::ExitCode;
 use std::str::FromStr;
 
 use splitbrain_container as container;
-use splitbrain_container::{Guarded, NetworkPlace, SharedFolders};
+use splitbrain_container::{Guarded, NetworkPlace, NodeUser, SharedFolders};
 #[cfg(target_arch = "x86_64")]
 use splitbrain_core::gateway::{Access, ClientCommands, Gateway};
 use splitbrain_explore::planted::PlantedBug;
@@ -61,7 +61,7 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
             if let Some(name) = words.optional("--name")? {
                 let shared =
                     SharedFolders { nodes: Some(words.value_of("--nodes")?.into()), in_place: words.shared()? };
-                if !container::enter_private_folders(&read::<String>(&name)?, &shared)? {
+                if !container::enter_private_folders(&read::<String>(&name)?, &shared, words.user()?.as_ref())? {
                     // The master has the reason, and starts another guard. The log of the node is no place for it.
                     return Ok(ExitCode::FAILURE);
                 }
@@ -103,11 +103,8 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
                     address: read(&address)?,
                     hosts: words.value_of("--hosts")?.into(),
                     output_directory: words.value_of("--commands")?.into(),
-                    // Without private directories the project has only its own path.
-                    project_directory: words
-                        .flag("--in-project")
-                        .then(|| container::PROJECT_FOLDER.into())
-                        .filter(|path: &PathBuf| path.exists()),
+                    user: words.user()?,
+                    project_directory: words.flag("--in-project").then(|| container::PROJECT_FOLDER.into()),
                     working_directory: words.optional("--folder")?.map(Into::into),
                     access: access(&mut words)?,
                 }),
@@ -175,6 +172,11 @@ impl<I: Iterator<Item = OsString>> Words<I> {
     /// Returns the folders after all options `--shared` that come next.
     fn shared(&mut self) -> io::Result<Vec<PathBuf>> {
         std::iter::from_fn(|| self.optional("--shared").transpose()).map(|folder| Ok(folder?.into())).collect()
+    }
+
+    /// Returns the user after the option `--user`, if that comes next.
+    fn user(&mut self) -> io::Result<Option<NodeUser>> {
+        self.optional("--user")?.map(|name| Ok(NodeUser { name: read(&name)? })).transpose()
     }
 
     /// Returns the words after `--`: a program and its arguments.

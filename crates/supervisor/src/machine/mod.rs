@@ -8,11 +8,12 @@
 //! | `sparse_files.rs` | the space that a file takes |
 //! | `file_locks.rs` | who holds which lock: `/proc/locks`, and deadlocks |
 //! | `ipc_ids.rs` | the ids of System V objects |
+//! | `user.rs` | the user, if the script names one |
 //! | `paths.rs` | decides whether a path leads to a file of the host or to a virtual one |
 //! | `system_files.rs`, `process_files.rs` | the virtual files in `/proc`, `/sys`, `/dev` and `/etc` |
 //! | `virtual_files.rs`, `substitutes.rs` | the anonymous files that stand in for open virtual files |
 //!
-//! Deliberately missing: a virtual user, a virtual CPU model, and copies of the host's other files.
+//! Deliberately missing: a virtual CPU model, and copies of the host's other files.
 
 mod file_locks;
 mod file_times;
@@ -26,6 +27,7 @@ mod process_files;
 pub mod sparse_files;
 mod substitutes;
 mod system_files;
+pub mod user;
 pub mod virtual_files;
 
 pub const KERNEL_RELEASE: &str = "6.1.0";

@@ -195,6 +195,7 @@ impl Supervisor {
         let (name, value) = line.split_once(":\t")?;
         let kib = |pages: u64| format!("{:>8} kB", pages * PAGE_KIB);
         let value = match name {
+            "Groups" if self.user().is_some() => " ".to_owned(),
             "Name" | "Umask" | "Uid" | "Gid" | "FDSize" | "Groups" | "Threads" | "NoNewPrivs" => value.to_owned(),
             "SigPnd" | "ShdPnd" | "SigBlk" | "SigIgn" | "SigCgt" => value.to_owned(),
             "CapInh" | "CapPrm" | "CapEff" | "CapBnd" | "CapAmb" | "Seccomp" => value.to_owned(),

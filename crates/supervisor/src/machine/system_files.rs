@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::sync::LazyLock;
 
-use splitbrain_container::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF};
+use splitbrain_container::{GAI_CONF, NSSWITCH_CONF, NodeUser, RESOLV_CONF};
 use splitbrain_core::base::Draw;
 
 use crate::ids::Tid;
@@ -25,12 +25,14 @@ enum Source {
     Computed(fn(&mut Supervisor) -> String),
     /// A node without a network of its own has the host's file.
     WithNetwork(fn(&mut Supervisor) -> String),
+    /// A node whose script names no user has the host's file.
+    WithUser(fn(&NodeUser) -> String),
     Link(fn(&Supervisor, Tid) -> String),
     Random,
     Uuid,
 }
 
-use Source::{Computed, Fixed, Link, Random as RandomBytes, Uuid, WithNetwork};
+use Source::{Computed, Fixed, Link, Random as RandomBytes, Uuid, WithNetwork, WithUser};
 
 /// The paths have no leading slash. Their directories exist implicitly.
 const FILES: &[(&str, Source)] = &[
@@ -41,11 +43,13 @@ const FILES: &[(&str, Source)] = &[
     ("dev/stdout", Link(|_, _| "/proc/self/fd/1".to_owned())),
     ("dev/urandom", RandomBytes),
     ("etc/gai.conf", WithNetwork(|_| GAI_CONF.to_owned())),
+    ("etc/group", WithUser(NodeUser::group)),
     ("etc/hostname", Computed(hostname)),
     ("etc/hosts", WithNetwork(|it| fs::read_to_string(&it.network().config.hosts).unwrap_or_default())),
     ("etc/machine-id", Computed(|it| const_hex::encode(identity(it, "machine")) + "\n")),
     ("etc/mtab", Link(|_, _| "/proc/self/mounts".to_owned())),
     ("etc/nsswitch.conf", WithNetwork(|_| NSSWITCH_CONF.to_owned())),
+    ("etc/passwd", WithUser(NodeUser::passwd)),
     ("etc/resolv.conf", WithNetwork(|_| RESOLV_CONF.to_owned())),
     ("proc/cgroups", Fixed(CGROUPS)),
     ("proc/cmdline", Fixed("root=/dev/sda")),
@@ -193,6 +197,7 @@ impl Supervisor {
             Some(Fixed(text)) => Content::Text(format!("{text}\n").into()),
             Some(WithNetwork(_)) if self.network.is_none() => return None,
             Some(Computed(text) | WithNetwork(text)) => Content::Text(text(self).into()),
+            Some(WithUser(text)) => Content::Text(text(self.user()?).into()),
             Some(Link(target)) => Content::Link(target(self, tid)),
             Some(RandomBytes) => Content::Random,
             Some(Uuid) => Content::Uuid,

@@ -33,6 +33,7 @@ use smoltcp::iface::{Config, Interface, SocketHandle, SocketSet};
 use smoltcp::socket::tcp;
 use smoltcp::time::{Duration, Instant};
 use smoltcp::wire::{HardwareAddress, IpCidr, IpEndpoint, IpListenEndpoint};
+use splitbrain_container::NodeUser;
 use splitbrain_core::addresses::{from_ipv4_alias, in_family, is_ipv4_alias};
 use splitbrain_core::gateway::Access;
 use splitbrain_core::ip::Segment;
@@ -68,6 +69,8 @@ pub struct NetworkConfig {
     pub hosts: PathBuf,
     /// The directory for the output of commands.
     pub output_directory: PathBuf,
+    /// The user that the script has named. The supervisor already runs as that user.
+    pub user: Option<NodeUser>,
     /// Another path of the master's working directory, under which the program and commands start there.
     pub project_directory: Option<PathBuf>,
     /// The program's working directory, if that is not the master's.

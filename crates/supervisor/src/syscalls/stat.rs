@@ -226,7 +226,7 @@ impl Supervisor {
             return self.status_of_virtual(&substitute.file);
         }
         // The times depend on the name under which the file gets its number.
-        let (number, owner) = (self.number_of(file, name), [file.uid(), file.gid()]);
+        let (number, owner) = (self.number_of(file, name), self.owner_of(file));
         let (times, mount) = (self.read_file_times(file), self.inodes.mounts.of_device(file.dev()));
         // What a directory reports depends on the file system. One link means that the count is unknown.
         let (size, links) = if file.is_dir() { (PAGE_BYTES, file.nlink().min(1)) } else { (file.size(), file.nlink()) };

@@ -65,6 +65,12 @@ pub fn prlimit(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Ha
     }
 }
 
+/// The kernel lets no ordinary user drop supplementary groups, so those of the master's user are hidden.
+pub fn getgroups(supervisor: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
+    let is_valid = syscall.args()[0] as i32 >= 0;
+    Ok(if supervisor.user().is_some() && is_valid { Return(0) } else { PassThrough })
+}
+
 pub fn getcpu(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     syscall.args()[..2].iter().try_for_each(|address| supervisor.memory(tid).write_optional(*address, &0_u32))?;
     Ok(Return(0))

@@ -231,7 +231,8 @@ pub const TABLE: &[(&[i64], Class)] = &[
     (&[SYS_sched_get_priority_max, SYS_sched_get_priority_min], Pass),
 
     // The user is the one who runs the master, like the owner of the program's files.
-    (&[SYS_getuid, SYS_geteuid, SYS_getresuid, SYS_getgid, SYS_getegid, SYS_getresgid, SYS_getgroups], Pass),
+    (&[SYS_getuid, SYS_geteuid, SYS_getresuid, SYS_getgid, SYS_getegid, SYS_getresgid], Pass),
+    (&[SYS_getgroups], stop(system::getgroups)),
     (&[SYS_setuid, SYS_setreuid, SYS_setresuid, SYS_setfsuid, SYS_chroot], file_stop(stat::change_view)),
     (&[SYS_setgid, SYS_setregid, SYS_setresgid, SYS_setfsgid, SYS_setgroups], Pass),
 

@@ -84,7 +84,7 @@ impl Command for SetSeed {
 
 arguments! {
     /// `run "COMMAND" [agreement AGREEMENT] [network=NETWORK] [port=PORT] [ready="TEXT"] [folder="PATH"]
-    /// [env="NAME=VALUE"] [outside="[NAME=]HOST:PORT"]
+    /// [user="NAME"] [env="NAME=VALUE"] [outside="[NAME=]HOST:PORT"]
     /// [names="NAME..."] [gateway=GATEWAY] [read="COMMAND"] [write="COMMAND"]`
     pub struct RunProgram {
         command: CommandLine,
@@ -93,6 +93,7 @@ arguments! {
         port: Option<Port> => key_and_name("port", "PORT"),
         ready: Option<Text> => key_and_name("ready", "TEXT"),
         folder: Option<Text> => key_and_name("folder", "PATH"),
+        user: Option<Text> => key_and_name("user", "NAME"),
         environment: Option<Variables> => key_and_name("env", "NAME=VALUE"),
         outside: Option<OutsideServices> => key_and_name("outside", "[NAME=]HOST:PORT"),
         names: Option<Text> => key_and_name("names", "NAME..."),
@@ -184,7 +185,10 @@ impl Command for RunProgram {
                       data directory. `{servers:PATTERN}` expands to a comma-separated list with one copy of PATTERN \
                       per server. In each copy, the words NAME, ADDRESS and ID are replaced with that server's name, \
                       address and number. For example, with two servers, `{servers:NAME:2380}` expands to \
-                      `s1:2380,s2:2380`. With `network=ip`, nodes can reach each other, but can reach an external \
+                      `s1:2380,s2:2380`. Two options make a run in virtual time the same on every host: with \
+                      `folder={project}`, servers and `exec` commands see your working directory under a fixed path, \
+                      and with `user`, they run as the user NAME, whoever runs `master`. \
+                      With `network=ip`, nodes can reach each other, but can reach an external \
                       service only if the `outside` option lists it. Nodes must address such a service by hostname. \
                       The `names` option adds hostnames, such as `db`. Each of these hostnames resolves to the \
                       addresses of all servers that run this program. The `gateway` option selects a built-in adapter \
@@ -205,6 +209,7 @@ impl Command for RunProgram {
                 words,
                 environment: self.environment.clone().unwrap_or_default(),
                 folder: self.folder.clone(),
+                user: self.user.clone(),
                 signs: ReadinessSigns { port: self.listening_port(), text: self.ready.clone() },
                 outside: self.outside.clone().unwrap_or_default(),
                 names: self.names(),
@@ -234,6 +239,7 @@ impl Command for RunProgram {
         let given = [
             ("ready", self.ready.is_some()),
             ("folder", self.folder.is_some()),
+            ("user", self.user.is_some()),
             ("env", self.environment.is_some()),
             ("outside", self.outside.is_some()),
             ("names", self.names.is_some()),
@@ -269,6 +275,13 @@ impl Command for RunProgram {
                 let help = "use only letters, digits, `-` and `.`; `localhost` and node names such as s1 are reserved";
                 return Some(Diagnostic::new(text, place).label("in the `names` option of this command").help(help));
             }
+            if let Some(name) = self.user.as_ref().filter(|name| !is_user_name(name)) {
+                let text = format!("invalid user name `{name}`");
+                let help = format!(
+                    "use at most {MAX_USER_NAME_BYTES} letters, digits, `_` and `-`, and start with a letter or `_`"
+                );
+                return Some(Diagnostic::new(text, place).label("in the `user` option of this command").help(help));
+            }
             let lacks = |command: &Option<Vec<String>>, place: &str| {
                 command.as_ref().is_some_and(|words| !words.iter().any(|word| word.contains(place)))
             };
@@ -286,6 +299,15 @@ impl Command for RunProgram {
                 .help("if the program uses TCP or UDP, add `network=ip` after the command"),
         )
     }
+}
+
+/// The limit of `useradd`.
+const MAX_USER_NAME_BYTES: usize = 32;
+
+fn is_user_name(name: &str) -> bool {
+    name.len() <= MAX_USER_NAME_BYTES
+        && name.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_')
+        && name.chars().all(|letter| letter.is_ascii_alphanumeric() || ['_', '-'].contains(&letter))
 }
 
 arguments! {

@@ -28,6 +28,8 @@ pub struct NetworkedProgram {
     pub environment: Vec<(String, String)>,
     /// The working directory at the start. `None` is that of the master.
     pub folder: Option<String>,
+    /// The name of the user that runs the program and commands. `None` is the master's.
+    pub user: Option<String>,
     /// The conditions under which the program counts as ready.
     pub signs: ReadinessSigns,
     /// The external services that the program may use.

@@ -1,0 +1,122 @@
+//! Tests the options `folder={project}` and `user` of `run`, which hide where and by whom `master` is started.
+
+use std::fs;
+use std::path::Path;
+
+use insta::assert_snapshot;
+use tempfile::tempdir;
+use test_needs::needs;
+
+use super::setup::{master_after, output_of, stdout_of};
+use crate::support::binary::{Run, golden};
+
+/// Starts `master` as another user, who keeps the access to files that the tests have.
+const AS_OTHER_USER: &str = "exec unshare --map-user=4321 --map-group=4321 env HOME=/home/other XDG_DATA_HOME=/other";
+
+const IDENTITY: &str = r#"id
+echo "$USER $LOGNAME $HOME ${TMPDIR-no} ${XDG_DATA_HOME-no}"
+getent passwd
+getent group
+stat -c '%U:%G %n' . /usr /tmp "$HOME"
+grep -E '^(Uid|Gid|Groups|CapEff|CapBnd)' /proc/self/status | xargs
+"#;
+
+/// Returns a script that prints what `probe.sh` prints as a server, and as a command on a client.
+fn probe(options: &str) -> String {
+    let run = format!("run \"sh -c 'sh probe.sh; echo ready; sleep infinity'\" network=ip ready=ready {options}");
+    format!("{run}\ncluster servers=1 clients=1\nlog s1\nexec c1 \"sh probe.sh\"\n")
+}
+
+fn output_after(launch: &str, directory: &Path, script: &str) -> String {
+    stdout_of(&Run::begin(&mut master_after(launch, directory), script).end())
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn the_project_has_the_same_path_in_every_directory() {
+    let directories = [tempdir().unwrap(), tempdir().unwrap()];
+    let outputs = |options| {
+        directories.each_ref().map(|directory| {
+            fs::write(directory.path().join("probe.sh"), "pwd -P; readlink /proc/self/cwd; touch written").unwrap();
+            output_of(directory.path(), &probe(options))
+        })
+    };
+    let path = "/run/splitbrain/project\n".repeat(2);
+    assert_eq!(outputs("folder={project}"), [(); 2].map(|()| format!("{path}ready\n{path}")));
+    assert!(directories.iter().all(|directory| directory.path().join("written").exists()));
+    let [first, second] = outputs("");
+    assert_ne!(first, second);
+}
+
+#[needs(getent, namespaces, ptrace, unshare)]
+#[test]
+fn the_user_is_the_same_whoever_runs_master() {
+    let directory = tempdir().unwrap();
+    fs::write(directory.path().join("probe.sh"), IDENTITY).unwrap();
+    let outputs =
+        |options| ["exec", AS_OTHER_USER].map(|launch| output_after(launch, directory.path(), &probe(options)));
+    let named = ["user=db", "user=root", "user=nobody"].map(|options| {
+        let [first, second] = outputs(options);
+        assert_eq!(first, second);
+        let (of_server, of_command) = first.split_once("ready\n").unwrap();
+        assert_eq!(of_server, of_command);
+        format!("{options}\n{of_server}")
+    });
+    assert_snapshot!(named.join("\n"));
+    let [first, second] = outputs("");
+    assert_ne!(first, second);
+}
+
+#[needs(namespaces, ptrace, root, setpriv)]
+#[test]
+fn supplementary_groups_are_hidden() {
+    let directory = tempdir().unwrap();
+    fs::write(directory.path().join("probe.sh"), "id -G; grep Groups /proc/self/status | xargs").unwrap();
+    let output = output_after("exec setpriv --groups 7,8", directory.path(), &probe("user=db"));
+    assert_eq!(output, "1000\nGroups:\nready\n1000\nGroups:\n");
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn each_node_has_a_home_that_survives_kill() {
+    let script = r#"steps:
+  - run: {command: sleep infinity, network: ip, user: db}
+  - cluster: servers=2
+  - exec: s1 "sh -c 'echo kept > ~/file'"
+  - kill: s1
+  - restart: s1
+  - exec: s1 "sh -c 'cat ~/file'"
+  - exec: s2 "sh -c 'ls -A ~'"
+"#;
+    let directory = tempdir().unwrap();
+    fs::write(directory.path().join("script.yaml"), script).unwrap();
+    assert_eq!(stdout_of(&master_after("exec", directory.path()).arg("script.yaml").output().unwrap()), "kept\n");
+}
+
+#[test]
+fn the_options_are_refused_where_they_cannot_work() {
+    let cases = [
+        ("wall", "network=ip user=db"),
+        ("wall", "network=ip folder={project}"),
+        ("auto", "network=ip user=db outside=db=localhost:1"),
+        ("virtual", "user=db"),
+        ("virtual", "folder={project}"),
+        ("virtual", "network=ip user=1000"),
+        ("virtual", "network=ip user=a:b"),
+    ];
+    let outputs = cases.map(|(time, options)| {
+        golden(&Run::start(&["--time", time], format!("run \"sleep 9\" {options}\ncluster servers=1\n")).end())
+    });
+    assert_snapshot!(outputs.join("\n"));
+}
+
+#[needs(namespaces, ptrace, root, setpriv)]
+#[test]
+fn the_options_are_refused_without_namespaces() {
+    let directory = tempdir().unwrap();
+    let outputs = ["user=db", "folder={project}"].map(|option| {
+        let mut master = master_after("exec setpriv --bounding-set -sys_admin", directory.path());
+        golden(&Run::begin(&mut master, probe(option)).end())
+    });
+    assert_snapshot!(outputs.join("\n"));
+}
