@@ -6,11 +6,17 @@
 //! stack (Linux, or smoltcp in the supervisor) validates a packet; with segmentation offload its checksum is not even
 //! computed yet.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
+mod tcp_builder;
+
+pub use tcp_builder::{reset_packet, split_into_segments};
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 
 /// The length of an IPv4 or TCP header without options.
 const MIN_HEADER_BYTES: usize = 20;
 const IPV6_HEADER_BYTES: usize = 40;
+const UDP_HEADER_BYTES: usize = 8;
+const TCP_PROTOCOL: u8 = 6;
 
 /// An IPv4 or IPv6 packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,7 +47,7 @@ pub enum IpProtocol {
 impl IpProtocol {
     fn from_number(number: u8) -> Self {
         match number {
-            6 => Self::Tcp,
+            TCP_PROTOCOL => Self::Tcp,
             17 => Self::Udp,
             1 | 58 => Self::Icmp,
             _ => Self::Other,
@@ -92,9 +98,16 @@ impl<'a> IpPacket<'a> {
             IpProtocol::Icmp | IpProtocol::Other => None,
         }
     }
+
+    /// Returns the data of a UDP packet.
+    #[must_use]
+    pub fn datagram(&self) -> Option<&'a [u8]> {
+        self.transport.get(UDP_HEADER_BYTES..).filter(|_| self.protocol == IpProtocol::Udp)
+    }
 }
 
-/// A TCP segment. An IPv6 address is reduced to its last four bytes, which are the IPv4 address of the same node.
+/// A TCP segment. In `from` and `to`, an IPv6 address is reduced to its last four bytes, which are the IPv4 address of
+/// the same node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Segment<'a> {
     /// The source.
@@ -103,6 +116,8 @@ pub struct Segment<'a> {
     pub to: SocketAddrV4,
     /// The sequence number.
     pub number: u32,
+    ends: (SocketAddr, SocketAddr),
+    acknowledgment: u32,
     flags: u8,
     /// The part of the stream that the segment carries.
     pub data: &'a [u8],
@@ -127,9 +142,29 @@ impl<'a> Segment<'a> {
             from: SocketAddrV4::new(last_four_bytes(packet.source), source_port),
             to: SocketAddrV4::new(last_four_bytes(packet.destination), destination_port),
             number: u32::from_be_bytes(field(tcp, 4)?),
+            ends: ((packet.source, source_port).into(), (packet.destination, destination_port).into()),
+            acknowledgment: u32::from_be_bytes(field(tcp, 8)?),
             flags: *tcp.get(13)?,
             data: after_header(tcp, tcp.get(12)? >> 4)?,
         })
+    }
+
+    /// Returns the source and the destination.
+    #[must_use]
+    pub fn ends(&self) -> (SocketAddr, SocketAddr) {
+        self.ends
+    }
+
+    /// Returns the acknowledgment number, if the segment has the flag ACK.
+    #[must_use]
+    pub fn acknowledged(&self) -> Option<u32> {
+        self.has(Self::ACK).then_some(self.acknowledgment)
+    }
+
+    /// Returns the sequence number after the segment. A SYN and a FIN each take one.
+    #[must_use]
+    pub fn next_number(&self) -> u32 {
+        self.end().wrapping_add(u32::from(self.has(Self::SYN)) + u32::from(self.has(Self::FIN)))
     }
 
     /// Returns whether the segment has this flag.
@@ -200,19 +235,20 @@ mod tests {
 
     #[test]
     fn a_segment_parses_in_both_families_with_any_options_unless_a_header_is_truncated() {
-        let (from, to) = ("10.64.0.1:5000".parse().unwrap(), "10.0.0.2:80".parse().unwrap());
-        let expected = Segment { from, to, number: u32::MAX - 1, flags: Segment::ACK, data: DATA };
-        for ip in [v4(6, 0), v4(6, 10), v6(6)] {
+        let (of_v4, of_v6) = (["10.64.0.1:5000", "10.0.0.2:80"], ["[fd00::a40:1]:5000", "[fd00::a00:2]:80"]);
+        for (ip, ends) in [(v4(6, 0), of_v4), (v4(6, 10), of_v4), (v6(6), of_v6)] {
             for options in [0, 3, 10] {
                 let bytes = [&ip, &tcp(Segment::ACK, options), DATA].concat();
-                assert_eq!(Segment::parse(&bytes), Some(expected));
+                let segment = Segment::parse(&bytes).unwrap();
+                assert_eq!(segment.ends(), ends.map(|end| end.parse().unwrap()).into());
+                assert_eq!((segment.number, segment.acknowledged(), segment.data), (u32::MAX - 1, Some(0), DATA));
+                assert_eq!(segment.end(), 2, "sequence numbers wrap around");
                 for length in 0..bytes.len() {
                     assert_eq!(IpPacket::parse(&bytes[..length]).is_some(), length >= ip.len(), "{length}");
                     assert_eq!(Segment::parse(&bytes[..length]).is_some(), length >= bytes.len() - DATA.len());
                 }
             }
         }
-        assert_eq!(expected.end(), 2, "sequence numbers wrap around");
     }
 
     #[test]

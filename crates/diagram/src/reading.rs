@@ -20,7 +20,7 @@ use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode, StateChange, print
 use splitbrain_protocols::multi_paxos;
 
 use crate::faults::LinkFaultReader;
-use crate::packets::{WITHOUT_DATA, shown_body};
+use crate::packets::{WITHOUT_DATA, reset_body, segment_body, shown_body};
 use crate::unnumbered::UnnumberedMessages;
 use crate::{
     Cause, Diagram, DrawnFinding, DrawnMessage, DrawnOperation, Fate, Judgement, Note, NoteKind, RESTARTED, Step,
@@ -29,6 +29,8 @@ use crate::{
 
 /// The result of an operation that was not answered.
 pub const NO_ANSWER: &str = "no answer";
+/// The most segments that are drawn for one packet. A packet of 64 KiB has fewer, so only a damaged trace has more.
+const MAX_SEGMENTS: u64 = 64;
 
 /// Reads the diagram of a run from its trace.
 ///
@@ -69,6 +71,8 @@ struct Line<'a> {
     message_type: Option<String>,
     message: Option<u64>,
     copy: Option<u64>,
+    second: Option<u64>,
+    segments: Option<u64>,
     first_sent: Option<u64>,
     #[serde(default)]
     leave_at: BTreeMap<u64, Time>,
@@ -170,9 +174,10 @@ impl Reader {
             }
             ("exited", Some(_)) => self.end_exec(moment, line),
             ("sent" | "received", _) => self.read_outside(moment, line)?,
-            ("delayed" | "held" | "released" | "duplicated" | "reordered" | "let_through" | "lost", _) => {
+            ("delayed" | "held" | "released" | "duplicated" | "reordered" | "let_through" | "split" | "lost", _) => {
                 self.affect(moment, line);
             }
+            ("injected", _) => self.add_reset(moment, line),
             ("command", _) => self.begin_command(moment, line),
             ("settled", _) => self.end_command(),
             ("printed" | "snapshot", _) => self.note(moment, NoteKind::Output, line),
@@ -491,7 +496,20 @@ impl Reader {
                 let copy = DrawnMessage { marks: vec!["copy"], ..message.clone() };
                 self.send(line.copy, copy);
             }
+            "split" => {
+                let (whole, count) = (message.clone(), line.segments.unwrap_or_default().min(MAX_SEGMENTS));
+                for (position, number) in (2..=count).zip(line.second.unwrap_or_default()..=u64::MAX) {
+                    self.send(Some(number), DrawnMessage { body: segment_body(position, count), ..whole.clone() });
+                }
+            }
             _ => {}
+        }
+    }
+
+    /// Adds a RST that `reset` has caused. It is an output of no step.
+    fn add_reset(&mut self, moment: TimePoint, line: &Line<'_>) {
+        if let (Some(ends), Some(kind)) = (ends(line), &line.message_type) {
+            self.send(line.message, new_message(moment, ends, (kind, &reset_body())));
         }
     }
 

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use splitbrain_core::base::{ClockRate, NodeName, Offset, Span};
 use splitbrain_core::fault::{ClockFault, DiskFault};
 use splitbrain_sim::cluster::SimulatedCluster;
+use splitbrain_sim::network::have_link;
 
 use crate::action::{
     CrashTrigger, LinkAction, SelectedLinks, SelectedMessages, SelectedNodes, SelectedServers, ServerAction,
@@ -33,7 +34,7 @@ pub type Fault = fn(&mut Testbed<'_>) -> Result<(), RunEnd>;
 
 /// All faults, each with the feature that it needs, the kinds of which one must be switched on, and how often it is
 /// drawn compared with the others. A function that executes further kinds asks for these itself.
-pub const FAULTS: [(Feature, &[ScheduleFault], u64, Fault); 15] = [
+pub const FAULTS: [(Feature, &[ScheduleFault], u64, Fault); 16] = [
     (Feature::TypedMessages, &[Losses], 8, drop_messages),
     (Feature::TypedMessages, &[Delays], 12, hold_messages),
     (Feature::TypedMessages, &[Duplicates], 6, duplicate_message),
@@ -49,6 +50,8 @@ pub const FAULTS: [(Feature, &[ScheduleFault], u64, Fault); 15] = [
     (Feature::Consensus, &[Crashes], 1, wipe_disk),
     (Feature::Consensus, &[Nominations], 12, nominate),
     (Feature::Links, &[Partitions], 12, depose),
+    // Only programs have connections, and the feature alone switches this on.
+    (Feature::Connections, &[], 16, reset_connections),
 ];
 
 /// The longest delay of a link, and of a disk. Together they stay below 50 ms, from where on timeouts would follow
@@ -199,6 +202,17 @@ fn disturb_links(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
         }
     };
     if testbed.draws(kind) { testbed.inject(fault) } else { Ok(()) }
+}
+
+/// Resets the connections between two nodes. A packet in flight is mostly the target: its sender cannot tell whether it
+/// has arrived, and it may be the only acknowledgment of a request.
+fn reset_connections(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
+    let mut pairs = Vec::from_iter(testbed.cluster().connected_nodes());
+    pairs.retain(|(one, other)| have_link(*one, *other));
+    let busy = testbed.focus.map(|focus| (focus.from.min(focus.to), focus.from.max(focus.to)));
+    let busy = busy.filter(|pair| pairs.contains(pair) && !testbed.dice.one_in(4));
+    let Some((one, other)) = busy.or_else(|| testbed.dice.any_of(&pairs)) else { return Ok(()) };
+    testbed.perform(LinkAction::ResetConnections(SelectedLinks::both_ways(one, other)))
 }
 
 /// Draws the action that ends servers at once. Only the disks of state machines know what a crash loses.

@@ -53,7 +53,7 @@ pub use coverage::Coverage;
 pub use live::{LiveRun, RunEnd};
 pub use panics::catch_quietly;
 pub use plan::{ScheduleCheck, ScheduleFault, SchedulePlan};
-pub use program::{ProgramSchedule, ProgramUnderTest, replay_prefix};
+pub use program::{ProgramFaults, ProgramSchedule, ProgramUnderTest, replay_prefix};
 pub use repeat::{FailureCount, WallRun};
 pub use run::{
     Driver, FirstFailure, Flaw, KIND_NODE_FAULT, KIND_PANIC, Replay, RunConfig, ScheduleOutcome, ServersUnderTest,

@@ -64,9 +64,8 @@ enum Choice {
 
 impl Profile {
     fn draw(testbed: &mut Testbed<'_>) -> Self {
-        let possible = FAULTS
-            .iter()
-            .filter(|(need, kinds, ..)| testbed.has(*need) && kinds.iter().any(|kind| testbed.draws(*kind)));
+        let is_on = |kinds: &[ScheduleFault]| kinds.is_empty() || kinds.iter().any(|kind| testbed.draws(*kind));
+        let possible = FAULTS.iter().filter(|(need, kinds, ..)| testbed.has(*need) && is_on(kinds));
         let usual: Vec<_> = possible.map(|(_, _, weight, fault)| (*weight, *fault)).collect();
         let dice = &mut testbed.dice;
         // Half of the kinds are off, and one in six is four times as frequent as usual.

@@ -41,6 +41,21 @@ pub struct ProgramUnderTest<'a> {
     pub has_gateway: bool,
 }
 
+/// The kinds of faults in the schedules for a program.
+#[derive(Clone, Copy, Debug)]
+pub struct ProgramFaults {
+    /// Whether links are cut, and lose or delay messages.
+    pub network: bool,
+    /// Whether servers are paused, killed and restarted.
+    pub processes: bool,
+    /// Whether TCP connections are reset.
+    pub resets: bool,
+}
+
+impl ProgramFaults {
+    const DEFAULT: Self = Self { network: true, processes: true, resets: false };
+}
+
 /// What all schedules of a search have in common. The nemesis adds the faults of one seed.
 #[derive(Clone, Debug)]
 pub struct ProgramSchedule {
@@ -58,8 +73,7 @@ pub struct ProgramSchedule {
     servers: Vec<NodeName>,
     /// Whether the servers talk TCP, so that their messages are packets.
     has_packets: bool,
-    /// Whether servers are also paused, killed and restarted.
-    has_process_faults: bool,
+    faults: ProgramFaults,
     has_check: bool,
 }
 
@@ -88,7 +102,7 @@ impl ProgramSchedule {
             servers,
             has_check: true,
             has_packets: has_gateway,
-            has_process_faults: true,
+            faults: ProgramFaults::DEFAULT,
         }
     }
 
@@ -130,14 +144,21 @@ impl ProgramSchedule {
             servers,
             has_check: script.statements.iter().flat_map(Statement::and_nested).any(is_check),
             has_packets: networked_program(&script.statements).is_some(),
-            has_process_faults: true,
+            faults: ProgramFaults::DEFAULT,
         })
     }
 
-    /// Returns the schedules with faults of the network only.
-    #[must_use]
-    pub fn with_network_faults_only(self) -> Self {
-        Self { has_process_faults: false, ..self }
+    /// Returns the schedules with these kinds of faults.
+    ///
+    /// # Errors
+    /// Resets are asked for, but the servers have no TCP connections.
+    pub fn with_faults(self, faults: ProgramFaults) -> Result<Self, String> {
+        if faults.resets && !self.has_packets {
+            return Err("`--faults resets` requires servers that use TCP; add --gateway to --run, or `network=ip` to \
+                        the script's `run` command"
+                .to_owned());
+        }
+        Ok(Self { faults, ..self })
     }
 
     /// Returns the schedules for a single server of a program, if the command line and not a script says how many there
@@ -220,11 +241,12 @@ impl ProgramSchedule {
     }
 
     fn target(&self, dice: &mut Dice) -> ClusterShape {
-        let has_links = self.servers.len() > 1;
+        let has_links = self.faults.network && self.servers.len() > 1;
         let features = [
             (Feature::Links, has_links),
             (Feature::TypedMessages, has_links && !self.has_packets),
-            (Feature::Processes, self.has_process_faults),
+            (Feature::Processes, self.faults.processes),
+            (Feature::Connections, self.faults.resets),
         ];
         ClusterShape {
             servers: self.servers.clone(),

@@ -87,11 +87,12 @@ fn simpler_client_actions(action: ClientAction) -> Vec<ClientAction> {
 fn simpler_link_actions(action: &LinkAction) -> Vec<LinkAction> {
     use LinkAction::{
         Cut, Delay, Deliver, DeliverNext, Drop, DropNext, Duplicate, DuplicateNext, Hold, HoldNext, Loss, Mend,
-        Release, Reset,
+        Release, Reset, ResetConnections,
     };
     match action {
         Cut(links) => fewer_links(links).map(Cut).collect(),
         Mend(links) => fewer_links(links).map(Mend).collect(),
+        ResetConnections(links) => fewer_links(links).map(ResetConnections).collect(),
         Drop(messages) => fewer_messages(messages).map(Drop).collect(),
         Deliver(messages) => fewer_messages(messages).map(Deliver).collect(),
         Hold(messages) => fewer_messages(messages).map(Hold).collect(),
@@ -214,14 +215,20 @@ pub fn without_commands(actions: &[Action], kept: usize) -> Vec<Vec<Action>> {
 fn times_delivery(action: &Action) -> bool {
     use LinkAction::{
         Cut, Delay, Deliver, DeliverNext, Drop, DropNext, Duplicate, DuplicateNext, Hold, HoldNext, Loss, Mend,
-        Release, Reset,
+        Release, Reset, ResetConnections,
     };
     let Action::Link(action) = action else { return false };
     match action {
         Delay { .. } | Hold(_) | HoldNext(_) | Deliver(_) | DeliverNext { .. } | Release(_) => true,
-        Cut(_) | Mend(_) | Drop(_) | DropNext(_) | Loss { .. } | Duplicate { .. } | DuplicateNext { .. } | Reset => {
-            false
-        }
+        Cut(_)
+        | Mend(_)
+        | Drop(_)
+        | DropNext(_)
+        | Loss { .. }
+        | Duplicate { .. }
+        | DuplicateNext { .. }
+        | ResetConnections(_)
+        | Reset => false,
     }
 }
 
@@ -246,11 +253,11 @@ pub fn single_faults(actions: &[Action]) -> Vec<Vec<Action>> {
 fn may_be_fault(action: &Action) -> bool {
     use LinkAction::{
         Cut, Delay, Deliver, DeliverNext, Drop, DropNext, Duplicate, DuplicateNext, Hold, HoldNext, Loss, Mend,
-        Release, Reset,
+        Release, Reset, ResetConnections,
     };
     use ServerAction::{CancelCrash, Clock, Crash, CrashAt, Disk, Kill, Nominate, Pause, Restart, Resume};
     match action {
-        Action::Link(Cut(_) | Drop(_) | DropNext(_) | Hold(_) | HoldNext(_))
+        Action::Link(Cut(_) | Drop(_) | DropNext(_) | Hold(_) | HoldNext(_) | ResetConnections(_))
         | Action::Link(Loss { .. } | Duplicate { .. } | DuplicateNext { .. } | Delay { .. })
         | Action::Server(Crash(_) | CrashAt(..) | Kill(_) | Pause(_) | Nominate(_) | Clock(..) | Disk(..))
         | Action::Opaque(_) => true,

@@ -19,6 +19,8 @@ pub enum Feature {
     Links,
     /// Messages have types, and are not the packets of TCP.
     TypedMessages,
+    /// TCP connections may be reset.
+    Connections,
     /// Servers may be killed and paused.
     Processes,
     /// Servers are state machines, whose disks and clocks the master simulates.

@@ -235,7 +235,12 @@ impl TrafficNotes {
             MessageEvent::Lost(_) => tally.lost += 1,
             MessageEvent::Released => tally.late += 1,
             MessageEvent::Duplicated { .. } => tally.duplicated += 1,
-            MessageEvent::Delayed { .. } | MessageEvent::Held | MessageEvent::Reordered | MessageEvent::LetThrough => {}
+            MessageEvent::Delayed { .. }
+            | MessageEvent::Held
+            | MessageEvent::Reordered
+            | MessageEvent::LetThrough
+            | MessageEvent::Split { .. }
+            | MessageEvent::Injected => {}
         }
     }
 

@@ -25,7 +25,7 @@ pub use choices::{Choice, Choices, List};
 pub use conditions::{MessagePattern, OutputSide, SendingPoint, WhenCondition};
 pub use expectation::{Claim, ClaimSense, Expectation, WantedOutput};
 pub use kind::{Arguments, ParameterKind, ReadValue, parameter};
-pub use links::{AllMessages, Grouping, Groups, LinkEnd, LinkSelector, LinkWays, MessageSelector};
+pub use links::{AllMessages, BothWays, Grouping, Groups, LinkEnd, LinkSelector, LinkWays, MessageSelector};
 pub use names::{BegunOperation, NewOperation, NewSnapshot};
 pub(super) use nodes::spelled_out;
 pub use nodes::{

@@ -19,7 +19,7 @@ use splitbrain_sim::cluster::Interruption;
 use splitbrain_tools::search::{ProgramRunner, ReportedSchedule, SearchReport, SearchedPart, is_same_on_processes};
 use tempfile::TempDir;
 
-use crate::arguments::{ExploreArguments, ExploreCommand, FaultsOf, WallLimits};
+use crate::arguments::{ExploreArguments, ExploreCommand, WallLimits};
 use crate::common::{Extent, Failure, announce, processes, read_source, remove_at_exit, run_statement, tell};
 use crate::findings::{check_out, file_name, print_report, save_found, verdict_of};
 use crate::merge::merge_results;
@@ -89,7 +89,7 @@ fn warn_of_useless(arguments: &ExploreArguments, explored: &Explored<'_>) {
         tell(format_args!("warning: {option} has no effect with --script: the script starts and tests the servers"));
     }
     match explored {
-        Explored::Protocol { .. } if arguments.faults == FaultsOf::Network => {
+        Explored::Protocol { .. } if arguments.faults_value().is_some() => {
             tell("notice: --faults has an effect only with --run or --script");
         }
         Explored::Program { schedule, .. } if !schedule.has_check() => {
@@ -104,11 +104,8 @@ fn warn_of_useless(arguments: &ExploreArguments, explored: &Explored<'_>) {
 
 /// Returns the schedules for a program or a script of the user's, if the command line names one.
 fn program_schedule(arguments: &ExploreArguments) -> Result<Option<ProgramSchedule>, Failure> {
-    let schedule = all_schedules(arguments)?;
-    Ok(match arguments.faults {
-        FaultsOf::All => schedule,
-        FaultsOf::Network => schedule.map(ProgramSchedule::with_network_faults_only),
-    })
+    let schedule = all_schedules(arguments)?.map(|schedule| schedule.with_faults(arguments.program_faults()));
+    schedule.transpose().map_err(|error| Failure::Mistake(format!("error: {error}")))
 }
 
 fn all_schedules(arguments: &ExploreArguments) -> Result<Option<ProgramSchedule>, Failure> {
@@ -145,7 +142,7 @@ fn search_line(arguments: &ExploreArguments, explored: &Explored<'_>) -> String 
             .option("--workload", workload),
     };
     explore
-        .flag("--faults network", arguments.faults == FaultsOf::Network)
+        .optional("--faults", arguments.faults_value())
         .option("--seeds", format!("{}..{}", seeds.first, seeds.last))
         .optional("--findings", Some(findings).filter(|findings| findings.get() > 1))
         .to_string()

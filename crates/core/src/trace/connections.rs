@@ -8,7 +8,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::net::SocketAddrV4;
+use std::net::SocketAddr;
 use std::rc::Rc;
 
 use crate::base::{NodeName, SystemError, Time};
@@ -31,7 +31,7 @@ pub struct Connections {
 }
 
 /// The endpoint that connects, and the one that it connects to.
-type Ends = (SocketAddrV4, SocketAddrV4);
+type Ends = (SocketAddr, SocketAddr);
 /// The node that connects, the node that it connects to, and the port there.
 type Service = (NodeName, NodeName, u16);
 
@@ -189,13 +189,13 @@ impl Connections {
         if !segment.is_initial_syn() {
             return self.note_end_of_stream(&segment);
         }
-        let ends = (segment.from, segment.to);
+        let ends = segment.ends();
         // The same SYN is sent again.
         if self.last.get(&ends).is_some_and(|last| last.first == segment.number) {
             return None;
         }
         self.number += 1;
-        let (service, first) = ((from, to, segment.to.port()), segment.number);
+        let (service, first) = ((from, to, ends.1.port()), segment.number);
         let connection = Connection {
             number: self.number,
             service,
@@ -266,8 +266,8 @@ fn find<'c>(
     connections: &'c mut BTreeMap<Ends, Connection>,
     segment: &Segment<'_>,
 ) -> Option<(&'c mut Connection, usize)> {
-    let there = (segment.from, segment.to);
-    let (ends, way) = if connections.contains_key(&there) { (there, 0) } else { ((segment.to, segment.from), 1) };
+    let there = segment.ends();
+    let (ends, way) = if connections.contains_key(&there) { (there, 0) } else { ((there.1, there.0), 1) };
     Some((connections.get_mut(&ends)?, way))
 }
 
@@ -338,6 +338,23 @@ mod tests {
         let events: Vec<_> = events.into_iter().map(|(_, event)| event).collect();
         let closed = ConnectionEvent::Closed { bytes: [3000, 50] };
         assert_eq!(events, [ConnectionEvent::Asked, ConnectionEvent::Opened, closed]);
+    }
+
+    #[test]
+    fn connections_with_the_same_ports_in_ipv4_and_ipv6_are_two() {
+        let in_ipv6 = |v4: &[u8]| {
+            let prefix = [0xfd, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
+            [&[0x60, 0, 0, 0, 0, 0, 6, 64][..], &prefix, &v4[12..16], &prefix, &v4[16..]].concat()
+        };
+        let mut counts = ConnectionCounts::default();
+        let (there, back) = ((5000, false), (5000, true));
+        for packet in
+            [segment(there, Segment::SYN, 9, 0), segment(back, SYN_ACK, 7, 0), segment(there, Segment::ACK, 10, 5)]
+        {
+            send(&mut counts, &packet, true);
+            send(&mut counts, &in_ipv6(&packet), true);
+        }
+        assert_eq!(counts.to_string(), "connections:\n  c1 -> s1:80  2 opened, 10 B there, 0 B back");
     }
 
     #[test]

@@ -554,6 +554,15 @@ pub enum MessageEvent {
     Reordered,
     /// The message would have been lost or held without `deliver`.
     LetThrough,
+    /// The message is a TCP packet, and is split into segments. The first one keeps its number.
+    Split {
+        /// The number of the second segment. Later ones are numbered consecutively.
+        second: u64,
+        /// The number of segments.
+        count: u64,
+    },
+    /// The message is a TCP RST that the network sends in the name of its sender, because of `reset`.
+    Injected,
     /// The message is lost.
     Lost(LossReason),
 }
@@ -568,13 +577,16 @@ impl MessageEvent {
             Self::Duplicated { .. } => (24, "duplicated"),
             Self::Reordered => (25, "reordered"),
             Self::LetThrough => (26, "let_through"),
+            Self::Split { .. } => (39, "split"),
+            Self::Injected => (40, "injected"),
         };
         let visitor = visitor.kind(number, name).message(message);
         match self {
             Self::Delayed { by } => visitor.number("by", by.0),
             Self::Lost(reason) => visitor.text("reason", reason),
             Self::Duplicated { copy } => visitor.saved("copy", copy),
-            Self::Held | Self::Released | Self::Reordered | Self::LetThrough => visitor,
+            Self::Split { second, count } => visitor.saved("second", second).number("segments", *count),
+            Self::Held | Self::Released | Self::Reordered | Self::LetThrough | Self::Injected => visitor,
         }
     }
 }
@@ -589,6 +601,8 @@ impl Display for MessageEvent {
             Self::Duplicated { .. } => formatter.write_str("duplicated"),
             Self::Reordered => formatter.write_str("reordered"),
             Self::LetThrough => formatter.write_str("let through (deliver)"),
+            Self::Split { count, .. } => write!(formatter, "split into {count} segments"),
+            Self::Injected => formatter.write_str("RST injected"),
             Self::Lost(reason) => write!(formatter, "lost ({reason})"),
         }
     }

@@ -40,6 +40,8 @@ pub enum LossReason {
     Loss,
     /// The recipient is dead, or was started again after the send.
     Dead,
+    /// The packet belongs to a TCP connection that the command `reset` has ended.
+    Reset,
 }
 
 impl fmt::Display for LossReason {
@@ -49,6 +51,7 @@ impl fmt::Display for LossReason {
             Self::Drop => "drop",
             Self::Loss => "loss",
             Self::Dead => "dead",
+            Self::Reset => "reset",
         })
     }
 }

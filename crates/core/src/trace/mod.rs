@@ -37,7 +37,7 @@ pub use link_faults::{FaultChange, LinkGroups};
 pub use message::{LossReason, MessageCounts, MessageName, is_heartbeat};
 pub use migration::upgrade_finding;
 pub use observer::{EventHeader, Leader, Measure, Observer, ServerActivity, ServerMachine, Trace};
-pub use packet::{PacketFate, packet_in_body};
+pub use packet::{PacketFate, packet_body, packet_in_body};
 pub use packet_capture::{PacketCapture, WRITTEN_BY};
 pub use packet_log::PacketLog;
 pub use problem::{Exhibit, LostElement, Problem};

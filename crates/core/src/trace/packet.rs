@@ -33,6 +33,12 @@ fn is_packet_type(message_type: &str) -> bool {
     matches!(protocol, "tcp" | "udp" | "icmp" | "ip")
 }
 
+/// Returns the body of a message that is this packet.
+#[must_use]
+pub fn packet_body(message_type: &str, packet: &[u8]) -> String {
+    format!(r#"{{"type":"{message_type}","packet":"{}"}}"#, const_hex::encode(packet))
+}
+
 /// Decodes the packet in the body of a message. Returns `None` if the message is not a packet.
 #[must_use]
 pub fn packet_in_body(message_type: &str, body: &str) -> Option<Vec<u8>> {

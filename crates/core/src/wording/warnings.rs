@@ -168,6 +168,9 @@ two_texts! {
         AlreadyConnected(one: NodeName, other: NodeName) =>
             frozen("{} and {} are already connected", one.in_words(), other.in_words())
             message("{} and {} are already connected", one.in_words(), other.in_words())
+        NothingToReset =>
+            frozen("`reset` had no effect: there is no open TCP connection between these nodes")
+            message("`reset` had no effect: there is no open TCP connection between these nodes")
         NoSuchLink =>
             frozen("there is no such link: nothing is done")
             message("there is no such link, so the command has no effect")

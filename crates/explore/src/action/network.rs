@@ -37,6 +37,8 @@ pub enum LinkAction {
     Duplicate { percent: u8, lag: Option<Span> },
     /// `delay s1 * 5ms`, or with jitter, which also reorders messages: `delay * * 5ms jitter 4ms order any`
     Delay { nodes: SelectedNodes, delay: Span, jitter: Option<Span> },
+    /// `reset s1 s2`
+    ResetConnections(SelectedLinks),
     /// `network reset`
     Reset,
 }
@@ -53,6 +55,8 @@ impl LinkAction {
                 .filter(|undo| undo != self),
             // These end with the message that they hit. The nemesis finds a held message in the cluster.
             Self::DropNext(_) | Self::HoldNext(_) | Self::DuplicateNext { .. } => None,
+            // Programs reconnect without help.
+            Self::ResetConnections(_) => None,
             Self::Mend(_) | Self::Deliver(_) | Self::Release(_) | Self::DeliverNext { .. } | Self::Reset => None,
         }
     }
@@ -68,6 +72,7 @@ impl LinkAction {
             Self::Loss { .. } => "loss",
             Self::Duplicate { .. } | Self::DuplicateNext { .. } => "duplicate",
             Self::Delay { .. } => "delay",
+            Self::ResetConnections(_) => "reset",
             Self::Reset => "network",
         }
     }
@@ -78,7 +83,7 @@ impl Display for LinkAction {
         let write_lag = |f: &mut Formatter<'_>, lag: &Option<Span>| lag.map_or(Ok(()), |lag| write!(f, " after {lag}"));
         f.write_str(self.command())?;
         match self {
-            Self::Cut(links) | Self::Mend(links) => write!(f, " {links}"),
+            Self::Cut(links) | Self::Mend(links) | Self::ResetConnections(links) => write!(f, " {links}"),
             Self::Drop(messages) | Self::Deliver(messages) | Self::Hold(messages) | Self::Release(messages) => {
                 write!(f, " {messages}")
             }

@@ -116,6 +116,7 @@ fn link(words: &[&str]) -> Option<LinkAction> {
             delay: delay.parse().ok()?,
             jitter: if let ["jitter", jitter, ..] = rest { jitter.parse().ok() } else { None },
         },
+        ["reset", one, other] => LinkAction::ResetConnections(links(&[one, other])?),
         ["network", "reset"] => LinkAction::Reset,
         _ => return None,
     })

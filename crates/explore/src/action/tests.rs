@@ -98,6 +98,7 @@ fn link_action() -> impl Strategy<Value = LinkAction> {
         1 => (0..=100_u8).prop_map(|percent| Loss { percent }),
         1 => (0..=100_u8, option::of(span())).prop_map(|(percent, lag)| Duplicate { percent, lag }),
         1 => (nodes(), span(), option::of(span())).prop_map(|(nodes, delay, jitter)| Delay { nodes, delay, jitter }),
+        1 => (nodes(), nodes()).prop_map(|(one, other)| ResetConnections(SelectedLinks::both_ways(one, other))),
         1 => Just(Reset),
     ]
 }

@@ -133,7 +133,8 @@ pub fn segment_packet(packet: &Packet) -> Vec<Packet> {
         // Each part begins with a virtio header. Zeros mean that the part is a single packet.
         let mut parts = vec![vec![0; VIRTIO_NET_HDR_LEN + MTU.max(usize::from(header.gso_size) + 120)]; count];
         let mut lengths = vec![0; count];
-        let count = gso_split(&mut whole, header, &mut parts, &mut lengths, VIRTIO_NET_HDR_LEN, false).ok()?;
+        let is_v6 = whole.first()? >> 4 == 6;
+        let count = gso_split(&mut whole, header, &mut parts, &mut lengths, VIRTIO_NET_HDR_LEN, is_v6).ok()?;
         let parts = parts.iter().zip(&lengths).take(count);
         let single = |(part, length): (&Vec<u8>, &usize)| {
             let bytes = part[..VIRTIO_NET_HDR_LEN + length].into();

@@ -68,6 +68,12 @@ impl NetworkDevice for NetworkedHost {
         let _ = self.network.device.write(packet);
     }
 
+    fn frame(&self, kind: &str, ip_packet: &[u8]) -> Packet {
+        // A virtio header of zeros means a single packet with its checksums.
+        let bytes = [&[0; VIRTIO_NET_HDR_LEN][..], ip_packet].concat().into();
+        Packet { kind: kind.into(), length: ip_packet.len(), bytes }
+    }
+
     fn segment(&self, packet: &Packet) -> Vec<Packet> {
         segment_packet(packet)
     }
@@ -125,7 +131,7 @@ impl WallClockProgram for NetworkedHost {
                     let packet = bytes.get(VIRTIO_NET_HDR_LEN..).unwrap_or_default();
                     // Any other packet for no node, such as a router solicitation, is dropped.
                     if let Some(answer) = answer_packet(packet, &self.hosts) {
-                        self.take_packet(&[&[0; VIRTIO_NET_HDR_LEN][..], &answer].concat());
+                        self.take_packet(&self.frame("udp:53", &answer).bytes);
                     } else if let Some((to, kind)) = recipient(packet) {
                         self.has_sent = true;
                         let length = length - VIRTIO_NET_HDR_LEN;

@@ -151,6 +151,15 @@ impl fmt::Display for MessageSelector {
 
 parameter_kinds! {
     LinkSelector: LinkSelector, Links, |_| "A [->] B".to_owned() => |reader, _, word| reader.links(word).map(with_text);
+    /// The links of a [`LinkSelector`], which must not have an arrow.
+    BothWays: LinkSelector, Links, |_| "A B".to_owned() => |reader, _, word| {
+        let links = reader.links(word)?;
+        if links.ways == LinkWays::One {
+            let what = format!("cannot be followed by `{ARROW}` in `{}`", reader.typed);
+            reader.refuse::<()>(word, &what, "this command affects both directions; remove the arrow");
+        }
+        Some(with_text(links))
+    };
     MessageSelector: MessageSelector, Messages, |_| format!("[{NEXT} [N]] [TYPE] A [->] B") => |reader, _, word| {
         reader.messages(word).map(with_text)
     };

@@ -69,11 +69,22 @@ pub struct MessageDue {
     pub epoch: u32,
     /// Whether the message passes holds.
     pub hold_bypass: HoldBypass,
+    /// Who has made the message.
+    pub origin: MessageOrigin,
     /// The body of the message.
     pub payload: Payload,
     /// The IP packet that the body has in hexadecimal, if any. It is decoded once, when the message is sent. The
     /// pointer is thin because the queue moves every message, and few are packets.
     pub decoded_packet: Option<Rc<Vec<u8>>>,
+}
+
+/// The maker of a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MessageOrigin {
+    /// Its sender.
+    Node,
+    /// The network, in the name of the sender. No fault of the link stops such a message.
+    Network,
 }
 
 impl MessageDue {
@@ -360,7 +371,17 @@ mod tests {
         let payload = Payload::text("write", "{}");
         let (from, to) = (NodeName::server(from), NodeName::server(9));
         let (incarnation, hold_bypass) = (Incarnation(0), HoldBypass::None);
-        MessageDue { number: 1, from, to, incarnation, epoch: 0, hold_bypass, payload, decoded_packet: None }
+        MessageDue {
+            number: 1,
+            from,
+            to,
+            incarnation,
+            epoch: 0,
+            hold_bypass,
+            origin: MessageOrigin::Node,
+            payload,
+            decoded_packet: None,
+        }
     }
 
     #[test]

@@ -27,6 +27,8 @@ pub struct SentMessage<'a> {
     pub to: NodeName,
     /// The body of the message.
     pub payload: &'a Payload,
+    /// The length of the IP packet, if the message is one.
+    pub packet_length: Option<usize>,
     /// The reason why the message is sent now.
     pub send_kind: SendKind,
 }
@@ -248,7 +250,8 @@ impl Link {
                 registry.count_effect(id, 1);
                 // Only the body counts. The envelope belongs to the node protocol and not to the protocol under test,
                 // and its length changes with the number of digits of the step.
-                self.busy_until = now.max(self.busy_until) + time_to_send(message.payload.length(), bits_per_second);
+                let length = message.packet_length.map_or_else(|| message.payload.length(), |length| length as u64);
+                self.busy_until = now.max(self.busy_until) + time_to_send(length, bits_per_second);
                 self.busy_until
             }
             None => now,

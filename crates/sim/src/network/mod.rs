@@ -5,6 +5,7 @@
 //!   in [`Switch::arrive`] when it reaches the end of its link.
 //! - Is a link cut one way? See [`Switch::is_cut_one_way`]. Every fault is set for one direction.
 //! - Which links does `partition` cut? `partition.rs` computes them.
+//! - Which packets does `reset` send? `open_connections.rs` builds them.
 //! - Why is there a warning that a fault did nothing? `registry.rs` counts the effects of each command's faults.
 //!
 //! Deliberately missing: the queues of messages in flight and held, and which nodes are alive. They belong to the
@@ -13,12 +14,14 @@
 mod faults;
 mod link;
 mod message;
+mod open_connections;
 mod partition;
 mod registry;
 mod switch;
 
 pub use link::{LinkEnds, both_ways, have_link};
 pub use message::{Arrival, ArrivalResult, HoldBypass, SendKind, SendResult, SentMessage, Transit};
+pub use open_connections::{InjectedReset, OpenConnections};
 pub use partition::Partition;
 pub use registry::{FaultCommand, FaultId};
 pub use switch::{LinkCut, Switch};

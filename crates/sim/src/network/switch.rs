@@ -251,6 +251,12 @@ impl Switch {
         self.links.get(ends).is_some_and(|link| kinds.iter().any(|kind| link.of_kind(*kind).is_some()))
     }
 
+    /// Returns whether this direction has a rate.
+    #[must_use]
+    pub fn has_rate(&self, ends: LinkEnds) -> bool {
+        self.links.get(ends).is_some_and(|link| link.rate().is_some())
+    }
+
     /// Returns whether this direction is cut.
     #[must_use]
     pub fn is_cut_one_way(&self, ends: LinkEnds) -> bool {

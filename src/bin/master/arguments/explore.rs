@@ -7,8 +7,8 @@ use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand, ValueEnum};
 use splitbrain_core::base::{Shard, limits, whole_number};
 use splitbrain_core::gateway::GATEWAYS;
-use splitbrain_explore::SeedRange;
 use splitbrain_explore::planted::{BUGS, PlantedBug};
+use splitbrain_explore::{ProgramFaults, SeedRange};
 use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
 
@@ -55,9 +55,10 @@ pub struct ExploreArguments {
     #[arg(long, value_name = "FILE", conflicts_with_all = ["protocol", "plant", "run"])]
     pub script: Option<PathBuf>,
     /// Kinds of faults to inject when --run or --script is given. `network` injects only network faults. `all` also
-    /// pauses, kills and restarts servers.
-    #[arg(long, value_enum, default_value_t = FaultsOf::All, conflicts_with_all = ["protocol", "plant"])]
-    pub faults: FaultsOf,
+    /// pauses, kills and restarts servers. `resets` resets TCP connections, and is not part of `all`. Separate several
+    /// kinds with commas: `all,resets`.
+    #[arg(long, value_enum, value_delimiter = ',', default_value = "all", conflicts_with_all = ["protocol", "plant"])]
+    pub faults: Vec<FaultsOf>,
     /// Number of servers to start with the --run command [default: 3].
     #[arg(long, value_name = "N", requires = "run", conflicts_with_all = ["protocol", "plant"], allow_negative_numbers = true, value_parser = whole_number::<u64>(1..=u64::from(limits::CLUSTER_SERVERS)))]
     pub servers: Option<u64>,
@@ -111,6 +112,21 @@ impl ExploreArguments {
         (self.servers.unwrap_or(3), self.workload.as_deref().unwrap_or("lin-kv"))
     }
 
+    /// Returns the kinds of faults that `--faults` names.
+    pub fn program_faults(&self) -> ProgramFaults {
+        let [all, network, resets] =
+            [FaultsOf::All, FaultsOf::Network, FaultsOf::Resets].map(|kind| self.faults.contains(&kind));
+        ProgramFaults { network: all || network, processes: all, resets }
+    }
+
+    /// Returns the shortest value of `--faults` with the same meaning, or `None` for the default.
+    pub fn faults_value(&self) -> Option<String> {
+        let ProgramFaults { network, processes, resets } = self.program_faults();
+        let kinds = [("all", processes), ("network", network && !processes), ("resets", resets)];
+        let kinds: Vec<_> = kinds.into_iter().filter_map(|(name, is_on)| is_on.then_some(name)).collect();
+        (kinds != ["all"]).then(|| kinds.join(","))
+    }
+
     /// Returns the bug that `--plant` names.
     pub fn bug(&self) -> Option<&'static PlantedBug> {
         PlantedBug::named(self.plant.as_ref()?.as_ref()?)
@@ -145,6 +161,7 @@ const FOUND: &str = "scripts/found";
 pub enum FaultsOf {
     All,
     Network,
+    Resets,
 }
 
 /// Parses a range of schedule numbers, both ends included.

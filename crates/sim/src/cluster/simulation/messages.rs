@@ -11,13 +11,14 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use splitbrain_core::base::{Incarnation, NodeKind, NodeName, Time};
+use splitbrain_core::ip::Segment;
 use splitbrain_core::machine::{AnyInput, Payload};
 use splitbrain_core::trace::{
     Event, LossReason, Measure, MessageCounts, MessageEvent, MessageName, PacketFate, is_heartbeat, packet_in_body,
 };
 use splitbrain_protocols::node::StepInput;
 
-use crate::cluster::queue::MessageDue;
+use crate::cluster::queue::{MessageDue, MessageOrigin};
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::state::SimulatedCluster;
 use crate::network::{Arrival, ArrivalResult, HoldBypass, LinkEnds, SendKind, SendResult, SentMessage, Transit};
@@ -28,46 +29,70 @@ const FLOOD: u64 = 10_000;
 impl SimulatedCluster {
     /// Sends a message from one node to another, or to a member that was never started.
     pub(super) fn send(&mut self, (from, to): LinkEnds, number: u64, payload: Payload) -> Result<(), RunError> {
-        let recipient = self.nodes.get(to).map(|node| (node.incarnation, node.is_alive()));
-        let recipient = recipient.or_else(|| self.endpoints.contains(to).then_some((Incarnation(0), true)));
-        // A member that was never started counts as dead, and so the message to it is lost.
-        let (incarnation, is_alive) = recipient.unwrap_or_default();
+        let message = self.new_message((from, to), number, payload);
+        match self.segments_of(&message)? {
+            Some(segments) => segments.into_iter().try_for_each(|segment| self.send_message(segment)),
+            None => self.send_message(message),
+        }
+    }
+
+    /// Returns a message for the present incarnation of its recipient.
+    pub(super) fn new_message(&self, (from, to): LinkEnds, number: u64, payload: Payload) -> MessageDue {
         let decoded_packet =
             if let Payload::Text(body) = &payload { packet_in_body(&body.kind, &body.json).map(Rc::new) } else { None };
-        let message = MessageDue {
+        MessageDue {
             number,
             from,
             to,
-            incarnation,
+            incarnation: self.nodes.get(to).map_or(Incarnation(0), |node| node.incarnation),
             epoch: 0,
             hold_bypass: HoldBypass::None,
+            origin: MessageOrigin::Node,
             payload,
             decoded_packet,
-        };
-        self.count(&message, |counts| &mut counts.sent);
-        self.endpoints.server_messages += u64::from([from, to].iter().all(|end| end.kind != NodeKind::Client));
-        if self.trace.wants_measures() {
-            let measure = Measure::Sent { message: message.name(), body: &message.payload };
-            self.trace.measure(self.now, measure);
         }
-        self.note_packet(&message, PacketFate::Sent((from, to)))?;
-        if recipient.is_some() {
+    }
+
+    fn send_message(&mut self, message: MessageDue) -> Result<(), RunError> {
+        let (from, to) = message.link();
+        self.note_sent(&message)?;
+        // A member that was never started counts as dead, and so the message to it is lost.
+        let is_started = self.nodes.contains_key(to) || self.endpoints.contains(to);
+        if is_started {
             self.operations.note_send(from, to, message.payload.kind());
             self.watches.note_send(from, to, message.payload.kind());
+        }
+        if let Some(packet) = message.ip_packet().filter(|packet| self.open_connections.is_stray(packet)) {
+            self.lose(&message, LossReason::Reset)?;
+            return self.open_connections.reply_to_stray(packet).map_or(Ok(()), |reset| self.inject_reset(reset));
         }
         // A message to a dead node is lost at once. On a slow link it would otherwise delay messages to the next
         // incarnation of the recipient. A cut is the reason of the loss if there is one, so that the cut counts as
         // effective.
-        if !is_alive && (recipient.is_none() || !self.switch.is_cut_one_way((from, to))) {
+        let is_alive = self.is_incarnation_alive(to, message.incarnation);
+        if !is_alive && (!is_started || !self.switch.is_cut_one_way((from, to))) {
             return self.lose(&message, LossReason::Dead);
         }
         self.transmit(message, SendKind::Sent)
     }
 
+    /// Counts a new message, and shows it to the observers.
+    pub(super) fn note_sent(&mut self, message: &MessageDue) -> Result<(), RunError> {
+        let (from, to) = message.link();
+        self.count(message, |counts| &mut counts.sent);
+        self.endpoints.server_messages += u64::from([from, to].iter().all(|end| end.kind != NodeKind::Client));
+        if self.trace.wants_measures() {
+            let measure = Measure::Sent { message: message.name(), body: &message.payload };
+            self.trace.measure(self.now, measure);
+        }
+        self.note_packet(message, PacketFate::Sent((from, to)))
+    }
+
     /// Passes a message to the switch, and carries out its decision: the message is lost, held, or queued to arrive.
     pub(super) fn transmit(&mut self, mut message: MessageDue, send_kind: SendKind) -> Result<(), RunError> {
         let MessageDue { from, to, ref payload, .. } = message;
-        match self.switch.send(&SentMessage { now: self.now, from, to, payload, send_kind }) {
+        let packet_length = message.ip_packet().map(<[u8]>::len);
+        match self.switch.send(&SentMessage { now: self.now, from, to, payload, packet_length, send_kind }) {
             SendResult::Lost(reason) => self.lose(&message, reason),
             SendResult::Held => {
                 self.record_message(&message, MessageEvent::Held)?;
@@ -109,6 +134,11 @@ impl SimulatedCluster {
         let Some(bytes) = message.ip_packet() else { return Ok(()) };
         if self.trace.wants_measures() {
             self.trace.measure(self.now, Measure::Packet { bytes, fate });
+        }
+        match (Segment::parse(bytes).filter(|_| message.origin == MessageOrigin::Node), fate) {
+            (Some(segment), PacketFate::Sent(link)) => self.open_connections.note_sent(link, &segment),
+            (Some(segment), PacketFate::Arrived) => self.open_connections.note_arrived(&segment),
+            (Some(_), PacketFate::Lost(_)) | (None, _) => {}
         }
         // In real time the trace has no packets, and so no connections either.
         if matches!(message.payload, Payload::Packet(_)) {
@@ -173,11 +203,14 @@ impl SimulatedCluster {
     /// Returns why a message in flight will be lost, or `None` if it will arrive, provided that nothing changes until
     /// then.
     pub(super) fn loss_reason(&self, message: &MessageDue) -> Option<LossReason> {
+        let is_from_node = message.origin == MessageOrigin::Node;
         // Each cut begins a new epoch of the link, so the message was sent before a cut.
-        if self.switch.epoch(message.link()) != message.epoch {
+        if is_from_node && self.switch.epoch(message.link()) != message.epoch {
             Some(LossReason::Cut)
         } else if !self.is_incarnation_alive(message.to, message.incarnation) {
             Some(LossReason::Dead)
+        } else if is_from_node && message.ip_packet().is_some_and(|packet| self.open_connections.is_stray(packet)) {
+            Some(LossReason::Reset)
         } else {
             None
         }

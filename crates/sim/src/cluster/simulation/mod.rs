@@ -7,7 +7,7 @@
 //!   out the outputs of steps.
 //! - `ahead.rs` gives nodes inputs early, so that several nodes work at the same time.
 //! - `messages.rs` sends, loses and delivers messages, and `held.rs` has those that are held. `links.rs` sets the
-//!   faults of links.
+//!   faults of links. `tcp.rs` resets connections and splits packets.
 //! - `timers.rs` has timers, which follow the clocks of their nodes. `dates.rs` has the dates of supervised nodes.
 //! - `lifecycle.rs` starts and ends nodes, and `pauses.rs` pauses them. `watches.rs` triggers the commands of `when`.
 //! - `operations.rs` has the operations of clients. `endpoints.rs` has the clients and services that the master is
@@ -47,6 +47,7 @@ mod program_ends;
 mod recovery;
 mod state;
 mod steps;
+mod tcp;
 mod timers;
 mod wall_clock_run;
 mod wall_programs;

@@ -21,7 +21,7 @@ use crate::cluster::simulation::node::{NodeExit, SimulatedNode};
 use crate::cluster::simulation::operations::Operations;
 use crate::cluster::simulation::wall_clock_run::WallClockRun;
 use crate::cluster::simulation::watches::Watches;
-use crate::network::Switch;
+use crate::network::{OpenConnections, Switch};
 
 /// How late events may be by the wall clock, so that operations that begin one after the other reach their clients
 /// together.
@@ -68,6 +68,8 @@ pub struct SimulatedCluster {
     pub(super) conduct: Conduct,
     /// The TCP connections between programs in virtual time.
     pub(super) connections: Connections,
+    /// The TCP connections that `reset` can end, in virtual and real time.
+    pub(super) open_connections: OpenConnections,
     pub(super) operations: Operations,
     /// The watches for messages and deaths of nodes.
     pub watches: Watches,
@@ -146,6 +148,7 @@ impl SimulatedCluster {
             endpoints: Endpoints::default(),
             conduct: Conduct::default(),
             connections: Connections::default(),
+            open_connections: OpenConnections::default(),
             operations: Operations::default(),
             watches: Watches::default(),
             numbers: LastNumbers::default(),

@@ -105,7 +105,8 @@ impl Command for SetRate {
             summary: "Limit the bandwidth of links, in bits per second; `off` removes the limit.",
             details: "Specify the links as in the `cut` command. Each direction of a link transmits one message at a \
                       time. The transmission time depends on the size of the message's JSON body. A message arrives \
-                      after its transmission time plus the link's delay.",
+                      after its transmission time plus the link's delay. With `network=ip`, the size is that of the \
+                      IP packet, and TCP data arrives in segments of at most 1,500 bytes with their headers.",
             example: "rate 0 -> 1 64kbit",
             scripts: &["network/a-rate-lets-messages-leave-one-after-the-other"],
             ..CommandInfo::default()

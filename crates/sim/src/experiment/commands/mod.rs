@@ -17,6 +17,7 @@ mod operations;
 mod partitions;
 mod pauses;
 pub(super) mod programs;
+mod resets;
 mod servers;
 mod services;
 mod settings;

@@ -7,8 +7,8 @@ use splitbrain_script::{Arguments, CommandInfo, Entry, Table, Topic};
 
 use super::{
     clients, clusters, concurrency, connections, consensus, delays, disks, expectations, links, messages, networks,
-    operations, partitions, pauses, programs, servers, services, settings, snapshots, stabilization, stops, time,
-    verification, workloads,
+    operations, partitions, pauses, programs, resets, servers, services, settings, snapshots, stabilization, stops,
+    time, verification, workloads,
 };
 use crate::experiment::command::Command;
 
@@ -66,6 +66,7 @@ pub static TABLE: LazyLock<Table<Rc<dyn Command>>> = LazyLock::new(|| {
         entry::<links::Connect>(Topic::Network),
         entry::<links::Isolate>(Topic::Network),
         entry::<partitions::PartitionNodes>(Topic::Network),
+        entry::<resets::ResetConnections>(Topic::Network),
         entry::<messages::Drop>(Topic::Messages),
         entry::<messages::Hold>(Topic::Messages),
         entry::<messages::Release>(Topic::Messages),

@@ -77,7 +77,7 @@ impl Bench {
 
     fn send_as(&mut self, send_kind: SendKind, (from, to): LinkEnds, now: u64, kind: &str) -> SendResult {
         let payload = Payload::text(kind, "{}");
-        self.switch.send(&SentMessage { now: Time(now), from, to, payload: &payload, send_kind })
+        self.switch.send(&SentMessage { now: Time(now), from, to, payload: &payload, packet_length: None, send_kind })
     }
 
     fn send(&mut self, ends: LinkEnds, now: u64, kind: &str) -> SendResult {
@@ -128,7 +128,9 @@ fn letter(verdict: SendResult) -> char {
         SendResult::Lost(LossReason::Cut) => 'c',
         SendResult::Lost(LossReason::Drop) => 'd',
         SendResult::Lost(LossReason::Loss) => 'l',
-        SendResult::Lost(LossReason::Dead) => unreachable!("the switch does not know who is alive"),
+        SendResult::Lost(LossReason::Dead | LossReason::Reset) => {
+            unreachable!("the switch knows neither nodes nor connections")
+        }
     }
 }
 

@@ -21,7 +21,6 @@ const LOG_FIELDS: [&str; 2] = ["log", "log_bytes"];
 /// How many bytes of a payload are shown before its first difference, and in all.
 const PAYLOAD_BEFORE: usize = 32;
 const PAYLOAD_SHOWN: usize = 72;
-const UDP_HEADER_BYTES: usize = 8;
 
 pub(super) enum TraceComparison {
     Equal,
@@ -198,7 +197,7 @@ impl Packet {
         let (packet, segment) = (IpPacket::parse(&bytes)?, Segment::parse(&bytes));
         let (protocol, payload) = match packet.protocol {
             IpProtocol::Tcp => ("tcp", segment?.data),
-            IpProtocol::Udp => ("udp", packet.transport.get(UDP_HEADER_BYTES..)?),
+            IpProtocol::Udp => ("udp", packet.datagram()?),
             IpProtocol::Icmp => ("icmp", packet.transport),
             IpProtocol::Other => ("ip", packet.transport),
         };

@@ -47,6 +47,9 @@ pub trait NetworkDevice {
     /// Gives the node a packet.
     fn take_packet(&mut self, packet: &[u8]);
 
+    /// Returns an IP packet of this message type in the form that the device takes.
+    fn frame(&self, kind: &str, ip_packet: &[u8]) -> Packet;
+
     /// Splits a packet of the node into those that a real network would carry.
     fn segment(&self, packet: &Packet) -> Vec<Packet>;
 

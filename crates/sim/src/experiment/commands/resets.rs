@@ -1,0 +1,48 @@
+//! `reset`: aborts the TCP connections between nodes, whose programs keep running.
+
+use splitbrain_core::wording::RunWarning;
+use splitbrain_script::{BothWays, CommandInfo, arguments};
+
+use crate::cluster::RunError;
+use crate::experiment::command::{Command, Statement};
+use crate::experiment::roles::resolve_roles;
+use crate::experiment::state::Experiment;
+
+arguments! {
+    /// `reset A B`
+    pub struct ResetConnections { links: BothWays }
+}
+
+impl Command for ResetConnections {
+    fn needs_network(&self) -> bool {
+        true
+    }
+
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "reset",
+            summary: "Reset the open TCP connections between nodes. Their programs keep running.",
+            details: "The nodes must have been started with `run \"…\" network=ip`. A and B may each be a \
+                      comma-separated list of nodes, or `*` for all nodes that have joined. Both ends of each \
+                      connection get `ECONNRESET` immediately, even if the link is cut or held, and packets in flight \
+                      are lost. A `connect` in progress fails with `ECONNREFUSED`. New connections are not affected. \
+                      To clear network faults, use `network reset` instead.",
+            example: "reset 0 1",
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let roles = resolve_roles(experiment, statement, |_, _| true)?;
+        let cluster = &mut experiment.cluster;
+        let links = self.links.directed(&cluster.node_names(), |role| roles.of(role));
+        if links.is_empty() {
+            return experiment.refuse(&RunWarning::NoSuchLink);
+        }
+        if cluster.reset_connections(&links)? {
+            return Ok(());
+        }
+        let without_network = links.iter().map(|(from, _)| *from).find(|node| cluster.lacks_network(*node));
+        experiment.refuse(&without_network.map_or(RunWarning::NothingToReset, RunWarning::ExecWithoutNetwork))
+    }
+}
