@@ -1,0 +1,4 @@
+route:
+  receiver: none
+receivers:
+  - name: none
