@@ -18,6 +18,7 @@ echo "$USER $LOGNAME $HOME ${TMPDIR-no} ${XDG_DATA_HOME-no}"
 getent passwd
 getent group
 stat -c '%U:%G %n' . /usr /tmp "$HOME"
+for file in . probe.sh /usr /bin/sh /tmp /dev/null "$HOME" "$SPLITBRAIN_DATA"; do test -w "$file" || echo "read-only: $file"; done
 grep -E '^(Uid|Gid|Groups|CapEff|CapBnd)' /proc/self/status | xargs
 "#;
 

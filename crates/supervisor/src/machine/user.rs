@@ -1,10 +1,14 @@
 //! The user of a node whose script names one. A user namespace gives programs its ids.
 
-use std::fs::Metadata;
+use std::env;
+use std::fs::{self, Metadata};
 use std::os::unix::fs::MetadataExt as _;
 
-use splitbrain_container::NodeUser;
+use nix::libc;
+use splitbrain_container::{NodeUser, PRIVATE_DIRECTORIES};
 
+use crate::machine::inodes::InodeKey;
+use crate::machine::paths::HostPath;
 use crate::state::Supervisor;
 
 impl Supervisor {
@@ -16,5 +20,18 @@ impl Supervisor {
     /// which ones belong to whoever runs the master.
     pub fn owner_of(&self, file: &Metadata) -> [u32; 2] {
         self.user().map_or([file.uid(), file.gid()], |user| [user.id(); 2])
+    }
+
+    /// Returns whether `access` denies a named user to write to a file, whatever the kernel says. Only root may
+    /// write to installed files, and the JVM and Erlang ask about each one that they load.
+    pub fn appears_read_only(&self, path: &HostPath) -> bool {
+        let Some(file) = self.user().and_then(|_| path.metadata().ok()) else { return false };
+        if file.mode() & libc::S_IWOTH != 0 || self.inodes.was_created(InodeKey::of(&file)) {
+            return false;
+        }
+        let start = self.network().config.working_directory.as_ref().and_then(|path| fs::canonicalize(path).ok());
+        let fixed = PRIVATE_DIRECTORIES.into_iter().chain(["/dev"]).map(Into::into);
+        let mut own = fixed.chain(env::current_dir()).chain(start);
+        fs::canonicalize(&path.for_supervisor).is_ok_and(|path| !own.any(|directory| path.starts_with(directory)))
     }
 }

@@ -168,11 +168,13 @@ pub fn statfs(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
 pub fn access(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let arg = if syscall.number() == libc::SYS_access { PathArg::FIRST } else { PathArg::FIRST_AT };
     let flags = if syscall.number() == libc::SYS_faccessat2 { syscall.args()[3] } else { 0 };
+    let asks_to_write = syscall.args()[arg.path + 1] as i32 & libc::W_OK != 0;
     match supervisor.locate(tid, syscall, arg, LastLink::of_at_flags(flags))? {
         PathTarget::Virtual(file) => {
             let missing = syscall.args()[arg.path + 1] as u32 & !supervisor.status_of_virtual(&file).mode & 0o7;
             if missing == 0 { Ok(Return(0)) } else { Err(Errno::ACCESS) }
         }
+        PathTarget::Host(path) if asks_to_write && supervisor.appears_read_only(&path) => Err(Errno::ACCESS),
         PathTarget::Host(path) if path.is_translated => rewrite(supervisor.with_host_path(tid, syscall, arg, &path)?),
         PathTarget::Host(_) => Ok(PassThrough),
     }
