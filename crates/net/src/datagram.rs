@@ -1,0 +1,277 @@
+//! The calls on a UDP socket, and the packets that arrive for it. See udp(7).
+
+use std::net::{IpAddr, SocketAddr};
+
+use nix::libc;
+use rustix::event::PollFlags;
+use rustix::io::Errno;
+
+use crate::ancillary::{ControlWriter, Overrides};
+use crate::message::{ReadRequest, ReadResult, WriteRequest};
+use crate::options::{self as option, CORE_BUFFER_BYTES};
+use crate::packet::{Frame, Payload};
+use crate::routes::Device;
+use crate::sockaddr::{Family, family_number, sockaddr_of};
+use crate::socket::{Arrival, Socket, SocketId, Transport};
+use crate::stack::{READABLE, Stack, WRITABLE};
+use crate::wire::encode;
+
+/// For IPv4 and for IPv6: the IP and UDP headers, the largest payload, and how much of one ICMP quotes.
+const HEADER_BYTES: [usize; 2] = [28, 48];
+const MAX_PAYLOAD_BYTES: [usize; 2] = [65_507, 65_527];
+const MAX_QUOTED_BYTES: [usize; 2] = [520, 1_184];
+/// What Linux charges to the receive buffer for each datagram, beside its data.
+const OVERHEAD_BYTES: usize = 768;
+
+fn data_of(frame: &Frame) -> &[u8] {
+    match &frame.payload {
+        Payload::Udp(data) | Payload::PortUnreachable(data) => data,
+        Payload::Tcp(segment) => &segment.data,
+    }
+}
+
+impl Stack {
+    pub(crate) fn connect_datagram(&mut self, id: SocketId, name: &[u8]) -> Result<(), Errno> {
+        self.autobind(id).map_err(|_| Errno::AGAIN)?;
+        let socket = &self.sockets[id];
+        let takes_v4 = family_number(name)? == libc::AF_INET && !socket.is_v6_only();
+        if socket.is_v6_only() && family_number(name)? == libc::AF_INET {
+            return Err(Errno::AFNOSUPPORT);
+        }
+        let to = if takes_v4 { Family::V4 } else { socket.family }.parse(name)?;
+        let [from, to_ip] = self.route_from(socket, to.ip())?;
+        self.check_broadcast(socket, to_ip)?;
+        let socket = &mut self.sockets[id];
+        if socket.local.ip().is_unspecified() {
+            socket.local.set_ip(from);
+        }
+        socket.peer = Some(SocketAddr::new(to_ip, to.port()));
+        Ok(())
+    }
+
+    pub(crate) fn disconnect_datagram(&mut self, id: SocketId) {
+        self.release_port(id);
+        let socket = &mut self.sockets[id];
+        socket.forget_peer();
+        if !socket.holds_port {
+            socket.local.set_port(0);
+        }
+    }
+
+    fn check_broadcast(&self, socket: &Socket, to: IpAddr) -> Result<(), Errno> {
+        if self.routes.is_broadcast(to) && !socket.options.is_on(option::BROADCAST) {
+            Err(Errno::ACCESS)
+        } else {
+            Ok(())
+        }
+    }
+
+    pub(crate) fn write_datagram(
+        &mut self,
+        id: SocketId,
+        request: &WriteRequest<'_>,
+        fetch: impl FnOnce(usize) -> Result<Vec<u8>, Errno>,
+    ) -> Result<usize, Errno> {
+        self.autobind(id).map_err(|_| Errno::AGAIN)?;
+        let (mut frame, device) = match self.sockets[id].corked.take() {
+            Some(corked) => corked,
+            None => self.begin_datagram(&self.sockets[id], request)?,
+        };
+        self.check_size(&self.sockets[id], frame.destination.ip(), data_of(&frame).len() + request.length)?;
+        let socket = &mut self.sockets[id];
+        socket.check_error()?;
+        if socket.is_write_shut {
+            return Err(Errno::PIPE);
+        }
+        let data = Some(fetch(request.length)?).filter(|data| data.len() == request.length).ok_or(Errno::FAULT)?;
+        frame.payload = Payload::Udp([data_of(&frame), &data].concat());
+        socket.corked = Some((frame, device));
+        if !request.has(libc::MSG_MORE) && !socket.options.is_on(option::DATAGRAM_CORK) {
+            self.uncork_datagram(id);
+        }
+        Ok(request.length)
+    }
+
+    /// Returns an empty datagram with the addresses for a write, and the interface on which it leaves.
+    fn begin_datagram(&self, socket: &Socket, request: &WriteRequest<'_>) -> Result<(Frame, Device), Errno> {
+        let to = socket.destination_of(request)?;
+        let mut overrides = Overrides { marks: socket.options.marks_for(to.ip()), source: None, device: None };
+        overrides.apply(request.control, to.ip())?;
+        let [from, to_ip] = match overrides {
+            Overrides { source: None, device: None, .. } => self.route_from(socket, to.ip())?,
+            Overrides { source, device, .. } => {
+                self.routes.route(source.unwrap_or(socket.local.ip()), device, to.ip())?
+            }
+        };
+        self.check_broadcast(socket, to_ip)?;
+        let (source, destination) = (SocketAddr::new(from, socket.local.port()), SocketAddr::new(to_ip, to.port()));
+        Ok((Frame { source, destination, marks: overrides.marks, payload: Payload::Udp(Vec::new()) }, Device::of(from)))
+    }
+
+    fn check_size(&self, socket: &Socket, to: IpAddr, length: usize) -> Result<(), Errno> {
+        let family = usize::from(to.is_ipv6());
+        let discovery = socket.options.for_family(to, [option::V4_MTU_DISCOVERY, option::V6_MTU_DISCOVERY]);
+        let must_fit = [libc::IP_PMTUDISC_DO, libc::IP_PMTUDISC_PROBE, libc::IP_PMTUDISC_INTERFACE]
+            .contains(&discovery)
+            || to.is_ipv6() && socket.options.is_on(option::V6_DO_NOT_FRAGMENT);
+        let fits = length + HEADER_BYTES[family] <= self.routes.mtu_to(to) as usize;
+        if length > MAX_PAYLOAD_BYTES[family] || must_fit && !fits { Err(Errno::MSGSIZE) } else { Ok(()) }
+    }
+
+    /// Sends the datagram that a socket has assembled.
+    pub(crate) fn uncork_datagram(&mut self, id: SocketId) {
+        let Some((frame, device)) = self.sockets[id].corked.take() else { return };
+        self.wake(id, WRITABLE | PollFlags::WRBAND);
+        let to = frame.destination.ip();
+        if !self.routes.is_group(to) {
+            return self.transmit(frame);
+        }
+        if device == Device::Ethernet && !to.is_loopback() && frame.marks.hop_limit > 0 {
+            self.outbox.push(encode(&frame));
+        }
+        let loops =
+            self.sockets[id].options.for_family(to, [option::V4_MULTICAST_LOOP, option::V6_MULTICAST_LOOP]) != 0;
+        if loops || !to.is_multicast() || device == Device::Loopback {
+            self.on_datagram(&frame, device);
+        }
+    }
+
+    pub(crate) fn on_datagram(&mut self, frame: &Frame, device: Device) {
+        let to = frame.destination.ip();
+        let recipients = match self.routes.is_group(to) {
+            true => self.group_recipients(frame, device),
+            false => self.receiver_of(Transport::Udp, frame).into_iter().collect(),
+        };
+        if recipients.is_empty() && !self.routes.is_group(to) {
+            let quoted = data_of(frame).iter().take(MAX_QUOTED_BYTES[usize::from(to.is_ipv6())]).copied().collect();
+            self.transmit(frame.reply(Payload::PortUnreachable(quoted)));
+        }
+        for id in recipients {
+            let socket = &mut self.sockets[id];
+            match socket.admit(frame.clone(), device, self.date) {
+                Some(arrival) => socket.inbox.datagrams.push_back(arrival),
+                None => continue,
+            }
+            self.wake(id, READABLE | PollFlags::PRI);
+        }
+    }
+
+    /// Only a connected socket learns of a closed port, unless it has asked with `IP_RECVERR`.
+    pub(crate) fn on_port_unreachable(&mut self, frame: Frame) {
+        let Some(id) = self.receiver_of(Transport::Udp, &frame) else { return };
+        let (socket, from) = (&mut self.sockets[id], frame.source.ip());
+        if socket.options.for_family(from, [option::V4_REPORT_ERRORS, option::V6_REPORT_ERRORS]) != 0 {
+            let arrival = socket.admit(frame, Device::of(from), self.date);
+            socket.inbox.errors.extend(arrival);
+        } else if socket.peer.is_none() {
+            return;
+        }
+        socket.error = Some(Errno::CONNREFUSED);
+        self.wake(id, PollFlags::ERR);
+    }
+
+    pub(crate) fn read_datagram(
+        &mut self,
+        id: SocketId,
+        request: &ReadRequest,
+        store: impl FnOnce(&[u8]) -> Result<(), Errno>,
+    ) -> Result<ReadResult, Errno> {
+        let (socket, is_error) = (&mut self.sockets[id], request.has(libc::MSG_ERRQUEUE));
+        let Some(arrival) = (if is_error { Some(socket.take_error()?) } else { socket.take_datagram(request)? }) else {
+            return Ok(ReadResult::default());
+        };
+        let data = data_of(&arrival.frame);
+        let copied = data.len().min(request.room);
+        store(&data[..copied])?;
+        let mut control = ControlWriter::new(request.control_room);
+        control.describe(socket, &arrival, self.routes);
+        let result = ReadResult {
+            length: if request.has(libc::MSG_TRUNC) && !is_error { data.len() } else { copied },
+            flags: request.flags & libc::MSG_ERRQUEUE | if copied < data.len() { libc::MSG_TRUNC } else { 0 },
+            name: sockaddr_of(socket.family.shown(arrival.frame.source)),
+            ..ReadResult::default()
+        };
+        if is_error {
+            control.add_refusal(socket.family, arrival.frame.source.ip());
+            socket.error.into_iter().for_each(|_| self.wake(id, PollFlags::ERR));
+        }
+        Ok(control.finish(result))
+    }
+}
+
+impl Socket {
+    fn destination_of(&self, request: &WriteRequest<'_>) -> Result<SocketAddr, Errno> {
+        let named = match (self.family, request.name.map(family_number).transpose()?) {
+            (Family::V6, None | Some(libc::AF_UNSPEC)) => None,
+            (Family::V6, Some(libc::AF_INET)) if self.is_v6_only() => return Err(Errno::NETUNREACH),
+            (Family::V6, Some(libc::AF_INET6)) => request.name.map(|name| Family::V6.parse(name)),
+            (_, Some(libc::AF_UNSPEC | libc::AF_INET)) => request.name.map(|name| Family::V4.parse_unchecked(name)),
+            (Family::V4, _) => request.name.map(|name| Family::V4.parse(name)),
+            (Family::V6, Some(_)) => return Err(Errno::INVAL),
+        };
+        let to = match named {
+            Some(Ok(to)) if to.port() == 0 => Err(Errno::INVAL),
+            named => named.unwrap_or(self.peer.ok_or(Errno::DESTADDRREQ)),
+        };
+        // IPv4 checks these before the address, and IPv6 does not check the flag.
+        let is_v4 = self.family == Family::V4 || to.is_ok_and(|to| to.is_ipv4() && !self.is_v6_only());
+        match to {
+            _ if is_v4 && request.length > u16::MAX.into() => Err(Errno::MSGSIZE),
+            _ if is_v4 && request.has(libc::MSG_OOB) => Err(Errno::OPNOTSUPP),
+            to => to,
+        }
+    }
+
+    /// Charges a packet to the receive buffer. Returns `None` if that is full.
+    fn admit(&mut self, frame: Frame, device: Device, date: u64) -> Option<Arrival> {
+        let capacity = self.options.positive(option::RECEIVE_BUFFER).unwrap_or(CORE_BUFFER_BYTES as u64);
+        if self.inbox.bytes as u64 > capacity {
+            self.inbox.drops = self.inbox.drops.wrapping_add(1);
+            return None;
+        }
+        self.inbox.bytes += data_of(&frame).len() + OVERHEAD_BYTES;
+        Some(Arrival { frame, device, date, drops: self.inbox.drops })
+    }
+
+    fn release(&mut self, arrival: Option<Arrival>) -> Option<Arrival> {
+        arrival.inspect(|arrival| self.inbox.bytes -= data_of(&arrival.frame).len() + OVERHEAD_BYTES)
+    }
+
+    /// Returns `None` at the end, which only a blocking read sees after `shutdown`.
+    fn take_datagram(&mut self, request: &ReadRequest) -> Result<Option<Arrival>, Errno> {
+        self.check_error()?;
+        match self.inbox.datagrams.front() {
+            None if self.is_read_shut && request.may_block => Ok(None),
+            None => Err(Errno::AGAIN),
+            Some(first) if !request.consumes() => Ok(Some(first.clone())),
+            Some(_) => {
+                let first = self.inbox.datagrams.pop_front();
+                Ok(self.release(first))
+            }
+        }
+    }
+
+    fn take_error(&mut self) -> Result<Arrival, Errno> {
+        let first = self.inbox.errors.pop_front();
+        let first = self.release(first).ok_or(Errno::AGAIN)?;
+        self.error = self.inbox.errors.front().map(|_| Errno::CONNREFUSED);
+        Ok(first)
+    }
+
+    /// Empties the queue of errors, when the program no longer wants them.
+    pub(crate) fn forget_errors(&mut self) {
+        while let Some(first) = self.inbox.errors.pop_front() {
+            self.release(Some(first));
+        }
+    }
+
+    /// Returns the result of `FIONREAD`.
+    pub(crate) fn next_datagram_bytes(&self) -> usize {
+        self.inbox.datagrams.front().map_or(0, |first| data_of(&first.frame).len())
+    }
+
+    pub(crate) fn poll_datagram(&self) -> PollFlags {
+        let readable = if self.inbox.datagrams.is_empty() { PollFlags::empty() } else { READABLE };
+        self.poll_shared() | readable | WRITABLE | PollFlags::WRBAND
+    }
+}

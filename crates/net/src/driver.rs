@@ -1,0 +1,209 @@
+//! Moves packets and time through the stack, and applies what a connection does to its socket.
+//!
+//! A packet for the node itself is delivered before the call that sent it returns, as on Linux. Data
+//! for other nodes waits for [`Stack::take_packets`], so that a run of small writes becomes one packet.
+
+use std::net::SocketAddr;
+
+use rustix::event::PollFlags;
+
+use crate::packet::{Frame, Payload, TcpSegment};
+use crate::routes::Device;
+use crate::socket::{Socket, SocketId};
+use crate::stack::{READABLE, Stack, WRITABLE};
+use crate::tcp::{Connection, TcpContext, TcpState};
+use crate::time::Nanoseconds;
+use crate::wire::{decode, encode};
+
+/// What decides about the wakeups for a connection.
+#[derive(Clone, Copy)]
+struct Progress {
+    state: TcpState,
+    received: u64,
+}
+
+impl Progress {
+    fn of(connection: &Connection) -> Self {
+        Self { state: connection.state, received: connection.receiver.next() }
+    }
+}
+
+impl Stack {
+    /// Sets the monotonic time and the date, both in nanoseconds, and fires the timers that are due.
+    pub fn advance(&mut self, now: Nanoseconds, date: Nanoseconds) {
+        (self.now, self.date) = (now, date);
+        while let Some(&(_, id)) =
+            self.timers.iter().filter_map(|timers| timers.first()).min().filter(|(at, _)| *at <= now)
+        {
+            self.drive(id, Connection::on_timer);
+            self.settle();
+        }
+    }
+
+    /// Returns when [`Stack::advance`] next has something to do that anyone could notice.
+    #[must_use]
+    pub fn next_deadline(&self) -> Option<Nanoseconds> {
+        self.timers[0].first().map(|(deadline, _)| *deadline)
+    }
+
+    /// Takes a packet from another node.
+    pub fn receive_packet(&mut self, packet: &[u8]) {
+        let is_for_node = |frame: &Frame| {
+            let to = frame.destination.ip();
+            self.routes.is_local(to) || self.routes.is_group(to) && matches!(frame.payload, Payload::Udp(_))
+        };
+        if let Some(frame) = decode(packet).filter(is_for_node) {
+            self.deliver(frame);
+            self.settle();
+        }
+    }
+
+    /// Returns the packets for other nodes.
+    pub fn take_packets(&mut self) -> Vec<Vec<u8>> {
+        for id in std::mem::take(&mut self.unflushed) {
+            self.drive(id, Connection::flush);
+        }
+        self.unflushed.clear();
+        std::mem::take(&mut self.outbox)
+    }
+
+    pub(crate) fn transmit(&mut self, frame: Frame) {
+        match self.routes.is_local(frame.destination.ip()) {
+            true => self.loopback.push_back(frame),
+            false => self.outbox.push(encode(&frame)),
+        }
+    }
+
+    /// Delivers the packets that the node has sent to itself.
+    pub(crate) fn settle(&mut self) {
+        while let Some(frame) = self.loopback.pop_front() {
+            self.deliver(frame);
+        }
+    }
+
+    fn deliver(&mut self, frame: Frame) {
+        match &frame.payload {
+            Payload::Tcp(segment) => self.on_segment(&frame, segment),
+            Payload::Udp(_) => {
+                let device = Device::of(frame.destination.ip());
+                self.on_datagram(&frame, device);
+            }
+            Payload::PortUnreachable(_) => self.on_port_unreachable(frame),
+        }
+    }
+
+    fn on_segment(&mut self, frame: &Frame, segment: &TcpSegment) {
+        let Some(&id) = self.connections.get(&[frame.destination, frame.source]) else {
+            return self.on_segment_without_connection(frame, segment);
+        };
+        if self.gives_way_to(id, frame, segment) {
+            self.discard_connection(id);
+            self.on_segment_without_connection(frame, segment);
+        } else if !self.postpones_handshake(id, segment) {
+            self.drive(id, |connection, context| connection.on_segment(segment, context));
+        }
+    }
+
+    /// Ends a socket's connection without a packet.
+    pub(crate) fn discard_connection(&mut self, id: SocketId) {
+        self.drive(id, |connection, context| connection.enter(TcpState::Closed, context.now));
+    }
+
+    /// Changes the connection of a socket, if it has one, and applies the consequences.
+    pub(crate) fn drive<T>(
+        &mut self,
+        id: SocketId,
+        act: impl FnOnce(&mut Connection, TcpContext<'_>) -> T,
+    ) -> Option<T> {
+        let socket = self.sockets.by_id.get_mut(&id)?;
+        let Socket { connection: Some(connection), options, is_read_shut, is_orphan, .. } = socket else { return None };
+        let context = TcpContext { now: self.now, options, is_read_shut: *is_read_shut, is_orphan: *is_orphan };
+        let before = Progress::of(connection);
+        let result = act(connection, context);
+        if connection.is_local {
+            connection.flush(context);
+        } else if self.unflushed.last() != Some(&id) {
+            self.unflushed.push(id);
+        }
+        let segments = std::mem::take(&mut connection.outgoing);
+        if let Some(ends) = socket.peer.map(|peer| [socket.local, peer]) {
+            self.transmit_segments(id, ends, segments);
+            self.apply_progress(id, ends, before);
+        }
+        Some(result)
+    }
+
+    fn transmit_segments(&mut self, id: SocketId, [source, destination]: [SocketAddr; 2], segments: Vec<TcpSegment>) {
+        for segment in segments {
+            let marks = self.sockets[id].options.marks_for(destination.ip());
+            self.transmit(Frame { source, destination, marks, payload: Payload::Tcp(segment) });
+        }
+    }
+
+    fn apply_progress(&mut self, id: SocketId, ends: [SocketAddr; 2], before: Progress) {
+        let socket = &mut self.sockets[id];
+        let connection = socket.connection.as_mut().expect("the socket has a connection");
+        let (after, has_new_mark) = (Progress::of(connection), std::mem::take(&mut connection.has_new_mark));
+        let has_room = socket.awaits_room.get() && connection.is_writable(&socket.options);
+        let is_time_wait_new = after.state == TcpState::TimeWait && before.state != TcpState::TimeWait;
+        let remains = is_time_wait_new.then(|| connection.split_off_time_wait());
+        socket.error = connection.error.take().or(socket.error);
+        socket.is_read_shut |= connection.receiver.has_ended();
+        *socket.awaits_room.get_mut() &= !has_room;
+        let has_data = after.received > before.received && (has_new_mark || socket.has_enough_to_read());
+        let causes = [
+            (has_new_mark, PollFlags::PRI),
+            (after.state != before.state, PollFlags::all()),
+            (has_data, READABLE | PollFlags::PRI),
+            (has_room, WRITABLE),
+        ];
+        causes.into_iter().filter(|(applies, _)| *applies).for_each(|(_, events)| self.wake(id, events));
+        self.reschedule(id);
+        if before.state == TcpState::SynReceived && after.state != TcpState::SynReceived {
+            self.on_handshake_end(id);
+        }
+        if before.state != TcpState::Closed && self.sockets[id].state() == TcpState::Closed {
+            self.connections.remove(&ends);
+            if let Some(remains) = remains {
+                self.add_connection(Socket { is_orphan: true, ..self.sockets[id].offspring(ends, remains) });
+            }
+            self.on_connection_end(id);
+        }
+    }
+
+    /// Enters a socket that has a connection into all indexes.
+    pub(crate) fn add_connection(&mut self, socket: Socket) -> SocketId {
+        let ends = [socket.local, socket.peer.expect("a connection has a peer")];
+        let id = self.sockets.add(socket);
+        self.connections.insert(ends, id);
+        self.hold_port(id, ends[0].port());
+        self.reschedule(id);
+        id
+    }
+
+    fn on_connection_end(&mut self, id: SocketId) {
+        self.release_port(id);
+        let socket = &mut self.sockets[id];
+        (socket.is_read_shut, socket.is_write_shut) = (true, true);
+        if socket.is_orphan {
+            self.sockets.by_id.remove(&id);
+        }
+    }
+
+    fn reschedule(&mut self, id: SocketId) {
+        let Socket { connection: Some(connection), options, is_read_shut, is_orphan, scheduled, .. } =
+            &mut self.sockets[id]
+        else {
+            return;
+        };
+        let context = TcpContext { now: self.now, options, is_read_shut: *is_read_shut, is_orphan: *is_orphan };
+        let times = [connection.deadline(options), connection.expiry(context)];
+        for ((timers, old), new) in
+            self.timers.iter_mut().zip(scheduled).zip(times).filter(|((_, old), new)| *old != new)
+        {
+            old.iter().for_each(|old| drop(timers.remove(&(*old, id))));
+            timers.extend(new.map(|new| (new, id)));
+            *old = new;
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! The TCP and UDP sockets of one node, with the results, errors and timers of Linux.
+//!
+//! A [`Stack`] is a state machine. It makes no syscall and reads no clock: socket calls, packets and
+//! the time go in, and packets and wakeups come out. No call blocks. Where Linux would wait, the call
+//! fails with `EAGAIN`, and the caller repeats it after a wakeup.
+//!
+//! This is not built on `smoltcp`, which has neither Linux's timers (200 ms to 120 s, keepalive counts,
+//! 60 s of `TIME_WAIT`), nor recovery from several losses in a window, nor the states that a program
+//! sees through the socket calls.
+//!
+//! Deliberately missing: raw sockets, SCTP, MPTCP, TCP Fast Open, ECN, IP options, fragmentation (a
+//! datagram travels whole), and the autotuning of buffers.
+//!
+//! # Files, in reading order
+//! | file | job |
+//! |---|---|
+//! | `stack.rs`, `socket.rs` | the state |
+//! | `calls.rs` | the socket calls that both protocols have |
+//! | `driver.rs` | moves packets, and fires timers |
+//! | `ports.rs`, `routes.rs` | `bind`, which socket gets a packet, and which address sends one |
+//! | `stream.rs`, `listener.rs` | the calls on TCP sockets |
+//! | `tcp/` | the protocol: one connection, without its socket |
+//! | `datagram.rs`, `multicast.rs`, `ancillary.rs` | UDP |
+//! | `options.rs`, `sockopt.rs` | the table of socket options, and the calls that use it |
+//! | `packet.rs`, `wire.rs`, `sockaddr.rs` | packets and addresses, and their bytes |
+
+mod ancillary;
+mod calls;
+mod datagram;
+mod driver;
+mod listener;
+mod message;
+mod multicast;
+mod options;
+mod packet;
+mod ports;
+mod routes;
+mod sockaddr;
+mod socket;
+mod sockopt;
+mod stack;
+mod stream;
+mod tcp;
+#[cfg(test)]
+mod tests;
+mod time;
+mod wire;
+
+pub use calls::{Queue, SocketSummary};
+pub use message::{ReadRequest, ReadResult, WriteRequest};
+pub use options::{Direction, OptionValue};
+pub use routes::{ETHERNET_MTU, LOOPBACK_MTU};
+pub use sockaddr::{Family, sockaddr_of};
+pub use socket::{SocketId, Transport};
+pub use stack::{Stack, Wakeup};
+pub use tcp::TcpState;

@@ -1,0 +1,91 @@
+//! Packets as the stack handles them. Those on the loopback interface never become bytes.
+
+use std::net::SocketAddr;
+
+pub const DEFAULT_HOP_LIMIT: u8 = 64;
+
+pub const FIN: u8 = 0x01;
+pub const SYN: u8 = 0x02;
+pub const RST: u8 = 0x04;
+pub const PSH: u8 = 0x08;
+pub const ACK: u8 = 0x10;
+pub const URG: u8 = 0x20;
+
+/// The window scale that every SYN announces. It allows windows of 1 MiB.
+pub const WINDOW_SHIFT: u8 = 4;
+
+/// An IP packet. Both addresses have the same family, and neither is IPv4-mapped.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Frame {
+    pub source: SocketAddr,
+    pub destination: SocketAddr,
+    pub marks: Marks,
+    pub payload: Payload,
+}
+
+/// The fields of an IP header that a program can choose.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Marks {
+    pub hop_limit: u8,
+    pub traffic_class: u8,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Payload {
+    Tcp(TcpSegment),
+    Udp(Vec<u8>),
+    /// The ICMP reply to a datagram for a closed port, with the start of its data. It has the ports
+    /// that a UDP reply would have.
+    PortUnreachable(Vec<u8>),
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TcpSegment {
+    pub flags: u8,
+    pub sequence: u32,
+    pub acknowledgement: u32,
+    pub window: u16,
+    pub urgent_pointer: u16,
+    /// The maximum segment size. Only a SYN has one.
+    pub mss: u16,
+    /// The sender's clock in microseconds, and the value that it echoes (RFC 7323).
+    pub stamp: u32,
+    pub echo: u32,
+    /// Ranges of sequence numbers that have arrived out of order (RFC 2018).
+    pub sack: Vec<[u32; 2]>,
+    pub data: Vec<u8>,
+}
+
+impl Default for Marks {
+    fn default() -> Self {
+        Self { hop_limit: DEFAULT_HOP_LIMIT, traffic_class: 0 }
+    }
+}
+
+impl Frame {
+    /// Returns a packet in the opposite direction.
+    pub fn reply(&self, payload: Payload) -> Self {
+        Self { source: self.destination, destination: self.source, marks: Marks::default(), payload }
+    }
+}
+
+impl TcpSegment {
+    pub fn has(&self, flag: u8) -> bool {
+        self.flags & flag != 0
+    }
+
+    /// Returns how many sequence numbers the segment occupies.
+    pub fn length(&self) -> u32 {
+        self.data.len() as u32 + u32::from(self.has(SYN)) + u32::from(self.has(FIN))
+    }
+
+    /// Returns the RST that rejects this segment (RFC 9293, section 3.10.7.1). Nothing rejects an RST.
+    pub fn rejection(&self) -> Option<Self> {
+        let acknowledgement = self.sequence.wrapping_add(self.length());
+        match self.flags {
+            _ if self.has(RST) => None,
+            _ if self.has(ACK) => Some(Self { flags: RST, sequence: self.acknowledgement, ..Self::default() }),
+            _ => Some(Self { flags: RST | ACK, acknowledgement, ..Self::default() }),
+        }
+    }
+}

@@ -1,0 +1,193 @@
+//! Which sockets may share a port, which port a socket gets, and which socket gets a packet.
+//! See socket(7), ip(7) and ipv6(7). A node has no privileged ports.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+
+use nix::libc;
+use rustix::io::Errno;
+
+use crate::options::{BIND_WITHOUT_PORT, REUSE_ADDRESS, REUSE_PORT, V4_FREE_BIND, V6_FREE_BIND, V6_ONLY};
+use crate::packet::Frame;
+use crate::routes::Device;
+use crate::sockaddr::{Family, family_number};
+use crate::socket::{Socket, SocketId, Transport};
+use crate::stack::Stack;
+use crate::tcp::TcpState;
+use crate::time::SECOND;
+
+/// The range of ephemeral ports: `ip_local_port_range`.
+const FIRST_PORT: u64 = 32_768;
+const PORTS: u64 = 28_000;
+
+type PortIndex = BTreeMap<(Transport, u16), BTreeSet<SocketId>>;
+
+fn remove_from(index: &mut PortIndex, key: (Transport, u16), id: SocketId) {
+    if index.get_mut(&key).is_some_and(|sockets| sockets.remove(&id) && sockets.is_empty()) {
+        index.remove(&key);
+    }
+}
+
+/// Returns whether `other` keeps a socket from using its port.
+fn conflicts(socket: &Socket, other: &Socket) -> bool {
+    let meet = |ends: (Option<IpAddr>, Option<IpAddr>)| {
+        ends.0.zip(ends.1).is_some_and(|(one, other)| one == other || one.is_unspecified() || other.is_unspecified())
+    };
+    let are_apart = socket.options.device.zip(other.options.device).is_some_and(|(one, other)| one != other);
+    let both_have = |option| socket.options.is_on(option) && other.options.is_on(option);
+    let may_share = both_have(REUSE_PORT) || both_have(REUSE_ADDRESS) && other.listener.is_none();
+    socket.reach().into_iter().zip(other.reach()).any(meet) && !are_apart && !may_share
+}
+
+impl Stack {
+    /// `bind`.
+    ///
+    /// # Errors
+    /// As on Linux.
+    pub fn bind(&mut self, id: SocketId, name: &[u8]) -> Result<(), Errno> {
+        let address = self.check_binding(&self.sockets[id], name)?;
+        let socket = &mut self.sockets[id];
+        let before = std::mem::replace(&mut socket.local, address);
+        if address.port() != 0 || !socket.options.is_on(BIND_WITHOUT_PORT) {
+            self.claim_port(id).inspect_err(|_| self.sockets[id].local = before)?;
+        }
+        let socket = &mut self.sockets[id];
+        socket.is_address_fixed |= !address.ip().is_unspecified();
+        socket.is_port_fixed |= address.port() != 0;
+        socket.peer = None;
+        if address.is_ipv6() && socket.is_address_fixed {
+            socket.options.set(V6_ONLY, 1);
+        }
+        Ok(())
+    }
+
+    /// Returns the address in a `sockaddr`. The checks are in Linux's order.
+    fn check_binding(&self, socket: &Socket, name: &[u8]) -> Result<SocketAddr, Errno> {
+        let address = socket.family.parse_unchecked(name)?;
+        let ip = address.ip();
+        let is_legacy = socket.family == Family::V4 && family_number(name)? == libc::AF_UNSPEC && ip.is_unspecified();
+        let is_free = socket.options.is_on(V4_FREE_BIND) || socket.options.is_on(V6_FREE_BIND);
+        let exists = ip.is_unspecified() || self.routes.is_local(ip) || self.routes.is_group(ip) || is_free;
+        match socket.family {
+            family if family_number(name)? != family.number() && !is_legacy => Err(Errno::AFNOSUPPORT),
+            Family::V4 if !exists => Err(Errno::ADDRNOTAVAIL),
+            _ if socket.holds_port || socket.state() != TcpState::Closed => Err(Errno::INVAL),
+            _ if ip.is_ipv4() && socket.is_v6_only() => Err(Errno::INVAL),
+            _ if ip.is_ipv6() && ip.is_multicast() && socket.transport == Transport::Tcp => Err(Errno::INVAL),
+            _ if !exists => Err(Errno::ADDRNOTAVAIL),
+            _ => Ok(address),
+        }
+    }
+
+    /// Takes the port in a socket's address, or for 0 an ephemeral one.
+    pub(crate) fn claim_port(&mut self, id: SocketId) -> Result<(), Errno> {
+        let port = match self.sockets[id].local.port() {
+            0 => self.ephemeral_port(|stack, port| stack.is_port_free(id, port)),
+            port => Some(port).filter(|port| self.may_use_port(id, *port)),
+        };
+        self.hold_port(id, port.ok_or(Errno::ADDRINUSE)?);
+        Ok(())
+    }
+
+    /// Gives a socket an ephemeral port, unless it has a port.
+    pub(crate) fn autobind(&mut self, id: SocketId) -> Result<(), Errno> {
+        if self.sockets[id].holds_port {
+            return Ok(());
+        }
+        self.sockets[id].local.set_port(0);
+        self.claim_port(id)
+    }
+
+    fn holders(&self, transport: Transport, port: u16) -> impl Iterator<Item = (SocketId, &Socket)> {
+        self.ports.get(&(transport, port)).into_iter().flatten().map(|id| (*id, &self.sockets[*id]))
+    }
+
+    fn is_port_free(&self, id: SocketId, port: u16) -> bool {
+        self.holders(self.sockets[id].transport, port).next().is_none()
+    }
+
+    fn may_use_port(&self, id: SocketId, port: u16) -> bool {
+        let socket = &self.sockets[id];
+        !self.holders(socket.transport, port).any(|(other_id, other)| other_id != id && conflicts(socket, other))
+    }
+
+    fn ephemeral_port(&mut self, is_suitable: impl Fn(&Self, u16) -> bool) -> Option<u16> {
+        (0..PORTS).find_map(|_| {
+            self.ports_tried += 1;
+            Some((FIRST_PORT + self.ports_tried % PORTS) as u16).filter(|port| is_suitable(self, *port))
+        })
+    }
+
+    /// Chooses the local port of a new connection. Connections to different peers may share one.
+    pub(crate) fn port_for_connection(&mut self, id: SocketId, from: IpAddr, to: SocketAddr) -> Option<u16> {
+        // As with `tcp_tw_reuse`, a connection in `TIME_WAIT` gives way after a second.
+        let is_unique = |stack: &Self, port| {
+            let old = stack.connections.get(&[SocketAddr::new(from, port), to]);
+            let old = old.and_then(|old| stack.sockets[*old].connection.as_ref());
+            old.is_none_or(|old| old.state == TcpState::TimeWait && old.since + SECOND <= stack.now)
+        };
+        let socket = &self.sockets[id];
+        if socket.holds_port {
+            let old = self.connections.get(&[SocketAddr::new(from, socket.local.port()), to]);
+            return old
+                .is_none_or(|old| self.sockets[*old].state() == TcpState::TimeWait)
+                .then_some(socket.local.port());
+        }
+        self.ephemeral_port(|stack, port| {
+            let are_connections = stack.holders(Transport::Tcp, port).all(|(_, other)| other.peer.is_some());
+            are_connections && is_unique(stack, port) && SocketAddr::new(from, port) != to
+        })
+    }
+
+    pub(crate) fn hold_port(&mut self, id: SocketId, port: u16) {
+        let socket = &mut self.sockets[id];
+        socket.local.set_port(port);
+        socket.holds_port = true;
+        self.ports.entry((socket.transport, port)).or_default().insert(id);
+        if socket.transport == Transport::Udp || socket.listener.is_some() {
+            self.receivers.entry((socket.transport, port)).or_default().insert(id);
+        }
+    }
+
+    /// Makes a socket stop receiving. It keeps a port that the program has chosen, until it is closed.
+    pub(crate) fn release_port(&mut self, id: SocketId) {
+        let socket = &mut self.sockets[id];
+        let key = (socket.transport, socket.local.port());
+        socket.holds_port &= socket.is_port_fixed && !socket.is_orphan;
+        if !socket.holds_port {
+            remove_from(&mut self.ports, key, id);
+        }
+        if !socket.holds_port || socket.transport == Transport::Tcp {
+            remove_from(&mut self.receivers, key, id);
+        }
+    }
+
+    /// Returns the listeners or UDP sockets that a packet fits.
+    pub(crate) fn candidates(&self, transport: Transport, frame: &Frame, device: Device) -> Vec<SocketId> {
+        let fits = |id: &SocketId| {
+            let socket = &self.sockets[*id];
+            let is_peer =
+                |peer: SocketAddr| peer.ip() == frame.source.ip() && [0, frame.source.port()].contains(&peer.port());
+            socket.receives_at(frame.destination.ip(), device) && socket.peer.is_none_or(is_peer)
+        };
+        self.receivers.get(&(transport, frame.destination.port())).into_iter().flatten().copied().filter(fits).collect()
+    }
+
+    /// Returns the socket that fits a packet most closely. Among those with `SO_REUSEPORT`, its source decides.
+    pub(crate) fn receiver_of(&self, transport: Transport, frame: &Frame) -> Option<SocketId> {
+        let mut candidates = self.candidates(transport, frame, Device::of(frame.destination.ip()));
+        let score = |id: &SocketId| {
+            let Socket { local, peer, options, family, .. } = &self.sockets[*id];
+            (!local.ip().is_unspecified(), peer.is_some(), options.device.is_some(), *family == Family::V4)
+        };
+        let best = candidates.iter().map(score).max()?;
+        candidates.retain(|id| score(id) == best);
+        let newest = *candidates.last()?;
+        candidates.retain(|id| self.sockets[*id].options.is_on(REUSE_PORT) && self.sockets[*id].peer.is_none());
+        if candidates.last() != Some(&newest) {
+            return Some(newest);
+        }
+        let draw = self.seed.named(&frame.source.to_string());
+        Some(candidates[draw.below(candidates.len() as u64) as usize])
+    }
+}

@@ -1,0 +1,118 @@
+//! The sockets of a node, and the indexes that find them.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::ops::{Index, IndexMut};
+
+use rustix::event::PollFlags;
+use splitbrain_core::base::Draw;
+
+use crate::packet::Frame;
+use crate::routes::Routes;
+use crate::socket::{Socket, SocketId, Transport};
+use crate::time::Nanoseconds;
+
+/// The events of a wakeup for new data, and for new room.
+pub const READABLE: PollFlags = PollFlags::IN.union(PollFlags::RDNORM);
+pub const WRITABLE: PollFlags = PollFlags::OUT.union(PollFlags::WRNORM);
+
+/// The network stack of a node.
+///
+/// 1. `ports` has each socket that holds a port, and `receivers` those of them that listen or use UDP.
+/// 2. `connections` has each connection that is not closed.
+/// 3. `loopback` is empty between calls.
+#[derive(Debug)]
+pub struct Stack {
+    pub(crate) routes: Routes,
+    pub(crate) seed: Draw,
+    pub(crate) now: Nanoseconds,
+    /// `CLOCK_REALTIME`, for the timestamps of datagrams.
+    pub(crate) date: Nanoseconds,
+    pub(crate) sockets: Sockets,
+    pub(crate) ports: BTreeMap<(Transport, u16), BTreeSet<SocketId>>,
+    pub(crate) receivers: BTreeMap<(Transport, u16), BTreeSet<SocketId>>,
+    /// By local and remote address.
+    pub(crate) connections: BTreeMap<[SocketAddr; 2], SocketId>,
+    /// Counts the ephemeral ports that were tried, and the initial sequence numbers.
+    pub(crate) ports_tried: u64,
+    pub(crate) handshakes: u64,
+    /// The deadlines of connections, and the expiries that can wait until the time passes anyway.
+    pub(crate) timers: [BTreeSet<(Nanoseconds, SocketId)>; 2],
+    /// The connections to other nodes that may have something to send, in the order of their last changes.
+    pub(crate) unflushed: Vec<SocketId>,
+    pub(crate) loopback: VecDeque<Frame>,
+    pub(crate) outbox: Vec<Vec<u8>>,
+    pub(crate) wakeups: Vec<Wakeup>,
+    pub(crate) have_listeners_changed: bool,
+}
+
+/// Something has happened that threads, or epoll instances, may be waiting for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Wakeup {
+    /// Where it has happened.
+    pub socket: SocketId,
+    /// The events that may have begun. `PRI` alone announces urgent data.
+    pub events: PollFlags,
+}
+
+#[derive(Debug, Default)]
+pub struct Sockets {
+    pub by_id: BTreeMap<SocketId, Socket>,
+    last_id: u64,
+}
+
+impl Stack {
+    /// `seed` determines ephemeral ports and sequence numbers.
+    #[must_use]
+    pub fn new(address: Ipv4Addr, seed: Draw) -> Self {
+        Self {
+            routes: Routes { address },
+            seed,
+            now: 0,
+            date: 0,
+            sockets: Sockets::default(),
+            ports: BTreeMap::new(),
+            receivers: BTreeMap::new(),
+            connections: BTreeMap::new(),
+            ports_tried: seed.named("ports").below(1 << 32),
+            handshakes: 0,
+            timers: Default::default(),
+            unflushed: Vec::new(),
+            loopback: VecDeque::new(),
+            outbox: Vec::new(),
+            wakeups: Vec::new(),
+            have_listeners_changed: false,
+        }
+    }
+
+    pub(crate) fn wake(&mut self, socket: SocketId, events: PollFlags) {
+        self.wakeups.push(Wakeup { socket, events });
+    }
+
+    /// Returns the wakeups since the last call.
+    pub fn take_wakeups(&mut self) -> Vec<Wakeup> {
+        std::mem::take(&mut self.wakeups)
+    }
+}
+
+impl Sockets {
+    pub fn add(&mut self, socket: Socket) -> SocketId {
+        self.last_id += 1;
+        self.by_id.insert(SocketId(self.last_id), socket);
+        SocketId(self.last_id)
+    }
+}
+
+impl Index<SocketId> for Sockets {
+    type Output = Socket;
+
+    fn index(&self, id: SocketId) -> &Socket {
+        self.by_id.get(&id).expect("the socket is open")
+    }
+}
+
+impl IndexMut<SocketId> for Sockets {
+    fn index_mut(&mut self, id: SocketId) -> &mut Socket {
+        self.by_id.get_mut(&id).expect("the socket is open")
+    }
+}

@@ -1,0 +1,318 @@
+//! Tracks the data in flight: detects losses by time (RACK-TLP, RFC 8985), and limits how much may be
+//! in flight (Reno, RFC 5681). It undoes its reaction to a loss that was only a delay (RFC 3522).
+
+use std::collections::VecDeque;
+use std::ops::Range;
+
+use crate::tcp::round_trip::{MIN_TIMEOUT, RoundTrip};
+use crate::time::{MILLISECOND, Nanoseconds, earliest, has_passed};
+
+/// In segments. Linux has 10. With 12, a message of 16 KiB arrives in one piece, as it does on loopback.
+const INITIAL_WINDOW: u64 = 12;
+/// The data of the largest packet, with room for all headers in 64 KiB.
+const MAX_PACKET_BYTES: u64 = 65_160;
+
+/// A range that has been sent, and that no cumulative acknowledgement covers yet.
+#[derive(Clone, Debug)]
+struct Flight {
+    range: Range<u64>,
+    sent_at: Nanoseconds,
+    /// Counts transmissions, of which many have the same time.
+    order: u64,
+    is_retransmission: bool,
+    fate: Fate,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Fate {
+    Unknown,
+    Delivered,
+    Lost,
+}
+
+/// The most recently sent flight that has been delivered.
+#[derive(Clone, Copy, Debug, Default)]
+struct Newest {
+    rank: (u64, u64),
+    round_trip: Nanoseconds,
+}
+
+/// The time from a loss until everything that was in flight then is acknowledged.
+#[derive(Clone, Copy, Debug)]
+struct Episode {
+    end: u64,
+    /// The start, and the window and threshold before it, until an acknowledgement confirms the loss.
+    undo: Option<(Nanoseconds, [u64; 2])>,
+}
+
+/// What an acknowledgement says.
+#[derive(Debug)]
+pub struct Acknowledgement {
+    pub cumulative: u64,
+    pub selective: Vec<Range<u64>>,
+    /// How long ago the segment was sent that the peer echoes.
+    pub echo_age: Nanoseconds,
+}
+
+#[derive(Debug)]
+pub struct Recovery {
+    pub mss: u64,
+    pub round_trip: RoundTrip,
+    /// The congestion window and the slow-start threshold, in segments.
+    pub window: u64,
+    pub threshold: u64,
+    /// The delivered segments that have not increased the window yet.
+    credit: u64,
+    was_window_full: bool,
+    /// In the order of their ranges, without gaps.
+    flights: VecDeque<Flight>,
+    transmissions: u64,
+    pub retransmissions: u32,
+    newest: Newest,
+    highest_delivered: u64,
+    has_seen_reordering: bool,
+    episode: Option<Episode>,
+    /// Whether one segment may be sent although the window is full.
+    may_exceed_window: bool,
+    has_probed: bool,
+    /// How many timeouts have expired in a row, and when the first did.
+    pub timeouts: u32,
+    pub stalled_since: Option<Nanoseconds>,
+    timeout_at: Option<Nanoseconds>,
+    probe_at: Option<Nanoseconds>,
+    reordering_ends_at: Option<Nanoseconds>,
+}
+
+impl Recovery {
+    pub fn new(mss: u64) -> Self {
+        Self {
+            mss,
+            round_trip: RoundTrip::default(),
+            window: INITIAL_WINDOW,
+            threshold: u64::MAX,
+            credit: 0,
+            was_window_full: false,
+            flights: VecDeque::new(),
+            transmissions: 0,
+            retransmissions: 0,
+            newest: Newest::default(),
+            highest_delivered: 0,
+            has_seen_reordering: false,
+            episode: None,
+            may_exceed_window: false,
+            has_probed: false,
+            timeouts: 0,
+            stalled_since: None,
+            timeout_at: None,
+            probe_at: None,
+            reordering_ends_at: None,
+        }
+    }
+
+    fn segments_in(&self, range: &Range<u64>) -> u64 {
+        (range.end - range.start).div_ceil(self.mss)
+    }
+
+    fn segments_with(&self, fate: Fate) -> u64 {
+        self.flights.iter().filter(|flight| flight.fate == fate).map(|flight| self.segments_in(&flight.range)).sum()
+    }
+
+    pub fn segments_in_flight(&self) -> u64 {
+        self.segments_with(Fate::Unknown)
+    }
+
+    /// Returns how many bytes the next packet may have.
+    pub fn allowance(&self) -> u64 {
+        let room = self.window.saturating_sub(self.segments_in_flight()).max(self.may_exceed_window.into());
+        // On a lossy path a second packet reveals the loss of the first, long before a timeout would.
+        let share = if self.threshold == u64::MAX { room } else { room.min((self.window / 2).max(1)) };
+        share.min((MAX_PACKET_BYTES / self.mss).max(1)) * self.mss
+    }
+
+    /// Returns the next range to retransmit, of at most `max_bytes`.
+    pub fn take_lost(&mut self, max_bytes: u64, now: Nanoseconds) -> Option<Range<u64>> {
+        let first = self.flights.iter().position(|flight| flight.fate == Fate::Lost)?;
+        let start = self.flights[first].range.start;
+        self.split_at(start + max_bytes);
+        let fits = |flight: &&Flight| flight.fate == Fate::Lost && flight.range.end <= start + max_bytes;
+        let count = self.flights.range(first..).take_while(fits).count();
+        let range = start..self.flights.drain(first..first + count).next_back()?.range.end;
+        let flight = Flight { is_retransmission: true, ..self.transmit(range.clone(), now) };
+        self.flights.insert(first, flight);
+        self.retransmissions += 1;
+        Some(range)
+    }
+
+    pub fn on_new_data(&mut self, range: Range<u64>, now: Nanoseconds) {
+        let flight = self.transmit(range, now);
+        self.flights.push_back(flight);
+        self.was_window_full |= 2 * self.segments_in_flight() > self.window;
+        self.schedule_probe(now);
+    }
+
+    fn transmit(&mut self, range: Range<u64>, now: Nanoseconds) -> Flight {
+        self.transmissions += 1;
+        self.may_exceed_window = false;
+        self.timeout_at.get_or_insert(now + self.round_trip.timeout(self.timeouts));
+        Flight { range, sent_at: now, order: self.transmissions, is_retransmission: false, fate: Fate::Unknown }
+    }
+
+    /// Schedules a tail loss probe. A single segment has to allow for a delayed acknowledgement.
+    fn schedule_probe(&mut self, now: Nanoseconds) {
+        let is_useful = self.episode.is_none() && !self.has_probed;
+        self.probe_at =
+            self.round_trip.smoothed.zip(self.timeout_at).filter(|_| is_useful).map(|(smoothed, timeout_at)| {
+                let allowance = if self.segments_in_flight() == 1 { MIN_TIMEOUT } else { 2 * MILLISECOND };
+                timeout_at.min(now + 2 * smoothed + allowance)
+            });
+    }
+
+    /// Makes a flight begin at this offset, if one contains it.
+    fn split_at(&mut self, offset: u64) {
+        let index = self.flights.partition_point(|flight| flight.range.end <= offset);
+        if let Some(flight) = self.flights.get_mut(index).filter(|flight| flight.range.start < offset) {
+            let rest = Flight { range: offset..flight.range.end, ..flight.clone() };
+            flight.range.end = offset;
+            self.flights.insert(index + 1, rest);
+        }
+    }
+
+    pub fn on_acknowledgement(&mut self, acknowledgement: &Acknowledgement, now: Nanoseconds) {
+        let Acknowledgement { cumulative, selective, echo_age } = acknowledgement;
+        let has_advanced = self.flights.front().is_some_and(|flight| flight.range.start < *cumulative);
+        let ranges = std::iter::once(0..*cumulative).chain(selective.iter().cloned());
+        let delivered: Vec<_> = ranges.flat_map(|range| self.mark_delivered(range)).collect();
+        self.flights.drain(..self.flights.partition_point(|flight| flight.range.end <= *cumulative));
+        // The acknowledgement of a retransmission is ambiguous, but its echo is not.
+        let is_ambiguous = delivered.iter().any(|flight| flight.is_retransmission);
+        let sample = delivered.first().filter(|_| !is_ambiguous).map(|flight| now - flight.sent_at);
+        if let Some(sample) = sample.or(has_advanced.then_some(*echo_age)) {
+            self.round_trip.add_sample(sample);
+        }
+        self.note_order(&delivered, now);
+        if has_advanced {
+            self.on_progress(*cumulative, now.saturating_sub(*echo_age), now);
+        }
+        self.grow_window(delivered.iter().map(|flight| self.segments_in(&flight.range)).sum());
+        self.detect_losses(now);
+    }
+
+    /// Returns the flights in a range that were not known to be delivered.
+    fn mark_delivered(&mut self, range: Range<u64>) -> Vec<Flight> {
+        self.split_at(range.start);
+        self.split_at(range.end);
+        let first = self.flights.partition_point(|flight| flight.range.start < range.start);
+        let covered = self.flights.range_mut(first..).take_while(|flight| flight.range.end <= range.end);
+        let new = covered.filter_map(|flight| {
+            (std::mem::replace(&mut flight.fate, Fate::Delivered) != Fate::Delivered).then(|| flight.clone())
+        });
+        new.collect()
+    }
+
+    fn note_order(&mut self, delivered: &[Flight], now: Nanoseconds) {
+        let highest = self.highest_delivered;
+        for flight in delivered {
+            let (rank, round_trip) = ((flight.order, flight.range.end), now - flight.sent_at);
+            let is_for_original = flight.is_retransmission && round_trip < self.round_trip.minimum;
+            if rank > self.newest.rank && !is_for_original {
+                self.newest = Newest { rank, round_trip };
+            }
+            self.has_seen_reordering |= !flight.is_retransmission && flight.range.end < highest;
+            self.highest_delivered = self.highest_delivered.max(flight.range.end);
+        }
+    }
+
+    /// `echoed` is when the segment was sent that has caused the progress.
+    fn on_progress(&mut self, cumulative: u64, echoed: Nanoseconds, now: Nanoseconds) {
+        if let Some((start, before)) = self.episode.as_mut().and_then(|episode| episode.undo.take())
+            && echoed < start
+        {
+            [self.window, self.threshold] = before;
+            self.episode = None;
+            self.flights.iter_mut().filter(|it| it.fate == Fate::Lost).for_each(|it| it.fate = Fate::Unknown);
+        }
+        self.episode.take_if(|episode| episode.end <= cumulative);
+        (self.timeouts, self.stalled_since, self.has_probed) = (0, None, false);
+        self.timeout_at = (!self.flights.is_empty()).then(|| now + self.round_trip.timeout(0));
+        self.schedule_probe(now);
+    }
+
+    fn grow_window(&mut self, delivered: u64) {
+        if self.window < self.threshold && (self.was_window_full || self.episode.is_some()) {
+            self.window = self.threshold.min(self.window + delivered);
+        } else if self.was_window_full && self.episode.is_none() {
+            self.credit += delivered;
+            let (increase, rest) = (self.credit / self.window, self.credit % self.window);
+            (self.window, self.credit) = (self.window + increase, rest);
+        }
+        self.was_window_full &= !self.flights.is_empty();
+    }
+
+    /// A flight is lost if a later one was delivered, and it has had the time to arrive out of order.
+    fn detect_losses(&mut self, now: Nanoseconds) {
+        let patience = match self.has_seen_reordering {
+            true => self.round_trip.smoothed.unwrap_or(0),
+            false if self.episode.is_some() || self.segments_with(Fate::Delivered) >= 3 => 0,
+            false => self.round_trip.minimum / 4,
+        };
+        let (Newest { rank, round_trip }, mut has_lost) = (self.newest, false);
+        self.reordering_ends_at = None;
+        for flight in self.flights.iter_mut().filter(|it| it.fate == Fate::Unknown && (it.order, it.range.end) < rank) {
+            match flight.sent_at + round_trip + patience {
+                due if due <= now => (flight.fate, has_lost) = (Fate::Lost, true),
+                due => self.reordering_ends_at = earliest([self.reordering_ends_at, Some(due)]),
+            }
+        }
+        if has_lost && self.episode.is_none() {
+            self.begin_episode(now);
+            self.window = self.threshold;
+        }
+    }
+
+    fn begin_episode(&mut self, now: Nanoseconds) {
+        let end = self.flights.back().map_or(0, |flight| flight.range.end);
+        self.episode = Some(Episode { end, undo: Some((now, [self.window, self.threshold])) });
+        (self.threshold, self.credit) = ((self.window / 2).max(2), 0);
+        (self.may_exceed_window, self.probe_at) = (true, None);
+    }
+
+    pub fn deadline(&self) -> Option<Nanoseconds> {
+        earliest([self.timeout_at, self.probe_at, self.reordering_ends_at])
+    }
+
+    pub fn is_timeout_due(&self, now: Nanoseconds) -> bool {
+        has_passed(self.timeout_at, now) && self.probe_at.is_none()
+    }
+
+    /// `has_new_data` says whether a probe could carry data that has not been sent yet.
+    pub fn on_timer(&mut self, now: Nanoseconds, has_new_data: bool) {
+        if self.is_timeout_due(now) {
+            self.on_timeout(now);
+        } else if has_passed(self.probe_at, now) {
+            self.probe(now, has_new_data);
+        } else if has_passed(self.reordering_ends_at, now) {
+            self.detect_losses(now);
+        }
+    }
+
+    fn probe(&mut self, now: Nanoseconds, has_new_data: bool) {
+        (self.probe_at, self.has_probed, self.may_exceed_window) = (None, true, true);
+        self.timeout_at = Some(now + self.round_trip.timeout(0));
+        self.stalled_since.get_or_insert(now);
+        if let Some(last) = self.flights.back().filter(|_| !has_new_data) {
+            self.split_at(last.range.end.saturating_sub(self.mss).max(last.range.start));
+            self.flights.back_mut().into_iter().for_each(|last| last.fate = Fate::Lost);
+        }
+    }
+
+    fn on_timeout(&mut self, now: Nanoseconds) {
+        if self.episode.is_none() {
+            self.begin_episode(now);
+        }
+        self.flights.iter_mut().filter(|it| it.fate == Fate::Unknown).for_each(|it| it.fate = Fate::Lost);
+        self.stalled_since.get_or_insert(now);
+        (self.window, self.reordering_ends_at) = (1, None);
+        self.timeouts += 1;
+        self.timeout_at = Some(now + self.round_trip.timeout(self.timeouts));
+    }
+}

@@ -1,0 +1,17 @@
+//! Units of time.
+
+/// A time on the node's monotonic clock, or a duration.
+pub type Nanoseconds = u64;
+
+pub const MICROSECOND: Nanoseconds = 1_000;
+pub const MILLISECOND: Nanoseconds = 1_000 * MICROSECOND;
+pub const SECOND: Nanoseconds = 1_000 * MILLISECOND;
+
+/// Returns the earliest of some deadlines.
+pub fn earliest<const N: usize>(deadlines: [Option<Nanoseconds>; N]) -> Option<Nanoseconds> {
+    deadlines.into_iter().flatten().min()
+}
+
+pub fn has_passed(deadline: Option<Nanoseconds>, now: Nanoseconds) -> bool {
+    deadline.is_some_and(|deadline| deadline <= now)
+}
