@@ -1,8 +1,6 @@
 //! The addresses of nodes with a network of their own, and the recipients of packets.
 //!
-//! Each node has an IPv4 address, and an IPv6 address that ends with it. In virtual time all packets are IPv4, and an
-//! IPv6 address is represented by its *IPv4 alias*: the node's IPv4 address with one more bit set. So programs see both
-//! families, and one stack is enough.
+//! Each node has an IPv4 address, and an IPv6 address that ends with it.
 
 use std::borrow::Cow;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -17,10 +15,8 @@ pub const FIRST_RELAY: Ipv4Addr = Ipv4Addr::new(127, 0, 1, 1);
 const SUBNETS: [(NodeKind, u32); 3] = [(NodeKind::Server, 0), (NodeKind::Client, 1), (NodeKind::Node, 2)];
 /// The lowest bit of the node kind in an address.
 const KIND_BIT: u32 = 22;
-/// The bit that only IPv4 aliases have.
-const ALIAS_BIT: u32 = 1 << 21;
 /// The greatest number of a node that has an address of its own.
-const LAST_NUMBER: u32 = ALIAS_BIT - 1;
+const LAST_NUMBER: u32 = (1 << 21) - 1;
 /// The prefix of the IPv6 addresses.
 const PREFIX: [u8; 12] = [0xfd, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
 
@@ -46,64 +42,60 @@ fn ipv4_of(address: Ipv6Addr) -> Option<Ipv4Addr> {
     Some(Ipv4Addr::from(*last))
 }
 
-/// Returns the IPv4 alias of an IPv6 address: `10.32.0.1` for that of s1, and `127.32.0.1` for `::1`. There is none for
-/// addresses that no node has.
+/// Returns the node with this address.
 #[must_use]
-pub fn to_ipv4_alias(address: Ipv6Addr) -> Option<Ipv4Addr> {
-    let address = if address.is_loopback() { Some(Ipv4Addr::LOCALHOST) } else { ipv4_of(address) };
-    address.map(|address| in_family(address, true))
-}
-
-/// Returns whether this address is the alias of an IPv6 address.
-#[must_use]
-pub fn is_ipv4_alias(address: Ipv4Addr) -> bool {
-    address.to_bits() & ALIAS_BIT != 0
-}
-
-/// Returns the plain IPv4 address, or with `is_v6` the alias of the IPv6 address that belongs to it.
-#[must_use]
-pub fn in_family(address: Ipv4Addr, is_v6: bool) -> Ipv4Addr {
-    let address = address.to_bits() & !ALIAS_BIT;
-    Ipv4Addr::from_bits(if is_v6 { address | ALIAS_BIT } else { address })
-}
-
-/// Returns the IPv6 address that an alias represents. Any other address is returned unchanged.
-#[must_use]
-pub fn from_ipv4_alias(address: Ipv4Addr) -> IpAddr {
-    let plain = in_family(address, false);
-    match is_ipv4_alias(address) {
-        true if plain.is_loopback() => Ipv6Addr::LOCALHOST.into(),
-        true => ipv6_of(plain).into(),
-        false => address.into(),
-    }
-}
-
-/// Returns the node with this address, or with this alias.
-fn node_at(address: Ipv4Addr) -> Option<NodeName> {
+pub fn node_at(address: Ipv4Addr) -> Option<NodeName> {
     let bits = address.to_bits();
     let (kind, _) = SUBNETS.iter().find(|(_, subnet)| bits >> KIND_BIT == 10 << 2 | subnet)?;
     Some(NodeName { kind: *kind, number: bits & LAST_NUMBER })
 }
 
-/// Returns the recipient of an IP packet, and its message type: the protocol, with the port of the service. That is the
-/// lower of the two ports, because clients use ephemeral ports.
-pub fn recipient(packet: &[u8]) -> Option<(NodeName, Cow<'static, str>)> {
-    let packet = IpPacket::parse(packet)?;
-    let destination = match packet.destination {
-        IpAddr::V4(address) => address,
-        IpAddr::V6(address) => ipv4_of(address)?,
+/// Who an IP packet is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Recipients {
+    /// No node has its destination address.
+    Nobody,
+    /// The node with that address.
+    One(NodeName),
+    /// It is a broadcast or multicast.
+    All,
+}
+
+/// Returns who an IP packet is for.
+#[must_use]
+pub fn recipients(packet: &[u8]) -> Recipients {
+    let address = match IpPacket::parse(packet).map(|packet| packet.destination) {
+        Some(address) if address.is_multicast() => return Recipients::All,
+        Some(IpAddr::V4(address)) if matches!(address.octets(), [10 | 255, 255, 255, 255]) => return Recipients::All,
+        Some(IpAddr::V4(address)) => Some(address),
+        Some(IpAddr::V6(address)) => ipv4_of(address),
+        None => None,
     };
-    let protocol = match packet.protocol {
+    address.and_then(node_at).map_or(Recipients::Nobody, Recipients::One)
+}
+
+/// Returns the recipient of an IP packet for a single node, and its [`message_type`].
+#[must_use]
+pub fn recipient(packet: &[u8]) -> Option<(NodeName, Cow<'static, str>)> {
+    let Recipients::One(node) = recipients(packet) else { return None };
+    Some((node, message_type(packet)))
+}
+
+/// Returns the message type of an IP packet: the protocol, with the port of the service. That is the lower of the two
+/// ports, because clients use ephemeral ports.
+#[must_use]
+pub fn message_type(packet: &[u8]) -> Cow<'static, str> {
+    let packet = IpPacket::parse(packet);
+    let protocol = match packet.map_or(IpProtocol::Other, |packet| packet.protocol) {
         IpProtocol::Tcp => "tcp",
         IpProtocol::Udp => "udp",
         IpProtocol::Icmp => "icmp",
         IpProtocol::Other => "ip",
     };
-    let kind = match packet.ports() {
+    match packet.and_then(|packet| packet.ports()) {
         Some((from, to)) => format!("{protocol}:{}", from.min(to)).into(),
         None => protocol.into(),
-    };
-    Some((node_at(destination)?, kind))
+    }
 }
 
 /// Returns whether this is the address of a relay to an external host.
@@ -145,15 +137,14 @@ mod tests {
     }
 
     #[test]
-    fn an_ipv4_alias_represents_an_ipv6_address() {
-        for (address, alias) in
-            [("fd00::10.64.0.1", "10.96.0.1"), ("fd00::a00:12c", "10.32.1.44"), ("::1", "127.32.0.1")]
-        {
-            let (address, alias): (Ipv6Addr, Ipv4Addr) = (address.parse().expect("v6"), alias.parse().expect("v4"));
-            assert_eq!((to_ipv4_alias(address), from_ipv4_alias(alias)), (Some(alias), address.into()));
-        }
-        assert_eq!(to_ipv4_alias("fe80::1".parse().expect("v6")), None);
-        assert_eq!(node_at([10, 96, 0, 1].into()), Some(NodeName::client(1)));
-        assert_eq!(from_ipv4_alias([10, 64, 0, 1].into()), IpAddr::from([10, 64, 0, 1]));
+    fn a_broadcast_or_multicast_is_for_all_nodes() {
+        let to = |address: [u8; 4]| {
+            recipients(&[&[0x45, 0, 0, 20, 0, 0, 0, 0, 64, 17, 0, 0, 10, 0, 0, 1][..], &address].concat())
+        };
+        assert_eq!([[239, 1, 2, 3], [10, 255, 255, 255], [255; 4]].map(to), [Recipients::All; 3]);
+        assert_eq!(
+            [[10, 0, 0, 255], [11, 255, 255, 255]].map(to),
+            [Recipients::One(NodeName::server(255)), Recipients::Nobody]
+        );
     }
 }

@@ -201,9 +201,10 @@ impl Stack {
         for ((timers, old), new) in
             self.timers.iter_mut().zip(scheduled).zip(times).filter(|((_, old), new)| *old != new)
         {
-            old.iter().for_each(|old| drop(timers.remove(&(*old, id))));
+            if let Some(old) = std::mem::replace(old, new) {
+                timers.remove(&(old, id));
+            }
             timers.extend(new.map(|new| (new, id)));
-            *old = new;
         }
     }
 }

@@ -54,3 +54,4 @@ pub use sockaddr::{Family, sockaddr_of};
 pub use socket::{SocketId, Transport};
 pub use stack::{Stack, Wakeup};
 pub use tcp::TcpState;
+pub use wire::octets_of;

@@ -105,7 +105,7 @@ impl Stack {
         let child =
             Socket { parent: Some(id), ..self.sockets[id].offspring([frame.destination, frame.source], connection) };
         let child = self.add_connection(child);
-        self.sockets[id].listener.iter_mut().for_each(|listener| drop(listener.half_open.insert(child)));
+        self.sockets[id].listener.iter_mut().for_each(|listener| listener.half_open.extend([child]));
         self.drive(child, |connection, context| connection.on_syn(syn, context));
     }
 

@@ -1,1 +1,300 @@
+//! Two stacks and a faulty link. `tests/supervisor/socket_sequences.rs` compares the calls with Linux;
+//! these tests cover what takes time there: losses, timers and full buffers.
 
+use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, SocketAddr};
+
+use nix::libc::*;
+use proptest::prelude::*;
+use rustix::event::PollFlags;
+use rustix::io::Errno;
+use splitbrain_core::base::Draw;
+
+use crate::time::{MILLISECOND, Nanoseconds, SECOND};
+use crate::{Family, OptionValue, ReadRequest, SocketId, Stack, Transport, WriteRequest, sockaddr_of};
+
+const CLIENT: usize = 0;
+const SERVER: usize = 1;
+const ADDRESSES: [Ipv4Addr; 2] = [Ipv4Addr::new(10, 64, 0, 1), Ipv4Addr::new(10, 0, 0, 1)];
+
+struct World {
+    stacks: [Stack; 2],
+    now: Nanoseconds,
+    /// The packets in flight and their recipients, by arrival time and number.
+    link: BTreeMap<(Nanoseconds, u64), (usize, Vec<u8>)>,
+    sent: u64,
+    seed: Draw,
+    loss_percent: u64,
+    duplicate_percent: u64,
+    jitter: Nanoseconds,
+}
+
+fn name_of(node: usize, port: u16) -> Vec<u8> {
+    sockaddr_of(SocketAddr::from((ADDRESSES[node], port)))
+}
+
+impl World {
+    fn new(seed: u64) -> Self {
+        let seed = Draw::of(seed);
+        let stacks = [CLIENT, SERVER].map(|node| Stack::new(ADDRESSES[node], seed.numbered(node as u64)));
+        Self { stacks, now: 0, link: BTreeMap::new(), sent: 0, seed, loss_percent: 0, duplicate_percent: 0, jitter: 1 }
+    }
+
+    /// Runs the next event, unless it comes after `limit`. Returns whether there was one.
+    fn step(&mut self, limit: Nanoseconds) -> bool {
+        for node in [CLIENT, SERVER] {
+            for packet in self.stacks[node].take_packets() {
+                let draw = self.seed.numbered(self.sent);
+                let happens = |fault, percent| u64::from(draw.named(fault).below(100) < percent);
+                for copy in happens("loss", self.loss_percent)..=happens("duplicate", self.duplicate_percent) {
+                    let arrival = self.now + MILLISECOND + draw.numbered(copy).below(self.jitter);
+                    self.link.insert((arrival, 2 * self.sent + copy), (1 - node, packet.clone()));
+                }
+                self.sent += 1;
+            }
+        }
+        let arrival = self.link.keys().next().map(|(arrival, _)| *arrival);
+        let next =
+            self.stacks.iter().filter_map(Stack::next_deadline).chain(arrival).min().filter(|next| *next <= limit);
+        self.now = next.unwrap_or(limit);
+        self.stacks.iter_mut().for_each(|stack| stack.advance(self.now, 0));
+        if let Some((node, packet)) = self.link.first_entry().filter(|it| it.key().0 <= self.now).map(|it| it.remove())
+        {
+            self.stacks[node].receive_packet(&packet);
+        }
+        next.is_some()
+    }
+
+    fn wait(&mut self, time: Nanoseconds) {
+        let limit = self.now + time;
+        while self.step(limit) {}
+    }
+
+    /// Returns the error of a socket, and after how many tenths of a second it has appeared.
+    fn await_error(&mut self, node: usize, socket: SocketId) -> Option<(Errno, u64)> {
+        let start = self.now;
+        while !self.stacks[node].poll(socket).contains(PollFlags::ERR) && self.step(start + 100_000 * SECOND) {}
+        self.stacks[node].check_error(socket).err().map(|errno| (errno, (self.now - start) * 10 / SECOND))
+    }
+
+    fn set(&mut self, node: usize, socket: SocketId, options: &[(i32, i32, i32)]) {
+        for (level, name, value) in options {
+            let value = OptionValue { length: 4, bytes: &value.to_ne_bytes() };
+            self.stacks[node].set_option(socket, (*level, *name), value).unwrap();
+        }
+    }
+
+    fn listen(&mut self, backlog: i32) -> Result<SocketId, Errno> {
+        let listener = self.stacks[SERVER].open(Transport::Tcp, Family::V4);
+        self.stacks[SERVER].bind(listener, &name_of(SERVER, 80))?;
+        self.stacks[SERVER].listen(listener, backlog).map(|()| listener)
+    }
+
+    fn dial(&mut self) -> SocketId {
+        let client = self.stacks[CLIENT].open(Transport::Tcp, Family::V4);
+        assert_eq!(self.stacks[CLIENT].connect(client, &name_of(SERVER, 80)), Err(Errno::INPROGRESS));
+        client
+    }
+
+    fn connect(&mut self) -> [SocketId; 2] {
+        let (listener, client) = (self.listen(5).unwrap(), self.dial());
+        self.wait(10 * MILLISECOND);
+        let (server, _) = self.stacks[SERVER].accept(listener).unwrap();
+        self.stacks[SERVER].close(listener);
+        [client, server]
+    }
+
+    fn write(&mut self, node: usize, socket: SocketId, data: &[u8]) -> Result<usize, Errno> {
+        let request = WriteRequest { length: data.len(), ..WriteRequest::default() };
+        self.stacks[node].write(socket, &request, |length| Ok(data[..length].to_vec()))
+    }
+
+    fn read(&mut self, node: usize, socket: SocketId, room: usize) -> Result<Vec<u8>, Errno> {
+        let mut data = Vec::new();
+        let store = |bytes: &[u8]| Ok(bytes.clone_into(&mut data));
+        self.stacks[node].read(socket, &ReadRequest { room, ..ReadRequest::default() }, store).map(|_| data)
+    }
+
+    /// Sends a stream in each direction, in pieces of random sizes, and returns what has arrived.
+    fn exchange(&mut self, sockets: [SocketId; 2], streams: [&[u8]; 2]) -> [Vec<u8>; 2] {
+        let (mut unsent, mut received, mut has_ended) = (streams.map(Some), [Vec::new(), Vec::new()], [false; 2]);
+        for round in 0.. {
+            for node in [CLIENT, SERVER] {
+                let size = 1 + self.seed.numbered(round).numbered(node as u64).below(1 << (round % 18)) as usize;
+                unsent[node] = match unsent[node] {
+                    Some([]) => self.stacks[node].shut_down(sockets[node], SHUT_WR).map(|()| None).unwrap(),
+                    Some(rest) => {
+                        Some(&rest[self.write(node, sockets[node], &rest[..size.min(rest.len())]).unwrap_or(0)..])
+                    }
+                    None => None,
+                };
+                match self.read(node, sockets[node], size) {
+                    Ok(data) if data.is_empty() => has_ended[node] = true,
+                    Ok(data) => received[1 - node].extend(data),
+                    Err(errno) => assert_eq!(errno, Errno::AGAIN),
+                }
+            }
+            let can_go_on = |node: usize| {
+                let events = self.stacks[node].poll(sockets[node]);
+                events.contains(PollFlags::IN) && !has_ended[node]
+                    || events.contains(PollFlags::OUT) && unsent[node].is_some()
+            };
+            if has_ended == [true; 2] {
+                break;
+            }
+            let is_stuck = !can_go_on(CLIENT) && !can_go_on(SERVER);
+            let has_stepped = self.step(self.now + if is_stuck { 1_000 * SECOND } else { MILLISECOND });
+            assert!(has_stepped || !is_stuck, "nothing moves");
+        }
+        received
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(48))]
+
+    #[test]
+    fn streams_arrive_whole_despite_loss_duplicates_reordering_and_small_buffers(
+        seed: u64,
+        lengths in [0..300_000_usize, 0..300_000_usize],
+        (loss_percent, duplicate_percent, jitter_ms) in (0..20_u64, 0..20_u64, 0..20_u64),
+        options in proptest::sample::subsequence(
+            vec![(SOL_SOCKET, SO_RCVBUF, 3_000), (SOL_SOCKET, SO_SNDBUF, 3_000), (SOL_TCP, TCP_NODELAY, 1), (SOL_TCP, TCP_CORK, 1)],
+            0..=4,
+        ),
+    ) {
+        let mut world = World::new(seed);
+        let sockets = world.connect();
+        [CLIENT, SERVER].into_iter().for_each(|node| world.set(node, sockets[node], &options));
+        world = World { loss_percent, duplicate_percent, jitter: 1 + jitter_ms * MILLISECOND, ..world };
+        let streams = lengths.map(|length| (0..length).map(|at| (at % 251 + at / 251) as u8).collect::<Vec<_>>());
+        prop_assert!(world.exchange(sockets, [&streams[0], &streams[1]]) == streams);
+        [CLIENT, SERVER].into_iter().for_each(|node| world.stacks[node].close(sockets[node]));
+        world.wait(1_000 * SECOND);
+        for stack in &world.stacks {
+            prop_assert!(stack.sockets.by_id.is_empty() && stack.ports.is_empty() && stack.connections.is_empty());
+            prop_assert!(stack.timers.iter().all(std::collections::BTreeSet::is_empty));
+        }
+    }
+}
+
+#[test]
+fn an_unanswered_connect_ends_when_tcp_7_says() {
+    for (options, tenths) in
+        [(&[][..], 1_310), (&[(SOL_TCP, TCP_SYNCNT, 1)], 70), (&[(SOL_TCP, TCP_USER_TIMEOUT, 2_500)], 25)]
+    {
+        let mut world = World { loss_percent: 100, ..World::new(1) };
+        let client = world.dial();
+        world.set(CLIENT, client, options);
+        assert_eq!(world.await_error(CLIENT, client), Some((Errno::TIMEDOUT, tenths)), "{options:?}");
+    }
+}
+
+#[test]
+fn a_dead_peer_is_noticed_when_tcp_7_says() {
+    const KEEPALIVE: (i32, i32, i32) = (SOL_SOCKET, SO_KEEPALIVE, 1);
+    const QUICK: [(i32, i32, i32); 4] =
+        [KEEPALIVE, (SOL_TCP, TCP_KEEPIDLE, 5), (SOL_TCP, TCP_KEEPINTVL, 2), (SOL_TCP, TCP_KEEPCNT, 3)];
+    let limited = [&QUICK[..], &[(SOL_TCP, TCP_USER_TIMEOUT, 20_000)]].concat();
+    for (options, data, tenths) in [
+        (&[][..], &b""[..], None),
+        (&[KEEPALIVE], b"", Some(78_749)),
+        (&QUICK, b"", Some(109)),
+        (&limited, b"", Some(209)),
+        (&[], b"x", Some(9_268)),
+        (&QUICK, b"x", Some(9_268)),
+        (&[(SOL_TCP, TCP_USER_TIMEOUT, 3_000)], b"x", Some(32)),
+    ] {
+        let mut world = World::new(1);
+        let [client, _] = world.connect();
+        world.set(CLIENT, client, options);
+        world.loss_percent = 100;
+        world.write(CLIENT, client, data).unwrap();
+        assert_eq!(world.await_error(CLIENT, client), tenths.map(|it| (Errno::TIMEDOUT, it)), "{options:?} {data:?}");
+    }
+}
+
+#[test]
+fn a_live_peer_keeps_the_connection_even_if_it_never_reads() {
+    for data in [&[][..], &[0; 2_000_000]] {
+        let mut world = World::new(1);
+        let [client, _] = world.connect();
+        world.set(CLIENT, client, &[(SOL_SOCKET, SO_KEEPALIVE, 1)]);
+        for _ in 0..3 {
+            world.write(CLIENT, client, data).ok();
+            world.wait(SECOND);
+        }
+        assert_eq!(world.await_error(CLIENT, client), None);
+        world.set(CLIENT, client, &[(SOL_TCP, TCP_USER_TIMEOUT, 1_000)]);
+        assert_eq!(world.await_error(CLIENT, client).is_some(), !data.is_empty());
+    }
+}
+
+#[test]
+fn a_peer_that_has_restarted_resets_the_connection() {
+    let mut world = World::new(1);
+    let [client, _] = world.connect();
+    world.stacks[SERVER] = Stack::new(ADDRESSES[SERVER], Draw::of(2));
+    world.set(CLIENT, client, &[(SOL_SOCKET, SO_KEEPALIVE, 1), (SOL_TCP, TCP_KEEPIDLE, 5)]);
+    assert_eq!(world.await_error(CLIENT, client), Some((Errno::CONNRESET, 49)));
+}
+
+#[test]
+fn the_end_that_closes_first_blocks_its_port_for_a_minute() {
+    let mut world = World::new(1);
+    let [client, server] = world.connect();
+    world.stacks[SERVER].close(server);
+    world.wait(SECOND);
+    world.stacks[CLIENT].close(client);
+    world.wait(59 * SECOND);
+    assert_eq!(world.listen(1), Err(Errno::ADDRINUSE));
+    assert_eq!(world.stacks[SERVER].next_deadline(), None, "the expiry needs no step");
+    world.wait(2 * SECOND);
+    assert!(world.listen(1).is_ok());
+}
+
+#[test]
+fn connections_beyond_the_backlog_get_in_as_the_queue_empties() {
+    let mut world = World::new(1);
+    let listener = world.listen(1).unwrap();
+    let clients = [(); 5].map(|()| world.dial());
+    let accepted = [(); 3].map(|()| {
+        world.wait(5 * SECOND);
+        std::iter::from_fn(|| world.stacks[SERVER].accept(listener).ok()).count()
+    });
+    assert_eq!(accepted, [2, 2, 1]);
+    assert!(clients.iter().all(|client| world.stacks[CLIENT].poll(*client) == PollFlags::OUT | PollFlags::WRNORM));
+}
+
+#[test]
+fn a_small_write_waits_as_the_options_say() {
+    for (options, expected_ms) in [(&[][..], 43), (&[(SOL_TCP, TCP_NODELAY, 1)], 1), (&[(SOL_TCP, TCP_CORK, 1)], 201)] {
+        let mut world = World::new(1);
+        let [client, server] = world.connect();
+        // After an answer, the server delays its acknowledgements.
+        for (node, socket) in [(CLIENT, client), (SERVER, server)] {
+            world.write(node, socket, b"?").unwrap();
+            world.wait(2 * MILLISECOND);
+        }
+        world.write(CLIENT, client, b"a").unwrap();
+        world.wait(0);
+        world.set(CLIENT, client, options);
+        world.write(CLIENT, client, b"b").unwrap();
+        let start = world.now;
+        while !world.read(SERVER, server, 9).is_ok_and(|data| data.ends_with(b"b")) {
+            assert!(world.step(start + SECOND));
+        }
+        assert_eq!((world.now - start) / MILLISECOND, expected_ms, "{options:?}");
+    }
+}
+
+#[test]
+fn a_full_receive_buffer_drops_datagrams() {
+    let mut world = World::new(1);
+    let [sender, receiver] = [CLIENT, SERVER].map(|node| world.stacks[node].open(Transport::Udp, Family::V4));
+    world.stacks[SERVER].bind(receiver, &name_of(SERVER, 53)).unwrap();
+    world.stacks[CLIENT].connect(sender, &name_of(SERVER, 53)).unwrap();
+    (0..1_000).for_each(|_| assert_eq!(world.write(CLIENT, sender, b"x"), Ok(1)));
+    world.wait(SECOND);
+    assert_eq!(std::iter::from_fn(|| world.read(SERVER, receiver, 9).ok()).count(), 277);
+}

@@ -89,6 +89,8 @@ fn tcp_header(ports: &[u8], segment: &TcpSegment) -> Vec<u8> {
     header
 }
 
+/// Returns the bytes of an address of either family.
+#[must_use]
 pub fn octets_of(address: IpAddr) -> Vec<u8> {
     match address {
         IpAddr::V4(address) => address.octets().into(),

@@ -11,6 +11,10 @@ pub const NULL: Address = 0;
 pub const PAGE_BYTES: u64 = 4_096;
 /// The limit on the `iovec`s of one syscall, and on the messages of one `sendmmsg`.
 pub const UIO_MAXIOV: u64 = 1_024;
+/// The size of `sockaddr_storage`.
+pub const MAX_SOCKADDR_BYTES: u64 = 128;
+/// The bits of a socket's type that are not flags.
+pub const SOCK_TYPE_MASK: i32 = 0xf;
 
 /// A value that occupies exactly `size_of::<Self>()` bytes of a tracee's memory, without padding.
 pub trait Plain: Copy {
@@ -227,29 +231,6 @@ plain_structs! {
         pub padding: u32,
     }
 
-    /// `struct sockaddr_in`. The port is in network byte order.
-    pub struct SockaddrIn {
-        pub sin_family: u16,
-        pub sin_port: [u8; 2],
-        pub sin_addr: [u8; 4],
-        pub sin_zero: [u8; 8],
-    }
-
-    /// `struct sockaddr_in6`. The port is in network byte order.
-    pub struct SockaddrIn6 {
-        pub sin6_family: u16,
-        pub sin6_port: [u8; 2],
-        pub sin6_flowinfo: u32,
-        pub sin6_addr: [u8; 16],
-        pub sin6_scope_id: u32,
-    }
-
-    /// `struct linger`.
-    pub struct Linger {
-        pub l_onoff: i32,
-        pub l_linger: i32,
-    }
-
     /// `struct sembuf`.
     pub struct Sembuf {
         pub sem_num: u16,
@@ -451,9 +432,6 @@ mod tests {
         assert_layout!(Pollfd, libc::pollfd: events, revents);
         assert_layout!(Msghdr, libc::msghdr: msg_namelen, msg_iov, msg_iovlen, msg_control, msg_controllen);
         assert_layout!(Mmsghdr, libc::mmsghdr: msg_len);
-        assert_layout!(SockaddrIn, libc::sockaddr_in: sin_port, sin_addr);
-        assert_layout!(SockaddrIn6, libc::sockaddr_in6: sin6_port, sin6_addr, sin6_scope_id);
-        assert_layout!(Linger, libc::linger: l_linger);
         assert_layout!(Sembuf, libc::sembuf: sem_flg);
         assert_layout!(Flock, libc::flock: l_start, l_pid);
         assert_layout!(Stat, libc::stat: st_nlink, st_mode, st_gid, st_rdev, st_blocks);

@@ -25,6 +25,8 @@ pub enum SyscallAction {
     Return(i64),
     /// The thread blocks. At the deadline the syscall times out as it would in the kernel.
     Block(WaitReason, Option<Nanoseconds>),
+    /// The thread blocks, having transferred so much in all. That is its result at the deadline.
+    BlockPartway { reason: WaitReason, deadline: Option<Nanoseconds>, transferred: u64 },
     /// The thread is busy-waiting, and gets the result only after a pause.
     Throttle { until: Nanoseconds, result: i64 },
     /// The thread makes the syscall again, having transferred so many bytes in all.

@@ -101,7 +101,11 @@ impl Clock {
 
     /// Returns the deadline of a relative timeout, rounded up to a microsecond.
     pub fn deadline_after(&self, timeout: Timespec) -> Nanoseconds {
-        round_up(self.now.saturating_add(timeout.to_nanoseconds()))
+        self.deadline_in(timeout.to_nanoseconds())
+    }
+
+    pub fn deadline_in(&self, timeout: Nanoseconds) -> Nanoseconds {
+        round_up(self.now.saturating_add(timeout))
     }
 
     /// Returns the deadline at which `clock` shows `time`, rounded up to a microsecond.

@@ -13,7 +13,9 @@ use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
 use rustix::fs::{OFlags, fcntl_getfl};
+use splitbrain_net::SocketId;
 
+use crate::epolls::EpollId;
 use crate::ids::{Fd, Tid};
 use crate::machine::inodes::InodeKey;
 use crate::machine::virtual_files::Substitute;
@@ -38,6 +40,8 @@ pub struct Descriptor {
     pub registration: Cell<Option<Registration>>,
     /// What identifies an eventfd, once a syscall for timerfds has asked.
     pub eventfd_id: OnceCell<Option<EventfdId>>,
+    /// What identifies an epoll instance, once a syscall has used it.
+    pub epoll_id: OnceCell<Option<EpollId>>,
     /// The entries of a directory that is being read.
     pub listing: RefCell<Option<Listing>>,
 }
@@ -63,7 +67,9 @@ pub enum FileKind {
     Device,
     /// A pipe or a FIFO.
     Pipe,
-    /// The cookie is `SO_COOKIE`, which all duplicates share. It is unknown without a duplicate.
+    /// A TCP or UDP socket of the node's own stack.
+    IpSocket(SocketId),
+    /// Any other socket. The cookie is `SO_COOKIE`, which all duplicates share. It is unknown without a duplicate.
     Socket {
         cookie: Option<u64>,
     },
@@ -104,6 +110,10 @@ impl FileKind {
 }
 
 impl Descriptor {
+    pub fn ip_socket(&self) -> Option<SocketId> {
+        if let FileKind::IpSocket(socket) = self.kind { Some(socket) } else { None }
+    }
+
     /// Returns the current status flags and access mode of the open file.
     pub fn flags(&self, tid: Tid) -> OFlags {
         let from_proc = || u32::from_str_radix(&fdinfo_field(tid.as_pid(), self.fd, "flags:")?, 8).ok();

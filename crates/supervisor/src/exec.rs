@@ -53,6 +53,7 @@ impl Supervisor {
         let is_deleted =
             |target| matches!(target, Target::Signal(owner, id, _) if owner == pid && id != TimerId::ITIMER);
         self.disarm_timers(is_deleted);
+        self.has_closed_fds = self.network.is_some();
         self.tasks.waiters.notify(&Channel::FileSystem);
         self.release_vfork_parent(pid);
         Ok(())

@@ -20,10 +20,10 @@
 //! |---|---|
 //! | `lockstep.rs` | speaks the node protocol on behalf of the program |
 //! | `state.rs`, `tasks.rs`, `process.rs`, `thread.rs`, `ids.rs` | the `Supervisor`, its processes and threads |
-//! | `scheduler.rs`, `run_queue.rs` | decide which thread runs next, and when time advances |
+//! | `scheduler.rs`, `run_queue.rs`, `go_runtime.rs` | decide which thread runs next, and when time advances |
 //! | `stops.rs`, `action.rs` | resume a thread, dispatch its ptrace stops, and apply a handler's decision |
 //! | `syscalls/`, `seccomp.rs` | the syscall table, its handlers, and the filter |
-//! | `wait.rs`, `poller.rs`, `readiness.rs`, `kernel_signals.rs` | why a thread is blocked, and what wakes it |
+//! | `wait.rs`, `poller.rs`, `readiness.rs`, `epolls.rs`, `kernel_signals.rs` | why a thread is blocked, and what wakes it |
 //! | `descriptors.rs`, `lookup.rs` | what each fd refers to |
 //! | `clock.rs`, `time.rs`, `timers.rs`, `cpu_time.rs` | virtual time and CPU time |
 //! | `machine/` | what a node sees in place of the host: limits, mounts, inodes, `/proc` and `/sys` |
@@ -32,7 +32,7 @@
 //! | `spawn.rs`, `lifecycle.rs`, `exec.rs`, `program_end.rs` | start, `clone`, exit and `execve` |
 //! | `memory.rs`, `abi.rs`, `registers.rs`, `tracing.rs` | typed access to a tracee |
 //! | `streams.rs` | the pipes for stdin and stdout |
-//! | `network/` | sockets, interfaces, netlink, the node's IP stack, and the commands that run alongside the program |
+//! | `network/` | the link to the IP stack (`splitbrain-net`), interfaces, netlink, and the commands that run alongside the program |
 //! | `watchdog.rs`, `spin_backtrace.rs`, `symbols.rs` | find a thread that never stops, and say where it is |
 
 #![cfg(target_arch = "x86_64")]
@@ -42,7 +42,9 @@ mod action;
 mod clock;
 mod cpu_time;
 mod descriptors;
+mod epolls;
 mod exec;
+mod go_runtime;
 mod ids;
 mod instructions;
 mod kernel_signals;

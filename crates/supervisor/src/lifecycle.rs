@@ -10,7 +10,6 @@ use nix::sys::signal::kill;
 use crate::abi::NULL;
 use crate::action::{Resume, SyscallAction};
 use crate::ids::{Pid, Tid, VirtualPid};
-use crate::network::Network;
 use crate::process::{Process, real_parent};
 use crate::registers::Registers;
 use crate::run_queue::STOP_COST;
@@ -159,7 +158,7 @@ impl Supervisor {
         // The supervisor's duplicates would keep its files open.
         self.tasks[pid].descriptors = Rc::default();
         self.on_command_exit(pid, &end);
-        self.network.iter_mut().for_each(Network::forget_closed_listeners);
+        self.has_closed_fds = self.network.is_some();
         [Channel::Anything, Channel::Ipc, Channel::FileSystem]
             .iter()
             .for_each(|channel| self.tasks.waiters.notify(channel));

@@ -98,7 +98,8 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
         supervisor.report_program_exit();
         if supervisor.end.is_some() {
             // What the program wrote before it ended still has to be sent.
-            supervisor.exchange_packets();
+            supervisor.collect_edges();
+            supervisor.send_packets();
         }
         output.send_packets(&mut supervisor);
         if !has_started && output.bytes.len() >= MAX_STARTUP_OUTPUT_BYTES {
@@ -150,7 +151,7 @@ fn start(node: &SupervisedNode, rng_seed: Draw) -> io::Result<Supervisor> {
     supervisor.clock.advance_to(node.now * MICROSECOND);
     supervisor.adopt_files(&node.file_times);
     if let Some(config) = network {
-        supervisor.network = Some(Network::new(config.clone(), name.to_string(), rng_seed.below(u64::MAX))?);
+        supervisor.network = Some(Network::new(config.clone(), name.to_string(), rng_seed.named("network"))?);
         if !argv.is_empty() {
             supervisor.start_program(argv, [Stdio::null(), io::stderr().as_fd().try_clone_to_owned()?.into()])?;
         }

@@ -1,19 +1,21 @@
 //! Fills the descriptor table: asks the kernel what an fd refers to.
 
-use crate::descriptors::{Descriptor, FileKind, fd_link};
-use crate::ids::{Fd, Tid};
-use crate::machine::inodes::InodeKey;
-use crate::state::Supervisor;
-use nix::libc;
-use rustix::fs::fstatfs;
-use rustix::io::Errno;
-use rustix::net::sockopt::socket_cookie;
 use std::cell::{Cell, OnceCell, RefCell};
 use std::fs::{self, File, Metadata};
 use std::io::ErrorKind;
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::rc::Rc;
+
+use nix::libc;
+use rustix::fs::fstatfs;
+use rustix::io::Errno;
+use rustix::net::sockopt::socket_cookie;
+
+use crate::descriptors::{Descriptor, FileKind, fd_link};
+use crate::ids::{Fd, Tid};
+use crate::machine::inodes::InodeKey;
+use crate::state::Supervisor;
 
 /// The major device number of `/dev/null`, `/dev/zero` and their kin.
 const MEMORY_DEVICES: u32 = 1;
@@ -34,7 +36,8 @@ impl Supervisor {
         Ok(descriptor)
     }
 
-    fn examine(&self, tid: Tid, fd: Fd) -> Result<Descriptor, Errno> {
+    /// Asks the kernel about an fd, without entering it into the table.
+    pub fn examine(&self, tid: Tid, fd: Fd) -> Result<Descriptor, Errno> {
         let dup = self.tasks.process_of(tid).dup_fd(fd).map(File::from);
         let metadata = match dup.as_ref().map_or_else(|| fs::metadata(fd_link(tid, fd)), File::metadata) {
             Err(error) if error.kind() == ErrorKind::NotFound || fd.0 < 0 => return Err(Errno::BADF),
@@ -50,6 +53,7 @@ impl Supervisor {
             kind,
             registration: Cell::new(None),
             eventfd_id: OnceCell::new(),
+            epoll_id: OnceCell::new(),
             listing: RefCell::new(None),
         })
     }
@@ -63,7 +67,12 @@ impl Supervisor {
             kind if kind.is_file() => self.substitutes.find(file).map_or(FileKind::Regular, FileKind::Substitute),
             kind if kind.is_dir() => FileKind::Directory,
             kind if kind.is_fifo() => FileKind::Pipe,
-            kind if kind.is_socket() => FileKind::Socket { cookie: dup.and_then(|dup| socket_cookie(dup).ok()) },
+            kind if kind.is_socket() => {
+                let cookie = dup.and_then(|dup| socket_cookie(dup).ok());
+                let socket =
+                    self.network.as_ref().zip(cookie).and_then(|(it, cookie)| it.tokens.socket_with_cookie(cookie));
+                socket.map_or(FileKind::Socket { cookie }, FileKind::IpSocket)
+            }
             kind if kind.is_char_device() && libc::major(file.rdev()) == MEMORY_DEVICES => FileKind::MemoryDevice,
             kind if kind.is_char_device() || kind.is_block_device() => FileKind::Device,
             _ => match fs::read_link(fd_link(tid, fd)).unwrap_or_default().to_str() {

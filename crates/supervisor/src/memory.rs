@@ -12,7 +12,7 @@ use std::os::unix::fs::FileExt as _;
 use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
 use rustix::io::Errno;
 
-use crate::abi::{Address, Iovec, Msghdr, NULL, Plain, UIO_MAXIOV};
+use crate::abi::{Address, Iovec, MAX_SOCKADDR_BYTES, Msghdr, NULL, Plain, UIO_MAXIOV};
 use crate::ids::{Pid, Tid};
 
 /// The memory of a stopped thread, as its syscalls can access it.
@@ -60,6 +60,25 @@ impl UserMemory<'_> {
             return Err(Errno::MSGSIZE);
         }
         self.read_iovecs(header.msg_iov, header.msg_iovlen)
+    }
+
+    /// Reads a `sockaddr` of any family, as the kernel's `move_addr_to_kernel` does.
+    pub fn read_sockaddr(self, address: Address, length: u64) -> Result<Vec<u8>, Errno> {
+        match u64::from(length as u32) {
+            length @ ..=MAX_SOCKADDR_BYTES => self.read_bytes(address, length as usize),
+            _ => Err(Errno::INVAL),
+        }
+    }
+
+    /// Reads the `socklen_t` that says how much room a buffer has.
+    pub fn read_socklen(self, address: Address) -> Result<usize, Errno> {
+        usize::try_from(self.read::<i32>(address)?).map_err(|_| Errno::INVAL)
+    }
+
+    /// Writes as many bytes as the `socklen_t` at `length` allows, and stores the full length there.
+    pub fn write_sockaddr(self, address: Address, length: Address, name: &[u8]) -> Result<(), Errno> {
+        self.write_bytes(address, &name[..name.len().min(self.read_socklen(length)?)])?;
+        self.write(length, &(name.len() as u32))
     }
 
     pub fn read_bytes(self, address: Address, length: usize) -> Result<Vec<u8>, Errno> {
@@ -112,6 +131,9 @@ impl UserMemory<'_> {
 
     /// Reads the content of several buffers. The caller has to bound their lengths.
     pub fn gather(self, buffers: &[Iovec]) -> Result<Vec<u8>, Errno> {
+        if let [buffer] = buffers {
+            return self.read_bytes(buffer.iov_base, buffer.iov_len as usize);
+        }
         let parts = buffers.iter().map(|buffer| self.read_bytes(buffer.iov_base, buffer.iov_len as usize));
         Ok(parts.collect::<Result<Vec<_>, _>>()?.concat())
     }

@@ -8,12 +8,18 @@ use std::fs;
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
+use nix::libc;
 use rustix::event::{PollFd, PollFlags, poll};
 
+use crate::abi::{Plain as _, Pollfd};
+use crate::action::SyscallAction::{PassThrough, Unsupported};
+use crate::action::{Handled, execute};
 use crate::descriptors::{Descriptor, FileKind};
+use crate::epolls::marked_id;
 use crate::ids::{Fd, Tid};
 use crate::poller::ZERO_TIMEOUT;
-use crate::process::fdinfo_field;
+use crate::process::{VDSO_DATA_OFFSET, fdinfo_field};
+use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::tracing::pending_signals;
 use crate::wait::{Channel, EventWait, WaitReason};
@@ -25,9 +31,18 @@ const ALWAYS_READY: PollFlags = PollFlags::IN.union(PollFlags::OUT).union(PollFl
 pub type Interest = (Rc<Descriptor>, PollFlags);
 
 impl Supervisor {
-    /// Notifies the waiters of all files that have changed since the last call.
+    /// Notifies the waiters of all files that have changed since the last call, and closes the IP sockets
+    /// that have lost their last fd.
     pub fn collect_edges(&mut self) {
-        self.poller.collect(|id| self.tasks.waiters.notify(&Channel::File(id)));
+        let mut closed = Vec::new();
+        self.poller.collect(|id| {
+            self.tasks.waiters.notify(&Channel::File(id));
+            closed.extend(self.network.as_mut().and_then(|network| network.tokens.take_closed(id)));
+        });
+        self.has_closed_fds = false;
+        // The order in which an exiting process closes its files depends on the kernel.
+        closed.sort_unstable();
+        closed.into_iter().for_each(|socket| self.close_socket(socket));
     }
 
     fn register(&self, file: &Descriptor, wanted: PollFlags) -> Option<Channel> {
@@ -40,32 +55,89 @@ impl Supervisor {
         Some(Channel::File(file.id))
     }
 
-    /// Returns the events of each file, as `poll` would. Returns `None` if only the thread itself can tell.
-    pub fn poll_files(&self, tid: Tid, interests: &[Interest]) -> Option<Vec<PollFlags>> {
-        let mut pollfds = Vec::new();
-        for (file, wanted) in interests.iter().filter(|(file, _)| has_kernel_readiness(file)) {
-            pollfds.push(PollFd::new(self.pollable_dup(tid, file)?, *wanted));
+    /// Passes the events of each file to `finish`, as `poll` would report them. The thread itself polls the
+    /// files that the supervisor cannot, in place of its syscall. `interruption` delivers a pending signal, and
+    /// is the result if no file is ready.
+    pub fn with_events(
+        &mut self,
+        tid: Tid,
+        syscall: &Registers,
+        (interests, mut interruption): (Vec<Interest>, Option<Handled>),
+        finish: impl FnOnce(&mut Self, Vec<Interest>, Vec<PollFlags>) -> Handled + 'static,
+    ) -> Handled {
+        let known = self.poll_kernel_files(tid, &interests);
+        let unknown = interests.iter().zip(&known).filter(|(_, events)| events.is_none());
+        let pollfds: Vec<_> = unknown
+            .map(|((file, wanted), _)| Pollfd { fd: file.fd.0, events: wanted.bits().cast_signed(), revents: 0 })
+            .collect();
+        if let Some(interruption) = interruption.take_if(|_| !pollfds.is_empty()) {
+            return interruption;
         }
-        if !pollfds.is_empty() {
-            poll(&mut pollfds, ZERO_TIMEOUT).ok()?;
+        let combine = move |supervisor: &mut Self, answers: Vec<Pollfd>| {
+            let mut answers = answers.iter().map(|answer| PollFlags::from_bits_retain(answer.revents.cast_unsigned()));
+            let events = interests.iter().zip(known).map(|((file, wanted), known)| {
+                known.or_else(|| answers.next()).unwrap_or(PollFlags::empty()) | supervisor.socket_events(file, *wanted)
+            });
+            let events: Vec<_> = events.collect();
+            interruption
+                .filter(|_| events.iter().all(PollFlags::is_empty))
+                .unwrap_or_else(|| finish(supervisor, interests, events))
+        };
+        if pollfds.is_empty() {
+            return combine(self, Vec::new());
         }
+        if size_of_val(&pollfds[..]) as u64 > VDSO_DATA_OFFSET {
+            return Ok(Unsupported("a poll of over 500 files on a host that denies the pidfd_getfd syscall"));
+        }
+        let address = self.write_scratch(tid, &pollfds.iter().copied().flat_map(Pollfd::to_bytes).collect::<Vec<_>>());
+        execute(
+            syscall.replaced_by(libc::SYS_poll, [address, pollfds.len() as u64, 0, 0, 0, 0]),
+            move |supervisor, result| {
+                if result < 0 {
+                    return Ok(PassThrough);
+                }
+                let answers = supervisor.memory(tid).read_array(address, pollfds.len())?;
+                combine(supervisor, answers)
+            },
+        )
+    }
+
+    /// Returns the events that the kernel has for each file; `None` where only the thread itself can tell.
+    fn poll_kernel_files(&self, tid: Tid, interests: &[Interest]) -> Vec<Option<PollFlags>> {
+        let dups =
+            || interests.iter().map(|(file, _)| self.pollable_dup(tid, file).filter(|_| has_kernel_readiness(file)));
+        let mut pollfds: Vec<_> =
+            dups().zip(interests).filter_map(|(dup, (_, wanted))| Some(PollFd::new(dup?, *wanted))).collect();
+        let has_polled = pollfds.is_empty() || poll(&mut pollfds, ZERO_TIMEOUT).is_ok();
         let mut polled = pollfds.iter().map(PollFd::revents);
-        let events = interests.iter().map(|(file, wanted)| match file.kind {
+        let events = dups().zip(interests).map(|(dup, (file, wanted))| match file.kind {
             FileKind::Signalfd => Some(*wanted & signalfd_events(tid, file.fd)?),
-            _ if has_kernel_readiness(file) => polled.next(),
+            FileKind::IpSocket(_) => Some(PollFlags::empty()),
+            _ if has_kernel_readiness(file) => dup.and_then(|_| polled.next()).filter(|_| has_polled),
             _ => Some(*wanted & ALWAYS_READY),
         });
         events.collect()
     }
 
-    /// Returns whether a file has one of these events or an error; `None` if only the thread can tell.
+    /// Returns the events of an IP socket, or those that an epoll instance has because of such sockets.
+    fn socket_events(&mut self, file: &Descriptor, wanted: PollFlags) -> PollFlags {
+        match (&file.kind, self.epoll_id(file)) {
+            (FileKind::IpSocket(socket), _) => self.stack().poll(*socket) & (wanted | PollFlags::ERR | PollFlags::HUP),
+            (_, Some(id)) if self.network().epolls.is_ready(id, &self.network().stack) => {
+                wanted & (PollFlags::IN | PollFlags::RDNORM)
+            }
+            _ => PollFlags::empty(),
+        }
+    }
+
+    /// Returns whether the kernel has one of these events or an error for a file; `None` if only the thread can tell.
     pub fn is_ready(&self, tid: Tid, file: &Rc<Descriptor>, wanted: PollFlags) -> Option<bool> {
-        Some(!self.poll_files(tid, &[(Rc::clone(file), wanted)])?[0].is_empty())
+        self.poll_kernel_files(tid, &[(Rc::clone(file), wanted)])[0].map(|events| !events.is_empty())
     }
 
     /// A signalfd is ready for the process that polls it. If the supervisor polled an epoll instance
     /// that contains one, the kernel would find it empty, and drop its event.
-    fn pollable_dup<'a>(&self, tid: Tid, file: &'a Descriptor) -> Option<&'a Rc<OwnedFd>> {
+    pub fn pollable_dup<'a>(&self, tid: Tid, file: &'a Descriptor) -> Option<&'a Rc<OwnedFd>> {
         let may_contain_signalfd = matches!(file.kind, FileKind::Epoll) && self.tasks.process_of(tid).has_signalfd;
         file.dup.as_ref().filter(|_| !may_contain_signalfd)
     }
@@ -74,7 +146,9 @@ impl Supervisor {
     pub fn watch(&self, tid: Tid, interests: Vec<Interest>) -> WaitReason {
         let mut watch = EventWait::default();
         for (file, wanted) in interests {
+            watch.channels.extend(file.epoll_id.get().copied().flatten().map(Channel::Epoll));
             match file.kind {
+                FileKind::IpSocket(socket) => watch.channels.push(Channel::Socket(socket)),
                 FileKind::Signalfd => watch.channels.push(Channel::Signals(self.tasks[tid].pid)),
                 FileKind::Epoll if self.tasks.process_of(tid).has_signalfd => {
                     watch.channels.extend(self.channels_of_members(tid, &file).unwrap_or(vec![Channel::Anything]));
@@ -99,16 +173,19 @@ impl Supervisor {
         }
         let info = fs::read_to_string(format!("/proc/{tid}/fdinfo/{}", epoll.fd)).ok()?;
         // "tfd:        5 events:       19 data: …"
-        let members = info.lines().filter_map(|line| line.strip_prefix("tfd:")).map(|line| {
-            let mut fields = line.split_ascii_whitespace();
-            let file = self.descriptor(tid, Fd(fields.next()?.parse().ok()?)).ok()?;
-            let wanted = PollFlags::from_bits_truncate(u32::from_str_radix(fields.nth(1)?, 16).ok()? as u16);
-            match file.kind {
-                FileKind::Signalfd => Some(Channel::Signals(self.tasks[tid].pid)),
-                FileKind::Epoll | FileKind::Device => None,
-                _ => self.register(&file, wanted),
-            }
-        });
+        let members =
+            info.lines().filter(|line| marked_id(line).is_none()).filter_map(|line| line.strip_prefix("tfd:")).map(
+                |line| {
+                    let mut fields = line.split_ascii_whitespace();
+                    let file = self.descriptor(tid, Fd(fields.next()?.parse().ok()?)).ok()?;
+                    let wanted = PollFlags::from_bits_truncate(u32::from_str_radix(fields.nth(1)?, 16).ok()? as u16);
+                    match file.kind {
+                        FileKind::Signalfd => Some(Channel::Signals(self.tasks[tid].pid)),
+                        FileKind::Epoll | FileKind::Device => None,
+                        _ => self.register(&file, wanted),
+                    }
+                },
+            );
         members.collect()
     }
 
@@ -124,7 +201,7 @@ impl Supervisor {
 }
 
 fn has_kernel_readiness(file: &Descriptor) -> bool {
-    file.kind.can_block() && !matches!(file.kind, FileKind::Signalfd)
+    file.kind.can_block() && !matches!(file.kind, FileKind::Signalfd | FileKind::IpSocket(_))
 }
 
 fn signalfd_events(tid: Tid, fd: Fd) -> Option<PollFlags> {

@@ -6,12 +6,10 @@
 
 use std::io;
 
-use nix::libc;
-
 use crate::ids::Tid;
 use crate::state::Supervisor;
 use crate::time::{MICROSECOND, Nanoseconds};
-use crate::wait::{Channel, Stop, Wait, WaitReason};
+use crate::wait::{Channel, Stop};
 
 /// How far the clock may run ahead within a step. Runtimes sleep for microseconds to wait for
 /// their own threads, which is not worth a round trip to the master.
@@ -46,6 +44,7 @@ impl Supervisor {
     fn begin_step(&mut self, start: Nanoseconds) -> io::Result<()> {
         self.clock.advance_to(start);
         [Channel::Anything, Channel::FileSystem].iter().for_each(|channel| self.tasks.waiters.notify(channel));
+        self.receive_packets();
         if !self.run_queue.is_busy() {
             return Ok(());
         }
@@ -53,7 +52,6 @@ impl Supervisor {
         while let Some((_, expiry)) = self.next_expiry().filter(|(deadline, _)| *deadline <= start) {
             self.expire(expiry);
         }
-        self.exchange_packets();
         self.collect_edges();
         for _ in 0..self.tasks.waiters.notified_count() {
             self.deliver_kernel_signals()?;
@@ -72,7 +70,9 @@ impl Supervisor {
             self.streams.feed_backlog();
             if let Some(pause) = self.run_queue.preempt_step() {
                 self.run_queue.last().into_iter().for_each(|tid| self.charge_cpu_time(tid, pause));
-                self.exchange_packets();
+                self.collect_edges();
+                self.receive_packets();
+                self.send_packets();
                 return Ok(Some(self.clock.now() + pause));
             }
             if let Some(tid) = self.run_queue.pop() {
@@ -81,7 +81,7 @@ impl Supervisor {
                 self.note_progress(tid);
             } else if self.run_ready_waiter()? {
                 continue;
-            } else if self.exchange_packets() || self.streams.drain_output()? >= PIPE_BYTES {
+            } else if self.receive_packets() || self.streams.drain_output()? >= PIPE_BYTES {
                 self.tasks.waiters.notify(&Channel::Anything);
             } else {
                 match self.next_expiry() {
@@ -89,25 +89,16 @@ impl Supervisor {
                         self.clock.advance_to(deadline);
                         self.expire(expiry);
                     }
+                    _ if self.send_packets() => {}
                     next => {
                         self.run_queue.mark_idle();
-                        let network = self.network.as_mut().and_then(|network| network.next_deadline(self.clock.now()));
+                        let network = self.network.as_ref().and_then(|network| network.stack.next_deadline());
+                        let network = network.map(|deadline| deadline.next_multiple_of(MICROSECOND));
                         return Ok(next.map(|(deadline, _)| deadline).into_iter().chain(network).min());
                     }
                 }
             }
         }
-    }
-
-    /// Runs the IP stack. Returns whether a socket may have become ready.
-    pub fn exchange_packets(&mut self) -> bool {
-        let Some(network) = &mut self.network else { return false };
-        let (has_progressed, events) = network.exchange(self.clock.now());
-        events.into_iter().for_each(|event| self.on_connection_event(event));
-        if has_progressed {
-            self.kernel_signals.note_progress();
-        }
-        has_progressed
     }
 
     /// Records that a thread has run, and so may have caused what no channel reports.
@@ -162,33 +153,5 @@ impl Supervisor {
             Expiry::Timer => self.fire_next_timer(),
             Expiry::Timeout(tid) => self.time_out(tid),
         }
-    }
-
-    /// Go's `sysmon` thread wakes periodically to take the CPU from threads that are busy or blocked in
-    /// a syscall. While the runtime has parked all others it has nothing to do, and waking it costs steps.
-    fn is_idle_sysmon(&self, tid: Tid) -> bool {
-        let process = self.tasks.process_of(tid);
-        // It is the first thread that the runtime creates.
-        if !process.is_go || process.threads.get(1) != Some(&tid) {
-            return false;
-        }
-        let Some(sleep) = self.tasks.wait(tid).filter(|wait| matches!(wait.reason, WaitReason::Sleep)) else {
-            return false;
-        };
-        let is_parked = |other: &Tid| self.tasks.wait(*other).is_some_and(|wait| is_parked_by_go(wait, sleep));
-        process.threads.iter().filter(|other| **other != tid).all(is_parked)
-    }
-}
-
-/// Returns whether a wait is the Go runtime's own, and not one of a goroutine or of C code.
-fn is_parked_by_go(wait: &Wait, sysmon_sleep: &Wait) -> bool {
-    /// The runtime's `futex` and `usleep` are in one small assembly file.
-    const MAX_CODE_DISTANCE: u64 = 4_096;
-    /// How many events the runtime's network poller fetches.
-    const NETPOLL_EVENTS: u64 = 128;
-    match wait.syscall.number() {
-        libc::SYS_futex => wait.syscall.0.rip.abs_diff(sysmon_sleep.syscall.0.rip) < MAX_CODE_DISTANCE,
-        libc::SYS_epoll_pwait => wait.syscall.args()[2] == NETPOLL_EVENTS,
-        _ => false,
     }
 }

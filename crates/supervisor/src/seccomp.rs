@@ -46,17 +46,23 @@ fn search(ranges: &[(u32, BpfProgram)]) -> BpfProgram {
 }
 
 fn code_for(class: Option<&Class>, profile: Profile) -> BpfProgram {
-    let rules = match class {
-        Some(Class::Pass) => return vec![give(libc::SECCOMP_RET_ALLOW)],
-        Some(Class::Skip) => return vec![give(libc::SECCOMP_RET_ERRNO)],
-        Some(Class::Refuse(errno)) => {
-            return vec![give(libc::SECCOMP_RET_ERRNO | errno.raw_os_error().cast_unsigned())];
+    match class {
+        Some(Class::Pass) => vec![give(libc::SECCOMP_RET_ALLOW)],
+        Some(Class::Skip) => vec![give(libc::SECCOMP_RET_ERRNO)],
+        Some(Class::Refuse(errno)) => vec![give(libc::SECCOMP_RET_ERRNO | errno.raw_os_error().cast_unsigned())],
+        Some(Class::Emulate { trap, .. }) => code_for_trap(trap, profile),
+        None => code_for_trap(&Trap::Always, profile),
+    }
+}
+
+fn code_for_trap(trap: &Trap, profile: Profile) -> BpfProgram {
+    match trap {
+        Trap::Always => vec![give(libc::SECCOMP_RET_TRACE)],
+        Trap::If(rules) => {
+            rules.iter().flat_map(|tests| trace_if_all(tests)).chain([give(libc::SECCOMP_RET_ALLOW)]).collect()
         }
-        Some(Class::Emulate { trap: Trap::If(rules), .. }) => rules,
-        Some(Class::Emulate { trap: Trap::IfIn(applies, rules), .. }) if applies(profile) => rules,
-        Some(Class::Emulate { .. }) | None => return vec![give(libc::SECCOMP_RET_TRACE)],
-    };
-    rules.iter().flat_map(|tests| trace_if_all(tests)).chain([give(libc::SECCOMP_RET_ALLOW)]).collect()
+        Trap::Depending(choose) => code_for_trap(&choose(profile), profile),
+    }
 }
 
 fn trace_if_all(tests: &[Test]) -> BpfProgram {

@@ -64,6 +64,7 @@ impl Supervisor {
             run_queue: RunQueue::default(),
             resumes: BTreeMap::new(),
             poller: Poller::new()?,
+            has_closed_fds: false,
             clock: Clock::new(node),
             timers: Timers::default(),
             random: Random::new(seed),

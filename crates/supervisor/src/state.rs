@@ -31,6 +31,8 @@ pub struct Supervisor {
     /// How each thread in the run queue is resumed, unless it just continues.
     pub resumes: BTreeMap<Tid, Resume>,
     pub poller: Poller,
+    /// Whether the last fd of an IP socket may have been closed since the poller was last asked.
+    pub has_closed_fds: bool,
     pub clock: Clock,
     pub timers: Timers,
     pub cpu_timers: Vec<CpuTimer>,

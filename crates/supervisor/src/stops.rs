@@ -6,6 +6,7 @@ use nix::libc;
 use nix::sys::ptrace;
 
 use crate::action::{Handled, OnExit, Resume, SyscallAction};
+use crate::go_runtime::mark_netpoll;
 use crate::ids::Tid;
 use crate::registers::{Registers, failure};
 use crate::run_queue::{FILE_STOP_COST, MAX_COST_PER_TURN, STOP_COST};
@@ -27,7 +28,7 @@ impl Supervisor {
                 break;
             }
             self.refresh_vdso_clock(tid);
-            resume_thread(tid, &resume)?;
+            resume_thread(tid, &resume, self.must_see_netpoll(tid))?;
             let status = self.await_stop(tid)?;
             // A thread that calls `execve` takes over the tid of its leader.
             tid = status.tid();
@@ -58,7 +59,8 @@ impl Supervisor {
             (WaitStatus::PtraceEvent(leader, PTRACE_EVENT_EXEC), _) => {
                 self.on_exec(leader.as_pid()).map(|()| Some(Resume::Continue))
             }
-            (WaitStatus::PtraceSyscall(_) | WaitStatus::PtraceEvent(..), _) => Ok(Some(Resume::Continue)),
+            (WaitStatus::PtraceSyscall(tid), _) => mark_netpoll(tid).map(|()| Some(Resume::Continue)),
+            (WaitStatus::PtraceEvent(..), _) => Ok(Some(Resume::Continue)),
             (WaitStatus::Stopped(tid, Signal::SIGTRAP), Resume::IntoHandler(signal)) => {
                 self.on_handler_entry(tid, signal).map(|()| Some(Resume::Continue))
             }
@@ -135,6 +137,16 @@ impl Supervisor {
 
     /// Runs the handler of the syscall at whose entry a thread is stopped.
     pub fn dispatch(&mut self, tid: Tid, syscall: Registers) -> io::Result<Option<Resume>> {
+        if self.has_closed_fds {
+            self.collect_edges();
+        }
+        let resume = self.run_handler(tid, syscall);
+        // This comes last, because the thread may now wait for what its own syscall has caused.
+        self.pass_on_wakeups();
+        resume
+    }
+
+    fn run_handler(&mut self, tid: Tid, syscall: Registers) -> io::Result<Option<Resume>> {
         self.tasks[tid].interrupted.take_if(|wait| !wait.syscall.is_same_syscall(&syscall));
         let resume = match action_of(handle(self, tid, &syscall)) {
             SyscallAction::PassThrough => Resume::Continue,
@@ -174,6 +186,10 @@ impl Supervisor {
     fn defer(&mut self, tid: Tid, syscall: Registers, stop: Stop, action: SyscallAction) -> Option<Resume> {
         match action {
             SyscallAction::Block(reason, deadline) => self.block(tid, syscall, stop, (reason, deadline)),
+            SyscallAction::BlockPartway { reason, deadline, transferred } => {
+                let wait = self.wait_of(tid, syscall, stop, (reason, deadline));
+                self.tasks.block(tid, Wait { transferred, ..wait });
+            }
             SyscallAction::Throttle { until, result } => {
                 let reason = WaitReason::Throttled { since: self.clock.now(), result };
                 self.tasks[tid].interrupted = None;
@@ -192,14 +208,23 @@ impl Supervisor {
         None
     }
 
-    /// Blocks a thread. A restarted syscall keeps its deadline and its progress.
     pub fn block(&mut self, tid: Tid, syscall: Registers, stop: Stop, until: (WaitReason, Option<Nanoseconds>)) {
+        let kept = self.tasks[tid].interrupted.as_ref().filter(|wait| wait.syscall.is_same_syscall(&syscall));
+        if matches!(until.0, WaitReason::Sleep)
+            && self.clock.has_passed(kept.and_then(|wait| wait.deadline).or(until.1))
+        {
+            self.tasks[tid].interrupted = None;
+            return self.make_runnable(tid, Resume::WithRegisters(syscall.returning(0)));
+        }
+        let wait = self.wait_of(tid, syscall, stop, until);
+        self.tasks.block(tid, wait);
+    }
+
+    /// Returns the wait of a thread that blocks now. A restarted syscall keeps its deadline and its progress.
+    fn wait_of(&mut self, tid: Tid, syscall: Registers, stop: Stop, until: (WaitReason, Option<Nanoseconds>)) -> Wait {
         let (reason, deadline) = until;
         let previous = self.tasks[tid].interrupted.take().filter(|wait| wait.syscall.is_same_syscall(&syscall));
         let deadline = previous.as_ref().and_then(|wait| wait.deadline).or(deadline);
-        if matches!(reason, WaitReason::Sleep) && deadline.is_some_and(|deadline| deadline <= self.clock.now()) {
-            return self.make_runnable(tid, Resume::WithRegisters(syscall.returning(0)));
-        }
         if !matches!(reason, WaitReason::Throttled { .. }) {
             self.clock.count_block();
         }
@@ -207,7 +232,7 @@ impl Supervisor {
         let kept = previous.as_ref().filter(|_| matches!(reason, WaitReason::Event(_))).map(|wait| wait.ticket);
         let ticket = kept.unwrap_or_else(|| self.run_queue.next_ticket());
         let transferred = previous.map_or(0, |wait| wait.transferred);
-        self.tasks.block(tid, Wait { syscall, reason, deadline, ticket, stop, transferred });
+        Wait { syscall, reason, deadline, ticket, stop, transferred }
     }
 
     fn restart_at_once(&mut self, tid: Tid, syscall: Registers, transferred: u64) -> Resume {
@@ -239,13 +264,13 @@ fn action_of(handled: Handled) -> SyscallAction {
     handled.unwrap_or_else(|errno| SyscallAction::Return(failure(errno)))
 }
 
-fn resume_thread(tid: Tid, resume: &Resume) -> io::Result<()> {
+fn resume_thread(tid: Tid, resume: &Resume, stops_at_any_syscall: bool) -> io::Result<()> {
+    if let Resume::WithRegisters(registers) = resume {
+        registers.store(tid)?;
+    }
     match resume {
-        Resume::Continue => ptrace::cont(tid.as_pid(), None)?,
-        Resume::WithRegisters(registers) => {
-            registers.store(tid)?;
-            ptrace::cont(tid.as_pid(), None)?;
-        }
+        Resume::Continue | Resume::WithRegisters(_) if stops_at_any_syscall => ptrace::syscall(tid.as_pid(), None)?,
+        Resume::Continue | Resume::WithRegisters(_) => ptrace::cont(tid.as_pid(), None)?,
         Resume::WithSignal(signal) => signal.deliver(tid)?,
         Resume::IntoHandler(signal) => signal.deliver_and_step(tid)?,
         Resume::ToSyscallExit(..) => ptrace::syscall(tid.as_pid(), None)?,

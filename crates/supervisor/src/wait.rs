@@ -6,8 +6,11 @@ use std::collections::BTreeMap;
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
+use splitbrain_net::SocketId;
+
 use crate::abi::Address;
 use crate::descriptors::Descriptor;
+use crate::epolls::EpollId;
 use crate::ids::{Pid, Tid};
 use crate::poller::DescriptorId;
 use crate::registers::Registers;
@@ -44,8 +47,8 @@ pub(crate) enum WaitReason {
     Sleep,
     /// The end of a pause, because it has been busy-waiting. Its syscall then returns `result`.
     Throttled { since: Nanoseconds, result: i64 },
-    /// The end of the TCP handshake of the socket with this cookie.
-    Connect { cookie: u64 },
+    /// The acknowledgement of all data of a socket that it has closed with `SO_LINGER`.
+    Linger(SocketId),
     /// Something that the syscall's handler detects. It runs again when one of the channels is notified.
     Event(EventWait),
     /// `SIGCONT`: its process is in a group-stop.
@@ -70,6 +73,9 @@ pub enum Channel {
     Futex(FutexKey),
     /// The file may have become ready.
     File(DescriptorId),
+    Socket(SocketId),
+    /// An IP socket in the instance may have become ready.
+    Epoll(EpollId),
     /// The process has been sent a signal, or one of its children has changed its state.
     Signals(Pid),
     /// The process has submitted asynchronous I/O.
@@ -82,7 +88,7 @@ pub enum Channel {
     Anything,
     /// Something has happened that may end a busy-wait.
     Pause,
-    Connect(u64),
+    Linger(SocketId),
     Vfork(Pid),
 }
 
@@ -107,7 +113,7 @@ impl WaitReason {
         match self {
             Self::Futex { key, .. } => vec![Channel::Futex(key.clone())],
             Self::Throttled { .. } => vec![Channel::Pause],
-            Self::Connect { cookie } => vec![Channel::Connect(*cookie)],
+            Self::Linger(socket) => vec![Channel::Linger(*socket)],
             Self::Event(watch) => watch.channels.clone(),
             Self::Vfork { child } => vec![Channel::Vfork(*child)],
             Self::Sleep | Self::GroupStop => Vec::new(),

@@ -32,18 +32,23 @@ fn request(operation: &Operation) -> Vec<u8> {
         }
     };
     let body = body.to_string();
-    // In this version of HTTP the end of the connection ends the answer.
-    let head =
-        format!("POST /v3/kv/{path} HTTP/1.0\r\nContent-Type: application/json\r\nContent-Length: {}", body.len());
-    format!("{head}\r\n\r\n{body}").into_bytes()
+    // This version of HTTP has no chunks: an answer has a length, or ends with the connection.
+    let headers = format!("Connection: keep-alive\r\nContent-Type: application/json\r\nContent-Length: {}", body.len());
+    format!("POST /v3/kv/{path} HTTP/1.0\r\n{headers}\r\n\r\n{body}").into_bytes()
 }
 
 fn answer(operation: &Operation, received: Received<'_>) -> Option<GatewayAnswer> {
-    if !received.is_all || received.bytes.is_empty() {
-        return None;
-    }
     let text = String::from_utf8_lossy(received.bytes);
     let (head, body) = text.split_once("\r\n\r\n").unwrap_or_default();
+    let length = head
+        .lines()
+        .filter_map(|line| line.split_once(':'))
+        .find(|(name, _)| name.eq_ignore_ascii_case("content-length"));
+    let has_length =
+        length.and_then(|(_, length)| length.trim().parse().ok()).is_some_and(|length| body.len() >= length);
+    if !has_length && (!received.is_all || text.is_empty()) {
+        return None;
+    }
     let Ok(body) = serde_json::from_str::<Json>(body) else {
         return Some(Err(Failure::unknown(format!("an answer that is no JSON: {text}"))));
     };
@@ -94,6 +99,14 @@ mod tests {
         let bytes = b"HTTP/1.0 503 Unavailable\r\n\r\n{\"error\":\"etcdserver: request timed out\"}";
         let timeout = Failure::unknown("etcdserver: request timed out");
         assert_eq!(answer(&get, Received { bytes, is_all: true }), Some(Err(timeout)));
+    }
+
+    #[test]
+    fn an_answer_with_a_length_is_complete_without_the_end_of_the_connection() {
+        let get = Operation::Get { key: Value::Integer(1) };
+        let bytes = b"HTTP/1.0 200 OK\r\ncontent-length: 26\r\n\r\n{\"kvs\":[{\"value\":\"MTc=\"}]}";
+        assert!((0..bytes.len()).all(|end| answer(&get, Received { bytes: &bytes[..end], is_all: false }).is_none()));
+        assert_eq!(answer(&get, Received { bytes, is_all: false }), Some(Ok(Some(Value::Integer(17)))));
     }
 
     #[test]

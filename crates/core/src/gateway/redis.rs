@@ -72,7 +72,11 @@ fn answer(operation: &Operation, received: Received<'_>) -> Option<GatewayAnswer
     Some(match (kind, operation) {
         (b'-', _) => Err(failure(&line)),
         (b'$', Operation::Get { .. }) if line == "-1" => Ok(None),
-        (b'$', Operation::Get { .. }) => Ok(Some(value_of(rest.get(..line.parse().ok()?)?))),
+        (b'$', Operation::Get { .. }) => {
+            // The final line break must not be left for the next request on the connection.
+            let (value, end) = rest.split_at_checked(line.parse().ok()?)?;
+            end.starts_with(b"\r\n").then(|| Ok(Some(value_of(value))))?
+        }
         (b'+', Operation::Put { .. }) if line == "OK" => Ok(None),
         (b':', Operation::Cas { .. }) if line == "1" => Ok(None),
         (b':', Operation::Cas { .. }) if line == "0" => {

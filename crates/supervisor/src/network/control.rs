@@ -8,7 +8,7 @@ use std::process::Stdio;
 use nix::sys::signal::{Signal::SIGKILL, kill};
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use splitbrain_core::addresses::recipient;
+use splitbrain_core::addresses::message_type;
 use splitbrain_core::late_output::LateOutput;
 use splitbrain_core::wire::envelope::MASTER;
 use splitbrain_core::wire::supervisor::{CommandExit, SupervisorEvent, output_files};
@@ -56,7 +56,7 @@ impl Supervisor {
     pub fn on_control_message(&mut self, sender: &str, body: &RawValue, output: &mut Output) -> io::Result<()> {
         if let Ok(PacketBody { packet }) = serde_json::from_str(body.get()) {
             let packet = const_hex::decode(packet).map_err(|error| io::Error::other(error.to_string()))?;
-            self.network_mut().receive(packet);
+            self.network_mut().arrived.push(packet);
             return Ok(());
         }
         match serde_json::from_str(body.get())? {
@@ -159,17 +159,16 @@ impl Output {
     /// Sends the master the events of this step.
     pub fn report_events(&mut self, supervisor: &mut Supervisor) {
         let Some(network) = &mut supervisor.network else { return };
+        network.report_listeners();
         network.events.drain(..).for_each(|event| self.event(&event));
     }
 
     /// Sends the node's packets, and its responses to clients.
     pub fn send_packets(&mut self, supervisor: &mut Supervisor) {
         let Some(network) = &mut supervisor.network else { return };
-        for packet in network.take_sent() {
-            // A packet that is addressed to no node is dropped.
-            let Some((recipient, kind)) = recipient(&packet) else { continue };
-            let packet = const_hex::encode(&packet);
-            self.line(&recipient.to_string(), &format!(r#"{{"type":"{kind}","packet":"{packet}"}}"#));
+        for packet in std::mem::take(&mut network.sent) {
+            let body = format!(r#"{{"type":"{}","packet":"{}"}}"#, message_type(&packet), const_hex::encode(&packet));
+            network.recipients_of(&packet).iter().for_each(|recipient| self.line(&recipient.to_string(), &body));
         }
         for (client, response) in network.take_responses() {
             let body = serde_json::to_string(&response).expect("a response can be written as JSON");

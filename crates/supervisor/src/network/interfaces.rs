@@ -6,14 +6,14 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 use nix::libc;
 use rustix::io::Errno;
 use splitbrain_core::addresses::ipv6_of;
+use splitbrain_net::{ETHERNET_MTU, LOOPBACK_MTU, sockaddr_of};
 
-use crate::abi::{Address, NULL, Plain as _, SockaddrIn};
+use crate::abi::{Address, NULL, Plain as _};
 use crate::action::Handled;
 use crate::action::SyscallAction::Return;
 use crate::ids::Tid;
 use crate::machine::virtual_files::Content;
 use crate::network::Network;
-use crate::network::device::MTU;
 use crate::state::Supervisor;
 
 /// The size of `struct ifreq`, which begins with the name.
@@ -51,9 +51,8 @@ impl Interface {
         self.v4.is_loopback()
     }
 
-    /// Neither interface offers broadcast or multicast, which the stack lacks.
     pub fn flags(&self) -> u32 {
-        let kind = if self.is_loopback() { libc::IFF_LOOPBACK } else { libc::IFF_NOARP };
+        let kind = if self.is_loopback() { libc::IFF_LOOPBACK } else { libc::IFF_BROADCAST | libc::IFF_MULTICAST };
         (libc::IFF_UP | libc::IFF_RUNNING | libc::IFF_LOWER_UP | kind).cast_unsigned()
     }
 
@@ -64,6 +63,10 @@ impl Interface {
     /// Returns the address of its IPv4 network.
     pub fn v4_network(&self) -> Ipv4Addr {
         self.v4 & netmask()
+    }
+
+    pub fn broadcast(&self) -> Option<Ipv4Addr> {
+        (!self.is_loopback()).then(|| self.v4 | !netmask())
     }
 
     pub fn v6_network(&self) -> Ipv6Addr {
@@ -85,13 +88,13 @@ fn netmask() -> Ipv4Addr {
 }
 
 fn sockaddr(address: Ipv4Addr) -> Vec<u8> {
-    SockaddrIn { sin_family: libc::AF_INET as u16, sin_addr: address.octets(), ..SockaddrIn::zeroed() }.to_bytes()
+    sockaddr_of((address, 0).into())
 }
 
 impl Network {
     pub fn interfaces(&self) -> [Interface; 2] {
         let (v4, [a, b, c, d]) = (self.config.address, self.config.address.octets());
-        let (hardware_address, mtu) = ([0; 6], 1 << 16);
+        let (hardware_address, mtu) = ([0; 6], LOOPBACK_MTU);
         [
             Interface {
                 index: 1,
@@ -106,7 +109,7 @@ impl Network {
             Interface {
                 index: 2,
                 name: "eth0",
-                mtu: MTU as u32,
+                mtu: ETHERNET_MTU,
                 hardware_address: [2, 0, a, b, c, d],
                 v4,
                 v6: ipv6_of(v4),
@@ -184,7 +187,7 @@ impl Supervisor {
             libc::SIOCGIFNAME | libc::SIOCGIFINDEX => interface.index.to_bytes(),
             libc::SIOCGIFFLAGS => (interface.flags() as u16).to_bytes(),
             libc::SIOCGIFADDR | libc::SIOCGIFDSTADDR => sockaddr(interface.v4),
-            libc::SIOCGIFBRDADDR => sockaddr(Ipv4Addr::UNSPECIFIED),
+            libc::SIOCGIFBRDADDR => sockaddr(interface.broadcast().unwrap_or(Ipv4Addr::UNSPECIFIED)),
             libc::SIOCGIFNETMASK => sockaddr(netmask()),
             libc::SIOCGIFMTU => interface.mtu.to_bytes(),
             libc::SIOCGIFTXQLEN => QUEUE_LENGTH.to_bytes(),

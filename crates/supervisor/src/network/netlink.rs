@@ -12,15 +12,14 @@ use nix::libc;
 use rustix::io::Errno;
 use rustix::net::{AddressFamily, RecvFlags, SendFlags, SocketAddrUnix, SocketFlags, SocketType, socket_with};
 
-use crate::abi::{Address, Iovec, Msghdr, NULL, Plain as _, field_address, plain_structs};
+use crate::abi::{Address, Iovec, Msghdr, NULL, Plain as _, SOCK_TYPE_MASK, field_address, plain_structs};
 use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, on_success};
 use crate::descriptors::FileKind;
 use crate::ids::{Fd, Tid};
-use crate::network::sockets::{SOCK_TYPE_MASK, write_truncated};
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::syscalls::read::{is_accept, recv_flags};
+use crate::syscalls::transfer::{is_accept, message_flags};
 
 /// The default of `SO_SNDBUF`, which limits a request.
 const MAX_REQUEST_BYTES: u64 = 212_992;
@@ -112,9 +111,9 @@ pub fn dispatch(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, cook
         libc::SYS_connect => drop(supervisor.bind_netlink(tid, cookie, 0)),
         libc::SYS_getsockname => {
             let own = supervisor.netlink_socket(cookie).address;
-            supervisor.move_addr_to_user(tid, address, length, &own.to_bytes())?;
+            supervisor.memory(tid).write_sockaddr(address, length, &own.to_bytes())?;
         }
-        libc::SYS_getpeername => supervisor.move_addr_to_user(tid, address, length, &KERNEL.to_bytes())?,
+        libc::SYS_getpeername => supervisor.memory(tid).write_sockaddr(address, length, &KERNEL.to_bytes())?,
         libc::SYS_setsockopt | libc::SYS_getsockopt => return option(supervisor, tid, syscall, cookie),
         _ => return Err(Errno::OPNOTSUPP),
     }
@@ -142,8 +141,7 @@ fn option(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, cookie: u6
         }
         _ => return Err(Errno::NOPROTOOPT),
     };
-    let memory = supervisor.memory(tid);
-    write_truncated(memory, value, length, memory.read(length)?, &result.to_bytes()).map(|()| Return(0))
+    supervisor.memory(tid).write_sockaddr(value, length, &result.to_bytes()).map(|()| Return(0))
 }
 
 /// Emulates a write of requests, and returns its length.
@@ -172,7 +170,7 @@ pub fn receive(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, cooki
         return Err(Errno::OPNOTSUPP);
     }
     let (args, flags, dup) =
-        (supervisor.check_read_args(tid, syscall)?, recv_flags(syscall), dup_of(supervisor, tid, syscall)?);
+        (supervisor.check_read_args(tid, syscall)?, message_flags(syscall), dup_of(supervisor, tid, syscall)?);
     let queue = &mut supervisor.netlink_socket(cookie).replies;
     let reply =
         if flags & libc::MSG_PEEK == 0 { queue.pop_front() } else { queue.front().cloned() }.ok_or(Errno::AGAIN)?;
@@ -197,7 +195,7 @@ pub fn receive(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, cooki
         _ => (NULL, NULL),
     };
     if sender != NULL {
-        supervisor.move_addr_to_user(tid, sender, sender_length, &KERNEL.to_bytes())?;
+        supervisor.memory(tid).write_sockaddr(sender, sender_length, &KERNEL.to_bytes())?;
     }
     Ok(Return(if flags & libc::MSG_TRUNC == 0 { copied } else { reply.len() } as i64))
 }

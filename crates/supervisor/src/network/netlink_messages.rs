@@ -8,10 +8,11 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use nix::libc;
 use rustix::io::Errno;
+use splitbrain_net::octets_of;
 
 use crate::abi::{Plain, plain_structs};
 use crate::network::interfaces::{Interface, PREFIX_LENGTH, QUEUE_LENGTH};
-use crate::network::socket_table::{SocketRow, TableKind, octets_of};
+use crate::network::socket_table::{SocketRow, TableKind};
 use crate::state::Supervisor;
 
 const HEADER_BYTES: usize = size_of::<Nlmsghdr>();
@@ -113,8 +114,9 @@ impl Supervisor {
         }
         let (states, ports) = (u32::decode(&request.payload[4..]), <[[u8; 2]; 2]>::decode(&request.payload[8..]));
         let has_ports =
-            |row: &SocketRow| (0..2).all(|end| [0, row.ends[end].1].contains(&u16::from_be_bytes(ports[end])));
-        let rows = self.socket_table(kind).into_iter().filter(|row| states >> row.state & 1 == 1 && has_ports(row));
+            |row: &SocketRow| (0..2).all(|end| [0, row.ends[end].port()].contains(&u16::from_be_bytes(ports[end])));
+        let rows =
+            self.socket_table(kind).into_iter().filter(|row| states >> row.state as u8 & 1 == 1 && has_ports(row));
         Ok(rows.map(|row| (SOCK_DIAG_BY_FAMILY, inet_diag_msg(family, &row))).collect())
     }
 }
@@ -211,6 +213,7 @@ fn address(interface: &Interface, own: IpAddr) -> Message {
             (libc::IFA_LOCAL, octets_of(own)),
             (libc::IFA_LABEL, format!("{}\0", interface.name).into_bytes()),
         ]);
+        attributes.extend(interface.broadcast().map(|address| (libc::IFA_BROADCAST, address.octets().into())));
     }
     (libc::RTM_NEWADDR, with_attributes([start.to_bytes(), interface.index.to_bytes()].concat(), &attributes))
 }
@@ -240,10 +243,10 @@ fn route(interface: &Interface, own: IpAddr, (destination, length): (IpAddr, u8)
     (libc::RTM_NEWROUTE, with_attributes(rtmsg, &attributes))
 }
 
-fn inet_diag_msg(family: u8, SocketRow { state, ends, uid, inode }: &SocketRow) -> Vec<u8> {
-    let ports = ends.map(|(_, port)| port.to_be_bytes()).concat();
-    let addresses = ends.map(|(address, _)| [octets_of(address), vec![0; 12]].concat()[..16].to_vec()).concat();
+fn inet_diag_msg(family: u8, SocketRow { state, ends, queues, uid, inode }: &SocketRow) -> Vec<u8> {
+    let ports = ends.map(|end| end.port().to_be_bytes()).concat();
+    let addresses = ends.map(|end| [octets_of(end.ip()), vec![0; 12]].concat()[..16].to_vec()).concat();
     // The interface, the cookie, the timer, the two queues, the owner and the inode.
-    let rest = [0, *inode, 0, 0, 0, 0, *uid, *inode].to_bytes();
-    [vec![family, *state, 0, 0], ports, addresses, rest].concat()
+    let rest = [0, *inode, 0, 0, queues[0], queues[1], *uid, *inode].to_bytes();
+    [vec![family, *state as u8, 0, 0], ports, addresses, rest].concat()
 }

@@ -3,21 +3,18 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::net::SocketAddrV4;
 
-use smoltcp::iface::SocketHandle;
-use smoltcp::socket::tcp;
-use smoltcp::wire::IpEndpoint;
+use rustix::event::PollFlags;
+use rustix::io::Errno;
 use splitbrain_core::gateway::{Access, ClientCommands, Failure, Received, response};
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::envelope::kind_of;
 use splitbrain_core::wire::supervisor::output_files;
 use splitbrain_core::wire::{ErrorBody, ErrorCode, Request, Response};
+use splitbrain_net::{Family, ReadRequest, SocketId, Stack, WriteRequest, sockaddr_of};
 
 use crate::network::Network;
 
-/// The size of the send buffer and of the receive buffer of a gateway's connection.
-const BUFFER_BYTES: usize = 1 << 14;
 /// The id of the first command for a request. The master's own commands count from 1.
 const FIRST_COMMAND_ID: u64 = 1 << 32;
 
@@ -26,8 +23,8 @@ const FIRST_COMMAND_ID: u64 = 1 << 32;
 pub(super) struct Requests {
     /// By client, since each has one request open at a time.
     open: BTreeMap<String, OpenRequest>,
-    /// Connections that are no longer needed, until both sides have closed them.
-    closing: Vec<SocketHandle>,
+    /// The connections that wait for the next request of a client.
+    idle: BTreeMap<String, SocketId>,
     /// How many commands were started.
     commands: u64,
     /// The responses that have not been sent yet, with their clients.
@@ -42,13 +39,17 @@ struct OpenRequest {
 
 /// How a request is executed.
 enum Transport {
-    Connection {
-        tcp: SocketHandle,
-        unsent: Vec<u8>,
-        received: Vec<u8>,
-    },
+    Connection(Exchange),
     /// By the command with this id.
     Command(u64),
+}
+
+/// A request on a connection to the program, and what has come back.
+struct Exchange {
+    /// `None` until the next step of the stack.
+    socket: Option<SocketId>,
+    unsent: Vec<u8>,
+    received: Vec<u8>,
 }
 
 /// Parses a request. The error says why it cannot be executed.
@@ -80,8 +81,8 @@ impl Network {
     pub(super) fn abandon_request(&mut self, client: &str) -> Option<u64> {
         match self.requests.open.remove(client)?.transport {
             Transport::Command(id) => Some(id),
-            Transport::Connection { tcp, .. } => {
-                self.close(tcp);
+            Transport::Connection(exchange) => {
+                exchange.socket.into_iter().for_each(|socket| self.stack.close(socket));
                 None
             }
         }
@@ -91,7 +92,10 @@ impl Network {
     pub(super) fn begin_request(&mut self, client: &str, request: &Request) -> Option<(u64, Vec<String>)> {
         let (msg_id, operation) = (request.msg_id(), request.operation());
         let (transport, command) = match self.config.access.clone()? {
-            Access::Gateway(gateway, port) => (self.connect_for_request((gateway.request)(&operation), port), None),
+            Access::Gateway(gateway, _) => {
+                let exchange = Exchange { socket: None, unsent: (gateway.request)(&operation), received: Vec::new() };
+                (Transport::Connection(exchange), None)
+            }
             Access::Commands(commands) => {
                 let id = FIRST_COMMAND_ID + self.requests.commands;
                 self.requests.commands += 1;
@@ -100,18 +104,6 @@ impl Network {
         };
         self.requests.open.insert(client.to_owned(), OpenRequest { msg_id, operation, transport });
         command
-    }
-
-    /// Connects to the program, to send these bytes.
-    fn connect_for_request(&mut self, unsent: Vec<u8>, port: u16) -> Transport {
-        let buffer = || tcp::SocketBuffer::new(vec![0; BUFFER_BYTES]);
-        let mut tcp = tcp::Socket::new(buffer(), buffer());
-        tcp.set_nagle_enabled(false);
-        let address = self.nic.address;
-        let (local, remote) = (SocketAddrV4::new(address, self.ephemeral_port()), SocketAddrV4::new(address, port));
-        let context = self.interface.context();
-        tcp.connect(context, IpEndpoint::from(remote), IpEndpoint::from(local)).expect("both ends have a port");
-        Transport::Connection { tcp: self.tcp_sockets.add(tcp), unsent, received: Vec::new() }
     }
 
     /// Responds with an error to a message that cannot be executed.
@@ -123,36 +115,35 @@ impl Network {
         self.requests.responses.push((client.to_owned(), error));
     }
 
-    /// Closes a gateway's connection. It is removed when the program has closed it too.
-    fn close(&mut self, tcp: SocketHandle) {
-        self.tcp_sockets.get_mut::<tcp::Socket<'_>>(tcp).close();
-        self.requests.closing.push(tcp);
-    }
-
     /// Sends and receives on the gateway's connections, and collects complete responses.
     pub(super) fn exchange_requests(&mut self) {
-        let Some(Access::Gateway(gateway, _)) = self.config.access else { return };
-        let (tcp_sockets, Requests { open, closing, responses, .. }) = (&mut self.tcp_sockets, &mut self.requests);
-        closing.retain(|handle| {
-            let state = tcp_sockets.get_mut::<tcp::Socket<'_>>(*handle).state();
-            let is_closed = matches!(state, tcp::State::Closed | tcp::State::TimeWait);
-            if is_closed {
-                tcp_sockets.remove(*handle);
+        let Some(Access::Gateway(gateway, port)) = self.config.access else { return };
+        let (stack, Requests { open, idle, responses, .. }) = (&mut self.stack, &mut self.requests);
+        // The program has closed these, or has sent something that answers no request.
+        idle.retain(|_, socket| {
+            !stack.poll(*socket).contains(PollFlags::IN) || {
+                stack.close(*socket);
+                false
             }
-            !is_closed
         });
         open.retain(|client, OpenRequest { msg_id, operation, transport }| {
-            let Transport::Connection { tcp, unsent, received } = transport else { return true };
-            let socket = tcp_sockets.get_mut::<tcp::Socket<'_>>(*tcp);
-            let is_open = exchange_bytes(socket, unsent, received);
-            let answer = (gateway.answer)(operation, Received { bytes: received, is_all: !is_open });
-            let broken = || match unsent.is_empty() {
+            let Transport::Connection(exchange) = transport else { return true };
+            let socket = *exchange.socket.get_or_insert_with(|| {
+                idle.remove(client).unwrap_or_else(|| {
+                    let socket = stack.open(splitbrain_net::Transport::Tcp, Family::V4);
+                    // The first write reports a failure.
+                    let _ = stack.connect(socket, &sockaddr_of((self.config.address, port).into()));
+                    socket
+                })
+            });
+            let is_open = exchange.proceed(stack, socket);
+            let answer = (gateway.answer)(operation, Received { bytes: &exchange.received, is_all: !is_open });
+            let broken = || match exchange.unsent.is_empty() {
                 true => Failure::unknown("the server has closed the connection"),
                 false => Failure::refused("the server takes no connection"),
             };
             let Some(answer) = answer.or_else(|| (!is_open).then(|| Err(broken()))) else { return true };
-            socket.close();
-            closing.push(*tcp);
+            idle.insert(client.clone(), socket);
             responses.push((client.clone(), response(operation, answer, *msg_id)));
             false
         });
@@ -181,21 +172,25 @@ impl Network {
     }
 }
 
-/// Sends and receives as much as possible. Returns whether the program may send more.
-fn exchange_bytes(tcp: &mut tcp::Socket<'_>, unsent: &mut Vec<u8>, received: &mut Vec<u8>) -> bool {
-    if tcp.can_send() {
-        let sent = tcp.send_slice(unsent).expect("can_send was checked");
-        unsent.drain(..sent);
+impl Exchange {
+    /// Sends and receives as much as possible. Returns whether the program may send more.
+    fn proceed(&mut self, stack: &mut Stack, socket: SocketId) -> bool {
+        if !self.unsent.is_empty() {
+            let request = WriteRequest { length: self.unsent.len(), ..WriteRequest::default() };
+            match stack.write(socket, &request, |length| Ok(self.unsent[..length].to_vec())) {
+                Ok(sent) => drop(self.unsent.drain(..sent)),
+                Err(errno) => return errno == Errno::AGAIN,
+            }
+        }
+        loop {
+            let result =
+                stack.read(socket, &ReadRequest { room: i32::MAX as usize, ..ReadRequest::default() }, |data| {
+                    self.received.extend(data);
+                    Ok(())
+                });
+            if !result.as_ref().is_ok_and(|result| result.length > 0) {
+                return result.err() == Some(Errno::AGAIN);
+            }
+        }
     }
-    while tcp.can_recv() {
-        let taken = tcp.recv(|bytes| {
-            received.extend_from_slice(bytes);
-            (bytes.len(), ())
-        });
-        taken.expect("can_recv was checked");
-    }
-    matches!(
-        tcp.state(),
-        tcp::State::SynSent | tcp::State::SynReceived | tcp::State::Established | tcp::State::FinWait1
-    )
 }

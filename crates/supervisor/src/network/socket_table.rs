@@ -1,22 +1,20 @@
 //! The list of a node's sockets, for `ss`, `netstat` and `lsof`, and the directory `/proc/net`.
 //!
-//! Deliberately missing: the lengths of queues, timers, counters of packets, and the peers of `AF_UNIX` sockets.
+//! Deliberately missing: timers, counters of packets, and the peers of `AF_UNIX` sockets.
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
+use std::net::SocketAddr;
 
 use rustix::net::sockopt::{socket_acceptconn, socket_cookie, socket_domain, socket_type};
 use rustix::net::{AddressFamily, getpeername, getsockname};
-use smoltcp::socket::tcp;
+use splitbrain_net::{Family, SocketSummary, TcpState, Transport, octets_of};
 
 use crate::descriptors::open_fds;
 use crate::ids::Tid;
 use crate::machine::inodes::InodeKey;
 use crate::machine::virtual_files::Content;
 use crate::network::interfaces::{proc_dev, proc_if_inet6, proc_ipv6_route, proc_route};
-use crate::network::sockets::{Socket, as_ipv6};
-use crate::network::{Network, has_closed};
 use crate::state::Supervisor;
 use crate::syscalls::unix_sockets::listed_name;
 
@@ -36,13 +34,6 @@ const FILES: [&str; 14] = [
     "udp6",
     "unix",
 ];
-const UNCONNECTED: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
-/// The states of `include/net/tcp_states.h` that have no counterpart in `smoltcp`, or also serve UDP.
-const ESTABLISHED: u8 = 1;
-const TIME_WAIT: u8 = 6;
-const CLOSE: u8 = 7;
-const CLOSE_WAIT: u8 = 8;
-const LISTEN: u8 = 10;
 
 /// Which sockets a table lists.
 #[derive(Clone, Copy)]
@@ -60,71 +51,29 @@ impl TableKind {
 
 /// A row of a table.
 pub struct SocketRow {
-    pub state: u8,
-    /// The local and the remote address, with their ports.
-    pub ends: [(IpAddr, u16); 2],
+    pub state: TcpState,
+    /// The local and the remote address.
+    pub ends: [SocketAddr; 2],
+    /// The lengths of the receive queue and of the send queue.
+    pub queues: [u32; 2],
     pub uid: u32,
     /// 0 if no process has the socket open.
     pub inode: u32,
 }
 
-impl Network {
-    /// Returns the state, the ends and the inode of each socket. Listeners come first, as in Linux.
-    fn open_sockets(&mut self, kind: TableKind) -> Vec<(u8, [SocketAddrV4; 2], Option<InodeKey>)> {
-        let is_listed = |socket: &&Socket| socket.is_v6 == kind.is_v6;
-        if !kind.is_stream {
-            let open = self.udp.iter().filter(|(_, endpoint)| endpoint.reconnect());
-            let rows = open.filter_map(|(cookie, _)| {
-                let Socket { local, remote, inode, .. } = *self.sockets.get(cookie).filter(is_listed)?;
-                Some((
-                    if remote.is_some() { ESTABLISHED } else { CLOSE },
-                    [local?, remote.unwrap_or(UNCONNECTED)],
-                    Some(inode),
-                ))
-            });
-            return rows.collect();
-        }
-        self.forget_closed_listeners();
-        let listeners = self.listeners.iter().filter_map(|((local, _), listener)| {
-            Some((LISTEN, [*local, UNCONNECTED], Some(self.sockets.get(&listener.cookie).filter(is_listed)?.inode)))
-        });
-        let connections = self.connections.values().filter_map(|connection| {
-            let socket = connection.cookie().and_then(|cookie| self.sockets.get(&cookie));
-            let is_v6 = socket
-                .map_or_else(|| self.listener_for(connection.local).is_some_and(|(_, is_v6)| is_v6), |it| it.is_v6);
-            let state = state_number(self.tcp_sockets.get::<tcp::Socket<'_>>(connection.tcp).state());
-            let inode = socket.filter(|_| !has_closed(&connection.proxy_fd)).map(|socket| socket.inode);
-            (is_v6 == kind.is_v6 && state != CLOSE).then_some((state, [connection.local, connection.remote], inode))
-        });
-        listeners.chain(connections).collect()
-    }
-}
-
-fn state_number(state: tcp::State) -> u8 {
-    match state {
-        tcp::State::Established => ESTABLISHED,
-        tcp::State::SynSent => 2,
-        tcp::State::Listen | tcp::State::SynReceived => 3,
-        tcp::State::FinWait1 => 4,
-        tcp::State::FinWait2 => 5,
-        tcp::State::TimeWait => TIME_WAIT,
-        tcp::State::Closed => CLOSE,
-        tcp::State::CloseWait => CLOSE_WAIT,
-        tcp::State::LastAck => 9,
-        tcp::State::Closing => 11,
-    }
-}
-
 impl Supervisor {
+    fn summaries(&mut self, TableKind { is_stream, is_v6 }: TableKind) -> Vec<SocketSummary> {
+        self.stack().summaries(
+            if is_stream { Transport::Tcp } else { Transport::Udp },
+            if is_v6 { Family::V6 } else { Family::V4 },
+        )
+    }
+
     pub fn socket_table(&mut self, kind: TableKind) -> Vec<SocketRow> {
-        let (sockets, uid) = (self.network_mut().open_sockets(kind), rustix::process::geteuid().as_raw());
-        let shown =
-            |end: SocketAddrV4| (if kind.is_v6 { as_ipv6(*end.ip()).into() } else { (*end.ip()).into() }, end.port());
-        let row = |(state, ends, inode): (u8, [SocketAddrV4; 2], Option<InodeKey>)| SocketRow {
-            state,
-            ends: ends.map(shown),
-            uid,
-            inode: inode.map_or(0, |inode| self.number_of_socket(inode) as u32),
+        let (sockets, uid) = (self.summaries(kind), rustix::process::geteuid().as_raw());
+        let row = |SocketSummary { id, state, ends, queues }| {
+            let inode = self.network().tokens.get(id).map(|token| token.inode);
+            SocketRow { state, ends, queues, uid, inode: inode.map_or(0, |inode| self.number_of_socket(inode) as u32) }
         };
         sockets.into_iter().map(row).collect()
     }
@@ -142,7 +91,8 @@ impl Supervisor {
             ["snmp"] => self.snmp(),
             ["sockstat"] => self.sockstat(),
             ["sockstat6"] => {
-                let [tcp, udp] = ["tcp6", "udp6"].map(|name| self.count_sockets(name, |state| state != TIME_WAIT));
+                let [tcp, udp] =
+                    ["tcp6", "udp6"].map(|name| self.count_sockets(name, |state| state != TcpState::TimeWait));
                 format!(
                     "TCP6: inuse {tcp}\nUDP6: inuse {udp}\nUDPLITE6: inuse 0\nRAW6: inuse 0\nFRAG6: inuse 0 memory 0\n"
                 )
@@ -157,18 +107,18 @@ impl Supervisor {
         Some(Content::Text(text.into()))
     }
 
-    fn count_sockets(&mut self, table: &str, has_state: impl Fn(u8) -> bool) -> usize {
-        self.network_mut().open_sockets(TableKind::named(table)).iter().filter(|(state, ..)| has_state(*state)).count()
+    fn count_sockets(&mut self, table: &str, has_state: impl Fn(TcpState) -> bool) -> usize {
+        self.summaries(TableKind::named(table)).iter().filter(|socket| has_state(socket.state)).count()
     }
 
-    fn count_tcp_sockets(&mut self, has_state: fn(u8) -> bool) -> usize {
+    fn count_tcp_sockets(&mut self, has_state: fn(TcpState) -> bool) -> usize {
         self.count_sockets("tcp", has_state) + self.count_sockets("tcp6", has_state)
     }
 
     fn sockstat(&mut self) -> String {
         let [tcp, tcp6, udp, udp6] =
-            ["tcp", "tcp6", "udp", "udp6"].map(|name| self.count_sockets(name, |state| state != TIME_WAIT));
-        let (waiting, allocated) = (self.count_tcp_sockets(|state| state == TIME_WAIT), tcp + tcp6);
+            ["tcp", "tcp6", "udp", "udp6"].map(|name| self.count_sockets(name, |state| state != TcpState::TimeWait));
+        let (waiting, allocated) = (self.count_tcp_sockets(|state| state == TcpState::TimeWait), tcp + tcp6);
         let used = allocated + udp + udp6 + self.unix_rows().len();
         format!(
             "sockets: used {used}\nTCP: inuse {tcp} orphan 0 tw {waiting} alloc {allocated} mem 0\n\
@@ -177,7 +127,7 @@ impl Supervisor {
     }
 
     fn snmp(&mut self) -> String {
-        let established = self.count_tcp_sockets(|state| [ESTABLISHED, CLOSE_WAIT].contains(&state));
+        let established = self.count_tcp_sockets(|state| [TcpState::Established, TcpState::CloseWait].contains(&state));
         format!(
             "Ip: Forwarding DefaultTTL InReceives InHdrErrors InAddrErrors ForwDatagrams InUnknownProtos InDiscards \
              InDelivers OutRequests OutDiscards OutNoRoutes\nIp: 2 64 0 0 0 0 0 0 0 0 0 0\n\
@@ -203,7 +153,8 @@ impl Supervisor {
         /// `SS_UNCONNECTED` and `SS_CONNECTED`.
         const STATES: [u8; 2] = [1, 3];
         let cookie = socket_cookie(socket).ok()?;
-        let is_emulated = self.network().has_ip_socket(cookie) || self.network().netlink.has(cookie);
+        let is_emulated =
+            self.network().tokens.socket_with_cookie(cookie).is_some() || self.network().netlink.has(cookie);
         if is_emulated || socket_domain(socket) != Ok(AddressFamily::UNIX) {
             return None;
         }
@@ -221,26 +172,21 @@ fn table_text(name: &str, rows: &[SocketRow]) -> String {
         false => "local_address rem_address   ".to_owned(),
     };
     let header = format!("  sl  {ends}st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n");
-    let lines = rows.iter().enumerate().map(|(slot, SocketRow { state, ends, uid, inode })| {
-        let [local, remote] = ends.map(|(address, port)| {
+    let lines = rows.iter().enumerate().map(|(slot, SocketRow { state, ends, queues: [received, sent], uid, inode })| {
+        let [local, remote] = ends.map(|end| {
             // The kernel prints each 32-bit word in the CPU's byte order.
-            let words = octets_of(address)
+            let words = octets_of(end.ip())
                 .chunks(4)
                 .map(|word| word.iter().rev().map(|byte| format!("{byte:02X}")).collect::<String>())
                 .collect::<String>();
-            format!("{words}:{port:04X}")
+            format!("{words}:{:04X}", end.port())
         });
-        let idle = "00000000:00000000 00:00000000 00000000";
+        // Unlike netlink, this file does not show the backlog of a listener.
+        let (sent, state) = (if *state == TcpState::Listen { 0 } else { *sent }, *state as u8);
+        let idle = format!("{sent:08X}:{received:08X} 00:00000000 00000000");
         format!(
             "{slot:4}: {local} {remote} {state:02X} {idle} {uid:5}        0 {inode} 1 0000000000000000 100 0 0 10 0\n"
         )
     });
     header + &lines.collect::<String>()
-}
-
-pub fn octets_of(address: IpAddr) -> Vec<u8> {
-    match address {
-        IpAddr::V4(address) => address.octets().into(),
-        IpAddr::V6(address) => address.octets().into(),
-    }
 }

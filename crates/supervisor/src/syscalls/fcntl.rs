@@ -1,18 +1,18 @@
-//! The syscalls on an fd as such: closing it, file locks, the owner of `SIGIO`, `ioctl` and `epoll_ctl`.
-
-use std::fs;
+//! The syscalls on an fd as such: closing it, file locks, the owner of `SIGIO`, and `ioctl`.
 
 use nix::libc;
 use rustix::io::Errno;
 
 use crate::abi::{Address, Flock, Plain as _, field_address};
-use crate::action::SyscallAction::{PassThrough, Return};
+use crate::action::SyscallAction::PassThrough;
 use crate::action::{Handled, on_success, rewrite};
-use crate::descriptors::{FileKind, fd_link};
+use crate::descriptors::FileKind;
 use crate::ids::{Fd, Pid, Tid, VirtualPid};
+use crate::network::tokens::Token;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::blocking::attempt;
+use crate::syscalls::ip_sockets::{self, SIOCATMARK};
 use crate::wait::Channel;
 
 pub const F_SETOWN_EX: i32 = 15;
@@ -24,7 +24,6 @@ const FIOSETOWN: u64 = 0x8901;
 const SIOCSPGRP: u64 = 0x8902;
 const FIOGETOWN: u64 = 0x8903;
 const SIOCGPGRP: u64 = 0x8904;
-const SIOCATMARK: u64 = 0x8905;
 
 /// `close`, `close_range`, and `dup2` and `dup3`, which close their second fd.
 pub fn close(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
@@ -34,25 +33,13 @@ pub fn close(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
         libc::SYS_close_range => first..=second.max(first),
         _ => second..=second,
     };
-    supervisor.tasks.process_of(tid).descriptors.forget(closed);
+    let descriptors = &supervisor.tasks.process_of(tid).descriptors;
+    let socket =
+        descriptors.get(first).and_then(|file| file.ip_socket()).filter(|_| syscall.number() == libc::SYS_close);
+    descriptors.forget(closed);
+    supervisor.has_closed_fds = supervisor.network.is_some();
     supervisor.tasks.waiters.notify(&Channel::FileSystem);
-    Ok(PassThrough)
-}
-
-/// `EPOLL_CTL_ADD`. Programs watch the mount table, but the kernel cannot poll its substitute. Mounts
-/// never change, so there is nothing to register.
-pub fn epoll_add(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [_, _, fd, event, ..] = syscall.args();
-    // The descriptor table would duplicate each socket, which most never need.
-    let file = fs::metadata(fd_link(tid, Fd::from_arg(fd))).ok().and_then(|file| supervisor.substitutes.find(&file));
-    if !file.is_some_and(|it| it.file.path.ends_with("/mounts") || it.file.path.ends_with("/mountinfo")) {
-        return Ok(PassThrough);
-    }
-    supervisor.memory(tid).read_bytes(event, size_of::<libc::epoll_event>())?;
-    match supervisor.descriptor(tid, syscall.fd())?.kind {
-        FileKind::Epoll => Ok(Return(0)),
-        _ => Err(Errno::INVAL),
-    }
+    socket.and_then(|socket| ip_sockets::lingering_close(supervisor, syscall, socket)).unwrap_or(Ok(PassThrough))
 }
 
 /// The commands for which `table.rs` stops the program.
@@ -72,13 +59,15 @@ pub fn fcntl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
         }),
         libc::F_SETFL => {
             if arg as i32 & libc::O_ASYNC != 0 {
-                supervisor.kernel_signals.expect();
+                supervisor.expect_sigio(tid, syscall.fd());
             }
             // As in `open`. On a pipe the flag means something else.
             let is_file = matches!(supervisor.descriptor(tid, syscall.fd())?.kind, FileKind::Regular);
             rewrite(syscall.with_arg(2, if is_file { arg & !(libc::O_DIRECT as u64) } else { arg }))
         }
-        libc::F_SETOWN => rewrite(syscall.with_pid(2, supervisor.real_owner(VirtualPid::from_arg(arg))?)),
+        libc::F_SETOWN => {
+            rewrite(syscall.with_pid(2, supervisor.real_owner(tid, syscall.fd(), VirtualPid::from_arg(arg))?))
+        }
         libc::F_GETOWN => on_success(*syscall, |supervisor, owner| {
             Ok(supervisor.tasks.virtual_pid(Pid::from_raw(owner as i32)).into())
         }),
@@ -86,8 +75,11 @@ pub fn fcntl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
             // `kernel_signals.rs` does not look at the signals of single threads.
             [F_OWNER_TID, _] => Err(Errno::INVAL),
             [kind, id] => {
-                let real =
-                    supervisor.real_owner(VirtualPid(if kind == F_OWNER_PGRP { id.saturating_neg() } else { id }))?;
+                let real = supervisor.real_owner(
+                    tid,
+                    syscall.fd(),
+                    VirtualPid(if kind == F_OWNER_PGRP { id.saturating_neg() } else { id }),
+                )?;
                 rewrite(syscall.with_arg(2, supervisor.write_scratch(tid, &[kind, real.as_raw().abs()].to_bytes())))
             }
         },
@@ -110,7 +102,7 @@ pub fn ioctl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
     };
     match (u64::from(request as u32), &supervisor.descriptor(tid, syscall.fd())?.kind) {
         (libc::TIOCSCTTY | libc::FIOASYNC, _) => {
-            supervisor.kernel_signals.expect();
+            supervisor.expect_sigio(tid, syscall.fd());
             Ok(PassThrough)
         }
         (libc::TIOCSPGRP, _) => {
@@ -120,11 +112,17 @@ pub fn ioctl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
             with_id(supervisor, group.unwrap_or(Pid::from_raw(i32::MAX)))
         }
         (FIOSETOWN | SIOCSPGRP, _) => {
-            let owner = supervisor.real_owner(VirtualPid(supervisor.memory(tid).read(arg)?))?;
+            let owner = supervisor.real_owner(tid, syscall.fd(), VirtualPid(supervisor.memory(tid).read(arg)?))?;
             with_id(supervisor, owner)
         }
         (libc::TIOCGPGRP | libc::TIOCGSID | FIOGETOWN | SIOCGPGRP, _) => translate_output(*syscall, tid, arg),
-        (SIOCATMARK, _) | (_, FileKind::Device | FileKind::Unknown) => Ok(PassThrough),
+        (_, FileKind::IpSocket(_)) => {
+            let call = supervisor.socket_call(tid, syscall).ok_or(Errno::BADF)?;
+            ip_sockets::ioctl(supervisor, &call)
+        }
+        (SIOCATMARK | libc::FIONREAD | libc::TIOCOUTQ, _) | (_, FileKind::Device | FileKind::Unknown) => {
+            Ok(PassThrough)
+        }
         (_, FileKind::Socket { .. }) if supervisor.network.is_none() => Ok(PassThrough),
         (request, FileKind::Socket { .. }) => supervisor.interface_ioctl(tid, request, arg),
         // What is left concerns one kind of file system or disk.
@@ -145,8 +143,20 @@ impl Supervisor {
     }
 
     /// Translates the recipient of `SIGIO` and `SIGURG`. 0 means nobody.
-    fn real_owner(&mut self, owner: VirtualPid) -> Result<Pid, Errno> {
+    fn real_owner(&mut self, tid: Tid, fd: Fd, owner: VirtualPid) -> Result<Pid, Errno> {
         self.kernel_signals.expect();
-        if owner.0 == 0 { Ok(Pid::from_raw(0)) } else { self.tasks.real_pid_or_group(owner).ok_or(Errno::SRCH) }
+        let real = (owner.0 != 0).then(|| self.tasks.real_pid_or_group(owner).ok_or(Errno::SRCH)).transpose()?;
+        self.token_of(tid, fd).into_iter().for_each(|token| token.owner = real);
+        Ok(real.unwrap_or(Pid::from_raw(0)))
+    }
+
+    fn expect_sigio(&mut self, tid: Tid, fd: Fd) {
+        self.kernel_signals.expect();
+        self.token_of(tid, fd).into_iter().for_each(|token| token.is_async = true);
+    }
+
+    fn token_of(&mut self, tid: Tid, fd: Fd) -> Option<&mut Token> {
+        let socket = self.descriptor(tid, fd).ok()?.ip_socket()?;
+        self.network_mut().tokens.get_mut(socket)
     }
 }

@@ -8,9 +8,13 @@ mod aio;
 mod blocking;
 mod date;
 mod directories;
+mod epoll;
 mod fcntl;
 mod file_changes;
 pub mod futex;
+mod ip_sockets;
+mod ip_splice;
+mod ip_transfer;
 mod ipc;
 mod open;
 mod pids;
@@ -59,8 +63,8 @@ pub enum Trap {
     Always,
     /// If all tests of one of these rules hold.
     If(&'static [&'static [Test]]),
-    /// Like `If` in the programs for which the function holds, and like `Always` in all others.
-    IfIn(fn(Profile) -> bool, &'static [&'static [Test]]),
+    /// As the function says for the kind of program.
+    Depending(fn(Profile) -> Trap),
 }
 
 /// Compares some bits of an argument with a value.

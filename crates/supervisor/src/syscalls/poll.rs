@@ -1,19 +1,14 @@
-//! `poll`, `select` and `epoll_wait`.
-//!
-//! The supervisor polls the files itself, so a thread that waits is never resumed in vain. Where it
-//! cannot, the kernel executes the syscall with a zero timeout (see `blocking.rs`).
+//! `poll` and `select`. The supervisor polls the files itself, so a thread that waits is never resumed in vain.
 
 use nix::libc;
 use rustix::event::PollFlags;
 use rustix::io::Errno;
 
 use crate::abi::{Address, NULL, Plain, Pollfd, Timespec, Timeval, field_address};
-use crate::action::SyscallAction::{Block, PassThrough, Return};
-use crate::action::{Handled, execute};
-use crate::descriptors::FileKind;
+use crate::action::Handled;
+use crate::action::SyscallAction::Return;
 use crate::ids::{Fd, Tid};
-use crate::memory::{UserMemory, access_ok};
-use crate::readiness::Interest;
+use crate::memory::UserMemory;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::time::Nanoseconds;
@@ -49,16 +44,17 @@ pub fn poll(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
             None => {}
         }
     }
-    let Some(events) = supervisor.poll_files(tid, &interests) else {
-        let zero = if syscall.number() == libc::SYS_poll { 0 } else { supervisor.zero_timeout(tid) };
-        return attempt_poll(syscall.with_arg(2, zero), tid, interests, deadline);
-    };
-    indexes.into_iter().zip(events).for_each(|(index, events)| pollfds[index].revents = events.bits().cast_signed());
-    write_revents(supervisor.memory(tid), address, &pollfds)?;
-    match pollfds.iter().filter(|pollfd| pollfd.revents != 0).count() {
-        0 => interruption.unwrap_or_else(|| Ok(supervisor.wait_or_poll(|it| it.watch(tid, interests), deadline, 0))),
-        ready => Ok(Return(ready as i64)),
-    }
+    supervisor.with_events(tid, syscall, (interests, interruption), move |supervisor, interests, events| {
+        indexes
+            .into_iter()
+            .zip(events)
+            .for_each(|(index, events)| pollfds[index].revents = events.bits().cast_signed());
+        write_revents(supervisor.memory(tid), address, &pollfds)?;
+        match pollfds.iter().filter(|pollfd| pollfd.revents != 0).count() {
+            0 => Ok(supervisor.wait_or_poll(|it| it.watch(tid, interests), deadline, 0)),
+            ready => Ok(Return(ready as i64)),
+        }
+    })
 }
 
 fn write_revents(memory: UserMemory<'_>, address: Address, pollfds: &[Pollfd]) -> Result<(), Errno> {
@@ -71,32 +67,6 @@ fn write_revents(memory: UserMemory<'_>, address: Address, pollfds: &[Pollfd]) -
     })
 }
 
-/// Lets the thread itself poll with a zero timeout.
-fn attempt_poll(nonblocking: Registers, tid: Tid, interests: Vec<Interest>, deadline: Option<Nanoseconds>) -> Handled {
-    execute(nonblocking, move |supervisor, ready| {
-        Ok(if ready == 0 { supervisor.wait_or_poll(|it| it.watch(tid, interests), deadline, 0) } else { PassThrough })
-    })
-}
-
-/// `epoll_wait` and `epoll_pwait`.
-pub fn epoll_wait(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let [_, events, max_events, timeout_ms, ..] = syscall.args();
-    let interruption = supervisor.check_temporary_sigmask(tid, syscall)?.filter(|_| timeout_ms as i32 != 0);
-    access_ok(events)?;
-    let file = supervisor.descriptor(tid, syscall.fd())?;
-    if !matches!(file.kind, FileKind::Epoll | FileKind::Unknown) || max_events as i32 <= 0 {
-        return Err(Errno::INVAL);
-    }
-    let deadline = supervisor.clock.deadline_after_ms(timeout_ms as i32);
-    // An epoll fd is readable when it has events.
-    match (supervisor.is_ready(tid, &file, PollFlags::IN), interruption) {
-        (Some(true), _) => Ok(PassThrough),
-        (_, Some(interruption)) => interruption,
-        (Some(false), None) => Ok(Block(supervisor.watch(tid, vec![(file, PollFlags::IN)]), deadline)),
-        (None, None) => attempt_poll(syscall.with_arg(3, 0), tid, vec![(file, PollFlags::IN)], deadline),
-    }
-}
-
 /// `select`, whose timeout is a `timeval`, and `pselect6`, whose timeout is a `timespec`.
 pub fn select(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let deadline = supervisor.select_deadline(tid, syscall)?;
@@ -107,35 +77,17 @@ pub fn select(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
         interests.push((supervisor.descriptor(tid, fd)?, wanted));
     }
     let select = *syscall;
-    let Some(events) = supervisor.poll_files(tid, &interests) else {
-        return execute(syscall.with_arg(4, supervisor.zero_timeout(tid)), move |supervisor, ready| {
-            if ready != 0 || supervisor.clock.has_passed(deadline) {
-                supervisor.update_select_timeout(tid, &select, deadline);
-            } else {
-                // The kernel has cleared the sets, and the next attempt needs them.
-                sets.write(supervisor, tid)?;
-            }
-            Ok(if ready == 0 {
-                supervisor.wait_or_poll(|it| it.watch(tid, interests), deadline, 0)
-            } else {
-                PassThrough
-            })
-        });
-    };
-    let ready = sets.ready(interests.iter().map(|(file, _)| file.fd).zip(events));
-    if ready.count() == 0
-        && let Some(interruption) = interruption
-    {
-        return interruption;
-    }
-    if ready.count() > 0 || supervisor.clock.has_passed(deadline) {
-        supervisor.update_select_timeout(tid, syscall, deadline);
-        ready.write(supervisor, tid)?;
-    }
-    match ready.count() {
-        0 => Ok(supervisor.wait_or_poll(|it| it.watch(tid, interests), deadline, 0)),
-        count => Ok(Return(count.into())),
-    }
+    supervisor.with_events(tid, syscall, (interests, interruption), move |supervisor, interests, events| {
+        let ready = sets.ready(interests.iter().map(|(file, _)| file.fd).zip(events));
+        if ready.count() > 0 || supervisor.clock.has_passed(deadline) {
+            supervisor.update_select_timeout(tid, &select, deadline);
+            ready.write(supervisor, tid)?;
+        }
+        match ready.count() {
+            0 => Ok(supervisor.wait_or_poll(|it| it.watch(tid, interests), deadline, 0)),
+            count => Ok(Return(count.into())),
+        }
+    })
 }
 
 /// The three sets of a `select`, with their addresses. One that is null has no words.

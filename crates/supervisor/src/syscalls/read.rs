@@ -19,7 +19,8 @@ use crate::machine::virtual_files::Content;
 use crate::memory::access_ok;
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
-use crate::syscalls::transfer::TransferAttempt;
+use crate::syscalls::ip_transfer;
+use crate::syscalls::transfer::{TransferAttempt, message_flags};
 use crate::time::{MILLISECOND, Nanoseconds};
 use crate::wait::{Wait, WaitReason};
 
@@ -30,26 +31,15 @@ pub struct ReadArgs {
     pub msg_name: Address,
 }
 
-pub fn is_accept(syscall: &Registers) -> bool {
-    [libc::SYS_accept, libc::SYS_accept4].contains(&syscall.number())
-}
-
 fn is_plain_read(syscall: &Registers) -> bool {
     [libc::SYS_read, libc::SYS_readv, libc::SYS_preadv2].contains(&syscall.number())
 }
 
-/// Returns the `MSG_` flags of a read.
-pub fn recv_flags(syscall: &Registers) -> i32 {
-    match syscall.number() {
-        libc::SYS_recvfrom | libc::SYS_recvmmsg => syscall.args()[3] as i32,
-        libc::SYS_recvmsg => syscall.args()[2] as i32,
-        libc::SYS_preadv2 if syscall.args()[5] as i32 & libc::RWF_NOWAIT != 0 => libc::MSG_DONTWAIT,
-        _ => 0,
-    }
-}
-
 /// `read`, its vectored forms, `recvfrom`, `recvmsg`, `recvmmsg`, `accept` and `accept4`.
 pub fn read(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    if let Some(call) = supervisor.socket_call(tid, syscall) {
+        return ip_transfer::read(supervisor, &call);
+    }
     let Ok(file) = supervisor.descriptor(tid, syscall.fd()) else { return Ok(PassThrough) };
     if let Some(Wait { reason: WaitReason::Event(watch), .. }) = &supervisor.tasks[tid].interrupted
         && watch.files.first().is_some_and(|awaited| awaited.inode != file.inode)
@@ -95,7 +85,7 @@ fn read_from_stream(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, 
 fn wait_for_data(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: Rc<Descriptor>) -> Option<Handled> {
     let flags = file.flags(tid);
     if flags.contains(OFlags::NONBLOCK)
-        || recv_flags(syscall) & (libc::MSG_DONTWAIT | libc::MSG_ERRQUEUE | libc::MSG_OOB) != 0
+        || message_flags(syscall) & (libc::MSG_DONTWAIT | libc::MSG_ERRQUEUE | libc::MSG_OOB) != 0
     {
         // A loop of such reads has to let packets and time pass.
         return supervisor
@@ -131,7 +121,7 @@ fn terminal_timeout(file: &Descriptor) -> Option<Nanoseconds> {
 }
 
 fn waits_for_all(tid: Tid, syscall: &Registers, file: &Descriptor) -> bool {
-    recv_flags(syscall) & (libc::MSG_WAITALL | libc::MSG_DONTWAIT) == libc::MSG_WAITALL
+    message_flags(syscall) & (libc::MSG_WAITALL | libc::MSG_DONTWAIT) == libc::MSG_WAITALL
         && syscall.number() != libc::SYS_recvmmsg
         && file.dup.as_ref().is_some_and(|dup| socket_type(dup) == Ok(SocketType::STREAM))
         && !file.flags(tid).contains(OFlags::NONBLOCK)
@@ -141,18 +131,14 @@ fn waits_for_all(tid: Tid, syscall: &Registers, file: &Descriptor) -> bool {
 fn read_all(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: Rc<Descriptor>) -> Handled {
     let buffers = supervisor.check_read_args(tid, syscall)?.buffers;
     let (total, deadline) = (Iovec::total_length(&buffers), supervisor.socket_deadline(&file, Timeout::Recv));
-    if recv_flags(syscall) & libc::MSG_PEEK == 0 {
-        let mut rest = supervisor.rest_of(tid, syscall, &buffers);
-        if supervisor.ip_socket(tid, file.fd).is_some() {
-            supervisor.report_no_sender(tid, syscall)?;
-            rest = supervisor.next_buffer_of(tid, syscall, &buffers);
-        }
+    if message_flags(syscall) & libc::MSG_PEEK == 0 {
+        let rest = supervisor.rest_of(tid, syscall, &buffers);
         let interests = vec![(file, PollFlags::IN)];
         return supervisor.attempt_transfer(tid, TransferAttempt { rest, interests, total, deadline });
     }
     let has_all = file.dup.as_ref().is_none_or(|dup| ioctl_fionread(dup).is_ok_and(|bytes| bytes >= total));
     if has_all || supervisor.is_ready(tid, &file, PollFlags::RDHUP) == Some(true) {
-        return supervisor.route_receive(tid, syscall);
+        return supervisor.route_receive(tid, syscall, &file);
     }
     Ok(Block(supervisor.watch(tid, vec![(file, PollFlags::IN | PollFlags::RDHUP)]), deadline))
 }
@@ -182,7 +168,7 @@ impl Supervisor {
     /// Lets a read or accept proceed that will not block. Some have results that must be translated.
     fn read_without_blocking(&mut self, tid: Tid, syscall: &Registers, file: &Descriptor) -> Handled {
         match file.kind {
-            FileKind::Socket { .. } => self.route_receive(tid, syscall),
+            FileKind::Socket { .. } => self.route_receive(tid, syscall, file),
             FileKind::Signalfd => self.read_signalfd(tid, syscall),
             FileKind::Notifier => self.check_timerfd_cancelled(tid, file).map(|()| PassThrough),
             _ => Ok(PassThrough),

@@ -4,12 +4,13 @@ use nix::libc::*;
 use rustix::io::Errno;
 
 use crate::action::SyscallAction::{Block, PassThrough};
+use crate::go_runtime::NETPOLL_EVENTS;
 use crate::registers::TRAP_MARK;
 use crate::run_queue::{FILE_STOP_COST, STOP_COST};
 use crate::syscalls::Class::{self, Pass, Refuse, Skip};
 use crate::syscalls::{
-    Handler, Test, Trap, aio, blocking, date, directories, fcntl, file_changes, futex, ipc, open, pids, poll, random,
-    read, signals, sockets, stat, system, time, timers, write,
+    Handler, Test, Trap, aio, blocking, date, directories, epoll, fcntl, file_changes, futex, ipc, open, pids, poll,
+    random, read, signals, sockets, stat, system, time, timers, write,
 };
 use crate::wait::WaitReason;
 
@@ -44,10 +45,25 @@ const HAS_TRAP_MARK: Test = Test { word: 1, mask: u32::MAX, value: TRAP_MARK, is
 
 /// Without a network, messages go through the standard streams, and a stop for each would be slow. Go's
 /// stdin is nonblocking (see `exec.rs`), and stdout has a large buffer. If one blocks, the watchdog steps in.
-const UNLESS_STDIN_OF_GO: Trap = Trap::IfIn(|it| it.is_go && !it.has_network, &[&[is_not(0, 0)], &[HAS_TRAP_MARK]]);
-const UNLESS_STDOUT: Trap = Trap::IfIn(|it| !it.has_network, &[&[is_not(0, 1), is_not(0, 2)], &[HAS_TRAP_MARK]]);
-/// Go's scheduler polls with a zero timeout whenever a goroutine ends.
-const UNLESS_POLL_OF_GO: Trap = Trap::IfIn(|it| it.is_go, &[&[is_not(3, 0)]]);
+const UNLESS_STDIN_OF_GO: Trap = Trap::Depending(|it| {
+    if it.is_go && !it.has_network { Trap::If(const { &[&[is_not(0, 0)], &[HAS_TRAP_MARK]] }) } else { Trap::Always }
+});
+const UNLESS_STDOUT: Trap = Trap::Depending(|it| {
+    if it.has_network { Trap::Always } else { Trap::If(const { &[&[is_not(0, 1), is_not(0, 2)], &[HAS_TRAP_MARK]] }) }
+});
+/// Go's scheduler polls with a zero timeout whenever a goroutine ends. Such a poll misses the events of IP
+/// sockets, which the next blocking one gets. `go_runtime.rs` takes care of a program that never blocks.
+const UNLESS_POLL_OF_GO: Trap = Trap::Depending(|it| {
+    const RULES: &[&[Test]] = &[&[is_not(3, 0)], &[is_not(2, NETPOLL_EVENTS)], &[HAS_TRAP_MARK]];
+    if it.is_go { Trap::If(RULES) } else { Trap::Always }
+});
+/// For a syscall that matters only on IP sockets.
+const WITH_NETWORK: Trap = Trap::Depending(|it| if it.has_network { Trap::Always } else { Trap::If(&[]) });
+const EPOLL_CTL_TRAP: Trap =
+    Trap::Depending(|it| if it.has_network { Trap::Always } else { Trap::If(const { &[&[is(1, EPOLL_CTL_ADD)]] }) });
+/// The last two rules are for IP sockets.
+const IOCTL_TRAP: Trap =
+    Trap::Depending(|it| Trap::If(&IOCTL_RULES[..IOCTL_RULES.len() - if it.has_network { 0 } else { 2 }]));
 
 #[rustfmt::skip]
 const FCNTL_RULES: &[&[Test]] = &[
@@ -64,6 +80,7 @@ const IOCTL_RULES: &[&[Test]] = &[
     &[Test { mask: 0xff00, ..is_not(1, 0x5400) }],
     &[is(1, TIOCGPGRP as i32)], &[is(1, TIOCSPGRP as i32)], &[is(1, TIOCGSID as i32)], &[is(1, TIOCSCTTY as i32)],
     &[is(1, FIOASYNC as i32)],
+    &[is(1, FIONREAD as i32)], &[is(1, TIOCOUTQ as i32)],
 ];
 
 #[rustfmt::skip]
@@ -126,20 +143,21 @@ pub const TABLE: &[(&[i64], Class)] = &[
     (&[SYS_set_robust_list], stop(futex::set_robust_list)),
     (&[SYS_poll, SYS_ppoll], stop(poll::poll)),
     (&[SYS_select, SYS_pselect6], stop(poll::select)),
-    (&[SYS_epoll_wait, SYS_epoll_pwait], Class::Emulate { trap: UNLESS_POLL_OF_GO, handler: poll::epoll_wait, cost: STOP_COST }),
+    (&[SYS_epoll_wait], stop(epoll::epoll_wait)),
+    (&[SYS_epoll_pwait], Class::Emulate { trap: UNLESS_POLL_OF_GO, handler: epoll::epoll_wait, cost: STOP_COST }),
     (&[SYS_pause], stop(|_, _, _| Ok(Block(WaitReason::Sleep, None)))),
     (&[SYS_rt_sigsuspend], stop(signals::sigsuspend)),
     (&[SYS_rt_sigtimedwait], stop(blocking::sigtimedwait)),
     (&[SYS_flock], stop(blocking::flock)),
     (&[SYS_wait4], stop(blocking::wait4)),
     (&[SYS_waitid], stop(blocking::waitid)),
-    (&[SYS_epoll_ctl], Class::Emulate { trap: Trap::If(&[&[is(1, EPOLL_CTL_ADD)]]), handler: fcntl::epoll_add, cost: FILE_STOP_COST }),
+    (&[SYS_epoll_ctl], Class::Emulate { trap: EPOLL_CTL_TRAP, handler: epoll::epoll_ctl, cost: FILE_STOP_COST }),
     (&[SYS_epoll_create, SYS_epoll_create1, SYS_restart_syscall], Pass),
 
     // Fds.
     (&[SYS_close, SYS_close_range, SYS_dup2, SYS_dup3], file_stop(fcntl::close)),
     (&[SYS_fcntl], Class::Emulate { trap: Trap::If(FCNTL_RULES), handler: fcntl::fcntl, cost: FILE_STOP_COST }),
-    (&[SYS_ioctl], stop_if(IOCTL_RULES, fcntl::ioctl)),
+    (&[SYS_ioctl], Class::Emulate { trap: IOCTL_TRAP, handler: fcntl::ioctl, cost: STOP_COST }),
     (&[SYS_dup, SYS_pipe, SYS_pipe2, SYS_eventfd, SYS_eventfd2], Pass),
     (&[SYS_inotify_init, SYS_inotify_init1, SYS_inotify_add_watch, SYS_inotify_rm_watch], Pass),
 
@@ -169,7 +187,8 @@ pub const TABLE: &[(&[i64], Class)] = &[
     // Sockets.
     (&[SYS_socket], stop(sockets::socket)),
     (&[SYS_bind, SYS_listen, SYS_connect, SYS_getsockname, SYS_getpeername, SYS_setsockopt, SYS_getsockopt], stop(sockets::dispatch)),
-    (&[SYS_socketpair, SYS_shutdown], Pass),
+    (&[SYS_shutdown], Class::Emulate { trap: WITH_NETWORK, handler: sockets::dispatch, cost: STOP_COST }),
+    (&[SYS_socketpair], Pass),
 
     // System V IPC, and POSIX message queues.
     (&[SYS_shmget, SYS_semget, SYS_msgget], stop(ipc::get)),

@@ -11,11 +11,11 @@ use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 use rustix::io::Errno;
 use rustix::net::sockopt::{Timeout, socket_timeout};
 
-use crate::abi::{Address, Iovec};
+use crate::abi::Iovec;
 use crate::action::SyscallAction::{Block, PassThrough, Restart, Return};
 use crate::action::{Handled, execute};
 use crate::descriptors::{Descriptor, FileKind};
-use crate::ids::{Tid, VirtualPid};
+use crate::ids::Tid;
 use crate::readiness::Interest;
 use crate::registers::{Registers, failure, is_interruption};
 use crate::state::Supervisor;
@@ -32,21 +32,20 @@ pub struct TransferAttempt {
     pub deadline: Option<Nanoseconds>,
 }
 
-/// How a write to a socket proceeds.
-#[expect(clippy::large_enum_variant, reason = "it is used at once, and never stored")]
-pub enum Sending {
-    /// It was emulated, and has this result.
-    Done(i64),
-    /// The kernel executes it, with other registers if there are any.
-    ByKernel(Option<Registers>),
-    /// The kernel executes it, and then this has to be undone.
-    WithCredentials(CredentialsPatch),
+pub fn is_accept(syscall: &Registers) -> bool {
+    [libc::SYS_accept, libc::SYS_accept4].contains(&syscall.number())
 }
 
-/// The pid in an `SCM_CREDENTIALS` message, which has been replaced by the real one.
-pub struct CredentialsPatch {
-    pub address: Address,
-    pub virtual_pid: VirtualPid,
+/// Returns the `MSG_` flags of a read or write.
+pub fn message_flags(syscall: &Registers) -> i32 {
+    match syscall.number() {
+        libc::SYS_recvfrom | libc::SYS_recvmmsg | libc::SYS_sendto | libc::SYS_sendmmsg => syscall.args()[3] as i32,
+        libc::SYS_recvmsg | libc::SYS_sendmsg => syscall.args()[2] as i32,
+        libc::SYS_preadv2 | libc::SYS_pwritev2 if syscall.args()[5] as i32 & libc::RWF_NOWAIT != 0 => {
+            libc::MSG_DONTWAIT
+        }
+        _ => 0,
+    }
 }
 
 /// Makes an open file nonblocking until it is dropped. No other thread runs meanwhile.
@@ -116,7 +115,7 @@ impl Supervisor {
     }
 
     /// Returns a syscall without addresses for the first buffer that has not been transferred in full.
-    pub fn next_buffer_of(&self, tid: Tid, syscall: &Registers, buffers: &[Iovec]) -> Registers {
+    fn next_buffer_of(&self, tid: Tid, syscall: &Registers, buffers: &[Iovec]) -> Registers {
         let (transferred, mut end) = (self.tasks[tid].transferred(), 0);
         let current = buffers.iter().find(|buffer| {
             end += buffer.iov_len;

@@ -19,7 +19,7 @@ use crate::machine::paths::{LastLink, PathTarget};
 use crate::memory::UserMemory;
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
-use crate::syscalls::transfer::{CredentialsPatch, Nonblocking};
+use crate::syscalls::transfer::{Nonblocking, is_accept};
 use crate::wait::{Channel, WaitReason};
 
 const FAMILY: [u8; 2] = (libc::AF_UNIX as u16).to_le_bytes();
@@ -27,6 +27,12 @@ const MAX_ADDRESS_BYTES: usize = size_of::<libc::sockaddr_un>();
 const NSCD_SOCKET: &[u8] = b"/var/run/nscd/socket";
 /// How many control messages of one `msghdr` are searched for credentials.
 const MAX_CONTROL_MESSAGES: usize = 64;
+
+/// The pid in an `SCM_CREDENTIALS` message, which has been replaced by the real one.
+pub struct CredentialsPatch {
+    pub address: Address,
+    pub virtual_pid: VirtualPid,
+}
 
 pub fn dispatch(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let file = supervisor.descriptor(tid, syscall.fd())?;
@@ -122,7 +128,7 @@ fn get_name(supervisor: &Supervisor, tid: Tid, syscall: &Registers, file: &Descr
         _ => peer_of(file),
     };
     let Some(shown) = real.and_then(without_prefix) else { return Ok(PassThrough) };
-    supervisor.move_addr_to_user(tid, address, length, &shown).map(|()| Return(0))
+    supervisor.memory(tid).write_sockaddr(address, length, &shown).map(|()| Return(0))
 }
 
 fn peer_of(file: &Descriptor) -> Option<SocketAddrAny> {
@@ -156,7 +162,7 @@ pub fn receive(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Handle
     let Ok(file) = supervisor.descriptor(tid, syscall.fd()) else { return Ok(PassThrough) };
     let has_credentials = || file.dup.as_ref().is_some_and(|dup| socket_passcred(dup) == Ok(true));
     let message = (syscall.number() == libc::SYS_recvmsg && has_credentials()).then_some(syscall.args()[1]);
-    let is_accept = [libc::SYS_accept, libc::SYS_accept4].contains(&syscall.number());
+    let is_accept = is_accept(syscall);
     let buffer = AddressBuffer::of(supervisor, tid, syscall)
         .filter(|_| is_accept || peer_of(&file).and_then(without_prefix).is_some());
     if message.is_none() && buffer.is_none() {

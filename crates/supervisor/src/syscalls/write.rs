@@ -10,17 +10,22 @@ use rustix::net::sockopt::Timeout;
 
 use crate::abi::{Iovec, NULL};
 use crate::action::SyscallAction::{Block, PassThrough, Return};
-use crate::action::{Handled, execute, on_success, rewrite};
+use crate::action::{Handled, execute, on_success};
 use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::{Fd, Tid};
 use crate::machine::virtual_files::Content;
+use crate::network::netlink;
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::syscalls::transfer::{Sending, TransferAttempt};
+use crate::syscalls::transfer::{TransferAttempt, message_flags};
+use crate::syscalls::{ip_splice, ip_transfer};
 use crate::wait::{Channel, WaitReason};
 
 /// `write`, `pwrite64`, their vectored forms, `sendto`, `sendmsg` and `sendmmsg`.
 pub fn write(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    if let Some(call) = supervisor.socket_call(tid, syscall) {
+        return ip_transfer::write(supervisor, &call);
+    }
     let Ok(file) = supervisor.descriptor(tid, syscall.fd()) else { return Ok(PassThrough) };
     match &file.kind {
         FileKind::Regular if syscall.args()[2] != 0 => {
@@ -28,38 +33,38 @@ pub fn write(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
             Ok(PassThrough)
         }
         FileKind::Substitute(substitute) if !matches!(substitute.file.content, Content::Random) => Err(Errno::BADF),
-        FileKind::Socket { .. } => match supervisor.route_send(tid, syscall)? {
-            Sending::Done(result) => Ok(Return(result)),
-            Sending::ByKernel(None) => write_to_stream(supervisor, tid, syscall, file, || Ok(PassThrough)),
-            Sending::ByKernel(Some(other)) => write_to_stream(supervisor, tid, &other, file, || rewrite(other)),
-            Sending::WithCredentials(patch) => execute(*syscall, move |supervisor, _| {
-                supervisor.tasks.process_of(tid).memory.poke(patch.address, &patch.virtual_pid.0);
-                Ok(PassThrough)
-            }),
-        },
-        kind if kind.can_block() => write_to_stream(supervisor, tid, syscall, file, || Ok(PassThrough)),
+        FileKind::Socket { .. } => write_to_socket(supervisor, tid, syscall, file),
+        kind if kind.can_block() => write_to_stream(supervisor, tid, syscall, file),
         _ => Ok(PassThrough),
     }
 }
 
-/// `proceed` is the action for a write that cannot block.
-fn write_to_stream(
-    supervisor: &mut Supervisor,
-    tid: Tid,
-    syscall: &Registers,
-    file: Rc<Descriptor>,
-    proceed: impl FnOnce() -> Handled,
-) -> Handled {
+fn write_to_socket(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: Rc<Descriptor>) -> Handled {
+    if let Some(cookie) = supervisor.netlink_cookie(&file) {
+        return netlink::send(supervisor, tid, syscall, cookie).map(Return);
+    }
+    let has_header = syscall.number() == libc::SYS_sendmsg && syscall.args()[1] != NULL;
+    match has_header.then(|| supervisor.patch_credentials(tid, syscall)).flatten() {
+        Some(patch) => execute(*syscall, move |supervisor, _| {
+            supervisor.tasks.process_of(tid).memory.poke(patch.address, &patch.virtual_pid.0);
+            Ok(PassThrough)
+        }),
+        None => write_to_stream(supervisor, tid, syscall, file),
+    }
+}
+
+fn write_to_stream(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: Rc<Descriptor>) -> Handled {
     let is_restarted = supervisor.tasks[tid].interrupted.is_some();
-    if !is_restarted && (send_flags(syscall) & libc::MSG_DONTWAIT != 0 || file.flags(tid).contains(OFlags::NONBLOCK)) {
-        return proceed();
+    if !is_restarted && (message_flags(syscall) & libc::MSG_DONTWAIT != 0 || file.flags(tid).contains(OFlags::NONBLOCK))
+    {
+        return Ok(PassThrough);
     }
     let buffers = supervisor.buffers_of(tid, syscall).unwrap_or_default();
     let total = Iovec::total_length(&buffers);
     // A writable pipe or connected socket has room for this much.
     let is_small = total <= libc::PIPE_BUF as u64 && !may_have_address(syscall);
     if is_small && !is_restarted && supervisor.is_ready(tid, &file, PollFlags::OUT) == Some(true) {
-        return proceed();
+        return Ok(PassThrough);
     }
     // The pipe may be stdout. An error shows again at the end of the step.
     let _ = supervisor.streams.drain_output();
@@ -70,15 +75,6 @@ fn write_to_stream(
     let (rest, deadline) =
         (supervisor.rest_of(tid, syscall, &buffers), supervisor.socket_deadline(&file, Timeout::Send));
     supervisor.attempt_transfer(tid, TransferAttempt { rest, interests: vec![(file, PollFlags::OUT)], total, deadline })
-}
-
-fn send_flags(syscall: &Registers) -> i32 {
-    match syscall.number() {
-        libc::SYS_sendto | libc::SYS_sendmmsg => syscall.args()[3] as i32,
-        libc::SYS_sendmsg => syscall.args()[2] as i32,
-        libc::SYS_pwritev2 if syscall.args()[5] as i32 & libc::RWF_NOWAIT != 0 => libc::MSG_DONTWAIT,
-        _ => 0,
-    }
 }
 
 /// Polling a socket says nothing about the queue of a recipient that is named by its address.
@@ -101,6 +97,9 @@ pub fn splice(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     let [Ok(from), Ok(to)] = [from, to].map(|index| supervisor.descriptor(tid, Fd::from_arg(args[index]))) else {
         return Ok(PassThrough);
     };
+    if let Some(handled) = ip_splice::splice(supervisor, tid, syscall, [&from, &to]) {
+        return handled;
+    }
     if matches!(to.kind, FileKind::Regular) {
         supervisor.note_modified(to.inode);
     }

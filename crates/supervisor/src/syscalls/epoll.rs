@@ -1,0 +1,204 @@
+//! `epoll_ctl` and `epoll_wait`. They combine the kernel's entries with those in `epolls.rs`.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::rc::Rc;
+
+use nix::libc;
+use rustix::buffer::spare_capacity;
+use rustix::event::PollFlags;
+use rustix::event::epoll::{self, EventFlags};
+use rustix::io::Errno;
+
+use crate::abi::{Address, Plain as _};
+use crate::action::SyscallAction::{Block, PassThrough, Return};
+use crate::action::{Handled, execute, on_success};
+use crate::descriptors::{Descriptor, FileKind, open_fds};
+use crate::epolls::{EntryKey, EpollEvent, EpollId, EpollMember, marked_id};
+use crate::go_runtime::is_netpoll;
+use crate::ids::{Fd, Tid};
+use crate::memory::{UserMemory, access_ok};
+use crate::poller::ZERO_TIMEOUT;
+use crate::registers::Registers;
+use crate::state::Supervisor;
+use crate::time::{MILLISECOND, Nanoseconds};
+use crate::wait::Channel;
+
+/// The size of `struct epoll_event`, which is packed.
+const EVENT_BYTES: usize = size_of::<libc::epoll_event>();
+/// How many of the kernel's events the supervisor fetches at once.
+const MAX_KERNEL_EVENTS: usize = 256;
+
+pub fn epoll_ctl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [_, operation, fd, event, ..] = syscall.args();
+    let (operation, fd) = (operation as i32, Fd::from_arg(fd));
+    let (Ok(instance), Ok(file)) = (supervisor.descriptor(tid, syscall.fd()), supervisor.descriptor(tid, fd)) else {
+        return Ok(PassThrough);
+    };
+    let read_event = |memory: UserMemory<'_>| match operation {
+        libc::EPOLL_CTL_DEL => Ok(decode(&[0; EVENT_BYTES])),
+        _ => memory.read_bytes(event, EVENT_BYTES).map(|bytes| decode(&bytes)),
+    };
+    match (&instance.kind, &file.kind) {
+        (FileKind::Epoll, FileKind::IpSocket(socket)) => {
+            let (event, id) =
+                (read_event(supervisor.memory(tid))?, supervisor.epoll_id(&instance).ok_or(Errno::NOMEM)?);
+            supervisor.change_entry(id, operation, (EpollMember::Socket(*socket), fd), event).map(|()| Return(0))
+        }
+        (FileKind::Epoll, FileKind::Epoll) if supervisor.network.is_some() => {
+            let event = read_event(supervisor.memory(tid))?;
+            on_success(*syscall, move |supervisor, result| {
+                let (id, inner) = supervisor.epoll_id(&instance).zip(supervisor.epoll_id(&file)).ok_or(Errno::NOMEM)?;
+                supervisor.change_entry(id, operation, (EpollMember::Instance(inner), fd), event).map(|()| result)
+            })
+        }
+        // Programs watch the mount table, but the kernel cannot poll its substitute. Mounts never change.
+        (FileKind::Epoll, FileKind::Substitute(it))
+            if ["/mounts", "/mountinfo"].iter().any(|end| it.file.path.ends_with(end)) =>
+        {
+            read_event(supervisor.memory(tid)).map(|_| Return(0))
+        }
+        _ => Ok(PassThrough),
+    }
+}
+
+fn decode(bytes: &[u8]) -> EpollEvent {
+    EpollEvent {
+        events: EventFlags::from_bits_retain(u32::decode(bytes)),
+        data: u64::decode(&bytes[size_of::<u32>()..]),
+    }
+}
+
+fn write_events(memory: UserMemory<'_>, address: Address, events: &[EpollEvent]) -> Result<(), Errno> {
+    let bytes =
+        events.iter().flat_map(|event| event.events.bits().to_le_bytes().into_iter().chain(event.data.to_le_bytes()));
+    memory.write_bytes(address, &bytes.collect::<Vec<_>>())
+}
+
+/// `epoll_wait` and `epoll_pwait`.
+pub fn epoll_wait(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [_, events, room, timeout_ms, ..] = syscall.args();
+    let interruption = supervisor.check_temporary_sigmask(tid, syscall)?.filter(|_| timeout_ms as i32 != 0);
+    access_ok(events)?;
+    let file = supervisor.descriptor(tid, syscall.fd())?;
+    if !matches!(file.kind, FileKind::Epoll | FileKind::Unknown) || room as i32 <= 0 {
+        return Err(Errno::INVAL);
+    }
+    let (deadline, id) = (supervisor.epoll_deadline(tid, syscall), supervisor.epoll_id(&file));
+    let is_kernels_turn = id.is_some_and(|id| supervisor.network_mut().epolls.take_kernels_turn(id));
+    if let Some(id) = id.filter(|_| !is_kernels_turn || supervisor.is_ready(tid, &file, PollFlags::IN) != Some(true))
+        && let found @ [_, ..] = &supervisor.take_socket_events(tid, id, syscall)?[..]
+    {
+        return supervisor.add_kernel_events(tid, syscall, (&file, id), found);
+    }
+    // An epoll fd is readable when it has events.
+    match (supervisor.is_ready(tid, &file, PollFlags::IN), interruption) {
+        (Some(true), _) => Ok(PassThrough),
+        (_, Some(interruption)) => interruption,
+        (Some(false), None) => Ok(Block(supervisor.watch(tid, vec![(file, PollFlags::IN)]), deadline)),
+        // Only the thread itself can tell.
+        (None, None) => execute(syscall.with_arg(3, 0), move |supervisor, ready| match ready {
+            0 => Ok(supervisor.wait_or_poll(|it| it.watch(tid, vec![(file, PollFlags::IN)]), deadline, 0)),
+            _ => Ok(PassThrough),
+        }),
+    }
+}
+
+impl Supervisor {
+    /// Returns the id of an epoll instance; `None` for another file, and on a node without a network.
+    pub fn epoll_id(&mut self, file: &Descriptor) -> Option<EpollId> {
+        let epolls = &mut self.network.as_mut().filter(|_| matches!(file.kind, FileKind::Epoll))?.epolls;
+        *file.epoll_id.get_or_init(|| epolls.identify(file.dup.as_ref()?))
+    }
+
+    fn epoll_deadline(&self, tid: Tid, syscall: &Registers) -> Option<Nanoseconds> {
+        let timeout_ms = syscall.args()[3] as i32;
+        // Go rounds its timeout down to milliseconds, and would wake up only to wait for one more.
+        let is_short = self.tasks.process_of(tid).is_go && is_netpoll(syscall) && timeout_ms > 1;
+        self.clock.deadline_after_ms(timeout_ms).map(|deadline| deadline + if is_short { MILLISECOND } else { 0 })
+    }
+
+    fn change_entry(&mut self, id: EpollId, operation: i32, key: EntryKey, event: EpollEvent) -> Result<(), Errno> {
+        /// What may accompany `EPOLLEXCLUSIVE`. That is allowed to wake every instance, and does.
+        const EXCLUSIVE_BITS: i32 = libc::EPOLLIN
+            | libc::EPOLLOUT
+            | libc::EPOLLERR
+            | libc::EPOLLHUP
+            | libc::EPOLLWAKEUP
+            | libc::EPOLLET
+            | libc::EPOLLEXCLUSIVE;
+        let is_exclusive = event.events.contains(EventFlags::EXCLUSIVE);
+        let network = self.network_mut();
+        match operation {
+            libc::EPOLL_CTL_MOD if is_exclusive => Err(Errno::INVAL),
+            libc::EPOLL_CTL_ADD if is_exclusive && event.events.bits().cast_signed() & !EXCLUSIVE_BITS != 0 => {
+                Err(Errno::INVAL)
+            }
+            libc::EPOLL_CTL_ADD => network.epolls.add(id, key, event),
+            libc::EPOLL_CTL_MOD => network.epolls.modify(id, key, event),
+            libc::EPOLL_CTL_DEL => network.epolls.delete(id, key),
+            _ => Err(Errno::INVAL),
+        }?;
+        for woken in network.epolls.wake_if_ready(id, key, &network.stack) {
+            self.tasks.waiters.notify(&Channel::Epoll(woken));
+        }
+        if self.network().epolls.needs_sweep() {
+            let open = self.open_epolls();
+            self.network_mut().epolls.keep_only(&open);
+        }
+        Ok(())
+    }
+
+    fn open_epolls(&self) -> BTreeSet<EpollId> {
+        let fds = self
+            .tasks
+            .live_processes()
+            .into_iter()
+            .flat_map(|pid| open_fds(Tid::leader_of(pid)).into_iter().map(move |fd| (pid, fd)));
+        fds.filter_map(|(pid, fd)| {
+            fs::read_to_string(format!("/proc/{pid}/fdinfo/{fd}")).ok()?.lines().find_map(marked_id)
+        })
+        .collect()
+    }
+
+    fn take_socket_events(&mut self, tid: Tid, id: EpollId, syscall: &Registers) -> Result<Vec<EpollEvent>, Errno> {
+        let ([_, address, room, ..], memory) = (syscall.args(), self.tasks.process_of(tid).memory.as_user(tid));
+        let network = self.network.as_mut().expect("an instance has an id only on a node with a network");
+        network
+            .epolls
+            .take_events((id, &network.stack), room as u32 as usize, |events| write_events(memory, address, events))
+    }
+
+    /// Appends the events of the kernel's entries to those that have been written.
+    fn add_kernel_events(
+        &mut self,
+        tid: Tid,
+        syscall: &Registers,
+        (file, id): (&Rc<Descriptor>, EpollId),
+        found: &[EpollEvent],
+    ) -> Handled {
+        let [_, address, room, ..] = syscall.args();
+        let (address, room) = (address + (found.len() * EVENT_BYTES) as u64, room as u32 as usize - found.len());
+        let count = found.len() as i64;
+        let dup = match self.pollable_dup(tid, file) {
+            _ if room == 0 => return Ok(Return(count)),
+            Some(dup) => dup,
+            None => {
+                let rest =
+                    syscall.replaced_by(libc::SYS_epoll_wait, [syscall.args()[0], address, room as u64, 0, 0, 0]);
+                return execute(rest, move |_, more| Ok(Return(count + more.max(0))));
+            }
+        };
+        let mut fetched = Vec::with_capacity(room.min(MAX_KERNEL_EVENTS));
+        epoll::wait(dup, spare_capacity(&mut fetched), ZERO_TIMEOUT)?;
+        let nested = self.network().epolls.nested_data(id);
+        let is_repeated =
+            |event: &EpollEvent| nested.contains(&event.data) && found.iter().any(|it| it.data == event.data);
+        let more: Vec<_> = fetched
+            .iter()
+            .map(|it| EpollEvent { events: it.flags, data: it.data.u64() })
+            .filter(|it| !is_repeated(it))
+            .collect();
+        Ok(Return(count + write_events(self.memory(tid), address, &more).map_or(0, |()| more.len() as i64)))
+    }
+}
