@@ -16,9 +16,9 @@ mod node_commands;
 mod program_ends;
 #[cfg(target_arch = "x86_64")]
 mod setup;
-mod stream_faults;
 #[cfg(target_arch = "x86_64")]
 mod socket_sequences;
+mod stream_faults;
 #[cfg(target_arch = "x86_64")]
 mod waits;
 #[cfg(target_arch = "x86_64")]

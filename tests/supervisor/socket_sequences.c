@@ -46,7 +46,7 @@ enum {
     SLOTS = 8,
     MAX_LINE = 1 << 14,
     MAX_DATA = 70000,
-    MAX_EPHEMERAL_PORTS = 128,
+    MAX_SOCKETS = 128, MAX_EPHEMERAL_PORTS = 128,
     EXTENDED_ERROR_SIZE = sizeof(struct sock_extended_err),
     // Each run has its own fixed ports, below the ephemeral range, so that it meets no TIME_WAIT of an earlier run.
     FIRST_PORT = 10000,
@@ -83,12 +83,15 @@ static struct Run {
     // Without traffic, any number of sockets may have SO_REUSEPORT.
     bool has_traffic, may_fork, may_send_urgent, collects_errors, has_reused_port, has_large_datagram;
     int ephemeral_ports[MAX_EPHEMERAL_PORTS], ephemeral_count;
+    // What each socket has been used for.
+    enum Role { UNUSED, CLIENT, LISTENER, ACCEPTED } roles[MAX_SOCKETS];
+    int socket_count;
     char line[MAX_LINE];
 } *run;
 
 static struct Slot {
     bool open, listens, watched;
-    int fd, family;
+    int fd, family, socket;
 } slots[SLOTS];
 
 static bool native, in_child;
@@ -346,6 +349,21 @@ static void call_ioctl(int slot) {
 
 // Descriptors and connections
 
+static struct Slot new_slot(int fd, int family, enum Role role) {
+    REQUIRE(run->socket_count < MAX_SOCKETS);
+    run->roles[run->socket_count] = role;
+    return (struct Slot){.open = true, .fd = fd, .family = family, .socket = run->socket_count++};
+}
+
+// Recent kernels do not let a closed TCP socket change between listening and connecting. Linux 6.1 does.
+static bool may_take_role(int slot, enum Role role) {
+    struct tcp_info info = {0};
+    enum Role *old = &run->roles[slots[slot].socket];
+    getsockopt(slots[slot].fd, SOL_TCP, TCP_INFO, &info, &(socklen_t){sizeof info});
+    if (*old == UNUSED || run->type == SOCK_DGRAM) *old = *old == CLIENT ? CLIENT : role;
+    return info.tcpi_state != TCP_CLOSE || (*old == LISTENER) == (role == LISTENER);
+}
+
 // Returns the slot of the new socket, or -1.
 static int open_socket(void) {
     int slot = free_slot(), flags = percent(35) ? SOCK_NONBLOCK : 0;
@@ -358,7 +376,7 @@ static int open_socket(void) {
     if (!succeeded(fd)) return -1;
     print("%c", 'a' + slot);
     if (run->type == SOCK_STREAM) setsockopt(fd, SOL_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
-    slots[slot] = (struct Slot){.open = true, .fd = fd, .family = family};
+    slots[slot] = new_slot(fd, family, UNUSED);
     return slot;
 }
 
@@ -370,12 +388,14 @@ static void call_bind(int slot) {
 }
 
 static void call_listen(int slot) {
+    if (!may_take_role(slot, LISTENER)) return;
     begin("listen", slot);
     if (finish(listen(slots[slot].fd, 64))) slots[slot].listens = true;
 }
 
 static void call_connect(int slot) {
     Address address = destination(slot);
+    if (!may_take_role(slot, CLIENT)) return;
     // A second call reports the outcome of a nonblocking one.
     for (int calls = percent(25) ? 2 : 1; calls; calls--) {
         begin("connect", slot);
@@ -385,6 +405,8 @@ static void call_connect(int slot) {
 }
 
 static void call_disconnect(int slot) {
+    // Linux forgets only the port of an IPv6 peer, and goes on dropping datagrams from other addresses.
+    if (run->type == SOCK_DGRAM && slots[slot].family == AF_INET6 && run->roles[slots[slot].socket] == CLIENT) return;
     begin("connect_unspec", slot);
     if (finish(connect(slots[slot].fd, &(struct sockaddr){.sa_family = AF_UNSPEC}, sizeof(struct sockaddr))))
         slots[slot].listens = false;
@@ -409,7 +431,7 @@ static void call_accept(int slot) {
     int fd = flags ? accept4(listener, &peer.name.any, &peer.length, flags)
                    : accept(listener, &peer.name.any, &peer.length);
     if (!succeeded(fd)) return;
-    slots[accepted] = (struct Slot){.open = true, .fd = fd, .family = slots[slot].family};
+    slots[accepted] = new_slot(fd, slots[slot].family, ACCEPTED);
     print("%c%s", 'a' + accepted, is_nonblocking(accepted) ? " NONBLOCK" : "");
     print_address(" ", &peer.name, peer.length);
 }
@@ -434,7 +456,9 @@ static void call_dup(int slot) {
     int fd = dup(slots[slot].fd);
     if (!succeeded(fd)) return;
     print("%c", 'a' + copy);
-    slots[copy] = (struct Slot){.open = true, .listens = slots[slot].listens, .fd = fd, .family = slots[slot].family};
+    slots[copy] = slots[slot];
+    slots[copy].fd = fd;
+    slots[copy].watched = false;
 }
 
 static void call_getname(int slot) {
@@ -701,6 +725,9 @@ static void call_setsockopt(int slot) {
 
 static void call_getsockopt(int slot) {
     const Option *option = random_option();
+    // Linux keeps the hop limit of the SYN in this unused field of an accepted socket.
+    bool is_multicast_limit = strstr(option->name, "MULTICAST_TTL") || strstr(option->name, "MULTICAST_HOPS");
+    if (is_multicast_limit && run->roles[slots[slot].socket] == ACCEPTED) return;
     get_option(slot, option, option_length(option));
 }
 

@@ -7,7 +7,7 @@ use rustix::io::Errno;
 
 use crate::message::ReadResult;
 use crate::options::{self as option, IntegerOption, Options};
-use crate::packet::Marks;
+use crate::packet::{Marks, Payload};
 use crate::routes::{Device, Routes};
 use crate::sockaddr::{Family, as_ipv6, field, sockaddr_of};
 use crate::socket::{Arrival, Socket};
@@ -62,11 +62,14 @@ impl ControlWriter {
 
     /// Adds what a socket's options ask for, in Linux's order.
     pub fn describe(&mut self, socket: &Socket, arrival: &Arrival, routes: Routes) {
-        let Arrival { frame, device, date, drops } = arrival;
+        let Arrival { frame, device, date, drops, has_info, exceeded_mtu } = arrival;
         let (to, index) = (frame.destination.ip(), (*device as i32).to_ne_bytes());
         let [hop_limit, class] =
             [frame.marks.hop_limit, frame.marks.traffic_class].map(|it| i32::from(it).to_ne_bytes());
         self.add_timestamp(&socket.options, *date);
+        if exceeded_mtu.is_some() {
+            return;
+        }
         let mut add = |option: IntegerOption, kind: i32, data: &[u8]| {
             socket.options.is_on(option).then(|| self.add(option.level, kind, data));
         };
@@ -76,7 +79,12 @@ impl ControlWriter {
         add(option::V6_REPORT_INFO, libc::IPV6_PKTINFO, &[&as_ipv6(to).octets()[..], &index].concat());
         if to.is_ipv4() {
             let local = if routes.is_group(to) { routes.address_of(*device, to) } else { to };
-            add(option::V4_REPORT_INFO, libc::IP_PKTINFO, &[&index[..], &octets_of(local), &octets_of(to)].concat());
+            let route = match frame.payload {
+                Payload::PortUnreachable(_) => [&index[..], &[0; 4]].concat(),
+                _ if *has_info => [&index[..], &octets_of(local)].concat(),
+                _ => vec![0; 8],
+            };
+            add(option::V4_REPORT_INFO, libc::IP_PKTINFO, &[route, octets_of(to)].concat());
             add(option::V4_REPORT_HOP_LIMIT, libc::IP_TTL, &hop_limit);
             add(option::V4_REPORT_CLASS, libc::IP_TOS, &class[..1]);
             add(option::V4_REPORT_DESTINATION, libc::IP_ORIGDSTADDR, &sockaddr_of(frame.destination));
@@ -87,14 +95,24 @@ impl ControlWriter {
         }
     }
 
-    /// Adds the `sock_extended_err` for a closed port of `offender`, and that address.
-    pub fn add_refusal(&mut self, family: Family, offender: IpAddr) {
-        let icmp =
-            if offender.is_ipv4() { [libc::SO_EE_ORIGIN_ICMP, 3, 3, 0] } else { [libc::SO_EE_ORIGIN_ICMP6, 1, 4, 0] };
-        let name = sockaddr_of(family.shown(SocketAddr::new(offender, 0)));
-        let IntegerOption { level, name: kind, .. } =
-            if family == Family::V4 { option::V4_REPORT_ERRORS } else { option::V6_REPORT_ERRORS };
-        self.add(level, kind, &[&libc::ECONNREFUSED.to_ne_bytes()[..], &icmp, &[0; 8], &name].concat());
+    /// Adds the `sock_extended_err` for an entry of the error queue, and the address that has reported it.
+    pub fn add_error(&mut self, family: Family, arrival: &Arrival) {
+        let offender = SocketAddr::new(arrival.frame.source.ip(), 0);
+        let mut name = sockaddr_of(family.shown(offender));
+        let (errno, origin, info) = match arrival.exceeded_mtu {
+            Some(mtu) => {
+                name.fill(0);
+                (libc::EMSGSIZE, [libc::SO_EE_ORIGIN_LOCAL, 0, 0, 0], mtu)
+            }
+            None if offender.is_ipv4() => (libc::ECONNREFUSED, [libc::SO_EE_ORIGIN_ICMP, 3, 3, 0], 0),
+            None => (libc::ECONNREFUSED, [libc::SO_EE_ORIGIN_ICMP6, 1, 4, 0], 0),
+        };
+        let option = if family == Family::V4 { option::V4_REPORT_ERRORS } else { option::V6_REPORT_ERRORS };
+        self.add(
+            option.level,
+            option.name,
+            &[&errno.to_ne_bytes()[..], &origin, &info.to_ne_bytes(), &[0; 4], &name].concat(),
+        );
     }
 
     pub fn finish(self, result: ReadResult) -> ReadResult {

@@ -42,10 +42,12 @@ impl Stack {
         let [from, to_ip] = self.route_from(socket, to.ip())?;
         self.check_broadcast(socket, to_ip)?;
         let socket = &mut self.sockets[id];
-        if socket.local.ip().is_unspecified() {
-            socket.local.set_ip(from);
-        }
         socket.peer = Some(SocketAddr::new(to_ip, to.port()));
+        if socket.local.ip().is_unspecified() {
+            let port = socket.local.port();
+            socket.local.set_ip(from);
+            self.hold_port(id, port);
+        }
         Ok(())
     }
 
@@ -77,7 +79,7 @@ impl Stack {
             Some(corked) => corked,
             None => self.begin_datagram(&self.sockets[id], request)?,
         };
-        self.check_size(&self.sockets[id], frame.destination.ip(), data_of(&frame).len() + request.length)?;
+        self.check_size(id, &frame, data_of(&frame).len() + request.length)?;
         let socket = &mut self.sockets[id];
         socket.check_error()?;
         if socket.is_write_shut {
@@ -108,14 +110,27 @@ impl Stack {
         Ok((Frame { source, destination, marks: overrides.marks, payload: Payload::Udp(Vec::new()) }, Device::of(from)))
     }
 
-    fn check_size(&self, socket: &Socket, to: IpAddr, length: usize) -> Result<(), Errno> {
-        let family = usize::from(to.is_ipv6());
+    fn check_size(&mut self, id: SocketId, frame: &Frame, length: usize) -> Result<(), Errno> {
+        let (socket, to) = (&mut self.sockets[id], frame.destination.ip());
+        let (family, mtu) = (usize::from(to.is_ipv6()), self.routes.mtu_to(to));
         let discovery = socket.options.for_family(to, [option::V4_MTU_DISCOVERY, option::V6_MTU_DISCOVERY]);
         let must_fit = [libc::IP_PMTUDISC_DO, libc::IP_PMTUDISC_PROBE, libc::IP_PMTUDISC_INTERFACE]
             .contains(&discovery)
             || to.is_ipv6() && socket.options.is_on(option::V6_DO_NOT_FRAGMENT);
-        let fits = length + HEADER_BYTES[family] <= self.routes.mtu_to(to) as usize;
-        if length > MAX_PAYLOAD_BYTES[family] || must_fit && !fits { Err(Errno::MSGSIZE) } else { Ok(()) }
+        let fits = length + HEADER_BYTES[family] <= mtu as usize;
+        if length <= MAX_PAYLOAD_BYTES[family] && (fits || !must_fit) {
+            return Ok(());
+        }
+        if socket.wants_errors_from(to) {
+            let mut reply = frame.reply(Payload::Udp(Vec::new()));
+            if to.is_ipv4() {
+                reply.source.set_port(socket.peer.map_or(0, |peer| peer.port()));
+            }
+            let arrival = socket.admit(reply, Device::of(to), self.date);
+            socket.inbox.errors.extend(arrival.map(|arrival| Arrival { exceeded_mtu: Some(mtu), ..arrival }));
+            self.wake(id, PollFlags::ERR);
+        }
+        Err(Errno::MSGSIZE)
     }
 
     /// Sends the datagram that a socket has assembled.
@@ -144,7 +159,10 @@ impl Stack {
         };
         if recipients.is_empty() && !self.routes.is_group(to) {
             let quoted = data_of(frame).iter().take(MAX_QUOTED_BYTES[usize::from(to.is_ipv6())]).copied().collect();
-            self.transmit(frame.reply(Payload::PortUnreachable(quoted)));
+            let mut reply = frame.reply(Payload::PortUnreachable(quoted));
+            // RFC 1812 gives ICMP errors the precedence "internetwork control".
+            reply.marks.traffic_class = if to.is_ipv4() { 0xc0 | frame.marks.traffic_class & 0x1e } else { 0 };
+            self.transmit(reply);
         }
         for id in recipients {
             let socket = &mut self.sockets[id];
@@ -160,7 +178,7 @@ impl Stack {
     pub(crate) fn on_port_unreachable(&mut self, frame: Frame) {
         let Some(id) = self.receiver_of(Transport::Udp, &frame) else { return };
         let (socket, from) = (&mut self.sockets[id], frame.source.ip());
-        if socket.options.for_family(from, [option::V4_REPORT_ERRORS, option::V6_REPORT_ERRORS]) != 0 {
+        if socket.wants_errors_from(from) {
             let arrival = socket.admit(frame, Device::of(from), self.date);
             socket.inbox.errors.extend(arrival);
         } else if socket.peer.is_none() {
@@ -192,14 +210,20 @@ impl Stack {
             ..ReadResult::default()
         };
         if is_error {
-            control.add_refusal(socket.family, arrival.frame.source.ip());
-            socket.error.into_iter().for_each(|_| self.wake(id, PollFlags::ERR));
+            control.add_error(socket.family, &arrival);
+            if !socket.inbox.errors.is_empty() {
+                self.wake(id, PollFlags::ERR);
+            }
         }
         Ok(control.finish(result))
     }
 }
 
 impl Socket {
+    fn wants_errors_from(&self, peer: IpAddr) -> bool {
+        self.options.for_family(peer, [option::V4_REPORT_ERRORS, option::V6_REPORT_ERRORS]) != 0
+    }
+
     fn destination_of(&self, request: &WriteRequest<'_>) -> Result<SocketAddr, Errno> {
         let named = match (self.family, request.name.map(family_number).transpose()?) {
             (Family::V6, None | Some(libc::AF_UNSPEC)) => None,
@@ -210,7 +234,9 @@ impl Socket {
             (Family::V6, Some(_)) => return Err(Errno::INVAL),
         };
         let to = match named {
+            Some(Ok(to)) if to.is_ipv4() && self.is_v6_only() => Err(Errno::NETUNREACH),
             Some(Ok(to)) if to.port() == 0 => Err(Errno::INVAL),
+            None if self.family == Family::V6 && self.peer.is_some_and(|to| to.is_ipv4() && to.port() == 0) => Err(Errno::INVAL),
             named => named.unwrap_or(self.peer.ok_or(Errno::DESTADDRREQ)),
         };
         // IPv4 checks these before the address, and IPv6 does not check the flag.
@@ -230,7 +256,8 @@ impl Socket {
             return None;
         }
         self.inbox.bytes += data_of(&frame).len() + OVERHEAD_BYTES;
-        Some(Arrival { frame, device, date, drops: self.inbox.drops })
+        let has_info = self.options.is_on(option::V4_REPORT_INFO) || self.options.is_on(option::V6_REPORT_INFO);
+        Some(Arrival { frame, device, date, drops: self.inbox.drops, has_info, exceeded_mtu: None })
     }
 
     fn release(&mut self, arrival: Option<Arrival>) -> Option<Arrival> {
@@ -254,7 +281,12 @@ impl Socket {
     fn take_error(&mut self) -> Result<Arrival, Errno> {
         let first = self.inbox.errors.pop_front();
         let first = self.release(first).ok_or(Errno::AGAIN)?;
-        self.error = self.inbox.errors.front().map(|_| Errno::CONNREFUSED);
+        let is_refusal = |error: &Arrival| error.exceeded_mtu.is_none();
+        if self.inbox.errors.front().is_some_and(is_refusal) {
+            self.error = Some(Errno::CONNREFUSED);
+        } else if is_refusal(&first) {
+            self.error = None;
+        }
         Ok(first)
     }
 

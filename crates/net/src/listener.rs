@@ -128,7 +128,11 @@ impl Stack {
 
     /// Queues a connection for `accept`, or gives it up if its handshake has failed.
     pub(crate) fn on_handshake_end(&mut self, child: SocketId) {
-        let Some(parent) = self.sockets[child].parent else { return };
+        let Some(parent) = self.sockets[child].parent else {
+            // Both ends have called `connect`. Linux now applies an earlier `shutdown`.
+            let is_shut = self.sockets[child].is_write_shut && self.sockets[child].state().is_open();
+            return is_shut.then(|| self.drive(child, |connection, context| connection.finish(context.now))).map_or((), drop);
+        };
         let has_failed = self.sockets[child].state() == TcpState::Closed;
         self.sockets[child].is_orphan = has_failed;
         let options = self.sockets[parent].options.clone();

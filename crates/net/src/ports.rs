@@ -47,12 +47,13 @@ impl Stack {
     pub fn bind(&mut self, id: SocketId, name: &[u8]) -> Result<(), Errno> {
         let address = self.check_binding(&self.sockets[id], name)?;
         let socket = &mut self.sockets[id];
-        let before = std::mem::replace(&mut socket.local, address);
+        let unbound = SocketAddr::new(socket.family.wildcard(), socket.local.port());
+        socket.local = address;
         if address.port() != 0 || !socket.options.is_on(BIND_WITHOUT_PORT) {
-            self.claim_port(id).inspect_err(|_| self.sockets[id].local = before)?;
+            self.claim_port(id).inspect_err(|_| self.sockets[id].local = unbound)?;
         }
         let socket = &mut self.sockets[id];
-        socket.is_address_fixed |= !address.ip().is_unspecified();
+        socket.is_address_fixed |= address.ip() != unbound.ip();
         socket.is_port_fixed |= address.port() != 0;
         socket.peer = None;
         if address.is_ipv6() && socket.is_address_fixed {
@@ -142,7 +143,8 @@ impl Stack {
     pub(crate) fn hold_port(&mut self, id: SocketId, port: u16) {
         let socket = &mut self.sockets[id];
         socket.local.set_port(port);
-        socket.holds_port = true;
+        self.bindings += 1;
+        (socket.holds_port, socket.binding) = (true, self.bindings);
         self.ports.entry((socket.transport, port)).or_default().insert(id);
         if socket.transport == Transport::Udp || socket.listener.is_some() {
             self.receivers.entry((socket.transport, port)).or_default().insert(id);
@@ -182,6 +184,7 @@ impl Stack {
         };
         let best = candidates.iter().map(score).max()?;
         candidates.retain(|id| score(id) == best);
+        candidates.sort_by_key(|id| self.sockets[*id].binding);
         let newest = *candidates.last()?;
         candidates.retain(|id| self.sockets[*id].options.is_on(REUSE_PORT) && self.sockets[*id].peer.is_none());
         if candidates.last() != Some(&newest) {

@@ -60,7 +60,9 @@ impl Routes {
     }
 
     pub fn mtu_to(self, address: IpAddr) -> u32 {
-        if self.is_local(address) { LOOPBACK_MTU } else { ETHERNET_MTU }
+        let mtu = if self.is_local(address) { LOOPBACK_MTU } else { ETHERNET_MTU };
+        // The length of an IPv4 packet has 16 bits.
+        if address.is_ipv4() { mtu.min(u16::MAX.into()) } else { mtu }
     }
 
     /// Returns the address of an interface, in the family of `other`.

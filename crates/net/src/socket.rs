@@ -46,6 +46,8 @@ pub struct Socket {
     pub peer: Option<SocketAddr>,
     /// Whether it is in the table of ports. `local` may still show a port that it has released.
     pub holds_port: bool,
+    /// Orders sockets by when they got their address. Of two that fit a packet equally well, the later one gets it.
+    pub binding: u64,
     /// What the program has chosen with `bind`. That outlives a connection.
     pub is_address_fixed: bool,
     pub is_port_fixed: bool,
@@ -96,6 +98,10 @@ pub struct Arrival {
     pub date: Nanoseconds,
     /// How many datagrams the socket had dropped before this one.
     pub drops: u32,
+    /// Whether the socket wanted to know the interface when the packet arrived. Linux finds that out only then.
+    pub has_info: bool,
+    /// For the error of a write that was too long: the MTU. `frame` is then empty, and comes from the recipient.
+    pub exceeded_mtu: Option<u32>,
 }
 
 /// A multicast group that a socket has joined, for all senders or for one.
@@ -115,6 +121,7 @@ impl Socket {
             local: SocketAddr::new(family.wildcard(), 0),
             peer: None,
             holds_port: false,
+            binding: 0,
             is_address_fixed: false,
             is_port_fixed: false,
             error: None,
@@ -164,7 +171,10 @@ impl Socket {
     pub fn reach(&self) -> [Option<IpAddr>; 2] {
         match self.local.ip() {
             ip @ IpAddr::V4(_) => [Some(ip), None],
-            ip => [(ip.is_unspecified() && !self.is_v6_only()).then_some(Ipv4Addr::UNSPECIFIED.into()), Some(ip)],
+            ip if self.is_v6_only() => [None, Some(ip)],
+            ip if ip.is_unspecified() => [Some(Ipv4Addr::UNSPECIFIED.into()), Some(ip)],
+            // Linux's `LOOPBACK4_IPV6`. So an IPv6 connection of a dual-stack socket also blocks the IPv4 wildcard.
+            ip => [Some(Ipv4Addr::new(127, 0, 0, 6).into()), Some(ip)],
         }
     }
 

@@ -78,8 +78,7 @@ impl Stack {
             (SOL_SOCKET, libc::SO_ERROR) => integer(self.sockets[id].error.take().map_or(0, Errno::raw_os_error)),
             (SOL_SOCKET, libc::SO_COOKIE) => id.0.to_ne_bytes().into(),
             (SOL_IP, libc::IP_MTU) | (SOL_IPV6, libc::IPV6_MTU) => {
-                let mtu = self.routes.mtu_to(socket.peer.ok_or(Errno::NOTCONN)?.ip());
-                integer(if key.0 == SOL_IP { mtu.min(u16::MAX.into()) } else { mtu })
+                integer(self.routes.mtu_to(socket.peer.ok_or(Errno::NOTCONN)?.ip()))
             }
             (SOL_IP, libc::IP_MULTICAST_IF) => {
                 let v4 = Family::V4.wildcard();
@@ -135,15 +134,15 @@ impl Socket {
     }
 
     fn set_integer(&mut self, (level, name): (i32, i32), value: OptionValue<'_>) -> Result<(), Errno> {
-        let found = IntegerOption::find(level, name);
+        let (found, is_stream) = (IntegerOption::find(level, name), self.transport == Transport::Tcp);
         // IPv4 also takes a single byte, and most of its options take nothing for 0.
         let number = match (level, value.length) {
             (SOL_IP | SOL_IPV6, _) if found.is_none() => return Err(Errno::NOPROTOOPT),
+            (SOL_IPV6, _) if is_stream && name == libc::IPV6_MULTICAST_HOPS => return Err(Errno::NOPROTOOPT),
             (SOL_IP, 1..4) => value.take(1)?[0].into(),
             (SOL_IP, 0) if ![libc::IP_TTL, libc::IP_MULTICAST_TTL, libc::IP_MULTICAST_LOOP].contains(&name) => 0,
             _ => value.integer()?,
         };
-        let is_stream = self.transport == Transport::Tcp;
         let (option, number) = match (level, name) {
             // These need capabilities that no node has, or sysctls that are off.
             (SOL_SOCKET, libc::SO_DEBUG) if number == 0 => return Ok(()),
@@ -152,7 +151,6 @@ impl Socket {
             (SOL_TCP, libc::TCP_FASTOPEN_CONNECT) => return Err(Errno::OPNOTSUPP),
             (SOL_IPV6, libc::IPV6_V6ONLY) if self.holds_port => return Err(Errno::INVAL),
             (SOL_IP, libc::IP_MULTICAST_TTL) if is_stream => return Err(Errno::INVAL),
-            (SOL_IPV6, libc::IPV6_MULTICAST_HOPS) if is_stream => return Err(Errno::NOPROTOOPT),
             _ => found.ok_or(Errno::NOPROTOOPT).and_then(|option| Ok((option, option.accept(number)?)))?,
         };
         match (level, name) {

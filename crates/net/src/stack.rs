@@ -33,9 +33,10 @@ pub struct Stack {
     pub(crate) receivers: BTreeMap<(Transport, u16), BTreeSet<SocketId>>,
     /// By local and remote address.
     pub(crate) connections: BTreeMap<[SocketAddr; 2], SocketId>,
-    /// Counts the ephemeral ports that were tried, and the initial sequence numbers.
+    /// Counts the ephemeral ports that were tried, the initial sequence numbers, and the changes of addresses.
     pub(crate) ports_tried: u64,
     pub(crate) handshakes: u64,
+    pub(crate) bindings: u64,
     /// The deadlines of connections, and the expiries that can wait until the time passes anyway.
     pub(crate) timers: [BTreeSet<(Nanoseconds, SocketId)>; 2],
     /// The connections to other nodes that may have something to send, in the order of their last changes.
@@ -76,6 +77,7 @@ impl Stack {
             connections: BTreeMap::new(),
             ports_tried: seed.named("ports").below(1 << 32),
             handshakes: 0,
+            bindings: 0,
             timers: Default::default(),
             unflushed: Vec::new(),
             loopback: VecDeque::new(),

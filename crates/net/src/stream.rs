@@ -1,6 +1,6 @@
 //! The calls on a TCP socket that does not listen. Each makes its checks in Linux's order.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use nix::libc;
 use rustix::event::PollFlags;
@@ -68,12 +68,18 @@ impl Stack {
     pub(crate) fn route_from(&self, socket: &Socket, to: IpAddr) -> Result<[IpAddr; 2], Errno> {
         // The IPv6 wildcard means IPv4 to a socket that is bound to an IPv4-mapped address.
         let is_mapped = to.is_ipv6() && to.is_unspecified() && socket.local.is_ipv4();
-        let to = if is_mapped { std::net::Ipv4Addr::LOCALHOST.into() } else { to };
+        let to = if is_mapped { Ipv4Addr::LOCALHOST.into() } else { to };
         if to.is_ipv4() && socket.is_v6_only() {
             return Err(Errno::NETUNREACH);
         }
+        if to.is_ipv6() && socket.local.is_ipv4() {
+            return Err(Errno::AFNOSUPPORT);
+        }
+        // A UDP socket that has connected over IPv6 may still use IPv4.
+        let from =
+            if to.is_ipv4() && socket.local.is_ipv6() { Ipv4Addr::UNSPECIFIED.into() } else { socket.local.ip() };
         let device = socket.options.device.or(socket.options.multicast_device.filter(|_| to.is_multicast()));
-        self.routes.route(socket.local.ip(), device, to)
+        self.routes.route(from, device, to)
     }
 
     pub(crate) fn new_connection(&mut self, id: SocketId, peer: IpAddr) -> Connection {

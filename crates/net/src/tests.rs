@@ -56,7 +56,7 @@ impl World {
         let arrival = self.link.keys().next().map(|(arrival, _)| *arrival);
         let next =
             self.stacks.iter().filter_map(Stack::next_deadline).chain(arrival).min().filter(|next| *next <= limit);
-        self.now = next.unwrap_or(limit);
+        self.now = self.now.max(next.unwrap_or(limit));
         self.stacks.iter_mut().for_each(|stack| stack.advance(self.now, 0));
         if let Some((node, packet)) = self.link.first_entry().filter(|it| it.key().0 <= self.now).map(|it| it.remove())
         {
@@ -258,8 +258,8 @@ fn connections_beyond_the_backlog_get_in_as_the_queue_empties() {
     let mut world = World::new(1);
     let listener = world.listen(1).unwrap();
     let clients = [(); 5].map(|()| world.dial());
-    let accepted = [(); 3].map(|()| {
-        world.wait(5 * SECOND);
+    let accepted = [5, 5, 10].map(|seconds| {
+        world.wait(seconds * SECOND);
         std::iter::from_fn(|| world.stacks[SERVER].accept(listener).ok()).count()
     });
     assert_eq!(accepted, [2, 2, 1]);

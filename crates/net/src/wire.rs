@@ -122,7 +122,7 @@ pub fn decode(bytes: &[u8]) -> Option<Frame> {
     let payload = match packet.protocol {
         IpProtocol::Tcp => Payload::Tcp(decode_tcp(packet.transport)?),
         IpProtocol::Udp => Payload::Udp(packet.transport.get(SHORT_HEADER_BYTES..)?.to_vec()),
-        IpProtocol::Icmp => return decode_icmp(&packet),
+        IpProtocol::Icmp => return Some(Frame { marks, ..decode_icmp(&packet)? }),
         IpProtocol::Other => return None,
     };
     let (from, to) = packet.ports()?;
@@ -186,8 +186,7 @@ mod tests {
         ];
         let ends = [["10.0.0.1:80", "10.64.0.1:40000"], ["[fd00::a00:1]:80", "[fd00::a40:1]:40000"]];
         let frame = |[source, destination]: [SocketAddr; 2], payload: &Payload| {
-            let is_icmp = matches!(payload, Payload::PortUnreachable(_));
-            let marks = if is_icmp { Marks::default() } else { Marks { hop_limit: 3, traffic_class: 0xb4 } };
+            let marks = Marks { hop_limit: 3, traffic_class: 0xb4 };
             Frame { source, destination, marks, payload: payload.clone() }
         };
         let ends = ends.map(|ends| ends.map(|end| end.parse().unwrap()));

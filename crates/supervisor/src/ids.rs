@@ -86,11 +86,6 @@ impl Fd {
     pub const fn from_arg(arg: u64) -> Self {
         Self(arg as i32)
     }
-
-    /// Returns the fd that a syscall has returned, unless it has failed.
-    pub fn from_result(result: i64) -> Option<Self> {
-        i32::try_from(result).ok().filter(|fd| *fd >= 0).map(Self)
-    }
 }
 
 impl fmt::Display for Tid {

@@ -130,6 +130,11 @@ impl Connection {
 
     fn on_data(&mut self, segment: &TcpSegment, start: u64, context: TcpContext<'_>) {
         let now = context.now;
+        if segment.has(URG) {
+            let mark = start + u64::from(segment.urgent_pointer.saturating_sub(1));
+            self.has_new_mark |= self.receiver.announce_urgent(mark, context.options.is_on(URGENT_INLINE));
+        }
+        self.receiver.look_for_urgent_byte(start, &segment.data);
         match self.state {
             _ if segment.length() == 0 => return,
             // Nobody will read it (RFC 1122, section 4.2.2.13).
@@ -139,10 +144,6 @@ impl Connection {
             }
             TcpState::Established | TcpState::FinWait1 | TcpState::FinWait2 => {}
             _ => return self.acks.due = Some(now),
-        }
-        if segment.has(URG) {
-            let mark = start + u64::from(segment.urgent_pointer.saturating_sub(1));
-            self.has_new_mark |= self.receiver.announce_urgent(mark, context.options.is_on(URGENT_INLINE));
         }
         let is_next = start == self.receiver.next() && !self.receiver.has_gaps();
         self.receiver.accept(start, &segment.data, segment.has(FIN));

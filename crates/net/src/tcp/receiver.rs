@@ -72,8 +72,11 @@ impl Receiver {
             let (start, data) = piece.remove_entry();
             self.buffer.extend(data.get((received - start) as usize..).unwrap_or_default());
         }
+    }
+
+    pub fn look_for_urgent_byte(&mut self, start: u64, data: &[u8]) {
         if let Some((mark, byte @ UrgentByte::Announced)) = &mut self.urgent
-            && let Some(value) = self.buffer.get((*mark - self.read) as usize)
+            && let Some(value) = mark.checked_sub(start).and_then(|index| data.get(index as usize))
         {
             *byte = UrgentByte::Available(*value);
         }
