@@ -74,7 +74,8 @@ fn cost_of_virtual_time() {
         ("Python", &["python3", "tests/maelstrom/workloads.py", "echo"]),
         ("Node.js", &["node", "tests/maelstrom/ways_to_begin.js", "plain"]),
     ];
-    let supervise = "node --parent 0 supervise --node n0 --now 0 --seed 1 --incarnation 0 --step-limit 60000 --";
+    let supervise = "node --parent 0 supervise --node n0 --now 0 --seed 1 --incarnation 0 --step-limit 60000 \
+        --date 2000-01-01 --date-offset 0 --file-times /dev/null --";
     for (language, words) in programs {
         let supervised = [&[MASTER], &*supervise.split(' ').collect::<Vec<_>>(), words].concat();
         let ways = [(words, EACH_MILLISECOND), (words, Duration::ZERO), (&*supervised, Duration::ZERO)];

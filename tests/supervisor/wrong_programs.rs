@@ -65,10 +65,9 @@ fn a_run_that_passes_has_hints_on_standard_error_only() {
 fn a_loop_is_ended_by_processor_time_and_its_line_is_named() {
     let mut supervisor = master_in(Path::new(env!("CARGO_MANIFEST_DIR")));
     let options = "node --parent 0 supervise --node n0 --now 0 --seed 1 --incarnation 0 --step-limit 1000000 \
-        --date 2000-01-01 --date-offset 0 --file-times";
-    let times = tempfile::NamedTempFile::new().unwrap();
+        --date 2000-01-01 --date-offset 0 --file-times /dev/null -- sh -c";
     let program = format!("test -z \"$SPLITBRAIN_TURN_SECONDS\" && exec python3 {PROGRAM} loops-in-init");
-    supervisor.args(options.split(' ')).arg(times.path()).args(["--", "sh", "-c", &program]).env("SPLITBRAIN_TURN_SECONDS", "1");
+    supervisor.args(options.split(' ')).arg(program).env("SPLITBRAIN_TURN_SECONDS", "1");
     let init = r#"{"src":"c0","dest":"n0","now":0,"step":1,"body":{"type":"init","msg_id":1}}"#;
     let said = golden(&Run::begin(&mut supervisor, format!("{init}\n")).end());
     assert!(said.contains(r#""reason":"is computing without ever blocking, at wrong.py:18 in handle""#), "{said}");

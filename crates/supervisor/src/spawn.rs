@@ -19,6 +19,7 @@ use splitbrain_container::{
 };
 use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_core::wire::DATA_FOLDER;
+use splitbrain_sys::TscTrap;
 
 use crate::clock::Clock;
 use crate::ids::{Pid, Tid, VirtualPid};
@@ -77,6 +78,8 @@ impl Supervisor {
             streams,
             network: None,
             watchdog: Watchdog::start(step_limit_ms),
+            // The watchdog's thread, which reads the clock often, must not inherit this.
+            tsc_trap: TscTrap::set()?,
             end: None,
         };
         Ok((supervisor, program_ends))
@@ -121,7 +124,7 @@ impl Supervisor {
         }
         // A program may signal its whole process group, so it gets one of its own.
         command.stdin(stdin).stdout(stdout).stderr(stderr).process_group(0).env_remove(TURN_SECONDS);
-        let pid = Pid::from_raw(command.spawn()?.id().cast_signed());
+        let pid = Pid::from_raw(self.tsc_trap.suspended(|| command.spawn())?.id().cast_signed());
         waitpid(pid, Some(WaitPidFlag::__WALL | WaitPidFlag::WUNTRACED))?;
         let events = Options::PTRACE_O_TRACESECCOMP
             | Options::PTRACE_O_TRACECLONE

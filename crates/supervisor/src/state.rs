@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use splitbrain_sys::TscTrap;
+
 use crate::abi::{Address, Plain, Timespec};
 use crate::action::Resume;
 use crate::clock::Clock;
@@ -47,6 +49,7 @@ pub struct Supervisor {
     /// `None` for a program that speaks the node protocol on stdin and stdout.
     pub network: Option<Network>,
     pub watchdog: Arc<Watchdog>,
+    pub tsc_trap: TscTrap,
     /// Why the node cannot continue. The supervisor exits after this step.
     pub end: Option<ExitReason>,
 }

@@ -86,7 +86,9 @@ impl Supervisor {
 
     /// Waits until the running thread stops or exits. After `execve`, its leader stops in its place.
     fn await_stop(&mut self, tid: Tid) -> io::Result<WaitStatus> {
-        self.streams.expect_output();
+        if self.network.is_none() {
+            self.streams.expect_output();
+        }
         self.watchdog.on_resume(tid);
         // For a wait on any thread, the kernel looks at every tracee. That is needed only if it may hold
         // back the report until the other threads of the process have been reaped.

@@ -1,5 +1,6 @@
-//! All unsafe code of splitbrain, behind a safe API: `fork`, five `ptrace` requests, `cpuid`, and the reset of inherited
-//! state. It leaves out all policy, and every syscall for which `nix` or `rustix` has a safe wrapper that suffices.
+//! All unsafe code of splitbrain, behind a safe API: `fork`, five `ptrace` requests, `cpuid`, a trap for `rdtsc`, and the
+//! reset of inherited state. It leaves out all policy, and every syscall for which `nix` or `rustix` has a safe
+//! wrapper that suffices.
 //!
 //! Every function is sound for all arguments, and every unsafe block says why.
 
@@ -8,9 +9,13 @@ mod cpu;
 mod fork;
 mod inheritance;
 pub mod ptrace;
+#[cfg(target_arch = "x86_64")]
+mod tsc;
 
 #[cfg(target_arch = "x86_64")]
 pub use cpu::cpuid;
 pub use fork::fork;
 pub use inheritance::{close_other_fds_on_exec, reset_signal_actions};
 pub use nix::unistd::ForkResult;
+#[cfg(target_arch = "x86_64")]
+pub use tsc::TscTrap;

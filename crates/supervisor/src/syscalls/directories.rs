@@ -9,6 +9,7 @@ use std::rc::Rc;
 use std::sync::LazyLock;
 
 use nix::libc;
+use rustix::fs::{SeekFrom, seek, tell};
 use rustix::io::Errno;
 use splitbrain_container::PROJECT_FOLDER;
 
@@ -47,9 +48,9 @@ impl DirectoryEntry {
 pub fn getdents64(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [fd, buffer, room, ..] = syscall.args();
     let file = supervisor.descriptor(tid, syscall.fd())?;
-    let Some(mut offset) = fdinfo_field(tid.as_pid(), file.fd, "pos:").and_then(|pos| pos.parse::<u64>().ok()) else {
-        return Ok(PassThrough);
-    };
+    let dup = supervisor.tasks.process_of(tid).dup_fd(file.fd);
+    let from_proc = || fdinfo_field(tid.as_pid(), file.fd, "pos:")?.parse().ok();
+    let Some(mut offset) = dup.as_ref().map_or_else(from_proc, |dup| tell(dup).ok()) else { return Ok(PassThrough) };
     let known = file.listing.borrow().clone().filter(|_| offset > 0);
     let Some(listing) = known.or_else(|| supervisor.list(tid, &file)) else { return Ok(PassThrough) };
     file.listing.replace(Some(Rc::clone(&listing)));
@@ -66,6 +67,9 @@ pub fn getdents64(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) ->
         return Ok(Return(0));
     }
     supervisor.memory(tid).write_bytes(buffer, &bytes)?;
+    if let Some(dup) = dup {
+        return seek(dup, SeekFrom::Start(offset)).map(|_| Return(bytes.len() as i64));
+    }
     let seek = syscall.replaced_by(libc::SYS_lseek, [fd, offset, libc::SEEK_SET as u64, 0, 0, 0]);
     on_success(seek, move |_, _| Ok(bytes.len() as i64))
 }
