@@ -109,7 +109,7 @@ fn every_fault_reaches_redis() {
 #[needs(etcd, etcdctl, namespaces)]
 #[test]
 fn every_fault_reaches_etcd() {
-    let script = &blocks("text")[2];
+    let script = &blocks("text")[3];
     let run = script.lines().next().and_then(|line| line.split('"').nth(1)).expect("a command in quotes");
     let question = "sh -c 'etcdctl --endpoints=SERVER:2379 get nothing && echo agreed'";
     let folder = tempfile::tempdir().expect("a folder");
@@ -260,7 +260,7 @@ kill s1
 #[test]
 #[ignore = "slow"]
 fn redis_loses_an_acknowledged_write() {
-    let output = Run::start(&[], blocks("text")[1].as_str()).end();
+    let output = Run::start(&[], blocks("text")[2].as_str()).end();
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
 }
 
@@ -275,14 +275,14 @@ fn redis_with_a_promoted_replica_is_not_linearizable() {
 #[needs(etcd, etcdctl, namespaces)]
 #[test]
 fn a_member_of_etcd_that_was_cut_off_has_everything_afterwards() {
-    let output = Run::start(&[], blocks("text")[2].as_str()).end();
+    let output = Run::start(&[], blocks("text")[3].as_str()).end();
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
 }
 
 #[needs(etcd, namespaces, ptrace)]
 #[test]
 fn the_answers_of_etcd_are_linearizable_in_a_partition() {
-    let output = Run::start(&[], blocks("text")[3].as_str()).end();
+    let output = Run::start(&[], blocks("text")[4].as_str()).end();
     assert!(golden(&output).starts_with("exit code: 0\nstdout:\nlin-kv: valid\n"), "{}", golden(&output));
 }
 
@@ -291,7 +291,7 @@ fn the_answers_of_etcd_are_linearizable_in_a_partition() {
 #[test]
 #[ignore = "slow"]
 fn the_answers_of_a_store_that_copies_once_are_not() {
-    let output = Run::start_in(folder().path(), &[], blocks("text")[4].as_str()).end();
+    let output = Run::start_in(folder().path(), &[], blocks("text")[5].as_str()).end();
     let said = golden(&output);
     assert!(said.starts_with("exit code: 1\nstdout:\nlin-kv: not valid\n"), "{said}");
     assert!(said.contains("key 0 is not linearizable"), "{said}");

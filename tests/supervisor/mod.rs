@@ -18,6 +18,8 @@ mod program_ends;
 mod setup;
 #[cfg(target_arch = "x86_64")]
 mod socket_sequences;
+#[cfg(target_arch = "x86_64")]
+mod sockets;
 mod stream_faults;
 #[cfg(target_arch = "x86_64")]
 mod waits;

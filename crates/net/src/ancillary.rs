@@ -6,11 +6,11 @@ use nix::libc::{self, SOL_IP, SOL_IPV6, SOL_SOCKET};
 use rustix::io::Errno;
 
 use crate::message::ReadResult;
-use crate::options::{self as option, IntegerOption, Options};
-use crate::packet::{Marks, Payload};
+use crate::options::{self as option, IntegerOption, SocketOptions};
+use crate::packet::{Marks, PacketBody};
 use crate::routes::{Device, Routes};
 use crate::sockaddr::{Family, as_ipv6, field, sockaddr_of};
-use crate::socket::{Arrival, Socket};
+use crate::socket::{Delivery, Socket};
 use crate::time::{MICROSECOND, Nanoseconds, SECOND};
 use crate::wire::octets_of;
 
@@ -48,7 +48,7 @@ impl ControlWriter {
         }
     }
 
-    pub fn add_timestamp(&mut self, options: &Options, date: Nanoseconds) {
+    pub fn add_timestamp(&mut self, options: &SocketOptions, date: Nanoseconds) {
         for (option, unit) in [(option::TIMESTAMP, MICROSECOND), (option::TIMESTAMP_NANOSECONDS, 1)] {
             if options.is_on(option) {
                 self.add(
@@ -61,11 +61,11 @@ impl ControlWriter {
     }
 
     /// Adds what a socket's options ask for, in Linux's order.
-    pub fn describe(&mut self, socket: &Socket, arrival: &Arrival, routes: Routes) {
-        let Arrival { frame, device, date, drops, has_info, exceeded_mtu } = arrival;
-        let (to, index) = (frame.destination.ip(), (*device as i32).to_ne_bytes());
+    pub fn describe(&mut self, socket: &Socket, arrival: &Delivery, routes: Routes) {
+        let Delivery { packet, device, date, drops, has_info, exceeded_mtu } = arrival;
+        let (to, index) = (packet.destination.ip(), (*device as i32).to_ne_bytes());
         let [hop_limit, class] =
-            [frame.marks.hop_limit, frame.marks.traffic_class].map(|it| i32::from(it).to_ne_bytes());
+            [packet.marks.hop_limit, packet.marks.traffic_class].map(|it| i32::from(it).to_ne_bytes());
         self.add_timestamp(&socket.options, *date);
         if exceeded_mtu.is_some() {
             return;
@@ -79,25 +79,25 @@ impl ControlWriter {
         add(option::V6_REPORT_INFO, libc::IPV6_PKTINFO, &[&as_ipv6(to).octets()[..], &index].concat());
         if to.is_ipv4() {
             let local = if routes.is_group(to) { routes.address_of(*device, to) } else { to };
-            let route = match frame.payload {
-                Payload::PortUnreachable(_) => [&index[..], &[0; 4]].concat(),
+            let route = match packet.payload {
+                PacketBody::PortUnreachable(_) => [&index[..], &[0; 4]].concat(),
                 _ if *has_info => [&index[..], &octets_of(local)].concat(),
                 _ => vec![0; 8],
             };
             add(option::V4_REPORT_INFO, libc::IP_PKTINFO, &[route, octets_of(to)].concat());
             add(option::V4_REPORT_HOP_LIMIT, libc::IP_TTL, &hop_limit);
             add(option::V4_REPORT_CLASS, libc::IP_TOS, &class[..1]);
-            add(option::V4_REPORT_DESTINATION, libc::IP_ORIGDSTADDR, &sockaddr_of(frame.destination));
+            add(option::V4_REPORT_DESTINATION, libc::IP_ORIGDSTADDR, &sockaddr_of(packet.destination));
         } else {
             add(option::V6_REPORT_HOP_LIMIT, libc::IPV6_HOPLIMIT, &hop_limit);
             add(option::V6_REPORT_CLASS, libc::IPV6_TCLASS, &class);
-            add(option::V6_REPORT_DESTINATION, libc::IPV6_ORIGDSTADDR, &sockaddr_of(frame.destination));
+            add(option::V6_REPORT_DESTINATION, libc::IPV6_ORIGDSTADDR, &sockaddr_of(packet.destination));
         }
     }
 
     /// Adds the `sock_extended_err` for an entry of the error queue, and the address that has reported it.
-    pub fn add_error(&mut self, family: Family, arrival: &Arrival) {
-        let offender = SocketAddr::new(arrival.frame.source.ip(), 0);
+    pub fn add_error(&mut self, family: Family, arrival: &Delivery) {
+        let offender = SocketAddr::new(arrival.packet.source.ip(), 0);
         let mut name = sockaddr_of(family.shown(offender));
         let (errno, origin, info) = match arrival.exceeded_mtu {
             Some(mtu) => {

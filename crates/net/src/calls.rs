@@ -9,7 +9,7 @@ use rustix::io::Errno;
 use crate::message::{ReadRequest, ReadResult, WriteRequest};
 use crate::options::Direction;
 use crate::sockaddr::{Family, family_number, sockaddr_of};
-use crate::socket::{Socket, SocketId, Transport};
+use crate::socket::{Socket, SocketId, SocketProtocol};
 use crate::stack::Stack;
 use crate::tcp::TcpState;
 use crate::time::{Nanoseconds, SECOND};
@@ -42,7 +42,7 @@ pub struct SocketSummary {
 
 impl Stack {
     /// `socket`.
-    pub fn open(&mut self, transport: Transport, family: Family) -> SocketId {
+    pub fn open(&mut self, transport: SocketProtocol, family: Family) -> SocketId {
         self.sockets.add(Socket::new(transport, family))
     }
 
@@ -86,7 +86,7 @@ impl Stack {
 
     /// Returns the protocol of a socket.
     #[must_use]
-    pub fn transport(&self, id: SocketId) -> Transport {
+    pub fn transport(&self, id: SocketId) -> SocketProtocol {
         self.sockets[id].transport
     }
 
@@ -96,16 +96,16 @@ impl Stack {
     /// As on Linux.
     pub fn connect(&mut self, id: SocketId, name: &[u8]) -> Result<(), Errno> {
         let result = match (self.transport(id), family_number(name)?) {
-            (Transport::Tcp, libc::AF_UNSPEC) => {
+            (SocketProtocol::Tcp, libc::AF_UNSPEC) => {
                 self.disconnect_stream(id);
                 Ok(())
             }
-            (Transport::Udp, libc::AF_UNSPEC) => {
+            (SocketProtocol::Udp, libc::AF_UNSPEC) => {
                 self.disconnect_datagram(id);
                 Ok(())
             }
-            (Transport::Tcp, _) => self.connect_stream(id, name),
-            (Transport::Udp, _) => self.connect_datagram(id, name),
+            (SocketProtocol::Tcp, _) => self.connect_stream(id, name),
+            (SocketProtocol::Udp, _) => self.connect_datagram(id, name),
         };
         self.settle();
         result
@@ -121,7 +121,7 @@ impl Stack {
             _ => return Err(Errno::INVAL),
         };
         let socket = &mut self.sockets[id];
-        let result = if socket.transport == Transport::Tcp {
+        let result = if socket.transport == SocketProtocol::Tcp {
             self.shut_down_stream(id, [reads, writes])
         } else {
             socket.is_read_shut |= reads;
@@ -144,8 +144,8 @@ impl Stack {
         fetch: impl FnOnce(usize) -> Result<Vec<u8>, Errno>,
     ) -> Result<usize, Errno> {
         let result = match self.transport(id) {
-            Transport::Tcp => self.write_stream(id, request, fetch),
-            Transport::Udp => self.write_datagram(id, request, fetch),
+            SocketProtocol::Tcp => self.write_stream(id, request, fetch),
+            SocketProtocol::Udp => self.write_datagram(id, request, fetch),
         };
         self.settle();
         result
@@ -162,8 +162,8 @@ impl Stack {
         store: impl FnOnce(&[u8]) -> Result<(), Errno>,
     ) -> Result<ReadResult, Errno> {
         let result = match self.transport(id) {
-            Transport::Tcp => self.read_stream(id, request, store),
-            Transport::Udp => self.read_datagram(id, request, store),
+            SocketProtocol::Tcp => self.read_stream(id, request, store),
+            SocketProtocol::Udp => self.read_datagram(id, request, store),
         };
         self.settle();
         result
@@ -186,7 +186,7 @@ impl Stack {
     #[must_use]
     pub fn poll(&self, id: SocketId) -> PollFlags {
         let socket = &self.sockets[id];
-        if socket.transport == Transport::Tcp { socket.poll_stream() } else { socket.poll_datagram() }
+        if socket.transport == SocketProtocol::Tcp { socket.poll_stream() } else { socket.poll_datagram() }
     }
 
     /// `getsockname`.
@@ -216,24 +216,24 @@ impl Stack {
         let socket = &self.sockets[id];
         let connection = socket.connection.as_deref();
         let length = match (socket.transport, queue) {
-            (Transport::Udp, Queue::Unread) => socket.next_datagram_bytes() as u64,
-            (Transport::Udp, Queue::Unacknowledged) => 0,
-            (Transport::Udp, Queue::Unsent | Queue::AtMark) => return Err(Errno::NOTTY),
-            (Transport::Tcp, Queue::AtMark) => connection.is_some_and(|it| it.receiver.is_at_mark()).into(),
-            (Transport::Tcp, _) if socket.listener.is_some() => return Err(Errno::INVAL),
-            (Transport::Tcp, Queue::Unread) => socket.readable_bytes(),
-            (Transport::Tcp, Queue::Unacknowledged) => connection.map_or(0, |it| it.sender.queued()),
-            (Transport::Tcp, Queue::Unsent) => connection.map_or(0, |it| it.sender.unsent()),
+            (SocketProtocol::Udp, Queue::Unread) => socket.next_datagram_bytes() as u64,
+            (SocketProtocol::Udp, Queue::Unacknowledged) => 0,
+            (SocketProtocol::Udp, Queue::Unsent | Queue::AtMark) => return Err(Errno::NOTTY),
+            (SocketProtocol::Tcp, Queue::AtMark) => connection.is_some_and(|it| it.receiver.is_at_mark()).into(),
+            (SocketProtocol::Tcp, _) if socket.listener.is_some() => return Err(Errno::INVAL),
+            (SocketProtocol::Tcp, Queue::Unread) => socket.readable_bytes(),
+            (SocketProtocol::Tcp, Queue::Unacknowledged) => connection.map_or(0, |it| it.sender.queued()),
+            (SocketProtocol::Tcp, Queue::Unsent) => connection.map_or(0, |it| it.sender.unsent()),
         };
         Ok(length as u32)
     }
 
     /// Lists the sockets that have a port or a connection. Listeners come first, as in Linux.
     #[must_use]
-    pub fn summaries(&self, transport: Transport, family: Family) -> Vec<SocketSummary> {
+    pub fn summaries(&self, transport: SocketProtocol, family: Family) -> Vec<SocketSummary> {
         let is_listed = |socket: &Socket| {
             let is_active =
-                if transport == Transport::Udp { socket.holds_port } else { socket.state() != TcpState::Closed };
+                if transport == SocketProtocol::Udp { socket.holds_port } else { socket.state() != TcpState::Closed };
             (socket.transport, socket.family) == (transport, family) && is_active
         };
         let summary = |(&id, socket): (&SocketId, &Socket)| {

@@ -9,10 +9,10 @@ use rustix::io::Errno;
 use crate::ancillary::{ControlWriter, Overrides};
 use crate::message::{ReadRequest, ReadResult, WriteRequest};
 use crate::options::{self as option, CORE_BUFFER_BYTES};
-use crate::packet::{Frame, Payload};
+use crate::packet::{NetPacket, PacketBody};
 use crate::routes::Device;
 use crate::sockaddr::{Family, family_number, sockaddr_of};
-use crate::socket::{Arrival, Socket, SocketId, Transport};
+use crate::socket::{Delivery, Socket, SocketId, SocketProtocol};
 use crate::stack::{READABLE, Stack, WRITABLE};
 use crate::wire::encode;
 
@@ -23,10 +23,10 @@ const MAX_QUOTED_BYTES: [usize; 2] = [520, 1_184];
 /// What Linux charges to the receive buffer for each datagram, beside its data.
 const OVERHEAD_BYTES: usize = 768;
 
-fn data_of(frame: &Frame) -> &[u8] {
-    match &frame.payload {
-        Payload::Udp(data) | Payload::PortUnreachable(data) => data,
-        Payload::Tcp(segment) => &segment.data,
+fn data_of(packet: &NetPacket) -> &[u8] {
+    match &packet.payload {
+        PacketBody::Udp(data) | PacketBody::PortUnreachable(data) => data,
+        PacketBody::Tcp(segment) => &segment.data,
     }
 }
 
@@ -75,19 +75,19 @@ impl Stack {
         fetch: impl FnOnce(usize) -> Result<Vec<u8>, Errno>,
     ) -> Result<usize, Errno> {
         self.autobind(id).map_err(|_| Errno::AGAIN)?;
-        let (mut frame, device) = match self.sockets[id].corked.take() {
+        let (mut packet, device) = match self.sockets[id].corked.take() {
             Some(corked) => corked,
             None => self.begin_datagram(&self.sockets[id], request)?,
         };
-        self.check_size(id, &frame, data_of(&frame).len() + request.length)?;
+        self.check_size(id, &packet, data_of(&packet).len() + request.length)?;
         let socket = &mut self.sockets[id];
         socket.check_error()?;
         if socket.is_write_shut {
             return Err(Errno::PIPE);
         }
         let data = Some(fetch(request.length)?).filter(|data| data.len() == request.length).ok_or(Errno::FAULT)?;
-        frame.payload = Payload::Udp([data_of(&frame), &data].concat());
-        socket.corked = Some((frame, device));
+        packet.payload = PacketBody::Udp([data_of(&packet), &data].concat());
+        socket.corked = Some((packet, device));
         if !request.has(libc::MSG_MORE) && !socket.options.is_on(option::DATAGRAM_CORK) {
             self.uncork_datagram(id);
         }
@@ -95,7 +95,7 @@ impl Stack {
     }
 
     /// Returns an empty datagram with the addresses for a write, and the interface on which it leaves.
-    fn begin_datagram(&self, socket: &Socket, request: &WriteRequest<'_>) -> Result<(Frame, Device), Errno> {
+    fn begin_datagram(&self, socket: &Socket, request: &WriteRequest<'_>) -> Result<(NetPacket, Device), Errno> {
         let to = socket.destination_of(request)?;
         let mut overrides = Overrides { marks: socket.options.marks_for(to.ip()), source: None, device: None };
         overrides.apply(request.control, to.ip())?;
@@ -107,11 +107,14 @@ impl Stack {
         };
         self.check_broadcast(socket, to_ip)?;
         let (source, destination) = (SocketAddr::new(from, socket.local.port()), SocketAddr::new(to_ip, to.port()));
-        Ok((Frame { source, destination, marks: overrides.marks, payload: Payload::Udp(Vec::new()) }, Device::of(from)))
+        Ok((
+            NetPacket { source, destination, marks: overrides.marks, payload: PacketBody::Udp(Vec::new()) },
+            Device::of(from),
+        ))
     }
 
-    fn check_size(&mut self, id: SocketId, frame: &Frame, length: usize) -> Result<(), Errno> {
-        let (socket, to) = (&mut self.sockets[id], frame.destination.ip());
+    fn check_size(&mut self, id: SocketId, packet: &NetPacket, length: usize) -> Result<(), Errno> {
+        let (socket, to) = (&mut self.sockets[id], packet.destination.ip());
         let (family, mtu) = (usize::from(to.is_ipv6()), self.routes.mtu_to(to));
         let discovery = socket.options.for_family(to, [option::V4_MTU_DISCOVERY, option::V6_MTU_DISCOVERY]);
         let must_fit = [libc::IP_PMTUDISC_DO, libc::IP_PMTUDISC_PROBE, libc::IP_PMTUDISC_INTERFACE]
@@ -122,12 +125,12 @@ impl Stack {
             return Ok(());
         }
         if socket.wants_errors_from(to) {
-            let mut reply = frame.reply(Payload::Udp(Vec::new()));
+            let mut reply = packet.reply(PacketBody::Udp(Vec::new()));
             if to.is_ipv4() {
                 reply.source.set_port(socket.peer.map_or(0, |peer| peer.port()));
             }
             let arrival = socket.admit(reply, Device::of(to), self.date);
-            socket.inbox.errors.extend(arrival.map(|arrival| Arrival { exceeded_mtu: Some(mtu), ..arrival }));
+            socket.inbox.errors.extend(arrival.map(|arrival| Delivery { exceeded_mtu: Some(mtu), ..arrival }));
             self.wake(id, PollFlags::ERR);
         }
         Err(Errno::MSGSIZE)
@@ -135,38 +138,38 @@ impl Stack {
 
     /// Sends the datagram that a socket has assembled.
     pub(crate) fn uncork_datagram(&mut self, id: SocketId) {
-        let Some((frame, device)) = self.sockets[id].corked.take() else { return };
+        let Some((packet, device)) = self.sockets[id].corked.take() else { return };
         self.wake(id, WRITABLE | PollFlags::WRBAND);
-        let to = frame.destination.ip();
+        let to = packet.destination.ip();
         if !self.routes.is_group(to) {
-            return self.transmit(frame);
+            return self.transmit(packet);
         }
-        if device == Device::Ethernet && !to.is_loopback() && frame.marks.hop_limit > 0 {
-            self.outbox.push(encode(&frame));
+        if device == Device::Ethernet && !to.is_loopback() && packet.marks.hop_limit > 0 {
+            self.outbox.push(encode(&packet));
         }
         let loops =
             self.sockets[id].options.for_family(to, [option::V4_MULTICAST_LOOP, option::V6_MULTICAST_LOOP]) != 0;
         if loops || !to.is_multicast() || device == Device::Loopback {
-            self.on_datagram(&frame, device);
+            self.on_datagram(&packet, device);
         }
     }
 
-    pub(crate) fn on_datagram(&mut self, frame: &Frame, device: Device) {
-        let to = frame.destination.ip();
+    pub(crate) fn on_datagram(&mut self, packet: &NetPacket, device: Device) {
+        let to = packet.destination.ip();
         let recipients = match self.routes.is_group(to) {
-            true => self.group_recipients(frame, device),
-            false => self.receiver_of(Transport::Udp, frame).into_iter().collect(),
+            true => self.group_recipients(packet, device),
+            false => self.receiver_of(SocketProtocol::Udp, packet).into_iter().collect(),
         };
         if recipients.is_empty() && !self.routes.is_group(to) {
-            let quoted = data_of(frame).iter().take(MAX_QUOTED_BYTES[usize::from(to.is_ipv6())]).copied().collect();
-            let mut reply = frame.reply(Payload::PortUnreachable(quoted));
+            let quoted = data_of(packet).iter().take(MAX_QUOTED_BYTES[usize::from(to.is_ipv6())]).copied().collect();
+            let mut reply = packet.reply(PacketBody::PortUnreachable(quoted));
             // RFC 1812 gives ICMP errors the precedence "internetwork control".
-            reply.marks.traffic_class = if to.is_ipv4() { 0xc0 | frame.marks.traffic_class & 0x1e } else { 0 };
+            reply.marks.traffic_class = if to.is_ipv4() { 0xc0 | packet.marks.traffic_class & 0x1e } else { 0 };
             self.transmit(reply);
         }
         for id in recipients {
             let socket = &mut self.sockets[id];
-            match socket.admit(frame.clone(), device, self.date) {
+            match socket.admit(packet.clone(), device, self.date) {
                 Some(arrival) => socket.inbox.datagrams.push_back(arrival),
                 None => continue,
             }
@@ -175,11 +178,11 @@ impl Stack {
     }
 
     /// Only a connected socket learns of a closed port, unless it has asked with `IP_RECVERR`.
-    pub(crate) fn on_port_unreachable(&mut self, frame: Frame) {
-        let Some(id) = self.receiver_of(Transport::Udp, &frame) else { return };
-        let (socket, from) = (&mut self.sockets[id], frame.source.ip());
+    pub(crate) fn on_port_unreachable(&mut self, packet: NetPacket) {
+        let Some(id) = self.receiver_of(SocketProtocol::Udp, &packet) else { return };
+        let (socket, from) = (&mut self.sockets[id], packet.source.ip());
         if socket.wants_errors_from(from) {
-            let arrival = socket.admit(frame, Device::of(from), self.date);
+            let arrival = socket.admit(packet, Device::of(from), self.date);
             socket.inbox.errors.extend(arrival);
         } else if socket.peer.is_none() {
             return;
@@ -198,7 +201,7 @@ impl Stack {
         let Some(arrival) = (if is_error { Some(socket.take_error()?) } else { socket.take_datagram(request)? }) else {
             return Ok(ReadResult::default());
         };
-        let data = data_of(&arrival.frame);
+        let data = data_of(&arrival.packet);
         let copied = data.len().min(request.room);
         store(&data[..copied])?;
         let mut control = ControlWriter::new(request.control_room);
@@ -206,7 +209,7 @@ impl Stack {
         let result = ReadResult {
             length: if request.has(libc::MSG_TRUNC) && !is_error { data.len() } else { copied },
             flags: request.flags & libc::MSG_ERRQUEUE | if copied < data.len() { libc::MSG_TRUNC } else { 0 },
-            name: sockaddr_of(socket.family.shown(arrival.frame.source)),
+            name: sockaddr_of(socket.family.shown(arrival.packet.source)),
             ..ReadResult::default()
         };
         if is_error {
@@ -236,7 +239,9 @@ impl Socket {
         let to = match named {
             Some(Ok(to)) if to.is_ipv4() && self.is_v6_only() => Err(Errno::NETUNREACH),
             Some(Ok(to)) if to.port() == 0 => Err(Errno::INVAL),
-            None if self.family == Family::V6 && self.peer.is_some_and(|to| to.is_ipv4() && to.port() == 0) => Err(Errno::INVAL),
+            None if self.family == Family::V6 && self.peer.is_some_and(|to| to.is_ipv4() && to.port() == 0) => {
+                Err(Errno::INVAL)
+            }
             named => named.unwrap_or(self.peer.ok_or(Errno::DESTADDRREQ)),
         };
         // IPv4 checks these before the address, and IPv6 does not check the flag.
@@ -249,23 +254,23 @@ impl Socket {
     }
 
     /// Charges a packet to the receive buffer. Returns `None` if that is full.
-    fn admit(&mut self, frame: Frame, device: Device, date: u64) -> Option<Arrival> {
+    fn admit(&mut self, packet: NetPacket, device: Device, date: u64) -> Option<Delivery> {
         let capacity = self.options.positive(option::RECEIVE_BUFFER).unwrap_or(CORE_BUFFER_BYTES as u64);
         if self.inbox.bytes as u64 > capacity {
             self.inbox.drops = self.inbox.drops.wrapping_add(1);
             return None;
         }
-        self.inbox.bytes += data_of(&frame).len() + OVERHEAD_BYTES;
+        self.inbox.bytes += data_of(&packet).len() + OVERHEAD_BYTES;
         let has_info = self.options.is_on(option::V4_REPORT_INFO) || self.options.is_on(option::V6_REPORT_INFO);
-        Some(Arrival { frame, device, date, drops: self.inbox.drops, has_info, exceeded_mtu: None })
+        Some(Delivery { packet, device, date, drops: self.inbox.drops, has_info, exceeded_mtu: None })
     }
 
-    fn release(&mut self, arrival: Option<Arrival>) -> Option<Arrival> {
-        arrival.inspect(|arrival| self.inbox.bytes -= data_of(&arrival.frame).len() + OVERHEAD_BYTES)
+    fn release(&mut self, arrival: Option<Delivery>) -> Option<Delivery> {
+        arrival.inspect(|arrival| self.inbox.bytes -= data_of(&arrival.packet).len() + OVERHEAD_BYTES)
     }
 
     /// Returns `None` at the end, which only a blocking read sees after `shutdown`.
-    fn take_datagram(&mut self, request: &ReadRequest) -> Result<Option<Arrival>, Errno> {
+    fn take_datagram(&mut self, request: &ReadRequest) -> Result<Option<Delivery>, Errno> {
         self.check_error()?;
         match self.inbox.datagrams.front() {
             None if self.is_read_shut && request.may_block => Ok(None),
@@ -278,10 +283,10 @@ impl Socket {
         }
     }
 
-    fn take_error(&mut self) -> Result<Arrival, Errno> {
+    fn take_error(&mut self) -> Result<Delivery, Errno> {
         let first = self.inbox.errors.pop_front();
         let first = self.release(first).ok_or(Errno::AGAIN)?;
-        let is_refusal = |error: &Arrival| error.exceeded_mtu.is_none();
+        let is_refusal = |error: &Delivery| error.exceeded_mtu.is_none();
         if self.inbox.errors.front().is_some_and(is_refusal) {
             self.error = Some(Errno::CONNREFUSED);
         } else if is_refusal(&first) {
@@ -299,7 +304,7 @@ impl Socket {
 
     /// Returns the result of `FIONREAD`.
     pub(crate) fn next_datagram_bytes(&self) -> usize {
-        self.inbox.datagrams.front().map_or(0, |first| data_of(&first.frame).len())
+        self.inbox.datagrams.front().map_or(0, |first| data_of(&first.packet).len())
     }
 
     pub(crate) fn poll_datagram(&self) -> PollFlags {

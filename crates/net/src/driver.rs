@@ -7,11 +7,11 @@ use std::net::SocketAddr;
 
 use rustix::event::PollFlags;
 
-use crate::packet::{Frame, Payload, TcpSegment};
+use crate::packet::{NetPacket, PacketBody, TcpSegment};
 use crate::routes::Device;
 use crate::socket::{Socket, SocketId};
 use crate::stack::{READABLE, Stack, WRITABLE};
-use crate::tcp::{Connection, TcpContext, TcpState};
+use crate::tcp::{TcpConnection, TcpContext, TcpState};
 use crate::time::Nanoseconds;
 use crate::wire::{decode, encode};
 
@@ -23,7 +23,7 @@ struct Progress {
 }
 
 impl Progress {
-    fn of(connection: &Connection) -> Self {
+    fn of(connection: &TcpConnection) -> Self {
         Self { state: connection.state, received: connection.receiver.next() }
     }
 }
@@ -35,7 +35,7 @@ impl Stack {
         while let Some(&(_, id)) =
             self.timers.iter().filter_map(|timers| timers.first()).min().filter(|(at, _)| *at <= now)
         {
-            self.drive(id, Connection::on_timer);
+            self.drive(id, TcpConnection::on_timer);
             self.settle();
         }
     }
@@ -47,13 +47,13 @@ impl Stack {
     }
 
     /// Takes a packet from another node.
-    pub fn receive_packet(&mut self, packet: &[u8]) {
-        let is_for_node = |frame: &Frame| {
-            let to = frame.destination.ip();
-            self.routes.is_local(to) || self.routes.is_group(to) && matches!(frame.payload, Payload::Udp(_))
+    pub fn receive_packet(&mut self, bytes: &[u8]) {
+        let is_for_node = |packet: &NetPacket| {
+            let to = packet.destination.ip();
+            self.routes.is_local(to) || self.routes.is_group(to) && matches!(packet.payload, PacketBody::Udp(_))
         };
-        if let Some(frame) = decode(packet).filter(is_for_node) {
-            self.deliver(frame);
+        if let Some(packet) = decode(bytes).filter(is_for_node) {
+            self.deliver(packet);
             self.settle();
         }
     }
@@ -61,44 +61,44 @@ impl Stack {
     /// Returns the packets for other nodes.
     pub fn take_packets(&mut self) -> Vec<Vec<u8>> {
         for id in std::mem::take(&mut self.unflushed) {
-            self.drive(id, Connection::flush);
+            self.drive(id, TcpConnection::flush);
         }
         self.unflushed.clear();
         std::mem::take(&mut self.outbox)
     }
 
-    pub(crate) fn transmit(&mut self, frame: Frame) {
-        match self.routes.is_local(frame.destination.ip()) {
-            true => self.loopback.push_back(frame),
-            false => self.outbox.push(encode(&frame)),
+    pub(crate) fn transmit(&mut self, packet: NetPacket) {
+        match self.routes.is_local(packet.destination.ip()) {
+            true => self.loopback.push_back(packet),
+            false => self.outbox.push(encode(&packet)),
         }
     }
 
     /// Delivers the packets that the node has sent to itself.
     pub(crate) fn settle(&mut self) {
-        while let Some(frame) = self.loopback.pop_front() {
-            self.deliver(frame);
+        while let Some(packet) = self.loopback.pop_front() {
+            self.deliver(packet);
         }
     }
 
-    fn deliver(&mut self, frame: Frame) {
-        match &frame.payload {
-            Payload::Tcp(segment) => self.on_segment(&frame, segment),
-            Payload::Udp(_) => {
-                let device = Device::of(frame.destination.ip());
-                self.on_datagram(&frame, device);
+    fn deliver(&mut self, packet: NetPacket) {
+        match &packet.payload {
+            PacketBody::Tcp(segment) => self.on_segment(&packet, segment),
+            PacketBody::Udp(_) => {
+                let device = Device::of(packet.destination.ip());
+                self.on_datagram(&packet, device);
             }
-            Payload::PortUnreachable(_) => self.on_port_unreachable(frame),
+            PacketBody::PortUnreachable(_) => self.on_port_unreachable(packet),
         }
     }
 
-    fn on_segment(&mut self, frame: &Frame, segment: &TcpSegment) {
-        let Some(&id) = self.connections.get(&[frame.destination, frame.source]) else {
-            return self.on_segment_without_connection(frame, segment);
+    fn on_segment(&mut self, packet: &NetPacket, segment: &TcpSegment) {
+        let Some(&id) = self.connections.get(&[packet.destination, packet.source]) else {
+            return self.on_segment_without_connection(packet, segment);
         };
-        if self.gives_way_to(id, frame, segment) {
+        if self.gives_way_to(id, packet, segment) {
             self.discard_connection(id);
-            self.on_segment_without_connection(frame, segment);
+            self.on_segment_without_connection(packet, segment);
         } else if !self.postpones_handshake(id, segment) {
             self.drive(id, |connection, context| connection.on_segment(segment, context));
         }
@@ -113,7 +113,7 @@ impl Stack {
     pub(crate) fn drive<T>(
         &mut self,
         id: SocketId,
-        act: impl FnOnce(&mut Connection, TcpContext<'_>) -> T,
+        act: impl FnOnce(&mut TcpConnection, TcpContext<'_>) -> T,
     ) -> Option<T> {
         let socket = self.sockets.by_id.get_mut(&id)?;
         let Socket { connection: Some(connection), options, is_read_shut, is_orphan, .. } = socket else { return None };
@@ -136,7 +136,7 @@ impl Stack {
     fn transmit_segments(&mut self, id: SocketId, [source, destination]: [SocketAddr; 2], segments: Vec<TcpSegment>) {
         for segment in segments {
             let marks = self.sockets[id].options.marks_for(destination.ip());
-            self.transmit(Frame { source, destination, marks, payload: Payload::Tcp(segment) });
+            self.transmit(NetPacket { source, destination, marks, payload: PacketBody::Tcp(segment) });
         }
     }
 

@@ -6,9 +6,9 @@ use rustix::event::PollFlags;
 use rustix::io::Errno;
 
 use crate::options::DEFER_ACCEPT_SECONDS;
-use crate::packet::{ACK, Frame, Payload, RST, SYN, TcpSegment};
+use crate::packet::{ACK, NetPacket, PacketBody, RST, SYN, TcpSegment};
 use crate::sockaddr::sockaddr_of;
-use crate::socket::{Listener, Reported, Socket, SocketId, Transport};
+use crate::socket::{Listener, Reported, Socket, SocketId, SocketProtocol};
 use crate::stack::{READABLE, Stack};
 use crate::tcp::TcpState;
 use crate::time::SECOND;
@@ -31,7 +31,7 @@ impl Stack {
     pub fn listen(&mut self, id: SocketId, backlog: i32) -> Result<(), Errno> {
         let (socket, backlog) = (&mut self.sockets[id], backlog.cast_unsigned().min(MAX_BACKLOG) as usize);
         match (socket.transport, socket.reported, &mut socket.listener) {
-            (Transport::Udp, ..) => return Err(Errno::OPNOTSUPP),
+            (SocketProtocol::Udp, ..) => return Err(Errno::OPNOTSUPP),
             (_, Reported::Unconnected, Some(listener)) => listener.backlog = backlog,
             (_, Reported::Unconnected, None) => {
                 socket.listener = Some(Listener { backlog, ..Listener::default() });
@@ -51,7 +51,7 @@ impl Stack {
     /// As on Linux.
     pub fn check_accept(&self, id: SocketId) -> Result<(), Errno> {
         match &self.sockets[id] {
-            Socket { transport: Transport::Udp, .. } => Err(Errno::OPNOTSUPP),
+            Socket { transport: SocketProtocol::Udp, .. } => Err(Errno::OPNOTSUPP),
             Socket { listener: None, .. } => Err(Errno::INVAL),
             Socket { listener: Some(listener), .. } => listener.queue.front().map(drop).ok_or(Errno::AGAIN),
         }
@@ -71,7 +71,7 @@ impl Stack {
 
     /// Returns the addresses of all listeners, if they have changed since the last call.
     pub fn take_changed_listeners(&mut self) -> Option<Vec<SocketAddr>> {
-        let listeners = self.receivers.range(..(Transport::Udp, 0)).flat_map(|(_, ids)| ids);
+        let listeners = self.receivers.range(..(SocketProtocol::Udp, 0)).flat_map(|(_, ids)| ids);
         std::mem::take(&mut self.have_listeners_changed).then(|| listeners.map(|id| self.sockets[*id].local).collect())
     }
 
@@ -87,32 +87,34 @@ impl Stack {
         }
     }
 
-    pub(crate) fn on_segment_without_connection(&mut self, frame: &Frame, segment: &TcpSegment) {
-        match self.receiver_of(Transport::Tcp, frame).filter(|_| is_opening(segment)) {
-            Some(id) => self.on_syn(id, frame, segment),
-            None => segment.rejection().into_iter().for_each(|reset| self.transmit(frame.reply(Payload::Tcp(reset)))),
+    pub(crate) fn on_segment_without_connection(&mut self, packet: &NetPacket, segment: &TcpSegment) {
+        match self.receiver_of(SocketProtocol::Tcp, packet).filter(|_| is_opening(segment)) {
+            Some(id) => self.on_syn(id, packet, segment),
+            None => {
+                segment.rejection().into_iter().for_each(|reset| self.transmit(packet.reply(PacketBody::Tcp(reset))))
+            }
         }
     }
 
-    fn on_syn(&mut self, id: SocketId, frame: &Frame, syn: &TcpSegment) {
+    fn on_syn(&mut self, id: SocketId, packet: &NetPacket, syn: &TcpSegment) {
         // The peer retransmits a SYN that is dropped.
         let has_room = |listener: &Listener| !listener.is_full() && listener.half_open.len() < MAX_BACKLOG as usize;
         if !self.sockets[id].listener.as_ref().is_some_and(has_room) {
             return;
         }
-        let mut connection = self.new_connection(id, frame.source.ip());
+        let mut connection = self.new_connection(id, packet.source.ip());
         connection.enter(TcpState::SynReceived, self.now);
         let child =
-            Socket { parent: Some(id), ..self.sockets[id].offspring([frame.destination, frame.source], connection) };
+            Socket { parent: Some(id), ..self.sockets[id].offspring([packet.destination, packet.source], connection) };
         let child = self.add_connection(child);
         self.sockets[id].listener.iter_mut().for_each(|listener| listener.half_open.extend([child]));
         self.drive(child, |connection, context| connection.on_syn(syn, context));
     }
 
     /// Returns whether a segment opens a new connection in place of one in `TIME_WAIT`.
-    pub(crate) fn gives_way_to(&self, id: SocketId, frame: &Frame, segment: &TcpSegment) -> bool {
+    pub(crate) fn gives_way_to(&self, id: SocketId, packet: &NetPacket, segment: &TcpSegment) -> bool {
         let is_over = self.sockets[id].state() == TcpState::TimeWait;
-        is_opening(segment) && is_over && self.receiver_of(Transport::Tcp, frame).is_some()
+        is_opening(segment) && is_over && self.receiver_of(SocketProtocol::Tcp, packet).is_some()
     }
 
     /// Returns whether a segment has to be dropped, because the listener cannot take its connection yet.
@@ -131,7 +133,9 @@ impl Stack {
         let Some(parent) = self.sockets[child].parent else {
             // Both ends have called `connect`. Linux now applies an earlier `shutdown`.
             let is_shut = self.sockets[child].is_write_shut && self.sockets[child].state().is_open();
-            return is_shut.then(|| self.drive(child, |connection, context| connection.finish(context.now))).map_or((), drop);
+            return is_shut
+                .then(|| self.drive(child, |connection, context| connection.finish(context.now)))
+                .map_or((), drop);
         };
         let has_failed = self.sockets[child].state() == TcpState::Closed;
         self.sockets[child].is_orphan = has_failed;

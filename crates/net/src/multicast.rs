@@ -7,10 +7,10 @@ use nix::libc::{self, SOL_IP, SOL_IPV6};
 use rustix::io::Errno;
 
 use crate::options::{OptionValue, V4_MULTICAST_ALL, V6_MULTICAST_ALL};
-use crate::packet::Frame;
+use crate::packet::NetPacket;
 use crate::routes::Device;
 use crate::sockaddr::{Family, field};
-use crate::socket::{Membership, SocketId, Transport};
+use crate::socket::{Membership, SocketId, SocketProtocol};
 use crate::stack::Stack;
 
 /// The groups of which every node is a member.
@@ -53,9 +53,9 @@ impl Stack {
             _ => return None,
         };
         Some(match self.sockets[id].transport {
-            Transport::Tcp => Err(Errno::PROTO),
-            Transport::Udp if joins => membership.and_then(|membership| self.join(id, membership)),
-            Transport::Udp => membership.and_then(|membership| self.leave(id, membership)),
+            SocketProtocol::Tcp => Err(Errno::PROTO),
+            SocketProtocol::Udp if joins => membership.and_then(|membership| self.join(id, membership)),
+            SocketProtocol::Udp => membership.and_then(|membership| self.leave(id, membership)),
         })
     }
 
@@ -79,11 +79,11 @@ impl Stack {
 
     fn set_multicast_device(&mut self, id: SocketId, family: Family, value: OptionValue<'_>) -> Result<(), Errno> {
         let device = match (self.sockets[id].transport, family) {
-            (Transport::Tcp, Family::V4) => Err(Errno::INVAL),
-            (Transport::Tcp, Family::V6) => Err(Errno::NOPROTOOPT),
-            (Transport::Udp, Family::V6) => Device::with_index(value.integer()?),
+            (SocketProtocol::Tcp, Family::V4) => Err(Errno::INVAL),
+            (SocketProtocol::Tcp, Family::V6) => Err(Errno::NOPROTOOPT),
+            (SocketProtocol::Udp, Family::V6) => Device::with_index(value.integer()?),
             // `in_addr`, `ip_mreq` or `ip_mreqn`.
-            (Transport::Udp, Family::V4) => {
+            (SocketProtocol::Udp, Family::V4) => {
                 let bytes = value.take(value.length.clamp(4, 12) / 4 * 4)?;
                 self.v4_device(if bytes.len() > 4 { &bytes[4..] } else { bytes }).map_err(|_| Errno::ADDRNOTAVAIL)
             }
@@ -115,8 +115,8 @@ impl Stack {
         Ok(Membership { source: Some(field::<4>(bytes, 8).into()), ..any_source })
     }
 
-    pub(crate) fn group_recipients(&self, frame: &Frame, device: Device) -> Vec<SocketId> {
-        let (group, source) = (frame.destination.ip(), frame.source.ip());
+    pub(crate) fn group_recipients(&self, packet: &NetPacket, device: Device) -> Vec<SocketId> {
+        let (group, source) = (packet.destination.ip(), packet.source.ip());
         let memberships = |id: &SocketId| {
             self.sockets[*id].memberships.iter().filter(move |it| (it.group, it.device) == (group, device))
         };
@@ -125,7 +125,7 @@ impl Stack {
             let sockets = self.sockets.by_id.keys();
             ALL_NODES.contains(&group) || sockets.flat_map(memberships).any(admits)
         };
-        let mut recipients = self.candidates(Transport::Udp, frame, device);
+        let mut recipients = self.candidates(SocketProtocol::Udp, packet, device);
         // By default a socket also gets the groups that other sockets have joined.
         recipients.retain(|id| match memberships(id).next() {
             _ if !group.is_multicast() => true,

@@ -164,7 +164,7 @@ pub struct OptionValue<'a> {
 
 /// The options of a socket. An accepted socket gets a copy of its listener's.
 #[derive(Clone, Debug, Default)]
-pub struct Options {
+pub struct SocketOptions {
     integers: BTreeMap<(i32, i32), i32>,
     pub is_lingering: bool,
     pub linger_seconds: i32,
@@ -208,7 +208,7 @@ impl<'a> OptionValue<'a> {
     }
 }
 
-impl Options {
+impl SocketOptions {
     pub fn get(&self, option: IntegerOption) -> i32 {
         self.integers.get(&(option.level, option.name)).copied().unwrap_or(option.default)
     }

@@ -16,11 +16,11 @@ pub const WINDOW_SHIFT: u8 = 4;
 
 /// An IP packet. Both addresses have the same family, and neither is IPv4-mapped.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Frame {
+pub struct NetPacket {
     pub source: SocketAddr,
     pub destination: SocketAddr,
     pub marks: Marks,
-    pub payload: Payload,
+    pub payload: PacketBody,
 }
 
 /// The fields of an IP header that a program can choose.
@@ -31,7 +31,7 @@ pub struct Marks {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Payload {
+pub enum PacketBody {
     Tcp(TcpSegment),
     Udp(Vec<u8>),
     /// The ICMP reply to a datagram for a closed port, with the start of its data. It has the ports
@@ -62,9 +62,9 @@ impl Default for Marks {
     }
 }
 
-impl Frame {
+impl NetPacket {
     /// Returns a packet in the opposite direction.
-    pub fn reply(&self, payload: Payload) -> Self {
+    pub fn reply(&self, payload: PacketBody) -> Self {
         Self { source: self.destination, destination: self.source, marks: Marks::default(), payload }
     }
 }

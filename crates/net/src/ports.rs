@@ -8,10 +8,10 @@ use nix::libc;
 use rustix::io::Errno;
 
 use crate::options::{BIND_WITHOUT_PORT, REUSE_ADDRESS, REUSE_PORT, V4_FREE_BIND, V6_FREE_BIND, V6_ONLY};
-use crate::packet::Frame;
+use crate::packet::NetPacket;
 use crate::routes::Device;
 use crate::sockaddr::{Family, family_number};
-use crate::socket::{Socket, SocketId, Transport};
+use crate::socket::{Socket, SocketId, SocketProtocol};
 use crate::stack::Stack;
 use crate::tcp::TcpState;
 use crate::time::SECOND;
@@ -20,9 +20,9 @@ use crate::time::SECOND;
 const FIRST_PORT: u64 = 32_768;
 const PORTS: u64 = 28_000;
 
-type PortIndex = BTreeMap<(Transport, u16), BTreeSet<SocketId>>;
+type PortIndex = BTreeMap<(SocketProtocol, u16), BTreeSet<SocketId>>;
 
-fn remove_from(index: &mut PortIndex, key: (Transport, u16), id: SocketId) {
+fn remove_from(index: &mut PortIndex, key: (SocketProtocol, u16), id: SocketId) {
     if index.get_mut(&key).is_some_and(|sockets| sockets.remove(&id) && sockets.is_empty()) {
         index.remove(&key);
     }
@@ -74,7 +74,7 @@ impl Stack {
             Family::V4 if !exists => Err(Errno::ADDRNOTAVAIL),
             _ if socket.holds_port || socket.state() != TcpState::Closed => Err(Errno::INVAL),
             _ if ip.is_ipv4() && socket.is_v6_only() => Err(Errno::INVAL),
-            _ if ip.is_ipv6() && ip.is_multicast() && socket.transport == Transport::Tcp => Err(Errno::INVAL),
+            _ if ip.is_ipv6() && ip.is_multicast() && socket.transport == SocketProtocol::Tcp => Err(Errno::INVAL),
             _ if !exists => Err(Errno::ADDRNOTAVAIL),
             _ => Ok(address),
         }
@@ -99,7 +99,7 @@ impl Stack {
         self.claim_port(id)
     }
 
-    fn holders(&self, transport: Transport, port: u16) -> impl Iterator<Item = (SocketId, &Socket)> {
+    fn holders(&self, transport: SocketProtocol, port: u16) -> impl Iterator<Item = (SocketId, &Socket)> {
         self.ports.get(&(transport, port)).into_iter().flatten().map(|id| (*id, &self.sockets[*id]))
     }
 
@@ -135,7 +135,7 @@ impl Stack {
                 .then_some(socket.local.port());
         }
         self.ephemeral_port(|stack, port| {
-            let are_connections = stack.holders(Transport::Tcp, port).all(|(_, other)| other.peer.is_some());
+            let are_connections = stack.holders(SocketProtocol::Tcp, port).all(|(_, other)| other.peer.is_some());
             are_connections && is_unique(stack, port) && SocketAddr::new(from, port) != to
         })
     }
@@ -146,7 +146,7 @@ impl Stack {
         self.bindings += 1;
         (socket.holds_port, socket.binding) = (true, self.bindings);
         self.ports.entry((socket.transport, port)).or_default().insert(id);
-        if socket.transport == Transport::Udp || socket.listener.is_some() {
+        if socket.transport == SocketProtocol::Udp || socket.listener.is_some() {
             self.receivers.entry((socket.transport, port)).or_default().insert(id);
         }
     }
@@ -159,25 +159,31 @@ impl Stack {
         if !socket.holds_port {
             remove_from(&mut self.ports, key, id);
         }
-        if !socket.holds_port || socket.transport == Transport::Tcp {
+        if !socket.holds_port || socket.transport == SocketProtocol::Tcp {
             remove_from(&mut self.receivers, key, id);
         }
     }
 
     /// Returns the listeners or UDP sockets that a packet fits.
-    pub(crate) fn candidates(&self, transport: Transport, frame: &Frame, device: Device) -> Vec<SocketId> {
+    pub(crate) fn candidates(&self, transport: SocketProtocol, packet: &NetPacket, device: Device) -> Vec<SocketId> {
         let fits = |id: &SocketId| {
             let socket = &self.sockets[*id];
             let is_peer =
-                |peer: SocketAddr| peer.ip() == frame.source.ip() && [0, frame.source.port()].contains(&peer.port());
-            socket.receives_at(frame.destination.ip(), device) && socket.peer.is_none_or(is_peer)
+                |peer: SocketAddr| peer.ip() == packet.source.ip() && [0, packet.source.port()].contains(&peer.port());
+            socket.receives_at(packet.destination.ip(), device) && socket.peer.is_none_or(is_peer)
         };
-        self.receivers.get(&(transport, frame.destination.port())).into_iter().flatten().copied().filter(fits).collect()
+        self.receivers
+            .get(&(transport, packet.destination.port()))
+            .into_iter()
+            .flatten()
+            .copied()
+            .filter(fits)
+            .collect()
     }
 
     /// Returns the socket that fits a packet most closely. Among those with `SO_REUSEPORT`, its source decides.
-    pub(crate) fn receiver_of(&self, transport: Transport, frame: &Frame) -> Option<SocketId> {
-        let mut candidates = self.candidates(transport, frame, Device::of(frame.destination.ip()));
+    pub(crate) fn receiver_of(&self, transport: SocketProtocol, packet: &NetPacket) -> Option<SocketId> {
+        let mut candidates = self.candidates(transport, packet, Device::of(packet.destination.ip()));
         let score = |id: &SocketId| {
             let Socket { local, peer, options, family, .. } = &self.sockets[*id];
             (!local.ip().is_unspecified(), peer.is_some(), options.device.is_some(), *family == Family::V4)
@@ -190,7 +196,7 @@ impl Stack {
         if candidates.last() != Some(&newest) {
             return Some(newest);
         }
-        let draw = self.seed.named(&frame.source.to_string());
+        let draw = self.seed.named(&packet.source.to_string());
         Some(candidates[draw.below(candidates.len() as u64) as usize])
     }
 }

@@ -6,11 +6,11 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use rustix::io::Errno;
 
-use crate::options::{Options, V6_ONLY};
-use crate::packet::Frame;
+use crate::options::{SocketOptions, V6_ONLY};
+use crate::packet::NetPacket;
 use crate::routes::Device;
 use crate::sockaddr::Family;
-use crate::tcp::{Connection, TcpState};
+use crate::tcp::{TcpConnection, TcpState};
 use crate::time::Nanoseconds;
 
 /// Identifies a socket of a node. No id is used twice.
@@ -19,7 +19,7 @@ pub struct SocketId(pub u64);
 
 /// The protocol of a socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Transport {
+pub enum SocketProtocol {
     /// `SOCK_STREAM`.
     Tcp,
     /// `SOCK_DGRAM`.
@@ -39,9 +39,9 @@ pub enum Reported {
 /// A TCP socket has a `listener`, a `connection` or neither. Only a UDP socket uses `inbox`.
 #[derive(Debug)]
 pub struct Socket {
-    pub transport: Transport,
+    pub transport: SocketProtocol,
     pub family: Family,
-    pub options: Options,
+    pub options: SocketOptions,
     pub local: SocketAddr,
     pub peer: Option<SocketAddr>,
     /// Whether it is in the table of ports. `local` may still show a port that it has released.
@@ -61,15 +61,15 @@ pub struct Socket {
     pub is_orphan: bool,
     pub reported: Reported,
     pub listener: Option<Listener>,
-    pub connection: Option<Box<Connection>>,
+    pub connection: Option<Box<TcpConnection>>,
     /// The listener from which it has not been accepted yet.
     pub parent: Option<SocketId>,
     /// Its entries in the stack's indexes of deadlines and of expiries.
     pub scheduled: [Option<Nanoseconds>; 2],
-    pub inbox: Inbox,
+    pub inbox: DatagramQueues,
     pub memberships: Vec<Membership>,
     /// The datagram that `MSG_MORE` or `UDP_CORK` is assembling.
-    pub corked: Option<(Frame, Device)>,
+    pub corked: Option<(NetPacket, Device)>,
 }
 
 #[derive(Debug, Default)]
@@ -82,25 +82,25 @@ pub struct Listener {
 
 /// What a UDP socket has received.
 #[derive(Debug, Default)]
-pub struct Inbox {
-    pub datagrams: VecDeque<Arrival>,
+pub struct DatagramQueues {
+    pub datagrams: VecDeque<Delivery>,
     /// The errors for `MSG_ERRQUEUE`.
-    pub errors: VecDeque<Arrival>,
+    pub errors: VecDeque<Delivery>,
     /// What both queues count against `SO_RCVBUF`.
     pub bytes: usize,
     pub drops: u32,
 }
 
 #[derive(Clone, Debug)]
-pub struct Arrival {
-    pub frame: Frame,
+pub struct Delivery {
+    pub packet: NetPacket,
     pub device: Device,
     pub date: Nanoseconds,
     /// How many datagrams the socket had dropped before this one.
     pub drops: u32,
     /// Whether the socket wanted to know the interface when the packet arrived. Linux finds that out only then.
     pub has_info: bool,
-    /// For the error of a write that was too long: the MTU. `frame` is then empty, and comes from the recipient.
+    /// For the error of a write that was too long: the MTU. `packet` is then empty, and comes from the recipient.
     pub exceeded_mtu: Option<u32>,
 }
 
@@ -113,11 +113,11 @@ pub struct Membership {
 }
 
 impl Socket {
-    pub fn new(transport: Transport, family: Family) -> Self {
+    pub fn new(transport: SocketProtocol, family: Family) -> Self {
         Self {
             transport,
             family,
-            options: Options::default(),
+            options: SocketOptions::default(),
             local: SocketAddr::new(family.wildcard(), 0),
             peer: None,
             holds_port: false,
@@ -134,14 +134,14 @@ impl Socket {
             connection: None,
             parent: None,
             scheduled: [None; 2],
-            inbox: Inbox::default(),
+            inbox: DatagramQueues::default(),
             memberships: Vec::new(),
             corked: None,
         }
     }
 
     /// Returns a socket with the same options, for a connection between two addresses.
-    pub fn offspring(&self, [local, peer]: [SocketAddr; 2], connection: Connection) -> Self {
+    pub fn offspring(&self, [local, peer]: [SocketAddr; 2], connection: TcpConnection) -> Self {
         Self {
             options: self.options.clone(),
             local,
@@ -149,7 +149,7 @@ impl Socket {
             is_address_fixed: self.is_address_fixed,
             reported: Reported::Connected,
             connection: Some(Box::new(connection)),
-            ..Self::new(Transport::Tcp, self.family)
+            ..Self::new(SocketProtocol::Tcp, self.family)
         }
     }
 

@@ -7,9 +7,9 @@ use rustix::io::Errno;
 use crate::options::{self as option, CORE_BUFFER_BYTES, Direction, IntegerOption, OptionValue};
 use crate::routes::Device;
 use crate::sockaddr::{Family, field};
-use crate::socket::{Socket, SocketId, Transport};
+use crate::socket::{Socket, SocketId, SocketProtocol};
 use crate::stack::{READABLE, Stack};
-use crate::tcp::{Connection, TcpState};
+use crate::tcp::{TcpConnection, TcpState};
 use crate::time::{MICROSECOND, MILLISECOND, Nanoseconds, SECOND};
 use crate::wire::octets_of;
 
@@ -99,8 +99,8 @@ impl Socket {
         match level {
             SOL_SOCKET | SOL_IP => true,
             SOL_IPV6 => self.family == Family::V6,
-            SOL_TCP => self.transport == Transport::Tcp,
-            SOL_UDP => self.transport == Transport::Udp,
+            SOL_TCP => self.transport == SocketProtocol::Tcp,
+            SOL_UDP => self.transport == SocketProtocol::Udp,
             _ => false,
         }
     }
@@ -134,7 +134,7 @@ impl Socket {
     }
 
     fn set_integer(&mut self, (level, name): (i32, i32), value: OptionValue<'_>) -> Result<(), Errno> {
-        let (found, is_stream) = (IntegerOption::find(level, name), self.transport == Transport::Tcp);
+        let (found, is_stream) = (IntegerOption::find(level, name), self.transport == SocketProtocol::Tcp);
         // IPv4 also takes a single byte, and most of its options take nothing for 0.
         let number = match (level, value.length) {
             (SOL_IP | SOL_IPV6, _) if found.is_none() => return Err(Errno::NOPROTOOPT),
@@ -168,7 +168,7 @@ impl Socket {
     }
 
     fn get_option(&self, key: (i32, i32)) -> Result<Vec<u8>, Errno> {
-        let (options, is_stream) = (&self.options, self.transport == Transport::Tcp);
+        let (options, is_stream) = (&self.options, self.transport == SocketProtocol::Tcp);
         let buffer = |option, of_stream: u64| {
             options.positive(option).unwrap_or(if is_stream { of_stream } else { CORE_BUFFER_BYTES as u64 })
         };
@@ -181,10 +181,10 @@ impl Socket {
             (SOL_SOCKET, libc::SO_DEBUG | libc::SO_MARK) | (SOL_TCP, libc::TCP_FASTOPEN_CONNECT) => integer(0),
             (SOL_SOCKET, libc::SO_PEERCRED) => [0, -1, -1].map(integer).concat(),
             (SOL_SOCKET, libc::SO_SNDBUF) => {
-                integer(buffer(option::SEND_BUFFER, Connection::send_capacity(self.connection.as_deref(), options)))
+                integer(buffer(option::SEND_BUFFER, TcpConnection::send_capacity(self.connection.as_deref(), options)))
             }
             (SOL_SOCKET, libc::SO_RCVBUF) => {
-                integer(buffer(option::RECEIVE_BUFFER, Connection::receive_capacity(options)))
+                integer(buffer(option::RECEIVE_BUFFER, TcpConnection::receive_capacity(options)))
             }
             (SOL_SOCKET, libc::SO_LINGER) => [integer(options.is_lingering), integer(options.linger_seconds)].concat(),
             (SOL_SOCKET, libc::SO_RCVTIMEO | libc::SO_SNDTIMEO) => {
@@ -223,7 +223,7 @@ impl Socket {
             put(24, 4, listener.queue.len() as u64);
             put(28, 4, listener.backlog as u64);
         }
-        if let Some(Connection { sender, receiver, probes, acks, last_heard_at, since, .. }) =
+        if let Some(TcpConnection { sender, receiver, probes, acks, last_heard_at, since, .. }) =
             self.connection.as_deref()
         {
             let (recovery, round_trip) = (&sender.recovery, sender.recovery.round_trip);

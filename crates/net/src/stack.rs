@@ -7,9 +7,9 @@ use std::ops::{Index, IndexMut};
 use rustix::event::PollFlags;
 use splitbrain_core::base::Draw;
 
-use crate::packet::Frame;
+use crate::packet::NetPacket;
 use crate::routes::Routes;
-use crate::socket::{Socket, SocketId, Transport};
+use crate::socket::{Socket, SocketId, SocketProtocol};
 use crate::time::Nanoseconds;
 
 /// The events of a wakeup for new data, and for new room.
@@ -29,8 +29,8 @@ pub struct Stack {
     /// `CLOCK_REALTIME`, for the timestamps of datagrams.
     pub(crate) date: Nanoseconds,
     pub(crate) sockets: Sockets,
-    pub(crate) ports: BTreeMap<(Transport, u16), BTreeSet<SocketId>>,
-    pub(crate) receivers: BTreeMap<(Transport, u16), BTreeSet<SocketId>>,
+    pub(crate) ports: BTreeMap<(SocketProtocol, u16), BTreeSet<SocketId>>,
+    pub(crate) receivers: BTreeMap<(SocketProtocol, u16), BTreeSet<SocketId>>,
     /// By local and remote address.
     pub(crate) connections: BTreeMap<[SocketAddr; 2], SocketId>,
     /// Counts the ephemeral ports that were tried, the initial sequence numbers, and the changes of addresses.
@@ -41,7 +41,7 @@ pub struct Stack {
     pub(crate) timers: [BTreeSet<(Nanoseconds, SocketId)>; 2],
     /// The connections to other nodes that may have something to send, in the order of their last changes.
     pub(crate) unflushed: Vec<SocketId>,
-    pub(crate) loopback: VecDeque<Frame>,
+    pub(crate) loopback: VecDeque<NetPacket>,
     pub(crate) outbox: Vec<Vec<u8>>,
     pub(crate) wakeups: Vec<Wakeup>,
     pub(crate) have_listeners_changed: bool,

@@ -11,7 +11,7 @@ use crate::message::{ReadRequest, ReadResult, WriteRequest};
 use crate::options::{FIN_TIMEOUT_SECONDS, LOW_WATER, MAX_SEGMENT, URGENT_INLINE};
 use crate::socket::{Reported, Socket, SocketId};
 use crate::stack::{READABLE, Stack, WRITABLE};
-use crate::tcp::{Connection, TcpState, UrgentByte};
+use crate::tcp::{TcpConnection, TcpState, UrgentByte};
 
 /// The headers of IPv4 and TCP, and of IPv6 and TCP.
 const HEADER_BYTES: [u32; 2] = [40, 60];
@@ -60,7 +60,7 @@ impl Stack {
         (socket.reported, socket.error) = (Reported::Connecting, None);
         self.hold_port(id, from.port());
         self.connections.insert([from, to], id);
-        self.drive(id, Connection::open);
+        self.drive(id, TcpConnection::open);
         Ok(())
     }
 
@@ -82,11 +82,11 @@ impl Stack {
         self.routes.route(from, device, to)
     }
 
-    pub(crate) fn new_connection(&mut self, id: SocketId, peer: IpAddr) -> Connection {
+    pub(crate) fn new_connection(&mut self, id: SocketId, peer: IpAddr) -> TcpConnection {
         self.handshakes += 1;
         let mss = self.routes.mtu_to(peer).min(u16::MAX.into()) - HEADER_BYTES[usize::from(peer.is_ipv6())];
         let mss = self.sockets[id].options.positive(MAX_SEGMENT).unwrap_or(u64::MAX).min(mss.into());
-        Connection::new(
+        TcpConnection::new(
             self.seed.numbered(self.handshakes).below(1 << 32) as u32,
             mss as u16,
             self.routes.is_local(peer),
@@ -290,7 +290,7 @@ impl Socket {
     /// Returns whether the data reaches `SO_RCVLOWAT`, or fills so much of the buffer that no more will come.
     pub(crate) fn has_enough_to_read(&self) -> bool {
         let skipped = u64::from(self.distance_to_mark() == Some(0) && !self.options.is_on(URGENT_INLINE));
-        let target = (self.options.get(LOW_WATER) as u64).min(Connection::receive_capacity(&self.options) / 2);
+        let target = (self.options.get(LOW_WATER) as u64).min(TcpConnection::receive_capacity(&self.options) / 2);
         self.unread() >= target + skipped
     }
 

@@ -11,7 +11,7 @@ use rustix::io::Errno;
 use splitbrain_core::base::Draw;
 
 use crate::time::{MILLISECOND, Nanoseconds, SECOND};
-use crate::{Family, OptionValue, ReadRequest, SocketId, Stack, Transport, WriteRequest, sockaddr_of};
+use crate::{Family, OptionValue, ReadRequest, SocketId, SocketProtocol, Stack, WriteRequest, sockaddr_of};
 
 const CLIENT: usize = 0;
 const SERVER: usize = 1;
@@ -85,13 +85,13 @@ impl World {
     }
 
     fn listen(&mut self, backlog: i32) -> Result<SocketId, Errno> {
-        let listener = self.stacks[SERVER].open(Transport::Tcp, Family::V4);
+        let listener = self.stacks[SERVER].open(SocketProtocol::Tcp, Family::V4);
         self.stacks[SERVER].bind(listener, &name_of(SERVER, 80))?;
         self.stacks[SERVER].listen(listener, backlog).map(|()| listener)
     }
 
     fn dial(&mut self) -> SocketId {
-        let client = self.stacks[CLIENT].open(Transport::Tcp, Family::V4);
+        let client = self.stacks[CLIENT].open(SocketProtocol::Tcp, Family::V4);
         assert_eq!(self.stacks[CLIENT].connect(client, &name_of(SERVER, 80)), Err(Errno::INPROGRESS));
         client
     }
@@ -291,7 +291,7 @@ fn a_small_write_waits_as_the_options_say() {
 #[test]
 fn a_full_receive_buffer_drops_datagrams() {
     let mut world = World::new(1);
-    let [sender, receiver] = [CLIENT, SERVER].map(|node| world.stacks[node].open(Transport::Udp, Family::V4));
+    let [sender, receiver] = [CLIENT, SERVER].map(|node| world.stacks[node].open(SocketProtocol::Udp, Family::V4));
     world.stacks[SERVER].bind(receiver, &name_of(SERVER, 53)).unwrap();
     world.stacks[CLIENT].connect(sender, &name_of(SERVER, 53)).unwrap();
     (0..1_000).for_each(|_| assert_eq!(world.write(CLIENT, sender, b"x"), Ok(1)));

@@ -1,10 +1,13 @@
 //! Units of time.
 
-/// A time on the node's monotonic clock, or a duration.
+/// A duration, or an instant counted from the start of the run.
 pub type Nanoseconds = u64;
 
+/// In nanoseconds.
 pub const MICROSECOND: Nanoseconds = 1_000;
+/// In nanoseconds.
 pub const MILLISECOND: Nanoseconds = 1_000 * MICROSECOND;
+/// In nanoseconds.
 pub const SECOND: Nanoseconds = 1_000 * MILLISECOND;
 
 /// Returns the earliest of some deadlines.

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use splitbrain_core::ip::{IpPacket, IpProtocol};
 
-use crate::packet::{Frame, Marks, Payload, RST, SYN, TcpSegment, WINDOW_SHIFT};
+use crate::packet::{Marks, NetPacket, PacketBody, RST, SYN, TcpSegment, WINDOW_SHIFT};
 
 const TCP: u8 = 6;
 const UDP: u8 = 17;
@@ -26,22 +26,22 @@ fn icmp_numbers(address: IpAddr) -> (u8, [u8; 2]) {
     if address.is_ipv4() { (1, [3, 3]) } else { (58, [1, 4]) }
 }
 
-pub fn encode(frame: &Frame) -> Vec<u8> {
-    let ports = [frame.source.port(), frame.destination.port()].map(u16::to_be_bytes);
-    let (protocol, checksum_offset, header, data) = match &frame.payload {
-        Payload::Tcp(segment) => (TCP, 16, tcp_header(ports.as_flattened(), segment), &segment.data),
-        Payload::Udp(data) => {
+pub fn encode(packet: &NetPacket) -> Vec<u8> {
+    let ports = [packet.source.port(), packet.destination.port()].map(u16::to_be_bytes);
+    let (protocol, checksum_offset, header, data) = match &packet.payload {
+        PacketBody::Tcp(segment) => (TCP, 16, tcp_header(ports.as_flattened(), segment), &segment.data),
+        PacketBody::Udp(data) => {
             let length = ((SHORT_HEADER_BYTES + data.len()) as u16).to_be_bytes();
             (UDP, 6, [ports.as_flattened(), &length, &[0; 2]].concat(), data)
         }
-        Payload::PortUnreachable(data) => {
-            let (protocol, [kind, code]) = icmp_numbers(frame.source.ip());
-            (protocol, 2, vec![kind, code, 0, 0, 0, 0, 0, 0], &encode(&frame.reply(Payload::Udp(data.clone()))))
+        PacketBody::PortUnreachable(data) => {
+            let (protocol, [kind, code]) = icmp_numbers(packet.source.ip());
+            (protocol, 2, vec![kind, code, 0, 0, 0, 0, 0, 0], &encode(&packet.reply(PacketBody::Udp(data.clone()))))
         }
     };
     let length = (header.len() + data.len()) as u16;
-    let addresses = [octets_of(frame.source.ip()), octets_of(frame.destination.ip())].concat();
-    let mut bytes = ip_header(&addresses, frame.marks, protocol, length);
+    let addresses = [octets_of(packet.source.ip()), octets_of(packet.destination.ip())].concat();
+    let mut bytes = ip_header(&addresses, packet.marks, protocol, length);
     let start = bytes.len();
     bytes.extend(header);
     bytes.extend(data);
@@ -113,29 +113,29 @@ fn checksum(mut sum: u64) -> [u8; 2] {
 }
 
 /// Returns `None` for a malformed packet, and for one of another protocol.
-pub fn decode(bytes: &[u8]) -> Option<Frame> {
+pub fn decode(bytes: &[u8]) -> Option<NetPacket> {
     let packet = IpPacket::parse(bytes)?;
     let marks = match packet.source {
         IpAddr::V4(_) => Marks { hop_limit: bytes[8], traffic_class: bytes[1] },
         IpAddr::V6(_) => Marks { hop_limit: bytes[7], traffic_class: bytes[0] << 4 | bytes[1] >> 4 },
     };
     let payload = match packet.protocol {
-        IpProtocol::Tcp => Payload::Tcp(decode_tcp(packet.transport)?),
-        IpProtocol::Udp => Payload::Udp(packet.transport.get(SHORT_HEADER_BYTES..)?.to_vec()),
-        IpProtocol::Icmp => return Some(Frame { marks, ..decode_icmp(&packet)? }),
+        IpProtocol::Tcp => PacketBody::Tcp(decode_tcp(packet.transport)?),
+        IpProtocol::Udp => PacketBody::Udp(packet.transport.get(SHORT_HEADER_BYTES..)?.to_vec()),
+        IpProtocol::Icmp => return Some(NetPacket { marks, ..decode_icmp(&packet)? }),
         IpProtocol::Other => return None,
     };
     let (from, to) = packet.ports()?;
     let (source, destination) = (SocketAddr::new(packet.source, from), SocketAddr::new(packet.destination, to));
-    Some(Frame { source, destination, marks, payload })
+    Some(NetPacket { source, destination, marks, payload })
 }
 
-fn decode_icmp(packet: &IpPacket<'_>) -> Option<Frame> {
+fn decode_icmp(packet: &IpPacket<'_>) -> Option<NetPacket> {
     let (header, quote) = packet.transport.split_at_checked(SHORT_HEADER_BYTES)?;
     let is_about_udp = IpPacket::parse(quote)?.protocol == IpProtocol::Udp;
     let original = (is_about_udp && header.starts_with(&icmp_numbers(packet.source).1)).then(|| decode(quote))??;
-    let Payload::Udp(data) = &original.payload else { return None };
-    Some(original.reply(Payload::PortUnreachable(data.clone())))
+    let PacketBody::Udp(data) = &original.payload else { return None };
+    Some(original.reply(PacketBody::PortUnreachable(data.clone())))
 }
 
 fn decode_tcp(bytes: &[u8]) -> Option<TcpSegment> {
@@ -176,21 +176,26 @@ mod tests {
     use super::*;
     use crate::packet::ACK;
 
-    fn frames(data: &[u8]) -> Vec<Frame> {
+    fn packets(data: &[u8]) -> Vec<NetPacket> {
         let segment = TcpSegment { sequence: u32::MAX, stamp: 7, echo: 8, window: 9, ..TcpSegment::default() };
         let payloads = [
-            Payload::Tcp(TcpSegment { flags: SYN, mss: 1_460, ..segment.clone() }),
-            Payload::Tcp(TcpSegment { flags: ACK, sack: vec![[1, 2], [3, 4], [5, 6]], data: data.into(), ..segment }),
-            Payload::Udp(data.into()),
-            Payload::PortUnreachable(data.into()),
+            PacketBody::Tcp(TcpSegment { flags: SYN, mss: 1_460, ..segment.clone() }),
+            PacketBody::Tcp(TcpSegment {
+                flags: ACK,
+                sack: vec![[1, 2], [3, 4], [5, 6]],
+                data: data.into(),
+                ..segment
+            }),
+            PacketBody::Udp(data.into()),
+            PacketBody::PortUnreachable(data.into()),
         ];
         let ends = [["10.0.0.1:80", "10.64.0.1:40000"], ["[fd00::a00:1]:80", "[fd00::a40:1]:40000"]];
-        let frame = |[source, destination]: [SocketAddr; 2], payload: &Payload| {
+        let packet = |[source, destination]: [SocketAddr; 2], payload: &PacketBody| {
             let marks = Marks { hop_limit: 3, traffic_class: 0xb4 };
-            Frame { source, destination, marks, payload: payload.clone() }
+            NetPacket { source, destination, marks, payload: payload.clone() }
         };
         let ends = ends.map(|ends| ends.map(|end| end.parse().unwrap()));
-        ends.iter().flat_map(|ends| payloads.iter().map(|payload| frame(*ends, payload))).collect()
+        ends.iter().flat_map(|ends| payloads.iter().map(|payload| packet(*ends, payload))).collect()
     }
 
     #[test]
@@ -201,15 +206,15 @@ mod tests {
     proptest! {
         #[test]
         fn decoding_undoes_encoding(data in vec(any::<u8>(), 0..40)) {
-            for frame in frames(&data) {
-                prop_assert_eq!(decode(&encode(&frame)), Some(frame));
+            for packet in packets(&data) {
+                prop_assert_eq!(decode(&encode(&packet)), Some(packet));
             }
         }
 
         #[test]
         fn a_damaged_packet_does_not_panic(index in 0..120_usize, byte: u8, length in 0..120_usize) {
-            for frame in frames(b"data") {
-                let mut bytes = encode(&frame);
+            for packet in packets(b"data") {
+                let mut bytes = encode(&packet);
                 bytes.get_mut(index).into_iter().for_each(|old| *old = byte);
                 let _ = (decode(&bytes), decode(&bytes[..length.min(bytes.len())]));
             }

@@ -18,7 +18,7 @@ use crate::syscalls::futex::MATCH_ANY;
 use crate::thread::Thread;
 use crate::timers::Target;
 use crate::tracing::{WaitStatus, wait_for};
-use crate::wait::{Channel, Stop, WaitReason};
+use crate::wait::{Channel, FutexKey, Stop, WaitReason};
 
 impl Supervisor {
     /// Registers the thread or process that `creator` has just created, and gives it a virtual pid.
@@ -81,7 +81,11 @@ impl Supervisor {
         let Thread { pid, clear_child_tid, .. } = self.tasks[tid];
         // The joiner must find the word cleared. The kernel would not do that in time for a leader.
         let is_cleared = clear_child_tid != NULL && self.memory(tid).write(clear_child_tid, &0_u32).is_ok();
-        let key = is_cleared.then(|| self.shared_futex_key(tid, clear_child_tid));
+        // Looking up the mapping is slow, and matters only if a thread waits in shared memory.
+        let key = is_cleared.then(|| match self.tasks.waiters.has_shared_futexes() {
+            true => self.shared_futex_key(tid, clear_child_tid),
+            false => FutexKey::Private(pid, clear_child_tid),
+        });
         self.remove_thread(tid);
         if tid != Tid::leader_of(pid) {
             ptrace::cont(tid.as_pid(), None)?;

@@ -1,13 +1,8 @@
 //! The units and origins of virtual time, and the ids of clocks.
 
 use nix::libc;
+pub use splitbrain_net::{MICROSECOND, MILLISECOND, Nanoseconds, SECOND};
 
-/// A duration, or an instant counted from the start of the run.
-pub type Nanoseconds = u64;
-
-pub const MICROSECOND: Nanoseconds = 1_000;
-pub const MILLISECOND: Nanoseconds = 1_000_000;
-pub const SECOND: Nanoseconds = 1_000_000_000;
 /// The unit of `times` and of `/proc/PID/stat`: `USER_HZ` is 100.
 pub const CLOCK_TICK: Nanoseconds = SECOND / 100;
 

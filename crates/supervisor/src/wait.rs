@@ -157,6 +157,11 @@ impl Waiters {
         self.by_channel.get(channel).into_iter().flat_map(|waiters| waiters.values().copied())
     }
 
+    pub fn has_shared_futexes(&self) -> bool {
+        let first = Channel::Futex(FutexKey::Shared { file_id: String::new(), offset: 0 });
+        matches!(self.by_channel.range(first..).next(), Some((Channel::Futex(_), _)))
+    }
+
     /// Returns the threads that have a deadline, the earliest first.
     pub fn deadlines(&self) -> impl Iterator<Item = (Nanoseconds, Tid)> {
         self.by_deadline.iter().map(|((deadline, _), tid)| (*deadline, *tid))

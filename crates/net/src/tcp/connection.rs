@@ -2,7 +2,7 @@
 
 use rustix::io::Errno;
 
-use crate::options::{Options, RECEIVE_BUFFER, SEND_BUFFER, UNSENT_LOW_WATER, WINDOW_CLAMP};
+use crate::options::{RECEIVE_BUFFER, SEND_BUFFER, SocketOptions, UNSENT_LOW_WATER, WINDOW_CLAMP};
 use crate::packet::TcpSegment;
 use crate::tcp::receiver::Receiver;
 use crate::tcp::sender::Sender;
@@ -44,7 +44,7 @@ pub enum TcpState {
 #[derive(Clone, Copy)]
 pub struct TcpContext<'a> {
     pub now: Nanoseconds,
-    pub options: &'a Options,
+    pub options: &'a SocketOptions,
     pub is_read_shut: bool,
     /// Whether the program has closed the socket.
     pub is_orphan: bool,
@@ -69,7 +69,7 @@ pub struct Probes {
 }
 
 #[derive(Debug)]
-pub struct Connection {
+pub struct TcpConnection {
     pub state: TcpState,
     /// When the state, or the ownership of the socket, last changed.
     pub since: Nanoseconds,
@@ -109,7 +109,7 @@ impl TcpState {
     }
 }
 
-impl Connection {
+impl TcpConnection {
     /// Returns a connection that has not sent or received its SYN yet.
     pub fn new(own_base: u32, own_mss: u16, is_local: bool) -> Self {
         Self {
@@ -167,25 +167,25 @@ impl Connection {
         remains
     }
 
-    pub fn send_capacity(connection: Option<&Self>, options: &Options) -> u64 {
+    pub fn send_capacity(connection: Option<&Self>, options: &SocketOptions) -> u64 {
         let is_local = connection.is_some_and(|connection| connection.is_local);
         options.positive(SEND_BUFFER).unwrap_or(if is_local { LOCAL_SEND_BUFFER_BYTES } else { DEFAULT_BUFFER_BYTES })
     }
 
     /// Linux reserves half of a size that the program has set for its own overhead.
-    pub fn receive_capacity(options: &Options) -> u64 {
+    pub fn receive_capacity(options: &SocketOptions) -> u64 {
         let buffer = options.positive(RECEIVE_BUFFER).map_or(DEFAULT_BUFFER_BYTES, |size| size / 2);
         options.positive(WINDOW_CLAMP).map_or(buffer, |clamp| clamp.min(buffer))
     }
 
     /// Returns how many bytes the program may write now.
-    pub fn send_room(&self, options: &Options) -> u64 {
+    pub fn send_room(&self, options: &SocketOptions) -> u64 {
         let is_backlogged = options.positive(UNSENT_LOW_WATER).is_some_and(|limit| self.sender.unsent() >= limit);
         if is_backlogged { 0 } else { Self::send_capacity(Some(self), options).saturating_sub(self.sender.queued()) }
     }
 
     /// As in Linux, a socket counts as writable when a third of its buffer is free.
-    pub fn is_writable(&self, options: &Options) -> bool {
+    pub fn is_writable(&self, options: &SocketOptions) -> bool {
         self.send_room(options) >= (self.sender.queued() / 2).max(1)
     }
 }

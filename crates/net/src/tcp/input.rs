@@ -4,7 +4,7 @@ use rustix::io::Errno;
 
 use crate::options::URGENT_INLINE;
 use crate::packet::{ACK, FIN, RST, SYN, TcpSegment, URG, WINDOW_SHIFT};
-use crate::tcp::connection::{Connection, Probes, TcpContext, TcpState};
+use crate::tcp::connection::{Probes, TcpConnection, TcpContext, TcpState};
 use crate::tcp::output::{TIMESTAMPS_BYTES, stamp_of};
 use crate::tcp::recovery::Acknowledgement;
 use crate::time::{MICROSECOND, MILLISECOND, Nanoseconds};
@@ -23,7 +23,7 @@ fn offset_of(number: u32, base: u32, near: u64) -> Option<i64> {
     (u64::from(distance.unsigned_abs()) <= MAX_DISTANCE).then(|| near.cast_signed() + i64::from(distance))
 }
 
-impl Connection {
+impl TcpConnection {
     /// Answers the SYN that opens a connection.
     pub fn on_syn(&mut self, syn: &TcpSegment, context: TcpContext<'_>) {
         self.learn_from(syn);

@@ -10,5 +10,5 @@ mod round_trip;
 mod sender;
 mod timers;
 
-pub use connection::{Connection, TcpContext, TcpState};
+pub use connection::{TcpConnection, TcpContext, TcpState};
 pub use receiver::UrgentByte;

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use crate::options::{CORK, NO_DELAY};
 use crate::packet::{ACK, FIN, PSH, RST, SYN, TcpSegment, URG, WINDOW_SHIFT};
-use crate::tcp::connection::{Connection, Probes, TcpContext, TcpState};
+use crate::tcp::connection::{Probes, TcpConnection, TcpContext, TcpState};
 use crate::tcp::sender::Batching;
 use crate::time::{MICROSECOND, MILLISECOND, Nanoseconds, has_passed};
 
@@ -19,7 +19,7 @@ pub fn stamp_of(now: Nanoseconds) -> u32 {
     (now / MICROSECOND) as u32
 }
 
-impl Connection {
+impl TcpConnection {
     /// Sends the first SYN.
     pub fn open(&mut self, context: TcpContext<'_>) {
         self.enter(TcpState::SynSent, context.now);

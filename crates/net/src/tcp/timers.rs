@@ -3,10 +3,10 @@
 use rustix::io::Errno;
 
 use crate::options::{
-    FIN_TIMEOUT_SECONDS, KEEPALIVE, KEEPALIVE_IDLE_SECONDS, KEEPALIVE_INTERVAL_SECONDS, KEEPALIVE_PROBES, Options,
-    SYN_RETRIES, USER_TIMEOUT_MS,
+    FIN_TIMEOUT_SECONDS, KEEPALIVE, KEEPALIVE_IDLE_SECONDS, KEEPALIVE_INTERVAL_SECONDS, KEEPALIVE_PROBES, SYN_RETRIES,
+    SocketOptions, USER_TIMEOUT_MS,
 };
-use crate::tcp::connection::{Connection, TcpContext, TcpState};
+use crate::tcp::connection::{TcpConnection, TcpContext, TcpState};
 use crate::tcp::round_trip::RoundTrip;
 use crate::time::{MILLISECOND, Nanoseconds, SECOND, earliest, has_passed};
 
@@ -21,13 +21,13 @@ const MAX_STALL: Nanoseconds = 924_600 * MILLISECOND;
 const MAX_ORPHAN_STALL: Nanoseconds = 102_200 * MILLISECOND;
 const TIME_WAIT: Nanoseconds = 60 * SECOND;
 
-fn user_timeout(options: &Options) -> Option<Nanoseconds> {
+fn user_timeout(options: &SocketOptions) -> Option<Nanoseconds> {
     options.positive(USER_TIMEOUT_MS).map(|timeout| timeout * MILLISECOND)
 }
 
-impl Connection {
-    /// Returns when [`Connection::on_timer`] has to be called.
-    pub fn deadline(&self, options: &Options) -> Option<Nanoseconds> {
+impl TcpConnection {
+    /// Returns when [`TcpConnection::on_timer`] has to be called.
+    pub fn deadline(&self, options: &SocketOptions) -> Option<Nanoseconds> {
         match self.state {
             TcpState::Closed | TcpState::TimeWait => None,
             TcpState::SynSent | TcpState::SynReceived => earliest([Some(self.next_syn_at()), self.give_up_at(options)]),
@@ -87,7 +87,7 @@ impl Connection {
     }
 
     /// Returns when `TCP_USER_TIMEOUT` ends the wait for an acknowledgement, or for an open window.
-    fn give_up_at(&self, options: &Options) -> Option<Nanoseconds> {
+    fn give_up_at(&self, options: &SocketOptions) -> Option<Nanoseconds> {
         let since = match self.state {
             TcpState::SynSent => Some(self.since),
             _ => self.sender.recovery.stalled_since.or(self.window_closed.map(|(since, _)| since)),
@@ -112,7 +112,7 @@ impl Connection {
         }
     }
 
-    fn keepalive_at(&self, options: &Options) -> Option<Nanoseconds> {
+    fn keepalive_at(&self, options: &SocketOptions) -> Option<Nanoseconds> {
         let (since, seconds) = match self.probes.count {
             _ if !options.is_on(KEEPALIVE) || !self.sender.is_idle() => return None,
             0 => (self.last_heard_at, KEEPALIVE_IDLE_SECONDS),

@@ -7,11 +7,14 @@
 //! before the run. So the nanoseconds keep their order, and only the seconds are the same in every
 //! checkout. Moving the real times back by decades would keep more, but Go would then delete its cache.
 
+use std::fs::Metadata;
+use std::os::unix::fs::MetadataExt as _;
+
+use rustix::fs::{Timespec, Timestamps};
+
 use crate::machine::inodes::{FileTimes, InodeKey, Record};
 use crate::state::Supervisor;
 use crate::time::{ClockId, MICROSECOND, SECOND};
-use std::fs::Metadata;
-use std::os::unix::fs::MetadataExt as _;
 
 /// Files from before 2000 keep their dates. These are deliberate, and not the time of a checkout.
 const FIRST_HIDDEN_DATE: i64 = 946_684_800 * SECOND.cast_signed();
@@ -22,7 +25,13 @@ impl Supervisor {
     /// Returns the times of a file for a program that asks.
     pub fn read_file_times(&mut self, file: &Metadata) -> FileTimes {
         self.inodes.record(InodeKey::of(file)).was_read = true;
-        self.file_times(file)
+        let times = self.file_times(file);
+        if file.is_file() && self.inodes.record(InodeKey::of(file)).times.is_none() {
+            let last_access = Timespec { tv_sec: file.atime(), tv_nsec: file.atime_nsec() };
+            let last_modification = Timespec { tv_sec: file.mtime(), tv_nsec: file.mtime_nsec() };
+            self.inodes.hidden_times.insert(times.modify, Timestamps { last_access, last_modification });
+        }
+        times
     }
 
     fn file_times(&mut self, file: &Metadata) -> FileTimes {

@@ -5,6 +5,7 @@ use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
+use rustix::fs::Timestamps;
 use splitbrain_core::base::{Draw, NodeName};
 
 use crate::machine::journal::{Journal, JournalEntry};
@@ -65,6 +66,8 @@ pub struct Inodes {
     /// How many files have got their number from each name, by the hash of that.
     namesakes: BTreeMap<u64, u64>,
     pub(super) last_created: u64,
+    /// For each date that stands for the real times of files, those of the file that has shown it last.
+    pub hidden_times: BTreeMap<i64, Timestamps>,
     journal: Option<Journal>,
     /// What has changed in this step.
     changed: BTreeSet<InodeKey>,
@@ -79,6 +82,7 @@ impl Inodes {
             mounts: Mounts::of_this_process(),
             records: BTreeMap::new(),
             namesakes: BTreeMap::new(),
+            hidden_times: BTreeMap::new(),
             last_created: (range + 1) << 29,
             journal: None,
             changed: BTreeSet::new(),

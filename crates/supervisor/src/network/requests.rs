@@ -11,7 +11,7 @@ use splitbrain_core::store::Operation;
 use splitbrain_core::wire::envelope::kind_of;
 use splitbrain_core::wire::supervisor::output_files;
 use splitbrain_core::wire::{ErrorBody, ErrorCode, Request, Response};
-use splitbrain_net::{Family, ReadRequest, SocketId, Stack, WriteRequest, sockaddr_of};
+use splitbrain_net::{Family, ReadRequest, SocketId, SocketProtocol, Stack, WriteRequest, sockaddr_of};
 
 use crate::network::Network;
 
@@ -130,7 +130,7 @@ impl Network {
             let Transport::Connection(exchange) = transport else { return true };
             let socket = *exchange.socket.get_or_insert_with(|| {
                 idle.remove(client).unwrap_or_else(|| {
-                    let socket = stack.open(splitbrain_net::Transport::Tcp, Family::V4);
+                    let socket = stack.open(SocketProtocol::Tcp, Family::V4);
                     // The first write reports a failure.
                     let _ = stack.connect(socket, &sockaddr_of((self.config.address, port).into()));
                     socket

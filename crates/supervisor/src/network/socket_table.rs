@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 
 use rustix::net::sockopt::{socket_acceptconn, socket_cookie, socket_domain, socket_type};
 use rustix::net::{AddressFamily, getpeername, getsockname};
-use splitbrain_net::{Family, SocketSummary, TcpState, Transport, octets_of};
+use splitbrain_net::{Family, SocketProtocol, SocketSummary, TcpState, octets_of};
 
 use crate::descriptors::open_fds;
 use crate::ids::Tid;
@@ -64,7 +64,7 @@ pub struct SocketRow {
 impl Supervisor {
     fn summaries(&mut self, TableKind { is_stream, is_v6 }: TableKind) -> Vec<SocketSummary> {
         self.stack().summaries(
-            if is_stream { Transport::Tcp } else { Transport::Udp },
+            if is_stream { SocketProtocol::Tcp } else { SocketProtocol::Udp },
             if is_v6 { Family::V6 } else { Family::V4 },
         )
     }

@@ -4,6 +4,7 @@
 use std::fs::{self, Metadata};
 
 use nix::libc;
+use rustix::fs::{AtFlags, CWD, utimensat};
 use rustix::io::Errno;
 
 use crate::abi::{Timespec, Timeval};
@@ -79,7 +80,7 @@ pub fn link_or_rename(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers
 /// `truncate`, `ftruncate` and `fallocate`.
 pub fn resize(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let arg = (syscall.number() == libc::SYS_truncate).then_some((PathArg::FIRST, LastLink::Follow));
-    change(supervisor, tid, syscall, arg, |supervisor, file| {
+    change(supervisor, tid, syscall, arg, |supervisor, file, _| {
         supervisor.note_changed(file, |times, date| times.modify = date);
     })
 }
@@ -93,7 +94,7 @@ pub fn change_inode(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) 
         libc::SYS_fchownat => Some((PathArg::FIRST_AT, LastLink::of_at_flags(syscall.args()[4]))),
         _ => Some((PathArg::FIRST, LastLink::Follow)),
     };
-    change(supervisor, tid, syscall, arg, |supervisor, file| supervisor.note_changed(file, |_, _| ()))
+    change(supervisor, tid, syscall, arg, |supervisor, file, _| supervisor.note_changed(file, |_, _| ()))
 }
 
 /// `setxattr` and `removexattr`, with their `l` and `f` forms.
@@ -106,7 +107,7 @@ pub fn change_xattr(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) 
         libc::SYS_lsetxattr | libc::SYS_lremovexattr => Some((PathArg::FIRST, LastLink::Keep)),
         _ => Some((PathArg::FIRST, LastLink::Follow)),
     };
-    change(supervisor, tid, syscall, arg, |supervisor, file| supervisor.note_changed(file, |_, _| ()))
+    change(supervisor, tid, syscall, arg, |supervisor, file, _| supervisor.note_changed(file, |_, _| ()))
 }
 
 /// `utime`, `utimes`, `futimesat` and `utimensat`.
@@ -125,7 +126,14 @@ pub fn set_times(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> 
         _ => (PathArg::FIRST_AT, LastLink::of_at_flags(flags), memory.read_optional(third)?),
     };
     let wanted = wanted.unwrap_or([Timespec { tv_sec: 0, tv_nsec: libc::UTIME_NOW }; 2]);
-    change(supervisor, tid, syscall, Some((arg, last_link)), move |supervisor, file| {
+    change(supervisor, tid, syscall, Some((arg, last_link)), move |supervisor, file, path| {
+        // `mv` and `cp -p` pass on the times of the original. The copy gets its real ones, by which the master
+        // recognizes a file of the user's that has been moved.
+        let modified = wanted[1].tv_sec.saturating_mul(SECOND.cast_signed()).saturating_add(wanted[1].tv_nsec);
+        if let Some(real) = supervisor.inodes.hidden_times.get(&modified).filter(|_| file.is_file()) {
+            // The program has just done the same. A failure would not concern it.
+            let _ = utimensat(CWD, &path.for_supervisor, real, AtFlags::empty());
+        }
         supervisor.note_changed(file, |times, date| {
             for (time, Timespec { tv_sec, tv_nsec }) in [&mut times.access, &mut times.modify].into_iter().zip(wanted) {
                 *time = match tv_nsec {
@@ -145,7 +153,7 @@ fn change(
     tid: Tid,
     syscall: &Registers,
     arg: Option<(PathArg, LastLink)>,
-    note: impl FnOnce(&mut Supervisor, &Metadata) + 'static,
+    note: impl FnOnce(&mut Supervisor, &Metadata, &HostPath) + 'static,
 ) -> Handled {
     let (path, rewritten) = match arg {
         Some((arg, last_link)) => {
@@ -157,7 +165,7 @@ fn change(
     };
     let Ok(file) = path.metadata() else { return rewrite(rewritten) };
     on_success(rewritten, move |supervisor, result| {
-        note(supervisor, &file);
+        note(supervisor, &file, &path);
         Ok(result)
     })
 }

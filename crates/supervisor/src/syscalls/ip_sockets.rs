@@ -7,7 +7,7 @@ use nix::libc;
 use rustix::event::PollFlags;
 use rustix::fs::OFlags;
 use rustix::io::Errno;
-use splitbrain_net::{Direction, Family, OptionValue, Queue, SocketId, Transport};
+use splitbrain_net::{Direction, Family, OptionValue, Queue, SocketId, SocketProtocol};
 
 use crate::abi::{NULL, SOCK_TYPE_MASK};
 use crate::action::SyscallAction::{Block, Return, Throttle};
@@ -44,8 +44,8 @@ pub fn socket(tid: Tid, syscall: &Registers) -> Handled {
     let transport = match (kind & SOCK_TYPE_MASK, protocol) {
         _ if kind & !(SOCK_TYPE_MASK | SOCKET_FLAGS) != 0 => return Err(Errno::INVAL),
         (TYPES.., _) | (_, ..0 | PROTOCOLS..) => return Err(Errno::INVAL),
-        (libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => Transport::Tcp,
-        (libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => Transport::Udp,
+        (libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => SocketProtocol::Tcp,
+        (libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => SocketProtocol::Udp,
         // No group is in `ping_group_range`.
         (libc::SOCK_DGRAM, libc::IPPROTO_ICMP | libc::IPPROTO_ICMPV6) => return Err(Errno::ACCESS),
         (libc::SOCK_STREAM | libc::SOCK_DGRAM, _) => return Err(Errno::PROTONOSUPPORT),

@@ -3,7 +3,7 @@
 use nix::libc;
 use rustix::io::Errno;
 use rustix::net::{RecvFlags, recv};
-use splitbrain_net::{Direction, ReadRequest, ReadResult, Transport, WriteRequest};
+use splitbrain_net::{Direction, ReadRequest, ReadResult, SocketProtocol, WriteRequest};
 
 use crate::abi::{Address, Iovec, MAX_SOCKADDR_BYTES, Mmsghdr, Msghdr, NULL, Timespec, UIO_MAXIOV, field_address};
 use crate::action::SyscallAction::{Block, BlockPartway, Return};
@@ -219,7 +219,7 @@ impl Supervisor {
         let control_room =
             if message.control[0] == NULL { 0 } else { message.control[1].min(MAX_CONTROL_BYTES) as usize };
         // Only UDP needs to know, and finding out costs a syscall.
-        let may_block = self.stack().transport(call.socket) == Transport::Udp && call.may_block(flags);
+        let may_block = self.stack().transport(call.socket) == SocketProtocol::Udp && call.may_block(flags);
         let request = ReadRequest { room: message.length() - copied, flags, copied, control_room, may_block };
         let memory = self.tasks.process_of(call.tid).memory.as_user(call.tid);
         let stack = &mut self.network.as_mut().expect("node has a network").stack;
@@ -295,7 +295,7 @@ impl Supervisor {
     /// Lets the kernel send `SIGPIPE`, unless the call suppresses it, and then returns `result`.
     fn raise_sigpipe(&mut self, call: &SocketCall, flags: i32, result: i64) -> Handled {
         let is_open = self.descriptor(call.tid, call.file.fd).is_ok_and(|file| file.inode == call.file.inode);
-        if flags & libc::MSG_NOSIGNAL != 0 || self.stack().transport(call.socket) == Transport::Udp || !is_open {
+        if flags & libc::MSG_NOSIGNAL != 0 || self.stack().transport(call.socket) == SocketProtocol::Udp || !is_open {
             return Ok(Return(result));
         }
         self.network().tokens.get(call.socket).ok_or(Errno::PIPE)?.break_pipe()?;

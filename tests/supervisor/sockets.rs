@@ -1,0 +1,55 @@
+//! Tests what `socket_sequences.rs` leaves out: calls that block, timers, and datagrams for several nodes.
+
+use std::path::Path;
+use std::process::Command;
+
+use test_needs::needs;
+
+use super::setup::{IDLE_SERVERS, directory_with, output_of, stdout_of};
+
+fn programs() -> &'static Path {
+    Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/supervisor"))
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+fn blocking_calls_signals_and_epoll_behave_as_on_linux() {
+    let native = stdout_of(&Command::new("python3").arg("sockets.py").current_dir(programs()).output().unwrap());
+    assert!(native.contains("\na_blocking_write_is_whole (True, [12048000])\n"), "{native}");
+    assert_eq!(output_of(programs(), &format!("{IDLE_SERVERS}exec s1 \"python3 sockets.py\" within 90s\n")), native);
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+fn timers_find_a_dead_peer() {
+    let cases = ["keepalive", "user-timeout", "retransmission", "connect", "connect-timeout"];
+    let start = |case: &&str| format!("async exec c1 \"python3 peers.py wait_for_failure {case}\" within 2000s\n");
+    let starts: String = cases.iter().map(start).collect();
+    let script = format!(
+        "run \"python3 peers.py sink\" port=80\ncluster servers=1 clients=1\n{starts}wait 1s\nkill s1\nawait\n"
+    );
+    insta::assert_snapshot!(output_of(programs(), &script));
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+fn broadcast_and_multicast_reach_other_nodes_as_each_link_allows() {
+    let script = "run \"python3 peers.py listen groups\" network=ip ready=up
+        cluster servers=2 clients=1
+        run \"python3 peers.py listen\" network=ip ready=up
+        joinServer 3
+        cut c1 s2
+        exec c1 \"python3 peers.py announce first\"
+        exec s2 \"python3 peers.py announce second\"
+        wait 1s
+        log all\n";
+    insta::assert_snapshot!(output_of(programs(), script));
+}
+
+#[needs(go, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn go_reads_a_socket_beside_a_busy_goroutine() {
+    let directory = directory_with(&["go", "build"], "busy_reader.go");
+    assert_eq!(output_of(directory.path(), &format!("{IDLE_SERVERS}exec s1 \"./program\" within 5s\n")), "hello\n");
+}
