@@ -19,7 +19,7 @@ def primary():
             except ConnectionError:
                 connection = None
                 time.sleep(0.01)
-        time.sleep(0.2)
+        time.sleep(0.05)
     time.sleep(3600)
 
 
@@ -32,6 +32,7 @@ def backup(is_blind):
                 if is_blind or request[0] > count:
                     count += 1
                 assert count == request[0], "an increment was applied twice"
+                time.sleep(0.15)
                 connection.sendall(b"!")
         except ConnectionError:
             connection.close()

@@ -118,7 +118,7 @@ fn segments_in_real_time() {
 fn resets_and_segments_are_in_the_transcript_the_statistics_and_the_diagram() {
     let directory = directory();
     let script = format!(
-        "{START}rate s1 -> c1 200kbit\nexec c1 \"python3 streams.py fetch s1\"
+        "{START}rate s1 -> c1 200kbit\nexec c1 \"python3 streams.py fetch s1\"\nwait 1s
         async a = exec c1 \"python3 streams.py write s1\"\n{AWAIT_CLIENT}
         hold c1 -> s1\nwait 100ms\nreset s1 c1\nheal\nawait a\nwait 1s\n"
     );

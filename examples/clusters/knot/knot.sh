@@ -11,8 +11,6 @@ cat > "$data/knot.conf" <<END
 server:
   listen: 0.0.0.0@53
   rundir: /tmp
-  # Several workers would share the UDP port with SO_REUSEPORT, which virtual time lacks.
-  udp-workers: 1
 log:
   - target: stderr
     any: info

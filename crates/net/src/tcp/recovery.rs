@@ -74,7 +74,8 @@ pub struct Recovery {
     episode: Option<Episode>,
     /// Whether one segment may be sent although the window is full.
     may_exceed_window: bool,
-    has_probed: bool,
+    /// The end of what was in flight at the last probe. There is no other until that is acknowledged.
+    probed_end: Option<u64>,
     /// How many timeouts have expired in a row, and when the first did.
     pub timeouts: u32,
     pub stalled_since: Option<Nanoseconds>,
@@ -100,7 +101,7 @@ impl Recovery {
             has_seen_reordering: false,
             episode: None,
             may_exceed_window: false,
-            has_probed: false,
+            probed_end: None,
             timeouts: 0,
             stalled_since: None,
             timeout_at: None,
@@ -159,7 +160,7 @@ impl Recovery {
 
     /// Schedules a tail loss probe. A single segment has to allow for a delayed acknowledgement.
     fn schedule_probe(&mut self, now: Nanoseconds) {
-        let is_useful = self.episode.is_none() && !self.has_probed;
+        let is_useful = self.episode.is_none() && self.probed_end.is_none();
         self.probe_at =
             self.round_trip.smoothed.zip(self.timeout_at).filter(|_| is_useful).map(|(smoothed, timeout_at)| {
                 let allowance = if self.segments_in_flight() == 1 { MIN_TIMEOUT } else { 2 * MILLISECOND };
@@ -232,7 +233,8 @@ impl Recovery {
             self.flights.iter_mut().filter(|it| it.fate == Fate::Lost).for_each(|it| it.fate = Fate::Unknown);
         }
         self.episode.take_if(|episode| episode.end <= cumulative);
-        (self.timeouts, self.stalled_since, self.has_probed) = (0, None, false);
+        self.probed_end.take_if(|end| *end <= cumulative);
+        (self.timeouts, self.stalled_since) = (0, None);
         self.timeout_at = (!self.flights.is_empty()).then(|| now + self.round_trip.timeout(0));
         self.schedule_probe(now);
     }
@@ -296,7 +298,8 @@ impl Recovery {
     }
 
     fn probe(&mut self, now: Nanoseconds, has_new_data: bool) {
-        (self.probe_at, self.has_probed, self.may_exceed_window) = (None, true, true);
+        (self.probe_at, self.may_exceed_window) = (None, true);
+        self.probed_end = self.flights.back().map(|last| last.range.end);
         self.timeout_at = Some(now + self.round_trip.timeout(0));
         self.stalled_since.get_or_insert(now);
         if let Some(last) = self.flights.back().filter(|_| !has_new_data) {
