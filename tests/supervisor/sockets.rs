@@ -23,7 +23,8 @@ fn blocking_calls_signals_and_epoll_behave_as_on_linux() {
 #[test]
 fn timers_find_a_dead_peer() {
     let cases = ["keepalive", "user-timeout", "retransmission", "connect", "connect-timeout"];
-    let start = |(index, case)| format!("async a{index} = exec c1 \"python3 peers.py wait_for_failure {case}\" within 2000s\n");
+    let start =
+        |(index, case)| format!("async a{index} = exec c1 \"python3 peers.py wait_for_failure {case}\" within 2000s\n");
     let starts: String = cases.iter().enumerate().map(start).collect();
     let script = format!(
         "run \"python3 peers.py sink\" port=80\ncluster servers=1 clients=1\n{starts}wait 1s\nkill s1\nawait a0\nawait a1\nawait a2\nawait a3\nawait a4\n"
