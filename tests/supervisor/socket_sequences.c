@@ -717,17 +717,25 @@ static void get_option(int slot, const Option *option, int capacity) {
 
 static int option_length(const Option *option) { return percent(10) ? ONE_OF(0, 1, 2, 4, 8, 20) : size_of(option); }
 
+static bool has_port(int slot) {
+    struct sockaddr_in6 name = {0};
+    getsockname(slots[slot].fd, (struct sockaddr *)&name, &(socklen_t){sizeof name});
+    return name.sin6_port;
+}
+
 static void call_setsockopt(int slot) {
     const Option *option = random_option();
     int value = option->values[below(COUNT(option->values))];
+    // Linux remembers that all sockets on a port were willing to share it, even if one changes its mind.
+    if (!value && strstr(option->name, "SO_REUSE") && has_port(slot)) return;
     set_option(slot, option, value, option_length(option));
 }
 
 static void call_getsockopt(int slot) {
     const Option *option = random_option();
-    // Linux keeps the hop limit of the SYN in this unused field of an accepted socket.
+    // Linux keeps the hop limit of arriving packets in this unused field of a TCP socket.
     bool is_multicast_limit = strstr(option->name, "MULTICAST_TTL") || strstr(option->name, "MULTICAST_HOPS");
-    if (is_multicast_limit && run->roles[slots[slot].socket] == ACCEPTED) return;
+    if (is_multicast_limit && run->type == SOCK_STREAM && run->roles[slots[slot].socket] != UNUSED) return;
     get_option(slot, option, option_length(option));
 }
 

@@ -90,7 +90,7 @@ impl Stack {
         self.sockets[id].transport
     }
 
-    /// `connect`. A blocking one has to be repeated while it fails with `EINPROGRESS` or `EALREADY`.
+    /// `connect`. After `EINPROGRESS` or `EALREADY`, a blocking one goes on with [`Stack::finish_connect`].
     ///
     /// # Errors
     /// As on Linux.

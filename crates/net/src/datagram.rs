@@ -44,10 +44,10 @@ impl Stack {
         let socket = &mut self.sockets[id];
         socket.peer = Some(SocketAddr::new(to_ip, to.port()));
         if socket.local.ip().is_unspecified() {
-            let port = socket.local.port();
             socket.local.set_ip(from);
-            self.hold_port(id, port);
         }
+        let port = socket.local.port();
+        self.hold_port(id, port);
         Ok(())
     }
 
@@ -227,28 +227,25 @@ impl Socket {
         self.options.for_family(peer, [option::V4_REPORT_ERRORS, option::V6_REPORT_ERRORS]) != 0
     }
 
+    /// Returns the recipient of a write. An `AF_INET6` socket first finds out which family that has.
     fn destination_of(&self, request: &WriteRequest<'_>) -> Result<SocketAddr, Errno> {
-        let named = match (self.family, request.name.map(family_number).transpose()?) {
-            (Family::V6, None | Some(libc::AF_UNSPEC)) => None,
-            (Family::V6, Some(libc::AF_INET)) if self.is_v6_only() => return Err(Errno::NETUNREACH),
-            (Family::V6, Some(libc::AF_INET6)) => request.name.map(|name| Family::V6.parse(name)),
-            (_, Some(libc::AF_UNSPEC | libc::AF_INET)) => request.name.map(|name| Family::V4.parse_unchecked(name)),
-            (Family::V4, _) => request.name.map(|name| Family::V4.parse(name)),
+        let named = match (self.family, request.name.map(|name| (name, family_number(name)))) {
+            (_, None) | (Family::V6, Some((_, Ok(libc::AF_UNSPEC)))) => None,
+            (_, Some((name, Ok(libc::AF_UNSPEC | libc::AF_INET)))) => Some(Family::V4.parse_unchecked(name)),
+            (Family::V4, Some((name, _))) => Some(Family::V4.parse(name)),
+            (Family::V6, Some((name, Ok(libc::AF_INET6)))) => Some(Ok(Family::V6.parse(name)?)),
             (Family::V6, Some(_)) => return Err(Errno::INVAL),
         };
-        let to = match named {
-            Some(Ok(to)) if to.is_ipv4() && self.is_v6_only() => Err(Errno::NETUNREACH),
-            Some(Ok(to)) if to.port() == 0 => Err(Errno::INVAL),
-            None if self.family == Family::V6 && self.peer.is_some_and(|to| to.is_ipv4() && to.port() == 0) => {
-                Err(Errno::INVAL)
-            }
-            named => named.unwrap_or(self.peer.ok_or(Errno::DESTADDRREQ)),
-        };
-        // IPv4 checks these before the address, and IPv6 does not check the flag.
-        let is_v4 = self.family == Family::V4 || to.is_ok_and(|to| to.is_ipv4() && !self.is_v6_only());
+        let to = named.unwrap_or(self.peer.ok_or(Errno::DESTADDRREQ));
+        let means_v4 = |to: SocketAddr| to.is_ipv4() || to.ip().is_unspecified() && self.local.is_ipv4();
+        let is_v4 = self.family == Family::V4 || to.map_or(named.is_some(), means_v4);
+        // Only a connected socket that uses its own family can send to port 0.
+        let is_named = named.is_some() || is_v4 && self.family == Family::V6;
         match to {
+            _ if is_v4 && self.is_v6_only() => Err(Errno::NETUNREACH),
             _ if is_v4 && request.length > u16::MAX.into() => Err(Errno::MSGSIZE),
             _ if is_v4 && request.has(libc::MSG_OOB) => Err(Errno::OPNOTSUPP),
+            Ok(to) if to.port() == 0 && is_named => Err(Errno::INVAL),
             to => to,
         }
     }

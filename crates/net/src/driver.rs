@@ -19,12 +19,12 @@ use crate::wire::{decode, encode};
 #[derive(Clone, Copy)]
 struct Progress {
     state: TcpState,
-    received: u64,
+    next: u64,
 }
 
 impl Progress {
     fn of(connection: &TcpConnection) -> Self {
-        Self { state: connection.state, received: connection.receiver.next() }
+        Self { state: connection.state, next: connection.receiver.next() }
     }
 }
 
@@ -33,7 +33,7 @@ impl Stack {
     pub fn advance(&mut self, now: Nanoseconds, date: Nanoseconds) {
         (self.now, self.date) = (now, date);
         while let Some(&(_, id)) =
-            self.timers.iter().filter_map(|timers| timers.first()).min().filter(|(at, _)| *at <= now)
+            self.deadlines.first().into_iter().chain(self.expiries.first()).min().filter(|(at, _)| *at <= now)
         {
             self.drive(id, TcpConnection::on_timer);
             self.settle();
@@ -43,7 +43,7 @@ impl Stack {
     /// Returns when [`Stack::advance`] next has something to do that anyone could notice.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Nanoseconds> {
-        self.timers[0].first().map(|(deadline, _)| *deadline)
+        self.deadlines.first().map(|(deadline, _)| *deadline)
     }
 
     /// Takes a packet from another node.
@@ -120,7 +120,8 @@ impl Stack {
         let context = TcpContext { now: self.now, options, is_read_shut: *is_read_shut, is_orphan: *is_orphan };
         let before = Progress::of(connection);
         let result = act(connection, context);
-        if connection.is_local {
+        // The connection is about to be replaced by what `TIME_WAIT` needs, which owes no acknowledgement.
+        if connection.is_local || connection.state == TcpState::TimeWait {
             connection.flush(context);
         } else if self.unflushed.last() != Some(&id) {
             self.unflushed.push(id);
@@ -150,7 +151,7 @@ impl Stack {
         socket.error = connection.error.take().or(socket.error);
         socket.is_read_shut |= connection.receiver.has_ended();
         *socket.awaits_room.get_mut() &= !has_room;
-        let has_data = after.received > before.received && (has_new_mark || socket.has_enough_to_read());
+        let has_data = after.next > before.next && (has_new_mark || socket.has_enough_to_read());
         let causes = [
             (has_new_mark, PollFlags::PRI),
             (after.state != before.state, PollFlags::all()),
@@ -198,8 +199,11 @@ impl Stack {
         };
         let context = TcpContext { now: self.now, options, is_read_shut: *is_read_shut, is_orphan: *is_orphan };
         let times = [connection.deadline(options), connection.expiry(context)];
-        for ((timers, old), new) in
-            self.timers.iter_mut().zip(scheduled).zip(times).filter(|((_, old), new)| *old != new)
+        for ((timers, old), new) in [&mut self.deadlines, &mut self.expiries]
+            .into_iter()
+            .zip(scheduled)
+            .zip(times)
+            .filter(|((_, old), new)| *old != new)
         {
             if let Some(old) = std::mem::replace(old, new) {
                 timers.remove(&(old, id));

@@ -1,6 +1,7 @@
 //! Multicast groups, and who receives a datagram for a group or for a broadcast address.
 //! Every node gets every such packet, as on a hub, so there is no IGMP.
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use nix::libc::{self, SOL_IP, SOL_IPV6};
@@ -113,6 +114,13 @@ impl Stack {
         let bytes = value.take(12)?;
         let any_source = membership(field::<4>(bytes, 0).into(), self.v4_device(&bytes[4..8])?);
         Ok(Membership { source: Some(field::<4>(bytes, 8).into()), ..any_source })
+    }
+
+    /// Returns the groups of which the node is a member on the interface with this index.
+    #[must_use]
+    pub fn groups(&self, interface: u32) -> BTreeSet<IpAddr> {
+        let memberships = self.sockets.by_id.values().flat_map(|socket| &socket.memberships);
+        memberships.filter(|it| it.device as u32 == interface).map(|it| it.group).chain(ALL_NODES).collect()
     }
 
     pub(crate) fn group_recipients(&self, packet: &NetPacket, device: Device) -> Vec<SocketId> {

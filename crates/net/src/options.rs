@@ -72,7 +72,7 @@ integer_options! {
         BROADCAST = flag(SOL_SOCKET, SO_BROADCAST);
         KEEPALIVE = flag(SOL_SOCKET, SO_KEEPALIVE);
         URGENT_INLINE = flag(SOL_SOCKET, SO_OOBINLINE);
-        /// 0 until it is set. The default depends on the socket.
+        /// 0 until it is set. The default depends on the socket. A datagram leaves at once, and needs no buffer.
         SEND_BUFFER = option(SOL_SOCKET, SO_SNDBUF, 0, Rule::Convert(|size| buffer_size(size, 4_608)));
         RECEIVE_BUFFER = option(SOL_SOCKET, SO_RCVBUF, 0, Rule::Convert(|size| buffer_size(size, 2_304)));
         LOW_WATER = option(SOL_SOCKET, SO_RCVLOWAT, 1, Rule::Convert(|it| Some(if it < 0 { i32::MAX } else { it.max(1) })));

@@ -36,7 +36,12 @@ fn conflicts(socket: &Socket, other: &Socket) -> bool {
     let are_apart = socket.options.device.zip(other.options.device).is_some_and(|(one, other)| one != other);
     let both_have = |option| socket.options.is_on(option) && other.options.is_on(option);
     let may_share = both_have(REUSE_PORT) || both_have(REUSE_ADDRESS) && other.listener.is_none();
-    socket.reach().into_iter().zip(other.reach()).any(meet) && !are_apart && !may_share
+    // Linux gives a dual-stack socket with an IPv6 address the IPv4 address 127.0.0.6.
+    let meets_in_disguise = socket.family == Family::V4
+        && socket.local.ip().is_unspecified()
+        && other.local.is_ipv6()
+        && !other.is_v6_only();
+    (socket.reach().into_iter().zip(other.reach()).any(meet) || meets_in_disguise) && !are_apart && !may_share
 }
 
 impl Stack {
@@ -48,17 +53,19 @@ impl Stack {
         let address = self.check_binding(&self.sockets[id], name)?;
         let socket = &mut self.sockets[id];
         let unbound = SocketAddr::new(socket.family.wildcard(), socket.local.port());
+        let was_v6_only = socket.is_v6_only();
         socket.local = address;
+        socket.options.set(V6_ONLY, (was_v6_only || address.is_ipv6() && !address.ip().is_unspecified()).into());
         if address.port() != 0 || !socket.options.is_on(BIND_WITHOUT_PORT) {
-            self.claim_port(id).inspect_err(|_| self.sockets[id].local = unbound)?;
+            self.claim_port(id).inspect_err(|_| {
+                self.sockets[id].local = unbound;
+                self.sockets[id].options.set(V6_ONLY, was_v6_only.into());
+            })?;
         }
         let socket = &mut self.sockets[id];
         socket.is_address_fixed |= address.ip() != unbound.ip();
         socket.is_port_fixed |= address.port() != 0;
         socket.peer = None;
-        if address.is_ipv6() && socket.is_address_fixed {
-            socket.options.set(V6_ONLY, 1);
-        }
         Ok(())
     }
 
@@ -121,7 +128,8 @@ impl Stack {
 
     /// Chooses the local port of a new connection. Connections to different peers may share one.
     pub(crate) fn port_for_connection(&mut self, id: SocketId, from: IpAddr, to: SocketAddr) -> Option<u16> {
-        // As with `tcp_tw_reuse`, a connection in `TIME_WAIT` gives way after a second.
+        // As with `tcp_tw_reuse=1`, a connection in `TIME_WAIT` gives way after a second. Computing takes no virtual
+        // time, so programs open far more connections in a minute than they could on a real machine.
         let is_unique = |stack: &Self, port| {
             let old = stack.connections.get(&[SocketAddr::new(from, port), to]);
             let old = old.and_then(|old| stack.sockets[*old].connection.as_ref());

@@ -171,10 +171,7 @@ impl Socket {
     pub fn reach(&self) -> [Option<IpAddr>; 2] {
         match self.local.ip() {
             ip @ IpAddr::V4(_) => [Some(ip), None],
-            ip if self.is_v6_only() => [None, Some(ip)],
-            ip if ip.is_unspecified() => [Some(Ipv4Addr::UNSPECIFIED.into()), Some(ip)],
-            // Linux's `LOOPBACK4_IPV6`. So an IPv6 connection of a dual-stack socket also blocks the IPv4 wildcard.
-            ip => [Some(Ipv4Addr::new(127, 0, 0, 6).into()), Some(ip)],
+            ip => [(ip.is_unspecified() && !self.is_v6_only()).then_some(Ipv4Addr::UNSPECIFIED.into()), Some(ip)],
         }
     }
 

@@ -37,8 +37,10 @@ pub struct Stack {
     pub(crate) ports_tried: u64,
     pub(crate) handshakes: u64,
     pub(crate) bindings: u64,
-    /// The deadlines of connections, and the expiries that can wait until the time passes anyway.
-    pub(crate) timers: [BTreeSet<(Nanoseconds, SocketId)>; 2],
+    /// When connections have something to do.
+    pub(crate) deadlines: BTreeSet<(Nanoseconds, SocketId)>,
+    /// When connections end unnoticed. That can wait until the time passes anyway.
+    pub(crate) expiries: BTreeSet<(Nanoseconds, SocketId)>,
     /// The connections to other nodes that may have something to send, in the order of their last changes.
     pub(crate) unflushed: Vec<SocketId>,
     pub(crate) loopback: VecDeque<NetPacket>,
@@ -78,7 +80,8 @@ impl Stack {
             ports_tried: seed.named("ports").below(1 << 32),
             handshakes: 0,
             bindings: 0,
-            timers: Default::default(),
+            deadlines: BTreeSet::new(),
+            expiries: BTreeSet::new(),
             unflushed: Vec::new(),
             loopback: VecDeque::new(),
             outbox: Vec::new(),

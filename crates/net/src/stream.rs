@@ -26,18 +26,29 @@ struct Portion {
 
 impl Stack {
     pub(crate) fn connect_stream(&mut self, id: SocketId, name: &[u8]) -> Result<(), Errno> {
-        let socket = &mut self.sockets[id];
+        let socket = &self.sockets[id];
         match (socket.reported, socket.state()) {
             (Reported::Disconnecting, _) => Err(Errno::INVAL),
             (Reported::Unconnected, TcpState::Closed) => self.open_connection(id, name).and(Err(Errno::INPROGRESS)),
             (Reported::Connected | Reported::Unconnected, _) => Err(Errno::ISCONN),
-            (Reported::Connecting, state) if state.is_handshake() => Err(Errno::ALREADY),
-            (Reported::Connecting, TcpState::Closed) => {
+            (Reported::Connecting, _) => self.finish_connect(id),
+        }
+    }
+
+    /// Returns the outcome of a `connect` that has failed with `EINPROGRESS`.
+    ///
+    /// # Errors
+    /// `EALREADY` while the handshake goes on, and otherwise why it has failed.
+    pub fn finish_connect(&mut self, id: SocketId) -> Result<(), Errno> {
+        let socket = &mut self.sockets[id];
+        match socket.state() {
+            state if state.is_handshake() => Err(Errno::ALREADY),
+            TcpState::Closed => {
                 let error = socket.error.take().unwrap_or(Errno::CONNABORTED);
                 self.disconnect_stream(id);
                 Err(error)
             }
-            (Reported::Connecting, _) => {
+            _ => {
                 socket.reported = Reported::Connected;
                 Ok(())
             }

@@ -173,7 +173,7 @@ proptest! {
         world.wait(1_000 * SECOND);
         for stack in &world.stacks {
             prop_assert!(stack.sockets.by_id.is_empty() && stack.ports.is_empty() && stack.connections.is_empty());
-            prop_assert!(stack.timers.iter().all(std::collections::BTreeSet::is_empty));
+            prop_assert!(stack.deadlines.is_empty() && stack.expiries.is_empty());
         }
     }
 }
@@ -246,6 +246,8 @@ fn the_end_that_closes_first_blocks_its_port_for_a_minute() {
     world.stacks[SERVER].close(server);
     world.wait(SECOND);
     world.stacks[CLIENT].close(client);
+    world.wait(2 * MILLISECOND);
+    assert!(world.stacks[CLIENT].connections.is_empty(), "the last acknowledgement is not delayed");
     world.wait(59 * SECOND);
     assert_eq!(world.listen(1), Err(Errno::ADDRINUSE));
     assert_eq!(world.stacks[SERVER].next_deadline(), None, "the expiry needs no step");
@@ -285,6 +287,47 @@ fn a_small_write_waits_as_the_options_say() {
             assert!(world.step(start + SECOND));
         }
         assert_eq!((world.now - start) / MILLISECOND, expected_ms, "{options:?}");
+    }
+}
+
+#[test]
+fn old_data_that_comes_again_with_a_fin_does_not_reset_a_closed_socket() {
+    let mut world = World::new(1);
+    let [client, server] = world.connect();
+    world.write(CLIENT, client, b"a").unwrap();
+    world.step(SECOND);
+    world.loss_percent = 100;
+    assert_eq!(world.read(SERVER, server, 9).unwrap(), b"a");
+    world.stacks[SERVER].close(server);
+    world.stacks[CLIENT].shut_down(client, SHUT_WR).unwrap();
+    world.wait(300 * MILLISECOND);
+    world.loss_percent = 0;
+    world.wait(5 * SECOND);
+    assert_eq!((world.read(CLIENT, client, 9), world.stacks[CLIENT].check_error(client)), (Ok(Vec::new()), Ok(())));
+}
+
+#[test]
+fn shutdown_ends_a_connect_that_waits() {
+    let mut world = World { loss_percent: 100, ..World::new(1) };
+    let client = world.dial();
+    assert_eq!(world.stacks[CLIENT].finish_connect(client), Err(Errno::ALREADY));
+    world.stacks[CLIENT].shut_down(client, SHUT_RDWR).unwrap();
+    assert_eq!(world.stacks[CLIENT].finish_connect(client), Err(Errno::CONNRESET));
+}
+
+#[test]
+fn a_deferred_connection_is_accepted_with_its_first_data_or_after_the_time() {
+    for (data, seconds) in [(&b"x"[..], 0), (b"", 127)] {
+        let mut world = World::new(1);
+        let listener = world.listen(5).unwrap();
+        world.set(SERVER, listener, &[(SOL_TCP, TCP_DEFER_ACCEPT, 100)]);
+        let client = world.dial();
+        world.wait(10 * MILLISECOND);
+        world.write(CLIENT, client, data).unwrap();
+        while world.stacks[SERVER].accept(listener).is_err() {
+            assert!(world.step(999 * SECOND));
+        }
+        assert_eq!(world.now / SECOND, seconds);
     }
 }
 

@@ -6,7 +6,7 @@
 //! Instances have no inode of their own. So the supervisor adds a marker to each: a file that is never
 //! ready, whose data is the id of the instance.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::{fs, io};
 
@@ -57,10 +57,10 @@ pub struct Epolls {
 
 #[derive(Default)]
 struct Instance {
-    /// Each entry, and whether it is in `queue`.
-    entries: BTreeMap<EntryKey, (EpollEvent, bool)>,
-    /// The entries that may be ready.
-    queue: VecDeque<EntryKey>,
+    /// Each entry, and its place in `queue`.
+    entries: BTreeMap<EntryKey, (EpollEvent, Option<u64>)>,
+    /// The entries that may be ready, in the order in which they have become so.
+    queue: BTreeMap<u64, EntryKey>,
     /// Whether the kernel's entries go first next time, because the last result had no room for them.
     is_kernels_turn: bool,
 }
@@ -70,6 +70,13 @@ pub fn marked_id(line: &str) -> Option<EpollId> {
     // "tfd:        5 events:       18 data: 73706c7400000001  pos:0 …"
     let data = u64::from_str_radix(line.strip_prefix("tfd:")?.split_ascii_whitespace().nth(4)?, 16).ok()?;
     (data >> 32 == MARKER_TAG).then_some(EpollId(data as u32))
+}
+
+/// Puts an entry at the end of a queue, and returns its place.
+fn append(queue: &mut BTreeMap<u64, EntryKey>, key: EntryKey) -> u64 {
+    let place = queue.last_key_value().map_or(0, |(last, _)| last + 1);
+    queue.insert(place, key);
+    place
 }
 
 impl Epolls {
@@ -99,7 +106,7 @@ impl Epolls {
             .entry(id)
             .or_default()
             .entries
-            .insert(key, (EpollEvent { events: EventFlags::empty(), ..event }, false));
+            .insert(key, (EpollEvent { events: EventFlags::empty(), ..event }, None));
         self.modify(id, key, event)
     }
 
@@ -114,8 +121,8 @@ impl Epolls {
 
     pub fn delete(&mut self, id: EpollId, key: EntryKey) -> Result<(), Errno> {
         let instance = self.instances.get_mut(&id).ok_or(Errno::NOENT)?;
-        if let (_, true) = instance.entries.remove(&key).ok_or(Errno::NOENT)? {
-            instance.queue.retain(|other| *other != key);
+        if let (_, Some(place)) = instance.entries.remove(&key).ok_or(Errno::NOENT)? {
+            instance.queue.remove(&place);
         }
         if instance.entries.is_empty() {
             self.instances.remove(&id);
@@ -163,12 +170,10 @@ impl Epolls {
 
     fn enqueue(&mut self, id: EpollId, key: EntryKey, events: EventFlags) -> Vec<EpollId> {
         let Some(Instance { entries, queue, .. }) = self.instances.get_mut(&id) else { return Vec::new() };
-        let Some((_, is_queued)) = entries.get_mut(&key).filter(|(it, _)| it.events.intersects(events)) else {
+        let Some((_, place)) = entries.get_mut(&key).filter(|(it, _)| it.events.intersects(events)) else {
             return Vec::new();
         };
-        if !std::mem::replace(is_queued, true) {
-            queue.push_back(key);
-        }
+        place.get_or_insert_with(|| append(queue, key));
         // The kernel has refused any loop of instances.
         [vec![id], self.wake(EpollMember::Instance(id), PollFlags::IN)].concat()
     }
@@ -184,7 +189,7 @@ impl Epolls {
     /// Returns the queued entries in order, each with what it reports now. That may be no event.
     fn queued<'a>(&'a self, id: EpollId, stack: &'a Stack) -> impl Iterator<Item = EpollEvent> + 'a {
         self.instances.get(&id).into_iter().flat_map(move |instance| {
-            instance.queue.iter().map(move |key| {
+            instance.queue.values().map(move |key| {
                 let (entry, _) = instance.entries[key];
                 EpollEvent { events: entry.events & self.events_of(key.0, stack), ..entry }
             })
@@ -218,10 +223,10 @@ impl Epolls {
         let Some(Instance { entries, queue, is_kernels_turn }) = self.instances.get_mut(&id) else { return Ok(ready) };
         *is_kernels_turn = ready.len() == room;
         for was_ready in seen {
-            let key = queue.pop_front().expect("the entry is queued");
-            let (entry, is_queued) = entries.get_mut(&key).expect("a queued entry exists");
-            *is_queued = was_ready && !entry.events.intersects(EventFlags::ET | EventFlags::ONESHOT);
-            queue.extend(is_queued.then_some(key));
+            let (_, key) = queue.pop_first().expect("the entry is queued");
+            let (entry, place) = entries.get_mut(&key).expect("a queued entry exists");
+            let stays_ready = was_ready && !entry.events.intersects(EventFlags::ET | EventFlags::ONESHOT);
+            *place = stays_ready.then(|| append(queue, key));
             if was_ready && entry.events.contains(EventFlags::ONESHOT) {
                 entry.events &= MODES;
             }

@@ -45,6 +45,7 @@ impl Supervisor {
             self.streams.set_stdin_blocking(!is_go)?;
         }
         let process = &mut self.tasks[pid];
+        process.has_go_filter |= is_go && !process.has_execed();
         (process.memory, process.scratch, process.is_go) = (memory, scratch, is_go);
         (process.descriptors, process.vdso_clock) = (Rc::default(), VdsoClock::stale());
         process.aio_contexts.clear();

@@ -33,9 +33,13 @@ impl Supervisor {
     }
 
     /// While goroutines keep the CPU busy, only `sysmon` polls the network, and without a timeout. The filter
-    /// lets such polls pass. So while sockets have events, that thread has to stop at every syscall.
+    /// lets such polls pass. So while sockets have events, that thread has to stop at every syscall. So do other
+    /// programs that have inherited the filter.
     pub fn must_see_netpoll(&self, tid: Tid) -> bool {
-        self.is_sysmon(tid) && self.network.as_ref().is_some_and(|network| network.epolls.is_any_ready(&network.stack))
+        let process = self.tasks.process_of(tid);
+        process.has_go_filter
+            && (!process.is_go || self.is_sysmon(tid))
+            && self.network.as_ref().is_some_and(|network| network.epolls.is_any_ready(&network.stack))
     }
 
     /// Go's `sysmon` thread wakes periodically to take the CPU from threads that are busy or blocked in

@@ -56,6 +56,8 @@ pub struct Process {
     pub has_signalfd: bool,
     pub vdso_clock: VdsoClock,
     pub is_go: bool,
+    /// Whether the launcher has started a Go program, whose seccomp filter all descendants keep.
+    pub has_go_filter: bool,
     /// The timers that have expired, and whose signals have not been delivered yet.
     pub expired_timers: VecDeque<(TimerId, Signal)>,
     /// Whether it has exited, and its parent has not reaped it yet.
@@ -84,6 +86,7 @@ impl Process {
             has_signalfd: false,
             vdso_clock: VdsoClock::default(),
             is_go: false,
+            has_go_filter: false,
             expired_timers: VecDeque::new(),
             is_zombie: false,
         })
@@ -91,9 +94,22 @@ impl Process {
 
     /// Takes over what a child inherits from `parent`.
     pub fn forked_from(self, parent_pid: Pid, parent: &Self) -> Self {
-        let Self { command, scratch, has_signalfd, vdso_clock, is_go, limits, has_own_view, .. } = *parent;
+        let Self { command, scratch, has_signalfd, vdso_clock, is_go, has_go_filter, limits, has_own_view, .. } =
+            *parent;
         let (virtual_cwd, parent) = (parent.virtual_cwd.clone(), Some(parent_pid));
-        Self { parent, command, scratch, has_signalfd, vdso_clock, is_go, limits, has_own_view, virtual_cwd, ..self }
+        Self {
+            parent,
+            command,
+            scratch,
+            has_signalfd,
+            vdso_clock,
+            is_go,
+            has_go_filter,
+            limits,
+            has_own_view,
+            virtual_cwd,
+            ..self
+        }
     }
 
     /// Returns whether it runs the user's program, and no longer the launcher in `spawn.rs`.

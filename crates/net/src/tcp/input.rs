@@ -55,7 +55,10 @@ impl TcpConnection {
         let acked = acked.and_then(|acked| u64::try_from(acked).ok()).filter(|acked| *acked <= self.sender.next);
         let (Some(start), Some(acked), false) = (start, acked.filter(|_| segment.has(ACK)), segment.has(SYN)) else {
             // The answer makes a peer that has restarted send RST. Answering a mere ACK could go on forever.
-            return (segment.length() > 0).then_some(now).into_iter().for_each(|now| self.acks.due = Some(now));
+            if segment.length() > 0 {
+                self.acks.due = Some(now);
+            }
+            return;
         };
         (self.last_heard_at, self.probes.count) = (now, 0);
         if start <= self.acks.sent.cast_signed()
@@ -135,10 +138,11 @@ impl TcpConnection {
             self.has_new_mark |= self.receiver.announce_urgent(mark, context.options.is_on(URGENT_INLINE));
         }
         self.receiver.look_for_urgent_byte(start, &segment.data);
+        let has_new_data = !segment.data.is_empty() && start + segment.data.len() as u64 > self.receiver.next();
         match self.state {
             _ if segment.length() == 0 => return,
             // Nobody will read it (RFC 1122, section 4.2.2.13).
-            TcpState::FinWait1 | TcpState::FinWait2 if context.is_read_shut && !segment.data.is_empty() => {
+            TcpState::FinWait1 | TcpState::FinWait2 if context.is_read_shut && has_new_data => {
                 self.outgoing.extend(segment.rejection());
                 return self.fail(Errno::CONNRESET, now);
             }

@@ -163,8 +163,8 @@ impl Recovery {
         let is_useful = self.episode.is_none() && self.probed_end.is_none();
         self.probe_at =
             self.round_trip.smoothed.zip(self.timeout_at).filter(|_| is_useful).map(|(smoothed, timeout_at)| {
-                let allowance = if self.segments_in_flight() == 1 { MIN_TIMEOUT } else { 2 * MILLISECOND };
-                timeout_at.min(now + 2 * smoothed + allowance)
+                let margin = if self.segments_in_flight() == 1 { MIN_TIMEOUT } else { 2 * MILLISECOND };
+                timeout_at.min(now + 2 * smoothed + margin)
             });
     }
 
@@ -286,23 +286,23 @@ impl Recovery {
         has_passed(self.timeout_at, now) && self.probe_at.is_none()
     }
 
-    /// `has_new_data` says whether a probe could carry data that has not been sent yet.
-    pub fn on_timer(&mut self, now: Nanoseconds, has_new_data: bool) {
+    pub fn on_timer(&mut self, now: Nanoseconds) {
         if self.is_timeout_due(now) {
             self.on_timeout(now);
         } else if has_passed(self.probe_at, now) {
-            self.probe(now, has_new_data);
+            self.probe(now);
         } else if has_passed(self.reordering_ends_at, now) {
             self.detect_losses(now);
         }
     }
 
-    fn probe(&mut self, now: Nanoseconds, has_new_data: bool) {
+    /// Sends the last segment again. Its acknowledgement reveals any loss before it.
+    fn probe(&mut self, now: Nanoseconds) {
         (self.probe_at, self.may_exceed_window) = (None, true);
         self.probed_end = self.flights.back().map(|last| last.range.end);
         self.timeout_at = Some(now + self.round_trip.timeout(0));
         self.stalled_since.get_or_insert(now);
-        if let Some(last) = self.flights.back().filter(|_| !has_new_data) {
+        if let Some(last) = self.flights.back() {
             self.split_at(last.range.end.saturating_sub(self.mss).max(last.range.start));
             self.flights.back_mut().into_iter().for_each(|last| last.fate = Fate::Lost);
         }

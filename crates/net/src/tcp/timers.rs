@@ -3,8 +3,8 @@
 use rustix::io::Errno;
 
 use crate::options::{
-    FIN_TIMEOUT_SECONDS, KEEPALIVE, KEEPALIVE_IDLE_SECONDS, KEEPALIVE_INTERVAL_SECONDS, KEEPALIVE_PROBES, SYN_RETRIES,
-    SocketOptions, USER_TIMEOUT_MS,
+    DEFER_ACCEPT_SECONDS, FIN_TIMEOUT_SECONDS, KEEPALIVE, KEEPALIVE_IDLE_SECONDS, KEEPALIVE_INTERVAL_SECONDS,
+    KEEPALIVE_PROBES, SYN_RETRIES, SocketOptions, USER_TIMEOUT_MS,
 };
 use crate::tcp::connection::{TcpConnection, TcpContext, TcpState};
 use crate::tcp::round_trip::RoundTrip;
@@ -62,10 +62,13 @@ impl TcpConnection {
             return self.fail(Errno::TIMEDOUT, now);
         }
         if self.state.is_handshake() {
-            return (self.next_syn_at() <= now).then_some(context).into_iter().for_each(|it| self.send_syn(it));
+            if self.next_syn_at() <= now {
+                self.send_syn(context);
+            }
+            return;
         }
         self.acks.is_interactive &= !has_passed(self.acks.due, now);
-        self.sender.recovery.on_timer(now, self.sender.next < self.sender.written.min(self.sender.limit));
+        self.sender.recovery.on_timer(now);
         if has_passed(self.window_probe_at(), now) {
             self.window_closed = self.window_closed.map(|(since, probes)| (since, probes + 1));
             self.send_probe(context);
@@ -100,7 +103,13 @@ impl TcpConnection {
         let (recovery, max_stall) = (&self.sender.recovery, if is_orphan { MAX_ORPHAN_STALL } else { MAX_STALL });
         let has_lasted = |since: Option<Nanoseconds>| has_passed(since.map(|since| since + max_stall), now);
         match self.state {
-            TcpState::SynReceived => self.next_syn_at() <= now && self.probes.count > SYN_ACK_RETRIES,
+            TcpState::SynReceived => {
+                // The answer to one more SYN-ACK ends a deferral.
+                let deferral = options.positive(DEFER_ACCEPT_SECONDS).unwrap_or(0) * SECOND;
+                self.next_syn_at() <= now
+                    && self.probes.count > SYN_ACK_RETRIES
+                    && self.probes.last_at >= self.since + deferral
+            }
             _ if user_timeout(options).is_some() => false,
             TcpState::SynSent => {
                 self.next_syn_at() <= now && self.probes.count > options.get(SYN_RETRIES) as u32 + LINEAR_SYN_TIMEOUTS

@@ -1,12 +1,12 @@
 //! The node's network interfaces, `lo` and `eth0`, as `ioctl`, `/sys/class/net` and `/proc/net` show them.
 //! They cannot be changed. `netlink.rs` has the fourth view.
 
-use std::net::{Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use nix::libc;
 use rustix::io::Errno;
 use splitbrain_core::addresses::ipv6_of;
-use splitbrain_net::{ETHERNET_MTU, LOOPBACK_MTU, sockaddr_of};
+use splitbrain_net::{ETHERNET_MTU, LOOPBACK_MTU, Stack, sockaddr_of};
 
 use crate::abi::{Address, NULL, Plain as _};
 use crate::action::Handled;
@@ -146,6 +146,33 @@ pub fn proc_if_inet6(interfaces: &[Interface]) -> String {
         format!("{:032x} {:02x} {:02x} {scope:02x} 80 {:>8}\n", it.v6.to_bits(), it.index, it.v6_prefix_length, it.name)
     };
     interfaces.iter().map(line).collect()
+}
+
+/// Returns the content of `/proc/net/igmp`.
+pub fn proc_igmp(interfaces: &[Interface], stack: &Stack) -> String {
+    let lines = interfaces.iter().map(|it| {
+        let groups = stack.groups(it.index).into_iter().filter_map(|group| match group {
+            IpAddr::V4(group) => {
+                Some(format!("\t\t\t\t{:08X}     1 0:00000000\t\t0\n", u32::from_le_bytes(group.octets())))
+            }
+            IpAddr::V6(_) => None,
+        });
+        let groups: Vec<_> = groups.collect();
+        format!("{}\t{:10}: {:5}      V3\n{}", it.index, it.name, groups.len(), groups.concat())
+    });
+    "Idx\tDevice    : Count Querier\tGroup    Users Timer\tReporter\n".to_owned() + &lines.collect::<String>()
+}
+
+/// Returns the content of `/proc/net/igmp6`.
+pub fn proc_igmp6(interfaces: &[Interface], stack: &Stack) -> String {
+    let groups = interfaces.iter().flat_map(|it| stack.groups(it.index).into_iter().map(move |group| (it, group)));
+    let lines = groups.filter_map(|(it, group)| match group {
+        IpAddr::V4(_) => None,
+        IpAddr::V6(group) => {
+            Some(format!("{:<4} {:15} {:032x}     1 0000000C 0\n", it.index, it.name, group.to_bits()))
+        }
+    });
+    lines.collect()
 }
 
 /// Returns the content of `/proc/net/route`. There is no default route.

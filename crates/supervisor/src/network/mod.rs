@@ -59,6 +59,8 @@ pub struct Network {
     pub tokens: Tokens,
     pub epolls: Epolls,
     pub netlink: netlink::NetlinkSockets,
+    /// Until a program sets `SO_LINGER`, `close` need not find out what it closes.
+    pub has_used_linger: bool,
     /// The packets that the stack has not seen yet, and those that the master has not.
     arrived: Vec<Vec<u8>>,
     sent: Vec<Vec<u8>>,
@@ -81,6 +83,7 @@ impl Network {
             tokens: Tokens::new()?,
             epolls: Epolls::new()?,
             netlink: netlink::NetlinkSockets::default(),
+            has_used_linger: false,
             arrived: Vec::new(),
             sent: Vec::new(),
             commands: BTreeMap::new(),

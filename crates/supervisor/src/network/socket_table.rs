@@ -14,13 +14,15 @@ use crate::descriptors::open_fds;
 use crate::ids::Tid;
 use crate::machine::inodes::InodeKey;
 use crate::machine::virtual_files::Content;
-use crate::network::interfaces::{proc_dev, proc_if_inet6, proc_ipv6_route, proc_route};
+use crate::network::interfaces::{proc_dev, proc_if_inet6, proc_igmp, proc_igmp6, proc_ipv6_route, proc_route};
 use crate::state::Supervisor;
 use crate::syscalls::unix_sockets::listed_name;
 
-const FILES: [&str; 14] = [
+const FILES: [&str; 16] = [
     "dev",
     "if_inet6",
+    "igmp",
+    "igmp6",
     "ipv6_route",
     "raw",
     "raw6",
@@ -85,6 +87,8 @@ impl Supervisor {
             [] => return Some(Content::Directory(FILES.map(str::to_owned).into())),
             ["dev"] => proc_dev(&interfaces),
             ["if_inet6"] => proc_if_inet6(&interfaces),
+            ["igmp"] => proc_igmp(&interfaces, &self.network().stack),
+            ["igmp6"] => proc_igmp6(&interfaces, &self.network().stack),
             ["ipv6_route"] => proc_ipv6_route(&interfaces),
             ["route"] => proc_route(&interfaces),
             [name @ ("raw" | "raw6")] => table_text(name, &[]),

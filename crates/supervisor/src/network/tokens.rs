@@ -97,7 +97,7 @@ impl Tokens {
 impl Token {
     /// Makes the kernel send `SIGIO`, with the owner and the signal that the program has set.
     pub fn raise_sigio(&self) {
-        // This fails only if the program has ignored hundreds of these signals.
+        // This fails only if the program has neither read nor written after hundreds of these signals.
         let _ = send(&self.other_end, &[0], SendFlags::DONTWAIT | SendFlags::NOSIGNAL);
     }
 

@@ -42,7 +42,7 @@ impl Supervisor {
         self.pass_on_wakeups();
     }
 
-    /// Returns whether there were any.
+    /// Notifies all who wait for the sockets that have changed. Returns whether any has.
     pub fn pass_on_wakeups(&mut self) -> bool {
         let wakeups = self.network.as_mut().map(|network| network.stack.take_wakeups()).unwrap_or_default();
         for &Wakeup { socket, events } in &wakeups {

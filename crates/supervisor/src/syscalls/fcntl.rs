@@ -33,10 +33,10 @@ pub fn close(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
         libc::SYS_close_range => first..=second.max(first),
         _ => second..=second,
     };
-    let descriptors = &supervisor.tasks.process_of(tid).descriptors;
-    let socket =
-        descriptors.get(first).and_then(|file| file.ip_socket()).filter(|_| syscall.number() == libc::SYS_close);
-    descriptors.forget(closed);
+    let may_linger =
+        syscall.number() == libc::SYS_close && supervisor.network.as_ref().is_some_and(|it| it.has_used_linger);
+    let socket = may_linger.then(|| supervisor.descriptor(tid, first).ok()?.ip_socket()).flatten();
+    supervisor.tasks.process_of(tid).descriptors.forget(closed);
     supervisor.has_closed_fds = supervisor.network.is_some();
     supervisor.tasks.waiters.notify(&Channel::FileSystem);
     socket.and_then(|socket| ip_sockets::lingering_close(supervisor, syscall, socket)).unwrap_or(Ok(PassThrough))

@@ -108,15 +108,15 @@ pub fn dispatch(supervisor: &mut Supervisor, call: &SocketCall) -> Handled {
 
 fn connect(supervisor: &mut Supervisor, call: &SocketCall) -> Handled {
     let [_, address, length, ..] = call.syscall.args();
-    let name = supervisor.memory(call.tid).read_sockaddr(address, length)?;
-    match supervisor.stack().connect(call.socket, &name) {
-        Err(pending @ (Errno::INPROGRESS | Errno::ALREADY)) if call.may_block(0) => {
-            // A handshake within the node has ended already.
-            match supervisor.stack().connect(call.socket, &name) {
-                Err(Errno::ALREADY) => supervisor.wait_for_socket(call, Direction::Send, pending),
-                result => result.map(|()| Return(0)),
-            }
+    if supervisor.tasks[call.tid].interrupted.is_none() {
+        let name = supervisor.memory(call.tid).read_sockaddr(address, length)?;
+        match supervisor.stack().connect(call.socket, &name) {
+            Err(Errno::INPROGRESS | Errno::ALREADY) if call.may_block(0) => {}
+            result => return result.map(|()| Return(0)),
         }
+    }
+    match supervisor.stack().finish_connect(call.socket) {
+        Err(Errno::ALREADY) => supervisor.wait_for_socket(call, Direction::Send, Errno::INPROGRESS),
         result => result.map(|()| Return(0)),
     }
 }
@@ -157,6 +157,7 @@ fn setsockopt(supervisor: &mut Supervisor, call: &SocketCall) -> Result<(), Errn
     let [_, level, name, value, length, _] = call.syscall.args();
     let length = usize::try_from(length as i32).map_err(|_| Errno::INVAL)?;
     let bytes = supervisor.memory(call.tid).read_prefix(value, length.min(OptionValue::MAX_BYTES));
+    supervisor.network_mut().has_used_linger |= (level as i32, name as i32) == (libc::SOL_SOCKET, libc::SO_LINGER);
     supervisor.stack().set_option(call.socket, (level as i32, name as i32), OptionValue { length, bytes: &bytes })
 }
 

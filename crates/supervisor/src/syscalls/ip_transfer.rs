@@ -170,6 +170,7 @@ fn waits(call: &SocketCall, flags: i32) -> bool {
 
 /// `write`, its vectored forms, `sendto`, `sendmsg` and `sendmmsg`.
 pub fn write(supervisor: &mut Supervisor, call: &SocketCall) -> Handled {
+    supervisor.clear_sigio(call);
     match call.syscall.number() {
         libc::SYS_sendmmsg => return sendmmsg(supervisor, call),
         libc::SYS_pwrite64 | libc::SYS_pwritev => return Err(Errno::SPIPE),
@@ -220,7 +221,8 @@ impl Supervisor {
             if message.control[0] == NULL { 0 } else { message.control[1].min(MAX_CONTROL_BYTES) as usize };
         // Only UDP needs to know, and finding out costs a syscall.
         let may_block = self.stack().transport(call.socket) == SocketProtocol::Udp && call.may_block(flags);
-        let request = ReadRequest { room: message.length() - copied, flags, copied, control_room, may_block };
+        let request =
+            ReadRequest { room: message.length().saturating_sub(copied), flags, copied, control_room, may_block };
         let memory = self.tasks.process_of(call.tid).memory.as_user(call.tid);
         let stack = &mut self.network.as_mut().expect("node has a network").stack;
         let result = stack.read(call.socket, &request, |data| {
@@ -247,7 +249,7 @@ impl Supervisor {
             [address, length @ ..=MAX_CONTROL_BYTES] => memory.read_bytes(address, length as usize)?,
             _ => return Err(Errno::NOBUFS),
         };
-        let length = message.length() - before;
+        let length = message.length().saturating_sub(before);
         let request =
             WriteRequest { length, flags, name: name.as_deref(), control: &control, is_continued: before > 0 };
         let stack = &mut self.network.as_mut().expect("node has a network").stack;

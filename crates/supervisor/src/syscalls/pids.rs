@@ -44,6 +44,8 @@ pub fn set_tid_address(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
 pub fn translate_argument(supervisor: &mut Supervisor, _: Tid, syscall: &Registers) -> Handled {
     match VirtualPid::from_arg(syscall.args()[0]) {
         VirtualPid(..=0) => Ok(PassThrough),
+        // The parent of a node's first processes exists, but is out of reach.
+        VirtualPid::SUPERVISOR => Err(Errno::PERM),
         _ => rewrite(with_real_pid(supervisor, *syscall)?),
     }
 }
