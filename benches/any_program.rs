@@ -4,7 +4,8 @@
 //! With etcd on this machine, it also measures how long a partition of ten seconds takes in virtual time.
 //!
 //! This program is its own server and client. `serve` answers each byte, and counts the bytes of longer requests. `ask`
-//! prints how many round trips a second its connections make. `send` prints how many MiB a second arrive.
+//! prints how many round trips a second its connections make. `send` prints how many MiB a second arrive. `upload`
+//! prints how long 4 MB take.
 
 use std::env;
 use std::io::{Read as _, Write as _};
@@ -17,6 +18,9 @@ use std::time::{Duration, Instant};
 const TIME: Duration = Duration::from_secs(2);
 /// The first byte of a transfer whose bytes are counted instead of answered.
 const BULK: u8 = 0;
+/// The first byte of a transfer of [`UPLOAD_BYTES`], which is answered once.
+const UPLOAD: u8 = 2;
+const UPLOAD_BYTES: usize = 4_000_000;
 const PORT: &str = "7000";
 const PROXY_PORT: &str = "7001";
 
@@ -28,6 +32,7 @@ fn main() {
             println!("{:.0}", ask(address, connections.parse().expect("a number")));
         }
         ["send", address] => println!("{:.0}", send(address)),
+        ["upload", address] => println!("{:.3}", upload(address)),
         _ => compare(),
     }
 }
@@ -42,6 +47,9 @@ fn answer(mut connection: TcpStream) -> Option<()> {
     connection.set_nodelay(true).ok()?;
     let mut buffer = vec![0; 1 << 18];
     let count = connection.read(&mut buffer).ok()?;
+    if buffer[0] == UPLOAD {
+        connection.read_exact(&mut vec![0; UPLOAD_BYTES - count]).ok()?;
+    }
     if buffer[0] == BULK {
         let (begin, mut bytes) = (Instant::now(), count);
         while begin.elapsed() < TIME {
@@ -86,6 +94,35 @@ fn send(address: &str) -> f64 {
     answers.shutdown(std::net::Shutdown::Both).expect("it is open");
     sender.join().expect("it ends");
     u64::from_be_bytes(bytes) as f64 / TIME.as_secs_f64() / f64::from(1 << 20)
+}
+
+/// Returns after how many seconds the server has confirmed an upload.
+fn upload(address: &str) -> f64 {
+    let mut connection = connect(address);
+    let begin = Instant::now();
+    connection.write_all(&vec![UPLOAD; UPLOAD_BYTES]).expect("it is open");
+    connection.read_exact(&mut [0]).expect("it answers");
+    begin.elapsed().as_secs_f64()
+}
+
+/// Compares the simulated TCP with the kernel's, on a link that loses packets.
+fn uploads_with_loss(own: &str) {
+    const SEEDS: usize = 21;
+    for (percent, time) in [(5, "virtual"), (5, "wall"), (20, "virtual"), (20, "wall")] {
+        let mut script = tempfile::NamedTempFile::new().expect("a file");
+        let start =
+            format!("run \"{own} serve {PORT}\" port={PORT}\ncluster servers=1 clients=1\nloss s1 c1 {percent}%");
+        writeln!(script, "{start}\nexec c1 \"{own} upload s1:{PORT}\" within 900s").expect("it can be written");
+        let run = |seed: usize| {
+            let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
+            let output = master.args(["--time", time, "--seed", &seed.to_string()]).arg(script.path()).output();
+            String::from_utf8_lossy(&output.expect("master runs").stdout).trim().parse().expect("a time")
+        };
+        let mut seconds: Vec<f64> = (1..=SEEDS).map(run).collect();
+        seconds.sort_by(f64::total_cmp);
+        let [least, median, most] = [0, SEEDS / 2, SEEDS - 1].map(|index| seconds[index]);
+        println!("4 MB with {percent} % loss, --time {time}: {median:.2} s ({least:.2} to {most:.2}, {SEEDS} seeds)");
+    }
 }
 
 fn connect(address: &str) -> TcpStream {
@@ -138,6 +175,7 @@ fn compare() {
     if let Some(_proxy) = Server::start("haproxy", &["-f", &configuration.display().to_string()]) {
         show("through haproxy", here("7002"), plain);
     }
+    uploads_with_loss(&own);
     partition_of_etcd();
 }
 

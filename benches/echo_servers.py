@@ -1,4 +1,4 @@
-"""Echo servers in the two styles of most public solutions: `threads` starts a thread for each request, `asyncio` a task."""
+"""Echo servers in two common styles: `threads` starts a thread for each request, and `asyncio` a task."""
 
 import asyncio
 import json

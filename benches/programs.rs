@@ -69,9 +69,11 @@ fn cost_of_virtual_time() {
     let go = folder.path().join("echo").display().to_string();
     let built = Command::new("go").args(["build", "-o", &go, "tests/maelstrom/echo.go"]).status();
     assert!(built.expect("go is there").success());
-    let programs: [(&str, &[&str]); 3] = [
+    let programs: [(&str, &[&str]); 5] = [
         ("Go", &[&go]),
         ("Python", &["python3", "tests/maelstrom/workloads.py", "echo"]),
+        ("Python with a thread for each request", &["python3", "benches/echo_servers.py", "threads"]),
+        ("Python with asyncio", &["python3", "benches/echo_servers.py", "asyncio"]),
         ("Node.js", &["node", "tests/maelstrom/ways_to_begin.js", "plain"]),
     ];
     let supervise = "node --parent 0 supervise --node n0 --now 0 --seed 1 --incarnation 0 --step-limit 60000 \

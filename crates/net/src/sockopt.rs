@@ -13,8 +13,8 @@ use crate::tcp::{TcpConnection, TcpState};
 use crate::time::{MICROSECOND, MILLISECOND, Nanoseconds, SECOND};
 use crate::wire::octets_of;
 
-/// The only algorithm for congestion control, and the size of the buffer for its name.
-const CONGESTION_CONTROL: &[u8] = b"reno";
+/// The algorithm for congestion control that comes closest to the stack's, and the size of the buffer for its name.
+const CONGESTION_CONTROL: &[u8] = b"bbr";
 const NAME_BYTES: usize = 16;
 /// The MSS of a socket without a connection.
 const DEFAULT_MSS: u64 = 536;
@@ -238,7 +238,7 @@ impl Socket {
                 (56, 4, (now - last_heard_at) / MILLISECOND),                       // tcpi_last_ack_recv
                 (68, 4, round_trip.smoothed.unwrap_or(0) / MICROSECOND),            // tcpi_rtt
                 (72, 4, round_trip.variation / MICROSECOND),                        // tcpi_rttvar
-                (76, 4, recovery.threshold.min(i32::MAX as u64)),                   // tcpi_snd_ssthresh
+                (76, 4, i32::MAX as u64),                                           // tcpi_snd_ssthresh
                 (80, 4, recovery.window),                                           // tcpi_snd_cwnd
                 (100, 4, recovery.retransmissions.into()),                          // tcpi_total_retrans
                 (120, 8, sender.acked),                                             // tcpi_bytes_acked

@@ -178,6 +178,29 @@ proptest! {
     }
 }
 
+/// The limits are about three times what Linux with BBR takes in real time.
+#[test]
+fn random_loss_slows_a_large_transfer_down_only_a_little() {
+    for (loss_percent, max_ms) in [(0, 40), (5, 200), (20, 700)] {
+        let mut times_ms: Vec<_> = (0..9)
+            .map(|seed| {
+                let mut world = World::new(seed);
+                let [client, server] = world.connect();
+                let (data, start, mut unsent, mut unread) = (vec![0; 4_000_000], world.now, 4_000_000, 4_000_000);
+                world.loss_percent = loss_percent;
+                while unread > 0 {
+                    unsent -= world.write(CLIENT, client, &data[..unsent]).unwrap_or(0);
+                    assert!(world.step(start + 900 * SECOND));
+                    unread -= world.read(SERVER, server, unread).map_or(0, |data| data.len());
+                }
+                (world.now - start) / MILLISECOND
+            })
+            .collect();
+        times_ms.sort_unstable();
+        assert!(times_ms[4] <= max_ms, "{loss_percent} %: {times_ms:?}");
+    }
+}
+
 #[test]
 fn an_unanswered_connect_ends_when_tcp_7_says() {
     for (options, tenths) in

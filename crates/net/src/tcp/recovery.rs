@@ -1,5 +1,7 @@
-//! Tracks the data in flight: detects losses by time (RACK-TLP, RFC 8985), and limits how much may be
-//! in flight (Reno, RFC 5681). It undoes its reaction to a loss that was only a delay (RFC 3522).
+//! Tracks the data in flight: detects losses by time (RACK-TLP, RFC 8985), and limits how much may be in flight.
+//!
+//! The simulated network never drops a packet for lack of room, so a loss says nothing about congestion. As with
+//! BBR, only a growing queue stops the window from growing, and only a timeout slows the sender down.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -9,8 +11,14 @@ use crate::time::{MILLISECOND, Nanoseconds, earliest, has_passed};
 
 /// In segments. Linux has 10. With 12, a message of 16 KiB arrives in one piece, as it does on loopback.
 const INITIAL_WINDOW: u64 = 12;
+/// No buffer holds more segments than this.
+const MAX_WINDOW: u64 = 1 << 16;
 /// The data of the largest packet, with room for all headers in 64 KiB.
 const MAX_PACKET_BYTES: u64 = 65_160;
+/// The segments in a packet once one has been lost. Later packets then reveal a loss long before a timeout would.
+const SEGMENTS_AFTER_LOSS: u64 = 4;
+/// By how much a round trip may exceed twice the shortest one without showing a queue.
+const QUEUE_TOLERANCE: Nanoseconds = 50 * MILLISECOND;
 
 /// A range that has been sent, and that no cumulative acknowledgement covers yet.
 #[derive(Clone, Debug)]
@@ -37,14 +45,6 @@ struct Newest {
     round_trip: Nanoseconds,
 }
 
-/// The time from a loss until everything that was in flight then is acknowledged.
-#[derive(Clone, Copy, Debug)]
-struct Episode {
-    end: u64,
-    /// The start, and the window and threshold before it, until an acknowledgement confirms the loss.
-    undo: Option<(Nanoseconds, [u64; 2])>,
-}
-
 /// What an acknowledgement says.
 #[derive(Debug)]
 pub struct Acknowledgement {
@@ -58,11 +58,8 @@ pub struct Acknowledgement {
 pub struct Recovery {
     pub mss: u64,
     pub round_trip: RoundTrip,
-    /// The congestion window and the slow-start threshold, in segments.
+    /// The congestion window, in segments.
     pub window: u64,
-    pub threshold: u64,
-    /// The delivered segments that have not increased the window yet.
-    credit: u64,
     was_window_full: bool,
     /// In the order of their ranges, without gaps.
     flights: VecDeque<Flight>,
@@ -71,7 +68,6 @@ pub struct Recovery {
     newest: Newest,
     highest_delivered: u64,
     has_seen_reordering: bool,
-    episode: Option<Episode>,
     /// Whether one segment may be sent although the window is full.
     may_exceed_window: bool,
     /// The end of what was in flight at the last probe. There is no other until that is acknowledged.
@@ -90,8 +86,6 @@ impl Recovery {
             mss,
             round_trip: RoundTrip::default(),
             window: INITIAL_WINDOW,
-            threshold: u64::MAX,
-            credit: 0,
             was_window_full: false,
             flights: VecDeque::new(),
             transmissions: 0,
@@ -99,7 +93,6 @@ impl Recovery {
             newest: Newest::default(),
             highest_delivered: 0,
             has_seen_reordering: false,
-            episode: None,
             may_exceed_window: false,
             probed_end: None,
             timeouts: 0,
@@ -124,10 +117,10 @@ impl Recovery {
 
     /// Returns how many bytes the next packet may have.
     pub fn allowance(&self) -> u64 {
-        let room = self.window.saturating_sub(self.segments_in_flight()).max(self.may_exceed_window.into());
-        // On a lossy path a second packet reveals the loss of the first, long before a timeout would.
-        let share = if self.threshold == u64::MAX { room } else { room.min((self.window / 2).max(1)) };
-        share.min((MAX_PACKET_BYTES / self.mss).max(1)) * self.mss
+        let window = if self.timeouts > 0 { 1 } else { self.window };
+        let room = window.saturating_sub(self.segments_in_flight()).max(self.may_exceed_window.into());
+        let packet = if self.retransmissions > 0 { SEGMENTS_AFTER_LOSS } else { u64::MAX };
+        room.min(packet).min((MAX_PACKET_BYTES / self.mss).max(1)) * self.mss
     }
 
     /// Returns the next range to retransmit, of at most `max_bytes`.
@@ -160,7 +153,9 @@ impl Recovery {
 
     /// Schedules a tail loss probe. A single segment has to allow for a delayed acknowledgement.
     fn schedule_probe(&mut self, now: Nanoseconds) {
-        let is_useful = self.episode.is_none() && self.probed_end.is_none();
+        // As in Linux, there is none while losses are being repaired.
+        let is_useful = self.probed_end.is_none()
+            && self.flights.iter().all(|it| it.fate == Fate::Unknown && !it.is_retransmission);
         self.probe_at =
             self.round_trip.smoothed.zip(self.timeout_at).filter(|_| is_useful).map(|(smoothed, timeout_at)| {
                 let margin = if self.segments_in_flight() == 1 { MIN_TIMEOUT } else { 2 * MILLISECOND };
@@ -187,14 +182,16 @@ impl Recovery {
         // The acknowledgement of a retransmission is ambiguous, but its echo is not.
         let is_ambiguous = delivered.iter().any(|flight| flight.is_retransmission);
         let sample = delivered.first().filter(|_| !is_ambiguous).map(|flight| now - flight.sent_at);
-        if let Some(sample) = sample.or(has_advanced.then_some(*echo_age)) {
-            self.round_trip.add_sample(sample);
-        }
+        let sample = sample.or(has_advanced.then_some(*echo_age));
+        sample.into_iter().for_each(|sample| self.round_trip.add_sample(sample));
         self.note_order(&delivered, now);
         if has_advanced {
             self.on_progress(*cumulative, now.saturating_sub(*echo_age), now);
         }
-        self.grow_window(delivered.iter().map(|flight| self.segments_in(&flight.range)).sum());
+        if self.was_window_full && sample.is_some_and(|sample| sample < 2 * self.round_trip.minimum + QUEUE_TOLERANCE) {
+            self.window += delivered.iter().map(|flight| self.segments_in(&flight.range)).sum::<u64>();
+        }
+        self.was_window_full &= !self.flights.is_empty() && self.window < MAX_WINDOW;
         self.detect_losses(now);
     }
 
@@ -225,57 +222,31 @@ impl Recovery {
 
     /// `echoed` is when the segment was sent that has caused the progress.
     fn on_progress(&mut self, cumulative: u64, echoed: Nanoseconds, now: Nanoseconds) {
-        if let Some((start, before)) = self.episode.as_mut().and_then(|episode| episode.undo.take())
-            && echoed < start
-        {
-            [self.window, self.threshold] = before;
-            self.episode = None;
+        // If that was before the timeout, the data has only been delayed (RFC 3522).
+        if self.timeouts > 0 && self.stalled_since.is_some_and(|since| echoed < since) {
             self.flights.iter_mut().filter(|it| it.fate == Fate::Lost).for_each(|it| it.fate = Fate::Unknown);
         }
-        self.episode.take_if(|episode| episode.end <= cumulative);
         self.probed_end.take_if(|end| *end <= cumulative);
         (self.timeouts, self.stalled_since) = (0, None);
         self.timeout_at = (!self.flights.is_empty()).then(|| now + self.round_trip.timeout(0));
         self.schedule_probe(now);
     }
 
-    fn grow_window(&mut self, delivered: u64) {
-        if self.window < self.threshold && (self.was_window_full || self.episode.is_some()) {
-            self.window = self.threshold.min(self.window + delivered);
-        } else if self.was_window_full && self.episode.is_none() {
-            self.credit += delivered;
-            let (increase, rest) = (self.credit / self.window, self.credit % self.window);
-            (self.window, self.credit) = (self.window + increase, rest);
-        }
-        self.was_window_full &= !self.flights.is_empty();
-    }
-
     /// A flight is lost if a later one was delivered, and it has had the time to arrive out of order.
     fn detect_losses(&mut self, now: Nanoseconds) {
         let patience = match self.has_seen_reordering {
             true => self.round_trip.smoothed.unwrap_or(0),
-            false if self.episode.is_some() || self.segments_with(Fate::Delivered) >= 3 => 0,
+            false if self.segments_with(Fate::Delivered) >= 3 => 0,
             false => self.round_trip.minimum / 4,
         };
-        let (Newest { rank, round_trip }, mut has_lost) = (self.newest, false);
+        let Newest { rank, round_trip } = self.newest;
         self.reordering_ends_at = None;
         for flight in self.flights.iter_mut().filter(|it| it.fate == Fate::Unknown && (it.order, it.range.end) < rank) {
             match flight.sent_at + round_trip + patience {
-                due if due <= now => (flight.fate, has_lost) = (Fate::Lost, true),
+                due if due <= now => flight.fate = Fate::Lost,
                 due => self.reordering_ends_at = earliest([self.reordering_ends_at, Some(due)]),
             }
         }
-        if has_lost && self.episode.is_none() {
-            self.begin_episode(now);
-            self.window = self.threshold;
-        }
-    }
-
-    fn begin_episode(&mut self, now: Nanoseconds) {
-        let end = self.flights.back().map_or(0, |flight| flight.range.end);
-        self.episode = Some(Episode { end, undo: Some((now, [self.window, self.threshold])) });
-        (self.threshold, self.credit) = ((self.window / 2).max(2), 0);
-        (self.may_exceed_window, self.probe_at) = (true, None);
     }
 
     pub fn deadline(&self) -> Option<Nanoseconds> {
@@ -309,12 +280,9 @@ impl Recovery {
     }
 
     fn on_timeout(&mut self, now: Nanoseconds) {
-        if self.episode.is_none() {
-            self.begin_episode(now);
-        }
         self.flights.iter_mut().filter(|it| it.fate == Fate::Unknown).for_each(|it| it.fate = Fate::Lost);
         self.stalled_since.get_or_insert(now);
-        (self.window, self.reordering_ends_at) = (1, None);
+        self.reordering_ends_at = None;
         self.timeouts += 1;
         self.timeout_at = Some(now + self.round_trip.timeout(self.timeouts));
     }
