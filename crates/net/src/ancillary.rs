@@ -76,15 +76,14 @@ impl ControlWriter {
         if *drops > 0 {
             add(option::REPORT_DROPS, libc::SO_RXQ_OVFL, &drops.to_ne_bytes());
         }
+        let is_index_known = *has_info || to.is_ipv6() || matches!(packet.payload, PacketBody::PortUnreachable(_));
+        let index = if is_index_known { index } else { [0; 4] };
         add(option::V6_REPORT_INFO, libc::IPV6_PKTINFO, &[&as_ipv6(to).octets()[..], &index].concat());
         if to.is_ipv4() {
             let local = if routes.is_group(to) { routes.address_of(*device, to) } else { to };
-            let route = match packet.payload {
-                PacketBody::PortUnreachable(_) => [&index[..], &[0; 4]].concat(),
-                _ if *has_info => [&index[..], &octets_of(local)].concat(),
-                _ => vec![0; 8],
-            };
-            add(option::V4_REPORT_INFO, libc::IP_PKTINFO, &[route, octets_of(to)].concat());
+            let is_routed = *has_info && matches!(packet.payload, PacketBody::Udp(_));
+            let local = if is_routed { octets_of(local) } else { vec![0; 4] };
+            add(option::V4_REPORT_INFO, libc::IP_PKTINFO, &[&index[..], &local, &octets_of(to)].concat());
             add(option::V4_REPORT_HOP_LIMIT, libc::IP_TTL, &hop_limit);
             add(option::V4_REPORT_CLASS, libc::IP_TOS, &class[..1]);
             add(option::V4_REPORT_DESTINATION, libc::IP_ORIGDSTADDR, &sockaddr_of(packet.destination));

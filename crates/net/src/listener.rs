@@ -91,7 +91,7 @@ impl Stack {
         match self.receiver_of(SocketProtocol::Tcp, packet).filter(|_| is_opening(segment)) {
             Some(id) => self.on_syn(id, packet, segment),
             None => {
-                segment.rejection().into_iter().for_each(|reset| self.transmit(packet.reply(PacketBody::Tcp(reset))))
+                segment.rejection().into_iter().for_each(|reset| self.transmit(packet.reply(PacketBody::Tcp(reset))));
             }
         }
     }
@@ -130,13 +130,11 @@ impl Stack {
 
     /// Queues a connection for `accept`, or gives it up if its handshake has failed.
     pub(crate) fn on_handshake_end(&mut self, child: SocketId) {
-        let Some(parent) = self.sockets[child].parent else {
-            // Both ends have called `connect`. Linux now applies an earlier `shutdown`.
-            let is_shut = self.sockets[child].is_write_shut && self.sockets[child].state().is_open();
-            return is_shut
-                .then(|| self.drive(child, |connection, context| connection.finish(context.now)))
-                .map_or((), drop);
-        };
+        // The handshake has gone on although the socket, or its listener, was shut down.
+        if self.sockets[child].is_write_shut && self.sockets[child].state().is_open() {
+            self.drive(child, |connection, context| connection.finish(context.now));
+        }
+        let Some(parent) = self.sockets[child].parent else { return };
         let has_failed = self.sockets[child].state() == TcpState::Closed;
         self.sockets[child].is_orphan = has_failed;
         let options = self.sockets[parent].options.clone();

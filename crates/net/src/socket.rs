@@ -147,6 +147,8 @@ impl Socket {
             local,
             peer: Some(peer),
             is_address_fixed: self.is_address_fixed,
+            is_read_shut: self.is_read_shut,
+            is_write_shut: self.is_write_shut,
             reported: Reported::Connected,
             connection: Some(Box::new(connection)),
             ..Self::new(SocketProtocol::Tcp, self.family)

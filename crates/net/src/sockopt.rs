@@ -47,7 +47,9 @@ impl Stack {
                 socket.forget_errors();
             }
             (SOL_UDP, libc::UDP_CORK) if !socket.options.is_on(option::DATAGRAM_CORK) => self.uncork_datagram(id),
-            (SOL_SOCKET, libc::SO_RCVLOWAT) if socket.has_enough_to_read() => self.wake(id, READABLE | PollFlags::PRI),
+            (SOL_SOCKET, libc::SO_RCVLOWAT) if socket.has_enough_to_read() || socket.has_peer_finished() => {
+                self.wake(id, READABLE | PollFlags::PRI)
+            }
             _ => {}
         }
         // Timers and windows follow from the options.
@@ -156,7 +158,7 @@ impl Socket {
         match (level, name) {
             // TCP keeps the two bits of ECN to itself.
             (SOL_IP, libc::IP_TOS) | (SOL_IPV6, libc::IPV6_TCLASS) if is_stream => {
-                self.options.set(option, number & !3)
+                self.options.set(option, number & !3);
             }
             (SOL_SOCKET, libc::SO_TIMESTAMP | libc::SO_TIMESTAMPNS) => {
                 [option::TIMESTAMP, option::TIMESTAMP_NANOSECONDS].into_iter().for_each(|it| self.options.set(it, 0));

@@ -240,6 +240,10 @@ impl Socket {
         self.connection.as_ref().map_or(0, |connection| connection.receiver.unread())
     }
 
+    pub(crate) fn has_peer_finished(&self) -> bool {
+        self.connection.as_ref().is_some_and(|connection| connection.receiver.has_ended())
+    }
+
     fn distance_to_mark(&self) -> Option<u64> {
         self.connection.as_ref()?.receiver.distance_to_mark()
     }
@@ -258,7 +262,7 @@ impl Socket {
 
     /// Succeeds if a read that has found nothing is at the end of the stream.
     fn explain_empty_read(&mut self) -> Result<(), Errno> {
-        if self.connection.as_ref().is_some_and(|connection| connection.receiver.has_ended()) {
+        if self.has_peer_finished() {
             return Ok(());
         }
         self.check_error()?;

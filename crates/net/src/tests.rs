@@ -111,7 +111,10 @@ impl World {
 
     fn read(&mut self, node: usize, socket: SocketId, room: usize) -> Result<Vec<u8>, Errno> {
         let mut data = Vec::new();
-        let store = |bytes: &[u8]| Ok(bytes.clone_into(&mut data));
+        let store = |bytes: &[u8]| {
+            bytes.clone_into(&mut data);
+            Ok(())
+        };
         self.stacks[node].read(socket, &ReadRequest { room, ..ReadRequest::default() }, store).map(|_| data)
     }
 

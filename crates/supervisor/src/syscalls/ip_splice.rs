@@ -1,7 +1,8 @@
 //! `sendfile` and `splice` between an IP socket and a file or pipe. The supervisor copies the data.
 
+use std::borrow::Borrow;
 use std::fs::File;
-use std::io::{Read as _, Seek as _, SeekFrom};
+use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::os::unix::fs::FileExt as _;
 use std::rc::Rc;
 
@@ -67,8 +68,8 @@ pub fn splice(
     })
 }
 
-fn errno_of(error: std::io::Error) -> Errno {
-    Errno::from_io_error(&error).unwrap_or(Errno::IO)
+fn errno_of(error: impl Borrow<io::Error>) -> Errno {
+    Errno::from_io_error(error.borrow()).unwrap_or(Errno::IO)
 }
 
 impl Supervisor {

@@ -251,6 +251,7 @@ pub enum ProgramOutput {
 
 /// What servers run.
 #[derive(Clone, Debug)]
+#[expect(clippy::large_enum_variant, reason = "a run has one for each server")]
 pub enum ServerProgram {
     /// One of the protocols that come with splitbrain.
     Protocol(&'static Protocol),
