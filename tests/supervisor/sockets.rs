@@ -47,6 +47,16 @@ fn broadcast_and_multicast_reach_other_nodes_as_each_link_allows() {
     insta::assert_snapshot!(output_of(programs(), script));
 }
 
+#[needs(python3, namespaces, ptrace)]
+#[test]
+fn a_packet_for_a_node_that_has_not_started_is_lost() {
+    let server =
+        "sh -c 'python3 peers.py announce early; echo x | bash -c \\\"cat > /dev/udp/10.0.0.77/9\\\"; exec sleep 9'";
+    let script =
+        format!("run \"{server}\" network=ip\ncluster servers=1 clients=1\nwait 1s\nlog s1\nexec c1 \"echo ok\"\n");
+    assert_eq!(output_of(programs(), &script), "ok\n");
+}
+
 #[needs(go, namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]

@@ -341,10 +341,13 @@ impl SimulatedCluster {
         line: impl FnOnce() -> Quoted,
     ) -> Result<(), RunError> {
         match effect {
-            // Messages to members that were never started are allowed, and lost. Any other name is a mistake of the
-            // node.
+            // Messages to members that were never started are allowed, and lost. So are packets to any address. Any
+            // other name is a mistake of the node.
             NodeOutput::Send { to, .. } | NodeOutput::SendEarly { to, .. }
-                if !self.nodes.contains_key(to) && !self.members.contains(&to) && !self.endpoints.contains(to) =>
+                if !self.nodes.contains_key(to)
+                    && !self.members.contains(&to)
+                    && !self.endpoints.contains(to)
+                    && self.node(name).as_stepped_network().is_none() =>
             {
                 Err(self.node_failure(name, LineProblem::UnknownDestination(to.to_string()).of(line())))
             }
