@@ -133,7 +133,9 @@ integer_options! {
         flag(SOL_SOCKET, SO_NO_CHECK);
         // The sysctl `tcp_fastopen` is 0.
         option(SOL_TCP, TCP_FASTOPEN, 0, NOT_NEGATIVE);
-        // No packet has IP options, extension headers or a flow label, and a path's MTU never changes.
+        // No packet has IP options, extension headers or a flow label, a path's MTU never changes, and a node
+        // has no choice of addresses.
+        option(SOL_IPV6, IPV6_ADDR_PREFERENCES, 0, ANY);
         flag(SOL_IP, IP_RECVOPTS);
         flag(SOL_IP, IP_RETOPTS);
         flag(SOL_IPV6, IPV6_RECVHOPOPTS);

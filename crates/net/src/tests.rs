@@ -27,6 +27,10 @@ struct World {
     loss_percent: u64,
     duplicate_percent: u64,
     jitter: Nanoseconds,
+    /// How long the link takes for a byte, when each direction is free again, and how many bytes it has taken.
+    byte_time: Nanoseconds,
+    free_at: [Nanoseconds; 2],
+    bytes: usize,
 }
 
 fn name_of(node: usize, port: u16) -> Vec<u8> {
@@ -37,17 +41,31 @@ impl World {
     fn new(seed: u64) -> Self {
         let seed = Draw::of(seed);
         let stacks = [CLIENT, SERVER].map(|node| Stack::new(ADDRESSES[node], seed.numbered(node as u64)));
-        Self { stacks, now: 0, link: BTreeMap::new(), sent: 0, seed, loss_percent: 0, duplicate_percent: 0, jitter: 1 }
+        Self {
+            stacks,
+            now: 0,
+            link: BTreeMap::new(),
+            sent: 0,
+            seed,
+            loss_percent: 0,
+            duplicate_percent: 0,
+            jitter: 1,
+            byte_time: 0,
+            free_at: [0; 2],
+            bytes: 0,
+        }
     }
 
     /// Runs the next event, unless it comes after `limit`. Returns whether there was one.
     fn step(&mut self, limit: Nanoseconds) -> bool {
         for node in [CLIENT, SERVER] {
             for packet in self.stacks[node].take_packets() {
+                self.bytes += packet.len();
+                self.free_at[node] = self.free_at[node].max(self.now) + packet.len() as u64 * self.byte_time;
                 let draw = self.seed.numbered(self.sent);
                 let happens = |fault, percent| u64::from(draw.named(fault).below(100) < percent);
                 for copy in happens("loss", self.loss_percent)..=happens("duplicate", self.duplicate_percent) {
-                    let arrival = self.now + MILLISECOND + draw.numbered(copy).below(self.jitter);
+                    let arrival = self.free_at[node] + MILLISECOND + draw.numbered(copy).below(self.jitter);
                     self.link.insert((arrival, 2 * self.sent + copy), (1 - node, packet.clone()));
                 }
                 self.sent += 1;
@@ -201,6 +219,18 @@ fn random_loss_slows_a_large_transfer_down_only_a_little() {
             .collect();
         times_ms.sort_unstable();
         assert!(times_ms[4] <= max_ms, "{loss_percent} %: {times_ms:?}");
+    }
+}
+
+#[test]
+fn reordering_on_a_slow_link_causes_few_retransmissions() {
+    for (jitter_ms, loss_percent) in [(0, 5), (5, 0), (50, 0), (150, 0), (50, 5)] {
+        let mut world = World::new(1);
+        let sockets = world.connect();
+        world = World { byte_time: 800, jitter: 1 + jitter_ms * MILLISECOND, loss_percent, ..world };
+        let stream = vec![7; 1_000_000];
+        assert!(world.exchange(sockets, [&stream, &stream]).iter().all(|received| *received == stream));
+        assert!(world.bytes < 2_700_000, "{jitter_ms} ms, {loss_percent} %: {} bytes in {} ns", world.bytes, world.now);
     }
 }
 

@@ -1,9 +1,12 @@
 //! A thread of the program.
 
+use std::rc::Rc;
+
 use crate::abi::{Address, NULL};
+use crate::descriptors::Descriptor;
 use crate::ids::{Pid, VirtualPid};
 use crate::time::Nanoseconds;
-use crate::wait::Wait;
+use crate::wait::{Wait, WaitReason};
 
 /// A traced thread. Unless it is the one that runs, it is in a ptrace stop.
 pub struct Thread {
@@ -37,6 +40,12 @@ impl Thread {
             cpu_time: 0,
             nice: 0,
         }
+    }
+
+    /// Returns the file for which its current syscall has been waiting.
+    pub fn awaited_file(&self) -> Option<Rc<Descriptor>> {
+        let WaitReason::Event(watch) = &self.interrupted.as_ref()?.reason else { return None };
+        watch.files.first().cloned()
     }
 
     /// Returns how many bytes its current read or write has transferred before it was restarted.

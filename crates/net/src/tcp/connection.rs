@@ -57,8 +57,6 @@ pub struct AckSchedule {
     /// Whether the program tends to answer, so that an acknowledgement can wait for its data.
     pub is_interactive: bool,
     pub last_data_at: Option<Nanoseconds>,
-    /// The offset in the last acknowledgement.
-    pub sent: u64,
 }
 
 /// The SYNs, window probes or keepalive probes that the peer has not answered.

@@ -13,8 +13,6 @@ use crate::time::{MICROSECOND, MILLISECOND, Nanoseconds};
 pub const ACK_DELAY: Nanoseconds = 40 * MILLISECOND;
 /// A number that is further than this from the expected one belongs to an earlier connection.
 const MAX_DISTANCE: u64 = 1 << 22;
-/// A timestamp that seems older than the last one by more than this has wrapped around.
-const MAX_OVERTAKING_MICROSECONDS: u32 = 1 << 26;
 const MIN_MSS: u64 = 48;
 
 /// Returns the offset of a sequence number that is close to the offset `near`. That of the SYN is -1.
@@ -61,9 +59,8 @@ impl TcpConnection {
             return;
         };
         (self.last_heard_at, self.probes.count) = (now, 0);
-        if start <= self.acks.sent.cast_signed()
-            && self.peer_stamp.wrapping_sub(segment.stamp) > MAX_OVERTAKING_MICROSECONDS
-        {
+        // RFC 7323 would echo nothing that is out of order. This tells the sender which transmission has arrived.
+        if segment.length() > 0 {
             self.peer_stamp = segment.stamp;
         }
         self.on_acknowledgement(segment, acked, now);

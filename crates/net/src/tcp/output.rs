@@ -101,12 +101,12 @@ impl TcpConnection {
     /// Returns a segment without data, which acknowledges all that has arrived.
     fn segment_at(&mut self, offset: u64, context: TcpContext<'_>) -> TcpSegment {
         self.receiver.open_window(Self::receive_capacity(context.options), self.sender.recovery.mss);
-        (self.acks.due, self.acks.sent) = (None, self.receiver.next());
+        self.acks.due = None;
         let number = |offset: u64| self.peer_base.wrapping_add(offset as u32);
         TcpSegment {
             flags: ACK,
             sequence: self.own_base.wrapping_add(offset as u32),
-            acknowledgement: number(self.acks.sent),
+            acknowledgement: number(self.receiver.next()),
             window: (self.receiver.offered() >> WINDOW_SHIFT).min(u16::MAX.into()) as u16,
             stamp: stamp_of(context.now),
             echo: self.peer_stamp,

@@ -17,8 +17,6 @@ const MAX_WINDOW: u64 = 1 << 16;
 const MAX_PACKET_BYTES: u64 = 65_160;
 /// The segments in a packet once one has been lost. Later packets then reveal a loss long before a timeout would.
 const SEGMENTS_AFTER_LOSS: u64 = 4;
-/// By how much a round trip may exceed twice the shortest one without showing a queue.
-const QUEUE_TOLERANCE: Nanoseconds = 50 * MILLISECOND;
 
 /// A range that has been sent, and that no cumulative acknowledgement covers yet.
 #[derive(Clone, Debug)]
@@ -67,7 +65,8 @@ pub struct Recovery {
     pub retransmissions: u32,
     newest: Newest,
     highest_delivered: u64,
-    has_seen_reordering: bool,
+    /// The longest round trip of a packet that others have overtaken.
+    slowest_overtaken: Option<Nanoseconds>,
     /// Whether one segment may be sent although the window is full.
     may_exceed_window: bool,
     /// The end of what was in flight at the last probe. There is no other until that is acknowledged.
@@ -92,7 +91,7 @@ impl Recovery {
             retransmissions: 0,
             newest: Newest::default(),
             highest_delivered: 0,
-            has_seen_reordering: false,
+            slowest_overtaken: None,
             may_exceed_window: false,
             probed_end: None,
             timeouts: 0,
@@ -184,11 +183,12 @@ impl Recovery {
         let sample = delivered.first().filter(|_| !is_ambiguous).map(|flight| now - flight.sent_at);
         let sample = sample.or(has_advanced.then_some(*echo_age));
         sample.into_iter().for_each(|sample| self.round_trip.add_sample(sample));
-        self.note_order(&delivered, now);
+        let echoed = now.saturating_sub(*echo_age);
+        self.note_order(&delivered, echoed, now);
         if has_advanced {
-            self.on_progress(*cumulative, now.saturating_sub(*echo_age), now);
+            self.on_progress(*cumulative, echoed, now);
         }
-        if self.was_window_full && sample.is_some_and(|sample| sample < 2 * self.round_trip.minimum + QUEUE_TOLERANCE) {
+        if self.was_window_full && !self.round_trip.shows_queue() {
             self.window += delivered.iter().map(|flight| self.segments_in(&flight.range)).sum::<u64>();
         }
         self.was_window_full &= !self.flights.is_empty() && self.window < MAX_WINDOW;
@@ -207,20 +207,23 @@ impl Recovery {
         new.collect()
     }
 
-    fn note_order(&mut self, delivered: &[Flight], now: Nanoseconds) {
+    /// `echoed` is when the segment was sent that has caused the acknowledgement.
+    fn note_order(&mut self, delivered: &[Flight], echoed: Nanoseconds, now: Nanoseconds) {
         let highest = self.highest_delivered;
         for flight in delivered {
             let (rank, round_trip) = ((flight.order, flight.range.end), now - flight.sent_at);
-            let is_for_original = flight.is_retransmission && round_trip < self.round_trip.minimum;
+            let is_for_original = flight.is_retransmission && echoed < flight.sent_at;
             if rank > self.newest.rank && !is_for_original {
                 self.newest = Newest { rank, round_trip };
             }
-            self.has_seen_reordering |= !flight.is_retransmission && flight.range.end < highest;
+            if is_for_original || !flight.is_retransmission && flight.range.end < highest {
+                let taken = if is_for_original { now - echoed } else { round_trip };
+                self.slowest_overtaken = self.slowest_overtaken.max(Some(taken));
+            }
             self.highest_delivered = self.highest_delivered.max(flight.range.end);
         }
     }
 
-    /// `echoed` is when the segment was sent that has caused the progress.
     fn on_progress(&mut self, cumulative: u64, echoed: Nanoseconds, now: Nanoseconds) {
         // If that was before the timeout, the data has only been delayed (RFC 3522).
         if self.timeouts > 0 && self.stalled_since.is_some_and(|since| echoed < since) {
@@ -234,10 +237,10 @@ impl Recovery {
 
     /// A flight is lost if a later one was delivered, and it has had the time to arrive out of order.
     fn detect_losses(&mut self, now: Nanoseconds) {
-        let patience = match self.has_seen_reordering {
-            true => self.round_trip.smoothed.unwrap_or(0),
-            false if self.segments_with(Fate::Delivered) >= 3 => 0,
-            false => self.round_trip.minimum / 4,
+        let patience = match self.slowest_overtaken {
+            Some(slowest) => (slowest + slowest / 4).min(self.round_trip.timeout(0)),
+            None if self.segments_with(Fate::Delivered) >= 3 => 0,
+            None => self.round_trip.minimum / 4,
         };
         let Newest { rank, round_trip } = self.newest;
         self.reordering_ends_at = None;

@@ -5,6 +5,8 @@ use crate::time::{MILLISECOND, Nanoseconds, SECOND};
 pub const INITIAL_TIMEOUT: Nanoseconds = SECOND;
 pub const MIN_TIMEOUT: Nanoseconds = 200 * MILLISECOND;
 const MAX_TIMEOUT: Nanoseconds = 120 * SECOND;
+/// This covers a delayed acknowledgement.
+const QUEUE_TOLERANCE: Nanoseconds = 50 * MILLISECOND;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RoundTrip {
@@ -24,6 +26,11 @@ impl RoundTrip {
                 minimum: self.minimum.min(sample),
             },
         };
+    }
+
+    /// Returns whether round trips are longer than jitter can explain.
+    pub fn shows_queue(self) -> bool {
+        self.smoothed.is_some_and(|smoothed| smoothed > 2 * (self.minimum + self.variation) + QUEUE_TOLERANCE)
     }
 
     /// Returns the timeout after so many have expired in a row.

@@ -16,7 +16,7 @@ use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::{Fd, Tid};
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
-use crate::wait::{Wait, WaitReason};
+use crate::wait::WaitReason;
 
 const SOCKET_FLAGS: i32 = libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
 /// `SOCK_MAX` and `IPPROTO_MAX`.
@@ -200,11 +200,7 @@ impl Supervisor {
     /// Returns the syscall if its first argument is an IP socket. As in Linux, a thread that has been
     /// waiting keeps its socket, even if another thread has closed the fd meanwhile.
     pub fn socket_call(&self, tid: Tid, syscall: &Registers) -> Option<SocketCall> {
-        let awaited = match &self.tasks[tid].interrupted {
-            Some(Wait { reason: WaitReason::Event(watch), .. }) => watch.files.first().cloned(),
-            _ => None,
-        };
-        let file = awaited.or_else(|| self.descriptor(tid, syscall.fd()).ok())?;
+        let file = self.tasks[tid].awaited_file().or_else(|| self.descriptor(tid, syscall.fd()).ok())?;
         Some(SocketCall { tid, syscall: *syscall, socket: file.ip_socket()?, file })
     }
 

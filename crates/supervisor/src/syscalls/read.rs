@@ -22,7 +22,6 @@ use crate::state::Supervisor;
 use crate::syscalls::ip_transfer;
 use crate::syscalls::transfer::{TransferAttempt, message_flags};
 use crate::time::{MILLISECOND, Nanoseconds};
-use crate::wait::{Wait, WaitReason};
 
 /// Where a read puts what it receives.
 pub struct ReadArgs {
@@ -41,9 +40,7 @@ pub fn read(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
         return ip_transfer::read(supervisor, &call);
     }
     let Ok(file) = supervisor.descriptor(tid, syscall.fd()) else { return Ok(PassThrough) };
-    if let Some(Wait { reason: WaitReason::Event(watch), .. }) = &supervisor.tasks[tid].interrupted
-        && watch.files.first().is_some_and(|awaited| awaited.inode != file.inode)
-    {
+    if supervisor.tasks[tid].awaited_file().is_some_and(|awaited| awaited.inode != file.inode) {
         // Another thread has closed the fd meanwhile. The data of the next file with that number is not for this one.
         return Err(Errno::BADF);
     }
@@ -53,6 +50,7 @@ pub fn read(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
             Content::Directory(_) => Err(Errno::ISDIR),
             _ => Ok(PassThrough),
         },
+        FileKind::Epoll => Ok(PassThrough),
         FileKind::Socket { .. } if waits_for_all(tid, syscall, &file) => read_all(supervisor, tid, syscall, file),
         FileKind::Socket { .. } | FileKind::Unknown => read_from_stream(supervisor, tid, syscall, file),
         kind if kind.can_block() && is_plain_read(syscall) => read_from_stream(supervisor, tid, syscall, file),
