@@ -48,7 +48,7 @@ impl Stack {
             }
             (SOL_UDP, libc::UDP_CORK) if !socket.options.is_on(option::DATAGRAM_CORK) => self.uncork_datagram(id),
             (SOL_SOCKET, libc::SO_RCVLOWAT) if socket.has_enough_to_read() || socket.has_peer_finished() => {
-                self.wake(id, READABLE | PollFlags::PRI)
+                self.wake(id, READABLE | PollFlags::PRI);
             }
             _ => {}
         }
