@@ -76,6 +76,8 @@ impl HeadlineRecorder {
             }
             (_, DuplicateRequest { reason }) => format!("a request was executed twice: {reason}"),
             (_, UnreadableLog { reason }) => format!("a restart would fail: {reason}"),
+            // `workload durable` lists its lost writes, and shares only its name with `verify durable`.
+            (_, FailureKind::InvalidWorkload) => return None,
             ("durable", _) => format!("an acknowledged write can be lost: {}", finding.evidence.first()?.trim()),
             ("progress", Violation { reason } | FailedProbe { reason, .. }) => {
                 format!("clients are still waiting after all faults were cleared: {reason}")

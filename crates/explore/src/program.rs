@@ -200,8 +200,12 @@ impl ProgramSchedule {
     pub fn drive(&self, run: &mut LiveRun, seed: u64, traffic: TrafficObserver) -> Result<(), RunEnd> {
         let mut dice = Dice::new(Draw::of(seed).named("program"));
         // An impossible order of answers takes many requests at once. Elsewhere a high rate only makes runs slow.
-        let is_about_order = self.workload.as_deref().is_some_and(|name| name == "lin-kv" || name.starts_with("txn-"));
-        let rate = dice.one_of(if is_about_order { &[20, 50] } else { &[2, 10] });
+        let rate = dice.one_of(match self.workload.as_deref() {
+            Some(name) if name == "lin-kv" || name.starts_with("txn-") => &[20, 50],
+            // Only the writes just before a fault are at risk, but each write costs a read from every server.
+            Some("durable") => &[10, 20],
+            _ => &[2, 10],
+        });
         // A client waits long for a server that is dead or cut off, and must not be the only one of that server.
         let clients = self.servers.len() as u32 * dice.one_of(&[3, 8]);
         let time = self.time + RECOVERY;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use splitbrain_checker::consistency::{Budget, Guarantee, HistoryVerdict, ModelName, Question, judge, verdict_word};
 use splitbrain_checker::history::{Call, HistoryError, SavedHistory, on_keys};
-use splitbrain_checker::workload::{ConsistencyModel, MODELS, SavedWorkload, workloads_of};
+use splitbrain_checker::workload::{ConsistencyModel, MODELS, SavedWorkload, drop_durable_keys, workloads_of};
 use splitbrain_container::follow_parent;
 use splitbrain_core::base::input_text::decode;
 use splitbrain_core::base::{ShellCommand, SystemError, Verdict};
@@ -165,7 +165,10 @@ impl<'a> CheckOptions<'a> {
         drop(text);
         // A record of splitbrain may contain both kinds, and requests of `lin-kv` are judged again together with the
         // operations of other clients on their keys. A history of another tool has only one kind.
-        let own_calls = history.is_own.then(|| on_keys(&history.calls));
+        let mut own_calls = history.is_own.then(|| on_keys(&history.calls));
+        if let (Some(calls), None) = (&mut own_calls, self.model) {
+            drop_durable_keys(calls);
+        }
         let workloads = match self.model {
             Some(_) => Vec::new(),
             None => workloads_of(&mut history, self.workload).map_err(|error| error.to_string())?,

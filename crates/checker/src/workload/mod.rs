@@ -1,5 +1,5 @@
-//! The workloads of Maelstrom: they make the requests of clients, and check the answers of servers. Also the services
-//! that servers may use.
+//! The workloads of Maelstrom, and `durable`: they make the requests of clients, and check the answers of servers. Also
+//! the services that servers may use.
 //!
 //! A [`Workload`] makes requests and checks the [`Call`]s that result. To add one: a file with its type, and a row in
 //! [`WORKLOADS`]. `WorkloadRun` in `experiment/state/workload.rs` sends the requests, while the script may inject faults.
@@ -7,6 +7,7 @@
 //! Deliberately missing: time and the network. A workload does not know when its requests are sent, or how.
 
 mod counter;
+mod durable;
 mod echo;
 mod elements;
 mod isolation;
@@ -29,6 +30,7 @@ use splitbrain_core::wording::RunWarning;
 
 use crate::history::{Call, CallOutcome, Moment, Request, error_code, kind_of_body};
 
+pub use durable::{drop_durable_keys, is_conclusive};
 pub use isolation::{ConsistencyModel, IsolationLevel};
 pub use saved::{MODELS, SavedWorkload, workload_of_request, workloads_of};
 pub use services::Service;
@@ -81,7 +83,7 @@ pub fn number_above<'r>(requests: impl IntoIterator<Item = &'r Json>) -> u64 {
 
 /// A workload that can be chosen by its name.
 pub struct WorkloadKind {
-    /// Its name, as in Maelstrom.
+    /// Its name, as in Maelstrom if the workload exists there.
     pub name: &'static str,
     /// What clients ask for and what must hold, in one sentence.
     pub summary: &'static str,
@@ -107,6 +109,7 @@ pub static WORKLOADS: &[WorkloadKind] = &[
     transactions::LIST_APPEND,
     transactions::RW_REGISTER,
     kafka::KAFKA,
+    durable::DURABLE,
 ];
 
 /// Makes the requests of clients, and checks the answers.
@@ -134,6 +137,12 @@ pub trait Workload {
     /// rounds, from 0 on, until none has a request any more. So a server that has lost everything, or answers no more,
     /// is found.
     fn last(&mut self, client: usize, round: u32) -> Option<Json>;
+
+    /// Returns final reads that every server gets, and gets again until the answer [`is_conclusive`]. Unlike those of
+    /// [`last`](Self::last), they are shared among the clients of a server.
+    fn reads_back(&self, _operations: &[Call]) -> Vec<Json> {
+        Vec::new()
+    }
 
     /// Returns whether the workload is about what servers hold in the end. Otherwise the final requests are no part of
     /// its figures, and a saved history needs none.
@@ -426,7 +435,10 @@ pub static FIGURES: &[(&str, &str)] = &[
     ("availability", "fraction of requests that succeeded"),
     ("msgs-per-op", "messages among servers and services, divided by the number of client requests"),
     ("elements", "elements that were acknowledged or read at least once"),
-    ("lost", "elements missing from a final read; for kafka, messages that were skipped or missing from final polls"),
+    (
+        "lost",
+        "elements or acknowledged writes missing from a final read; for kafka, messages that were skipped or missing from final polls",
+    ),
     ("stale", "elements that a read did not return, although an earlier response had shown them to exist"),
     ("stable-latency-p0", "minimum stable latency, in ms"),
     ("stable-latency-p50", "median stable latency, in ms"),
@@ -434,6 +446,8 @@ pub static FIGURES: &[(&str, &str)] = &[
     ("stable-latency-p99", "99th percentile of stable latency, in ms"),
     ("stable-latency-p100", "maximum stable latency, in ms"),
     ("unobserved", "acknowledged kafka messages that no poll returned, but that are not known to be lost"),
+    ("acknowledged", "writes of the durable workload that succeeded"),
+    ("unread", "writes of the durable workload whose keys could not be read from any server"),
 ];
 
 /// A figure, in thousandths.

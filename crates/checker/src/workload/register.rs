@@ -52,15 +52,11 @@ impl Workload for Registers {
     }
 
     fn answer_fields(&self, request: &Json) -> &'static [&'static str] {
-        if kind_of_body(request) == "read" { &["value"] } else { &[] }
+        answer_fields(request)
     }
 
     fn check_answer(&self, request: &Json, answer: &Json) -> Result<(), String> {
-        if kind_of_body(request) == "read" {
-            expect_field(answer, "value", |_| true, "the value of the key")
-        } else {
-            Ok(())
-        }
+        check_answer(request, answer)
     }
 
     fn note_others(&mut self, others: &[Call]) {
@@ -106,6 +102,20 @@ impl Workload for Registers {
             }
         }
         report
+    }
+}
+
+/// Returns the fields that the answer to a request about a key may have.
+pub(super) fn answer_fields(request: &Json) -> &'static [&'static str] {
+    if kind_of_body(request) == "read" { &["value"] } else { &[] }
+}
+
+/// Checks that the answer to a read has a value.
+pub(super) fn check_answer(request: &Json, answer: &Json) -> Result<(), String> {
+    if kind_of_body(request) == "read" {
+        expect_field(answer, "value", |_| true, "the value of the key")
+    } else {
+        Ok(())
     }
 }
 

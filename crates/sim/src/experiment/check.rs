@@ -137,7 +137,8 @@ fn check_session(statement: &Statement, takes_requests: bool) -> Option<Diagnost
         "specify how requests reach your servers: on the `run` line, add either `gateway=` or both `read=` and \
          `write=`; see `master help manual any-program`"
     } else if takes_requests {
-        "send requests with `call` or `workload lin-kv`, or run your program's own client: exec c1 \"COMMAND\""
+        "send requests with `call`, `workload lin-kv` or `workload durable`, or run your program's own client: \
+         exec c1 \"COMMAND\""
     } else {
         "run your program's own client instead, with `exec c1 \"COMMAND\"`; `master help manual any-program` explains \
          how to check the client's output"

@@ -192,7 +192,8 @@ impl Command for RunProgram {
                       service only if the `outside` option lists it. Nodes must address such a service by hostname. \
                       The `names` option adds hostnames, such as `db`. Each of these hostnames resolves to the \
                       addresses of all servers that run this program. The `gateway` option selects a built-in adapter \
-                      that translates the requests of `workload lin-kv` and `call` into the servers' own protocol. \
+                      that translates the requests of `workload lin-kv`, `workload durable` and `call` into the servers' \
+                      own protocol. \
                       Instead of using a gateway, you can supply two commands: one that reads a key (the `read` \
                       option) and one that writes a key (the `write` option). In those commands, `{key}` and `{value}` \
                       expand to the request's key and value. The `gateway` option accepts these values:",

@@ -4,7 +4,8 @@ use serde_json::Value as Json;
 use splitbrain_checker::history::{Call, CallOutcome, Moment};
 use splitbrain_checker::workload::{
     ConsistencyModel, FIGURES, Figure, NO_ACKNOWLEDGED_WRITE, Topology, WORKLOADS, Workload, WorkloadKind,
-    WorkloadOptions, WriteEvidence, common_figures, number_above, what_never_succeeded, workload_of_request,
+    WorkloadOptions, WriteEvidence, common_figures, is_conclusive, number_above, what_never_succeeded,
+    workload_of_request,
 };
 use splitbrain_core::base::{NodeName, Span, Time, Verdict, counted, limits};
 use splitbrain_core::fault::{FaultRule, FilterAction, LinkFault};
@@ -17,7 +18,8 @@ use crate::experiment::command::{Command, Statement};
 use crate::experiment::commands::verification::has_late_messages;
 use crate::experiment::execution::{advance, wait};
 use crate::experiment::state::{
-    Evidence, Experiment, FailureReport, FinishedWorkload, Pace, Settings, WorkloadClient, WorkloadRun,
+    Evidence, Experiment, FailureReport, FinishedWorkload, Pace, PlannedRead, ReadBack, Settings, WorkloadClient,
+    WorkloadRun,
 };
 
 /// The duration of a workload, unless the script sets another.
@@ -26,6 +28,8 @@ const TIME: Span = Span::seconds(10);
 const RATE: u64 = 5_000;
 /// The time in which the cluster can recover before the final requests.
 const RECOVERY: Span = Span::seconds(10);
+/// How many clients read back from each server at once, unless the workload has more.
+const READERS: usize = 4;
 /// What to do about a workload that had too little to check.
 const MORE_REQUESTS: &str = "increase `rate` or `time`";
 
@@ -92,14 +96,14 @@ impl Command for BeginWorkload {
 
     fn asks_by_requests(&self) -> bool {
         // Requests of other workloads have no meaning there.
-        self.name.name == "lin-kv"
+        matches!(self.name.name, "lin-kv" | "durable")
     }
 
     fn info() -> CommandInfo {
         CommandInfo {
             name: "workload",
             phase: Phase::TakesTime,
-            summary: "Run a Maelstrom workload against all servers, and check the results.",
+            summary: "Run a workload against all servers, and check the results.",
             details: "The workload creates its own clients. The script continues while the workload runs, so `wait`, \
                       faults and other commands run concurrently with the requests. RATE is the number of requests per \
                       second (5 by default), TIME is the duration (10s by default), and CLIENTS is the number of \
@@ -273,6 +277,7 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
         }
         await_answers(experiment)?;
     }
+    read_back(experiment)?;
     let mut run = experiment.workloads.running.take().expect("nothing else ends it");
     let messages = match run.workload.measures_the_end() {
         true => experiment.cluster.server_messages(),
@@ -477,6 +482,60 @@ fn ask_last(experiment: &mut Experiment, round: u32) -> Result<bool, RunError> {
         run.ask(&mut experiment.cluster, client, request, true)?;
     }
     Ok(true)
+}
+
+/// Makes the [reads](Workload::reads_back) that every running server must answer, as [`ReadBack`] plans them.
+fn read_back(experiment: &mut Experiment) -> Result<(), RunError> {
+    let Some(run) = &experiment.workloads.running else { return Ok(()) };
+    let requests = run.workload.reads_back(&run.operations);
+    if requests.is_empty() {
+        return Ok(());
+    }
+    wait(experiment, RECOVERY)?;
+    let mut servers = experiment.servers();
+    servers.retain(|server| can_answer(&experiment.cluster, *server));
+    let mut plan = ReadBack::new(&servers, requests.len(), experiment.cluster.now());
+    // For each client, its read and the index of that read among the operations.
+    let mut open: Vec<Option<(PlannedRead, usize)>> = vec![None; add_readers(experiment, &servers)];
+    loop {
+        let (run, now) = (experiment.workloads.running.as_mut().expect("it still runs"), experiment.cluster.now());
+        for (client, open) in open.iter_mut().enumerate() {
+            let server = run.clients[client].server;
+            match open.take_if(|(_, index)| run.operations[*index].ended.is_some()) {
+                Some((read, index)) if is_conclusive(&run.operations[index]) => plan.note_success(server, read, now),
+                Some((read, _)) => plan.note_failure(server, read, now),
+                None => {}
+            }
+            if open.is_none()
+                && let Some(read) = plan.take(server, now)
+            {
+                *open = Some((read, run.read_back(&mut experiment.cluster, client, requests[read.key].clone())?));
+            }
+        }
+        let idle = run.clients.iter().zip(&open).filter(|(_, open)| open.is_none());
+        let until = match idle.filter_map(|(client, _)| plan.next_due(client.server)).min() {
+            Some(due) => due,
+            None if run.is_waiting() => Time(u64::MAX),
+            None => return Ok(()),
+        };
+        if !advance(experiment, until)? {
+            experiment.cluster.advance_time(until)?;
+        }
+    }
+}
+
+/// Gives each of these servers at least [`READERS`] clients, also one that has joined during the workload. Returns the
+/// number of all clients.
+fn add_readers(experiment: &mut Experiment, servers: &[NodeName]) -> usize {
+    let clients = &mut experiment.workloads.running.as_mut().expect("it still runs").clients;
+    for &server in servers {
+        for _ in clients.iter().filter(|client| client.server == server).count()..READERS {
+            clients.push(WorkloadClient::new(experiment.cluster.add_caller(&experiment.settings.clients), server));
+        }
+    }
+    // A client that gets nothing to read must not vouch for a server that has stopped responding.
+    clients.iter_mut().filter(|client| servers.contains(&client.server)).for_each(|client| client.is_answered = false);
+    clients.len()
 }
 
 arguments! {

@@ -81,6 +81,13 @@ pub struct WorkloadClient {
     pub is_answered: bool,
 }
 
+impl WorkloadClient {
+    /// Returns a client of this server that has sent nothing yet.
+    pub fn new(name: NodeName, server: NodeName) -> Self {
+        Self { name, server, pending: None, requests: 0, is_answered: true }
+    }
+}
+
 struct PendingRequest {
     /// The index of the request in [`WorkloadRun::operations`].
     index: usize,
@@ -120,13 +127,7 @@ impl WorkloadRun {
         let mut dice = Dice::new(Draw::of(cluster.seed()).named("workload").named(kind.name));
         let count = pace.clients.max(servers.len());
         let servers = servers.iter().cycle();
-        let clients = servers.take(count).map(|server| WorkloadClient {
-            name: cluster.add_caller(reserved),
-            server: *server,
-            pending: None,
-            requests: 0,
-            is_answered: true,
-        });
+        let clients = servers.take(count).map(|server| WorkloadClient::new(cluster.add_caller(reserved), *server));
         let clients = clients.collect();
         let interval = pace.interval.unwrap_or_default();
         // Uniform between 0 and twice the interval, so that the average is the interval.
@@ -236,13 +237,30 @@ impl WorkloadRun {
         request: Json,
         is_last: bool,
     ) -> Result<(), RunError> {
+        // A last request may ask for everything at once, and a server may need other nodes for each piece of that.
+        let timeout = self.timeout.times(if is_last { 12 } else { 1 });
+        self.send(cluster, client, (request, is_last), timeout)
+    }
+
+    /// Sends a final read of one key, which has the usual timeout because it can be repeated. Returns its index in
+    /// `operations`.
+    pub fn read_back(&mut self, cluster: &mut SimulatedCluster, client: usize, read: Json) -> Result<usize, RunError> {
+        self.send(cluster, client, (read, true), self.timeout)?;
+        Ok(self.operations.len() - 1)
+    }
+
+    fn send(
+        &mut self,
+        cluster: &mut SimulatedCluster,
+        client: usize,
+        (request, is_last): (Json, bool),
+        timeout: Span,
+    ) -> Result<(), RunError> {
         let begun = self.moment(cluster.now());
         let index = self.operations.len();
         let asking = &mut self.clients[client];
         asking.requests += 1;
         let msg_id = asking.requests;
-        // A last request may ask for everything at once, and a server may need other nodes for each piece of that.
-        let timeout = self.timeout.times(if is_last { 12 } else { 1 });
         asking.pending = Some(PendingRequest { index, msg_id, deadline: begun.at + timeout });
         let (name, server) = (asking.name, asking.server);
         let mut body = request.clone();
