@@ -1,10 +1,10 @@
-//! Tests the options `folder={project}` and `user` of `run`, which hide where and by whom `master` is started.
+//! Tests what hides where and by whom `master` is started, such as the options `folder={project}` and `user` of `run`.
 
 use std::fs;
 use std::path::Path;
 
 use insta::assert_snapshot;
-use tempfile::tempdir;
+use tempfile::{tempdir, tempdir_in};
 use test_needs::needs;
 
 use super::setup::{master_after, output_of, stdout_of};
@@ -92,6 +92,30 @@ fn each_node_has_a_home_that_survives_kill() {
     let directory = tempdir().unwrap();
     fs::write(directory.path().join("script.yaml"), script).unwrap();
     assert_eq!(stdout_of(&master_after("exec", directory.path()).arg("script.yaml").output().unwrap()), "kept\n");
+}
+
+/// Go's `glog` lists `/tmp`. With the host's entries, records would change whenever another program used it.
+#[needs(namespaces, ptrace)]
+#[test]
+fn private_directories_list_only_what_the_node_has_put_there() {
+    let [project, temporary, memory] = ["/tmp", "/tmp", "/dev/shm"].map(|parent| tempdir_in(parent).unwrap());
+    [&temporary, &memory].iter().for_each(|it| fs::write(it.path().join("file"), "of the host\n").unwrap());
+    let (temporary, memory) = (temporary.path().display(), memory.path().display());
+    let list = r#"exec s1 "find /tmp /run /dev/shm -mindepth 1""#;
+    let script = format!(
+        r#"run "sleep infinity" network=ip
+cluster servers=1
+exec s1 "sh -c 'for top in /tmp /run /dev/shm; do cd $top; mkdir own own/d; ln -s /run/splitbrain own-link; : > own-file; done'"
+{list}
+kill s1
+restart s1
+{list}
+exec s1 "sh -c 'cat {temporary}/* {memory}/*'"
+"#
+    );
+    let own = |top| format!("{top}/own\n{top}/own/d\n{top}/own-file\n{top}/own-link\n");
+    let listings = ["/tmp", "/run", "/dev/shm", "/tmp"].map(own).concat();
+    assert_eq!(output_of(project.path(), &script), listings + "of the host\nof the host\n");
 }
 
 #[test]

@@ -37,7 +37,7 @@ pub use namespaces::{
     NetworkPlace, REFUSED, WENT_INTO_BACKGROUND, enter_private_folders, run_first_process, run_in_namespaces,
 };
 pub use node_user::NodeUser;
-pub use private_folders::{FOLDER_OF_NODES, PRIVATE_DIRECTORIES, PROJECT_FOLDER, SharedFolders};
+pub use private_folders::{FOLDER_OF_NODES, PRIVATE_DIRECTORIES, PROJECT_FOLDER, SharedFolders, leads_to_machine};
 pub use process_tree::{Orphans, follow_parent};
 pub use relay::{RelayRoute, relay};
 pub use removal::remove_after_master;

@@ -9,7 +9,7 @@
 //! changes that file, as it does everywhere else on this machine.
 
 use std::ffi::{CStr, OsStr};
-use std::fs::{DirBuilder, DirEntry, File, Permissions};
+use std::fs::{DirBuilder, DirEntry, File, Metadata, Permissions};
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::fs::{DirBuilderExt as _, FileTypeExt as _, MetadataExt as _, PermissionsExt as _, chown, symlink};
 use std::path::{Path, PathBuf};
@@ -102,6 +102,25 @@ fn is_state_of_programs(entry: &DirEntry) -> bool {
         || entry.file_type().is_ok_and(|kind| kind.is_socket() || kind.is_fifo())
 }
 
+/// Returns whether an entry of a node's private `/tmp` or `/dev/shm` is a link or a mount that leads to the entry of
+/// this machine with the same name. `folder` is the path of the private folder, without symbolic links.
+pub fn leads_to_machine(folder: &Path, entry: &DirEntry) -> bool {
+    let original = place_of_covered(folder).join(entry.file_name());
+    let identity = |file: io::Result<Metadata>| file.ok().map(|file| (file.dev(), file.ino()));
+    match entry.file_type() {
+        Ok(kind) if kind.is_symlink() => fs::read_link(entry.path()).is_ok_and(|target| target == original),
+        Ok(kind) if kind.is_dir() => {
+            identity(original.metadata()).is_some_and(|it| Some(it) == identity(entry.metadata()))
+        }
+        _ => false,
+    }
+}
+
+/// Returns where a node finds the folder of this machine that its private `folder` covers.
+fn place_of_covered(folder: &Path) -> PathBuf {
+    Path::new(MACHINE).join(folder.file_name().unwrap_or(OsStr::new("tmp")))
+}
+
 /// A folder of this machine over which a private one is mounted.
 struct CoveredFolder {
     /// Its path without symbolic links.
@@ -124,7 +143,7 @@ impl CoveredFolder {
             // All of the folder is shared.
             return attach(&self.machine, &self.path);
         }
-        let machine = Path::new(MACHINE).join(self.path.file_name().unwrap_or(OsStr::new("tmp")));
+        let machine = place_of_covered(&self.path);
         fs::create_dir_all(&machine)?;
         attach(&self.machine, &machine)?;
         for name in below.iter().filter_map(|folder| folder.iter().next()) {

@@ -119,6 +119,11 @@ impl Inodes {
         self.records.get(&key).is_some_and(|record| record.number.is_some_and(|number| number < FIRST_NAMED_NUMBER))
     }
 
+    /// Returns whether a node has created or changed a file in this run.
+    pub fn was_changed(&mut self, key: InodeKey) -> bool {
+        self.record(key).times.is_some()
+    }
+
     /// Drops what is known about a deleted file whose inode now belongs to `file`.
     pub fn forget_predecessor(&mut self, file: &Metadata) {
         let record = self.record(InodeKey::of(file));

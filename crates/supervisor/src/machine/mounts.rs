@@ -1,8 +1,8 @@
 //! The mount table of a node. Every file system of the host that has no row appears as part of `/`.
 
-use std::fs;
+use std::fs::{self, Metadata};
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use nix::libc;
 use splitbrain_container::FOLDER_OF_NODES;
@@ -43,12 +43,13 @@ const CGROUP: Mount = pseudo(4, 3, "/sys/fs/cgroup", "cgroup2", libc::CGROUP2_SU
 const DEV: Mount = pseudo(5, 1, "/dev", "devtmpfs", libc::TMPFS_MAGIC);
 const TERMINALS: Mount = pseudo(6, 5, "/dev/pts", "devpts", libc::DEVPTS_SUPER_MAGIC);
 const SHARED_MEMORY: Mount = pseudo(7, 5, "/dev/shm", "tmpfs", libc::TMPFS_MAGIC);
-const RUN: Mount = pseudo(8, 1, "/run", "tmpfs", libc::TMPFS_MAGIC);
+pub const RUN: Mount = pseudo(8, 1, "/run", "tmpfs", libc::TMPFS_MAGIC);
 const TMP: Mount = pseudo(9, 1, "/tmp", "tmpfs", libc::TMPFS_MAGIC);
 const NODES: Mount = Mount { id: 10, parent: 8, path: FOLDER_OF_NODES, ..ROOT };
 /// The kernel's internal file system for pipes. It is in no table.
 const PIPES: Mount = pseudo(11, 0, "", "pipefs", 0x5049_5045);
 
+const PRIVATE: [&Mount; 3] = [&SHARED_MEMORY, &RUN, &TMP];
 const TABLE: [&Mount; 10] = [&ROOT, &PROC, &SYS, &CGROUP, &DEV, &TERMINALS, &SHARED_MEMORY, &RUN, &TMP, &NODES];
 
 /// The mounts by the host's device numbers.
@@ -58,7 +59,7 @@ impl Mounts {
     pub fn of_this_process() -> Self {
         let device_of = |path| fs::metadata(path).ok().map(|file| file.dev());
         // Without private directories, whether these are file systems depends on the host.
-        let private = if Path::new(FOLDER_OF_NODES).exists() { &[&SHARED_MEMORY, &RUN, &TMP][..] } else { &[] };
+        let private = if Path::new(FOLDER_OF_NODES).exists() { &PRIVATE[..] } else { &[] };
         let mounts = [&ROOT, &NODES, &PROC, &DEV, &TERMINALS].into_iter().chain(private.iter().copied());
         let known =
             mounts.filter_map(|mount| Some((device_of(mount.path)?, if *mount == NODES { &ROOT } else { mount })));
@@ -68,6 +69,13 @@ impl Mounts {
 
     pub fn of_device(&self, device: u64) -> &'static Mount {
         self.0.iter().find(|(known, _)| *known == device).map_or(&ROOT, |(_, mount)| mount)
+    }
+
+    /// Returns the mount and its real path, if this is the top directory of `/tmp`, `/run` or `/dev/shm`.
+    pub fn private_root(&self, directory: &Metadata) -> Option<(&'static Mount, PathBuf)> {
+        let mount = Some(self.of_device(directory.dev())).filter(|mount| PRIVATE.contains(mount))?;
+        let path = fs::canonicalize(mount.path).ok()?;
+        (fs::metadata(&path).ok()?.ino() == directory.ino()).then_some((mount, path))
     }
 
     /// Returns whether a FIFO on this device is an anonymous pipe.

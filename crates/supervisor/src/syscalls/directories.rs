@@ -1,7 +1,7 @@
 //! Listing a directory, and the working directory. Entries are sorted by name on every file system.
 
 use std::ffi::{OsStr, OsString};
-use std::fs::{self, Metadata};
+use std::fs::{self, DirEntry, Metadata};
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::os::unix::fs::{DirEntryExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
@@ -11,13 +11,14 @@ use std::sync::LazyLock;
 use nix::libc;
 use rustix::fs::{SeekFrom, seek, tell};
 use rustix::io::Errno;
-use splitbrain_container::PROJECT_FOLDER;
+use splitbrain_container::{PROJECT_FOLDER, leads_to_machine};
 
 use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, on_success};
 use crate::descriptors::{Descriptor, DirectoryEntry, FileKind, Listing, fd_link};
 use crate::ids::{Fd, Tid};
 use crate::machine::inodes::InodeKey;
+use crate::machine::mounts::{Mount, RUN};
 use crate::machine::paths::{LastLink, PathArg, PathTarget};
 use crate::machine::virtual_files::{Content, VirtualFile};
 use crate::process::fdinfo_field;
@@ -119,8 +120,11 @@ impl Supervisor {
         let mut entries: Vec<_> =
             fs::read_dir(directory).ok()?.flatten().map(|entry| (entry.file_name(), entry)).collect();
         entries.retain(|(name, _)| name != BYTECODE_CACHE || !self.hides_cache(&directory.join(name)));
-        entries.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
         let own = fs::metadata(directory).ok()?;
+        if let Some((mount, path)) = self.inodes.mounts.private_root(&own) {
+            entries.retain(|(_, entry)| !self.is_from_host(mount, &path, entry));
+        }
+        entries.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
         let mut listing = vec![self.describe_entry(".".into(), &own)];
         listing.extend(fs::metadata(directory.join("..")).map(|parent| self.describe_entry("..".into(), &parent)));
         for (name, entry) in entries {
@@ -134,6 +138,18 @@ impl Supervisor {
             );
         }
         Some(listing.into())
+    }
+
+    /// Returns whether an entry of a private directory is there only because the host has it. It can be opened,
+    /// but is not listed: such entries come and go with other programs, and merely reading their names changes
+    /// when a runtime collects garbage.
+    fn is_from_host(&mut self, mount: &Mount, directory: &Path, entry: &DirEntry) -> bool {
+        if *mount != RUN {
+            return leads_to_machine(directory, entry);
+        }
+        // At each start, `/run` has only copies of the host's directories and links.
+        let is_copy = |file: &Metadata| file.is_dir() || file.is_symlink();
+        entry.metadata().is_ok_and(|file| is_copy(&file) && !self.inodes.was_changed(InodeKey::of(&file)))
     }
 
     fn describe_entry(&mut self, name: OsString, file: &Metadata) -> DirectoryEntry {
