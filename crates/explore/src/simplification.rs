@@ -136,6 +136,7 @@ fn simpler_server_actions(action: &ServerAction) -> Vec<ServerAction> {
             DiskFault::Lie
             | DiskFault::Torn
             | DiskFault::Flip { .. }
+            | DiskFault::Fail(_)
             | DiskFault::Full
             | DiskFault::Wipe
             | DiskFault::Heal => Vec::new(),

@@ -157,7 +157,10 @@ impl Servers {
             }
             NodeEvent::Paused => server.life = Life::Paused,
             NodeEvent::Resumed => server.life = Life::Runs,
-            NodeEvent::DiskFault(_)
+            NodeEvent::DiskFault { .. }
+            | NodeEvent::DiskCall(_)
+            | NodeEvent::DiskOrdered(_)
+            | NodeEvent::DiskLost(_)
             | NodeEvent::ClockFault(_)
             | NodeEvent::TimerShifted { .. }
             | NodeEvent::InputDeferred { .. }

@@ -271,7 +271,7 @@ impl TrafficNotes {
             NodeEvent::Started { incarnation, .. } if incarnation.0 > 0 => self.count("restarts"),
             NodeEvent::Paused => self.count("pauses"),
             NodeEvent::ClockFault(_) => self.count("changes of clocks"),
-            NodeEvent::DiskFault(_) => self.count("changes of disks"),
+            NodeEvent::DiskFault { .. } => self.count("changes of disks"),
             _ => {}
         }
     }

@@ -16,6 +16,7 @@ use splitbrain_container::{
     FOLDER_OF_NODES, Guarded, NodeUser, SMALL_ALLOCATOR, node_command, receive_descriptors, send_descriptors,
 };
 use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_core::wire::program_disk::DiskSetup;
 use splitbrain_host::fixed_modes;
 use splitbrain_protocols::node::DATA_FOLDER;
 use splitbrain_sim::cluster::{Beginning, Interruption, ServerProgram, fill_in};
@@ -50,6 +51,8 @@ pub(super) struct Launcher {
     pub interruption: Interruption,
     pub planted_bug: Option<&'static str>,
     pub beginning: Beginning,
+    /// The simulated disk that a supervisor gives the program, and the file for its undo log.
+    pub disk: Option<(DiskSetup, PathBuf)>,
     pub confinement: Option<Rc<dyn Confinement>>,
 }
 
@@ -225,7 +228,7 @@ impl Launcher {
 
     /// Returns the command line of the supervisor, without what is to run there.
     fn supervisor(&self) -> impl Iterator<Item = OsString> {
-        let Beginning { now, date, seed, incarnation } = self.beginning;
+        let Beginning { now, date, seed, incarnation, .. } = self.beginning;
         // The supervisor ends a program that computes for ever before the master does, because it can say where.
         let step_limit = self.watchdog.limit().mul_f32(0.8).as_millis();
         let words = format!(
@@ -234,7 +237,10 @@ impl Launcher {
             self.name, now.0, incarnation.0, date.start, date.offset
         );
         let file_times = ["--file-times".into(), self.file_times.path().into()];
-        words.split(' ').map(OsString::from).chain(file_times).collect::<Vec<_>>().into_iter()
+        let disk = self.disk.iter().flat_map(|(setup, log)| {
+            ["--disk".into(), serde_json::json!(setup).to_string().into(), "--undo-log".into(), log.into()]
+        });
+        words.split(' ').map(OsString::from).chain(file_times).chain(disk).collect::<Vec<_>>().into_iter()
     }
 
     /// Starts a program that runs by the wall clock. The master's thread leaves its processor, because such programs

@@ -18,6 +18,7 @@ use splitbrain_container::{FOLDER_OF_NODES, NodeUser, node_command};
 use splitbrain_core::addresses::address_of;
 use splitbrain_core::base::{NodeKind, NodeName, SystemError};
 use splitbrain_core::gateway::{Access, ClientCommands};
+use splitbrain_core::wire::program_disk::DiskSetup;
 use splitbrain_host::{fixed_modes, open_files};
 use splitbrain_protocols::node::DATA_FOLDER;
 use splitbrain_sim::cluster::{
@@ -38,6 +39,7 @@ use crate::processors::{leave_this_processor, on_all_processors, stay_on_process
 use crate::shims::ShimFiles;
 use crate::starting;
 use crate::timekeeping::{ProgramTimekeeping, TimeMode, Timekeeping};
+use crate::undo_logs::UndoLogs;
 use crate::watchdog::Watchdog;
 
 /// As the `folder` of a program: the master's working directory, under a path that is the same everywhere.
@@ -54,6 +56,7 @@ pub struct Processes {
     interruption: Interruption,
     shims: Rc<ShimFiles>,
     file_times: Rc<FileTimesJournal>,
+    undo_logs: UndoLogs,
     timekeeping: ProgramTimekeeping,
     /// The processes that [`Spawner::prepare`] has started, and how, until their nodes are spawned.
     prepared: BTreeMap<NodeName, (Timekeeping, NodePipes)>,
@@ -104,6 +107,7 @@ impl Processes {
             interruption,
             shims: Rc::new(ShimFiles::new(absolute.join("shims"))),
             file_times: Rc::new(FileTimesJournal::new(absolute.join("file-times"))),
+            undo_logs: UndoLogs::default(),
             timekeeping: ProgramTimekeeping::default(),
             prepared: BTreeMap::new(),
             prepared_with_network: BTreeMap::new(),
@@ -222,6 +226,7 @@ impl Processes {
         name: NodeName,
         program: &ServerProgram,
         beginning: Beginning,
+        disk: Option<&DiskSetup>,
     ) -> Result<Launcher, SystemError> {
         open_files::raise_limit_if_near();
         let folder = self.folder_of(name);
@@ -254,6 +259,7 @@ impl Processes {
             interruption: self.interruption.clone(),
             planted_bug: self.planted_bug,
             beginning,
+            disk: disk.map(|setup| self.undo_logs.file_in(&folder).map(|log| (setup.clone(), log))).transpose()?,
             confinement: self.confinement.clone(),
         })
     }
@@ -265,10 +271,12 @@ impl Processes {
         program: &ServerProgram,
         beginning: Beginning,
     ) -> Result<(), SystemError> {
-        let launcher = self.launcher(name, program, beginning)?;
+        let launcher = self.launcher(name, program, beginning, None)?;
         let is_idle = |words| self.idle.as_ref().is_some_and(|idle| idle.has(name, words));
         let start = starting::expected_timekeeping(&launcher);
-        if start != Timekeeping::WallClock && !launcher.user_program().is_some_and(is_idle) {
+        // A supervisor must know its disk before the program starts.
+        let must_wait = start == Timekeeping::WallClock || start == Timekeeping::Supervised && beginning.may_have_disk;
+        if !must_wait && !launcher.user_program().is_some_and(is_idle) {
             self.prepared.insert(name, (start, launcher.start(start)?));
         }
         Ok(())
@@ -347,16 +355,16 @@ impl Spawner for Processes {
     }
 
     fn spawn(&mut self, node: NodeStart<'_>) -> Result<Box<dyn Host>, SystemError> {
-        let NodeStart { name, program, lines, beginning, .. } = node;
+        let NodeStart { name, program, lines, beginning, disk, .. } = node;
         if let ServerProgram::Networked(networked) = program {
             if self.runs_in_steps(networked)? {
                 self.add_to_hosts(&[name], networked)?;
-                let launcher = self.launcher(name, program, beginning)?;
+                let launcher = self.launcher(name, program, beginning, disk)?;
                 return self.spawn_in_steps(&launcher, networked, lines);
             }
             return self.spawn_networked(name, networked);
         }
-        let launcher = self.launcher(name, program, beginning)?;
+        let launcher = self.launcher(name, program, beginning, disk)?;
         starting::spawn(launcher, self.idle.as_ref(), self.prepared.remove(&name), lines)
     }
 }
@@ -507,7 +515,7 @@ impl Processes {
         self.renames_nodes |= directories.is_some();
         self.keep_directories(name, directories);
         let readiness = ReadinessProbe::new(signs, Ports::Reported(Vec::new()), &launcher.log, log_start);
-        let host = ProcessHost::of_network_supervisor(name, pipes, lines);
+        let host = ProcessHost::of_network_supervisor(name, pipes, lines).with_disk(launcher.disk.is_some());
         Ok(Box::new(SteppedHost::new(host, readiness, commands)))
     }
 

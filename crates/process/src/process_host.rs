@@ -2,14 +2,16 @@
 //! themselves or through a shim.
 
 use serde_json::json;
-use splitbrain_core::base::{Incarnation, NodeDate, NodeName, limits};
+use splitbrain_core::base::{Incarnation, NodeDate, NodeName, SystemError, limits};
 use splitbrain_core::wire::control::{Init, InitOk, Inspect, InspectOk, LOCKSTEP};
+use splitbrain_core::wire::disk::DISK;
 use splitbrain_core::wire::envelope::{FIRST_CLIENT, MASTER, StepHeader, add_date, write_line};
 use splitbrain_core::wire::json::write_json;
+use splitbrain_core::wire::program_disk::{DiskCall, DiskOrder};
 use splitbrain_core::wire::supervisor::SupervisorEvent;
 use splitbrain_protocols::Consistency;
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
-use splitbrain_sim::cluster::{Host, HostedProcess, LineCapture, LineProblem, ProtocolError, Quoted};
+use splitbrain_sim::cluster::{DiskAnswer, Host, HostedProcess, LineCapture, LineProblem, ProtocolError, Quoted};
 
 use crate::idle::IdlePlace;
 use crate::node_line::{NodeLine, Speaker, malformed, parse, parse_inspection};
@@ -37,9 +39,11 @@ pub(super) struct ProcessHost {
     can_begin_anew: bool,
     /// The place in which the process waits for the next run, if there may be one.
     next_run: Option<IdlePlace>,
-    /// The events that were not taken yet. `None` unless the process is the supervisor of a node with a network: from
-    /// any other process, the line of an event is a protocol error.
+    /// The events that were not taken yet. `None` unless the process is the supervisor of a node with a network or a
+    /// disk: from any other process, the line of an event is a protocol error.
     events: Option<Vec<SupervisorEvent>>,
+    /// The disk calls that were not taken yet. `None` unless a supervisor simulates the disk.
+    disk_calls: Option<Vec<DiskCall>>,
 }
 
 /// The lines that a node got ahead of their steps.
@@ -97,12 +101,21 @@ impl ProcessHost {
             can_begin_anew: false,
             next_run,
             events: None,
+            disk_calls: None,
         }
     }
 
     /// Takes over the supervisor of a node with a network, which speaks the node protocol and also reports events.
     pub fn of_network_supervisor(name: NodeName, pipes: NodePipes, lines: LineCapture) -> Self {
         Self { events: Some(Vec::new()), ..Self::new(name, pipes, Timekeeping::Lockstep, lines, None) }
+    }
+
+    /// Notes whether the process was started with a simulated disk, which only a supervisor uses.
+    pub fn with_disk(self, has_disk: bool) -> Self {
+        if !has_disk || !self.is_supervised() {
+            return self;
+        }
+        Self { events: Some(Vec::new()), disk_calls: Some(Vec::new()), ..self }
     }
 
     /// Returns the events that the supervisor has reported since the last call.
@@ -186,11 +199,14 @@ impl ProcessHost {
             if let Some(events) = &mut self.events
                 && let Some(event) = SupervisorEvent::parse_line(line)
             {
-                if events.len() >= limits::OUTPUTS_IN_A_STEP {
+                if events.len() + self.disk_calls.as_ref().map_or(0, Vec::len) >= limits::OUTPUTS_IN_A_STEP {
                     return Err(ProtocolError::TooMuchOutput { line: Quoted::new(line), is_in_lines: true });
                 }
-                // An event is not among the lines of the step, so that it reaches no trace.
-                events.push(event);
+                // An event is not among the lines of the step, which a replay compares.
+                match (event, &mut self.disk_calls) {
+                    (SupervisorEvent::DiskCall(call), Some(calls)) => calls.push(call),
+                    (event, _) => events.push(event),
+                }
                 continue;
             }
             let begin = output.lines.len();
@@ -326,6 +342,33 @@ impl Host for ProcessHost {
 
     fn is_supervised(&self) -> bool {
         self.timekeeping == Timekeeping::Supervised || self.events.is_some()
+    }
+
+    fn has_program_disk(&self) -> bool {
+        self.disk_calls.is_some()
+    }
+
+    fn take_disk_calls(&mut self) -> Vec<DiskCall> {
+        self.disk_calls.as_mut().map(std::mem::take).unwrap_or_default()
+    }
+
+    fn order_disk(&mut self, order: &DiskOrder) -> Result<Result<DiskAnswer, SystemError>, ProtocolError> {
+        let (mut line, mut losses) = (Vec::new(), Vec::new());
+        write_line(&mut line, DISK, self.name, |out| write_json(out, order));
+        self.pipes.send(&line)?;
+        loop {
+            let line = self.pipes.receive()?;
+            match SupervisorEvent::parse_line(line) {
+                Some(SupervisorEvent::DiskLoss(loss)) => losses.push(loss),
+                Some(SupervisorEvent::DiskOrderDone { had_unsynced_changes, error }) => {
+                    self.pipes.finish()?;
+                    let attempt = format!("simulate the disk of {}", self.name);
+                    let failed = |error| Err(SystemError { attempt, source: std::io::Error::other(error) });
+                    return Ok(error.map_or(Ok(DiskAnswer { losses, had_unsynced_changes }), failed));
+                }
+                _ => return Err(malformed(line, "the supervisor did not answer an order for the disk")),
+            }
+        }
     }
 
     fn is_ready(&self) -> bool {

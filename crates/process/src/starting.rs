@@ -81,7 +81,7 @@ pub(super) fn spawn(
         Some(pipes) => pipes,
         None => launcher.start(start)?,
     };
-    Ok(Box::new(ProcessHost::new(launcher.name, pipes, start, lines, place)))
+    Ok(Box::new(ProcessHost::new(launcher.name, pipes, start, lines, place).with_disk(launcher.disk.is_some())))
 }
 
 /// The first node with a program, of which nobody knows yet how it runs.
@@ -112,7 +112,8 @@ impl Host for FirstStart {
                 None => self.launcher.start(way).map_err(|error| cannot_start(error, &output.line))?,
             };
             let place = self.launcher.place_in(self.idle.as_ref());
-            let mut host = ProcessHost::new(self.launcher.name, pipes, way, self.lines, place);
+            let mut host = ProcessHost::new(self.launcher.name, pipes, way, self.lines, place)
+                .with_disk(self.launcher.disk.is_some());
             let result = host.step(header, input, output);
             let next_may_work = result.as_ref().is_err_and(|error| next_may_work(way, error, &mut host, output));
             let error = match result {

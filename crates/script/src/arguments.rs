@@ -32,7 +32,9 @@ pub use nodes::{
     Client, ConnectionEnd, NewClient, NewClients, NewNodes, NewServer, NewServers, Node, Nodes, Server, ServerList,
     Servers,
 };
-pub use numbers::{CalendarDate, Count, Decimal, Duration, Factor, Jump, Number, Outputs, Percent, Port, Rate, Seed};
+pub use numbers::{
+    Actions, CalendarDate, CallNumber, Count, Decimal, Duration, Factor, Jump, Number, Percent, Port, Rate, Seed,
+};
 pub use reader::ArgumentReader;
 pub(super) use reader::ParsedLine;
 pub use texts::{CommandLine, Datum, Name, Object, OutsideServices, Text, Variables};

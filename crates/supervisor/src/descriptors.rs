@@ -44,6 +44,8 @@ pub struct Descriptor {
     pub epoll_id: OnceCell<Option<EpollId>>,
     /// The entries of a directory that is being read.
     pub listing: RefCell<Option<Listing>>,
+    /// Its path in the data directory if it is there, as of a number of renames.
+    pub name_on_disk: RefCell<Option<(u64, Option<Rc<str>>)>>,
 }
 
 /// The entries of a directory at the time when a program began to read it.

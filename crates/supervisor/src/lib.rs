@@ -1,6 +1,5 @@
 //! Runs an unmodified Linux program in virtual time, under ptrace. It leaves out CPUs other than
-//! x86-64, preemption between syscalls (so it finds no data race, and a spin loop never ends), and
-//! the disk: files belong to the kernel, and `fsync` does nothing.
+//! x86-64, and preemption between syscalls (so it finds no data race, and a spin loop never ends).
 //!
 //! A seccomp filter stops the program at the syscalls that involve time, blocking, randomness, pids
 //! or the host. The supervisor emulates these, and runs one thread at a time until it blocks. When all
@@ -27,6 +26,7 @@
 //! | `descriptors.rs`, `lookup.rs` | what each fd refers to |
 //! | `clock.rs`, `time.rs`, `timers.rs`, `cpu_time.rs` | virtual time and CPU time |
 //! | `machine/` | what a node sees in place of the host: limits, mounts, inodes, `/proc` and `/sys` |
+//! | `disk/` | power loss and disk faults in the data directory, on top of `splitbrain-disk` |
 //! | `random.rs` | the node's random bytes |
 //! | `vdso.rs`, `instructions.rs`, `random_device.rs` | what needs no syscall: the vDSO, `rdtsc`, `cpuid`, `rdrand` in C++ |
 //! | `spawn.rs`, `lifecycle.rs`, `exec.rs`, `program_end.rs` | start, `clone`, exit and `execve` |
@@ -42,6 +42,7 @@ mod action;
 mod clock;
 mod cpu_time;
 mod descriptors;
+mod disk;
 mod epolls;
 mod exec;
 mod go_runtime;
@@ -80,6 +81,8 @@ mod vdso;
 mod wait;
 mod watchdog;
 
+pub use disk::DiskConfig;
 pub use lockstep::{SupervisedNode, supervise, test_supervisor};
 pub use network::NetworkConfig;
 pub use spawn::exec_traced;
+pub use syscalls::DiskStops;

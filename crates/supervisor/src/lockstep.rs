@@ -9,9 +9,11 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use splitbrain_container::die_of;
 use splitbrain_core::base::{Draw, NodeDate, NodeKind, NodeName, beginning, limits};
+use splitbrain_core::wire::disk::DISK;
 use splitbrain_core::wire::envelope::{CLOCK, GiveUp, MASTER};
 use splitbrain_core::wire::supervisor::SupervisorEvent;
 
+use crate::disk::{Disk, DiskConfig};
 use crate::ids::Fd;
 use crate::network::{Network, NetworkConfig};
 use crate::state::{ExitReason, Supervisor};
@@ -54,6 +56,8 @@ pub struct SupervisedNode {
     pub argv: Vec<String>,
     /// Its network, if it uses sockets and not Maelstrom's protocol on stdin and stdout.
     pub network: Option<NetworkConfig>,
+    /// Its disk, if the script can crash it or give the disk a fault.
+    pub disk: Option<DiskConfig>,
 }
 
 /// Runs the program of a node, and answers the master's lines for it, until the program exits or
@@ -82,7 +86,13 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
         let line = line?;
         let Line { src, dest, now, step, date, body } = serde_json::from_str(&line)?;
         let Some(step) = step else {
-            output.reject_query(body)?;
+            match src {
+                DISK => {
+                    supervisor.on_disk_order(serde_json::from_str(body.get())?).iter().for_each(|it| output.event(it))
+                }
+                _ => output.reject_query(body)?,
+            }
+            output.send()?;
             continue;
         };
         let now = now.unwrap_or(0);
@@ -93,10 +103,17 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
             supervisor.feed_stdin(&format!("{{\"src\":\"{src}\",\"dest\":\"{dest}\",\"body\":{body}}}\n"));
         }
         let deadline = supervisor.run_until_idle(now * MICROSECOND)?;
+        let calls = supervisor.disk.iter_mut().flat_map(|disk| disk.unreported_calls.drain(..));
+        calls.for_each(|call| output.event(&SupervisorEvent::DiskCall(call)));
         output.bytes.append(&mut supervisor.streams.take_output()?);
+        if supervisor.has_lost_power() {
+            output.take_partial_line();
+            // The gateway passes on a response that the program has written before the power failed.
+            supervisor.receive_packets();
+        }
         supervisor.log_late_output()?;
         supervisor.report_program_exit();
-        if supervisor.end.is_some() {
+        if supervisor.end.is_some() || supervisor.has_lost_power() {
             // What the program wrote before it ended still has to be sent.
             supervisor.collect_edges();
             supervisor.send_packets();
@@ -115,7 +132,10 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
             Some(ExitReason::Unsupported(what)) if !has_started => {
                 return output.report_unsupported(&what);
             }
-            Some(end) => return output.end(end),
+            Some(end) => {
+                supervisor.disk.as_mut().map_or(Ok(()), Disk::save)?;
+                return output.end(end);
+            }
         }
         has_started = true;
         // The master kills a program that writes more than this in a step.
@@ -150,6 +170,7 @@ fn start(node: &SupervisedNode, rng_seed: Draw) -> io::Result<Supervisor> {
     supervisor.clock.set_initial_date(node.date);
     supervisor.clock.advance_to(node.now * MICROSECOND);
     supervisor.adopt_files(&node.file_times);
+    supervisor.disk = node.disk.clone().map(|config| Disk::open(config, rng_seed.named("disk"))).transpose()?;
     if let Some(config) = network {
         supervisor.network = Some(Network::new(config.clone(), name.to_string(), rng_seed.named("network"))?);
         if !argv.is_empty() {
@@ -204,7 +225,7 @@ impl Output {
         let query: serde_json::Value = serde_json::from_str(query.get())?;
         let msg_id = &query["msg_id"];
         self.line(MASTER, &format!(r#"{{"type":"error","in_reply_to":{msg_id},"code":{NOT_SUPPORTED}}}"#));
-        self.send()
+        Ok(())
     }
 
     fn send(&mut self) -> io::Result<()> {

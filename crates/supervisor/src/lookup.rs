@@ -55,6 +55,7 @@ impl Supervisor {
             eventfd_id: OnceCell::new(),
             epoll_id: OnceCell::new(),
             listing: RefCell::new(None),
+            name_on_disk: RefCell::new(None),
         })
     }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::{self, File};
 use std::io::{self, Read as _};
+use std::ops::Range;
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
@@ -162,21 +163,34 @@ pub struct Mapping {
 
 /// Looks up an address in `/proc/PID/maps`.
 pub fn mapping_at(pid: Pid, address: Address) -> Option<Mapping> {
-    let maps = fs::read_to_string(format!("/proc/{pid}/maps")).ok()?;
-    maps.lines().find_map(|line| {
+    mappings_in(pid, &(address..address.saturating_add(1))).pop()
+}
+
+/// Returns the mappings that overlap a range, each as of its first address in it.
+fn mappings_in(pid: Pid, range: &Range<Address>) -> Vec<Mapping> {
+    let maps = fs::read(format!("/proc/{pid}/maps")).unwrap_or_default();
+    let parse = |line: &str| {
         // "7f00-7f10 rw-s 00001000 00:01 1025 /dev/shm/name"
         let mut fields = line.splitn(6, ' ');
         let (start, end) = fields.next()?.split_once('-')?;
         let hex = |text| u64::from_str_radix(text, 16).ok();
         let (start, end) = (hex(start)?, hex(end)?);
+        let address = Some(start.max(range.start)).filter(|address| *address < end.min(range.end))?;
         let access = fields.next()?;
         let offset = hex(fields.next()?)?;
         let file_id = format!("{} {}", fields.next()?, fields.next()?);
         let path = fields.next().map(str::trim_start).filter(|path| !path.is_empty()).map(str::to_owned);
         let (is_shared, is_writable) = (access.ends_with('s'), access.contains('w'));
-        let mapping = || Mapping { is_shared, is_writable, file_id, path, offset: address - start + offset };
-        (start..end).contains(&address).then(mapping)
-    })
+        Some(Mapping { is_shared, is_writable, file_id, path, offset: address - start + offset })
+    };
+    String::from_utf8_lossy(&maps).lines().filter_map(parse).collect()
+}
+
+/// Returns the `MAP_SHARED` mappings in a range, unless the range begins in anonymous memory.
+pub fn shared_mappings_in(pid: Pid, range: Range<Address>) -> Vec<Mapping> {
+    let mut mappings = if is_private_page(pid, range.start) { Vec::new() } else { mappings_in(pid, &range) };
+    mappings.retain(|mapping| mapping.is_shared);
+    mappings
 }
 
 /// Returns the mapping at an address if that is `MAP_SHARED`.

@@ -55,7 +55,8 @@ impl Supervisor {
         self.collect_edges();
         for _ in 0..self.tasks.waiters.notified_count() {
             self.deliver_kernel_signals()?;
-            let Some(tid) = self.tasks.waiters.take_notified().filter(|_| self.end.is_none()) else { break };
+            let goes_on = self.end.is_none() && !self.has_lost_power();
+            let Some(tid) = self.tasks.waiters.take_notified().filter(|_| goes_on) else { break };
             self.retry(tid)?;
         }
         Ok(())
@@ -64,7 +65,7 @@ impl Supervisor {
     fn run_threads(&mut self, start: Nanoseconds) -> io::Result<Option<Nanoseconds>> {
         loop {
             self.deliver_kernel_signals()?;
-            if self.end.is_some() || self.streams.is_over_output_limit() {
+            if self.end.is_some() || self.has_lost_power() || self.streams.is_over_output_limit() {
                 return Ok(None);
             }
             self.streams.feed_backlog();

@@ -58,6 +58,7 @@ fn code_for(class: Option<&Class>, profile: Profile) -> BpfProgram {
 fn code_for_trap(trap: &Trap, profile: Profile) -> BpfProgram {
     match trap {
         Trap::Always => vec![give(libc::SECCOMP_RET_TRACE)],
+        Trap::Skip => vec![give(libc::SECCOMP_RET_ERRNO)],
         Trap::If(rules) => {
             rules.iter().flat_map(|tests| trace_if_all(tests)).chain([give(libc::SECCOMP_RET_ALLOW)]).collect()
         }
@@ -96,9 +97,10 @@ mod tests {
 
     use super::*;
     use crate::registers::TRAP_MARK;
+    use crate::syscalls::DiskStops;
 
-    const WITH_NETWORK: Profile = Profile { is_go: false, has_network: true };
-    const WITHOUT_NETWORK: Profile = Profile { is_go: false, has_network: false };
+    const WITH_NETWORK: Profile = Profile { is_go: false, has_network: true, disk: DiskStops::None };
+    const WITHOUT_NETWORK: Profile = Profile { is_go: false, has_network: false, disk: DiskStops::None };
 
     /// Interprets the instructions that `compile` uses.
     fn run(filter: &[sock_filter], number: i64, args: [u64; 6]) -> u32 {
@@ -145,6 +147,19 @@ mod tests {
         assert_eq!(fcntl(libc::F_SETFL, libc::O_DIRECT), SECCOMP_RET_TRACE);
         assert_eq!(fcntl(libc::F_GETFL, libc::O_DIRECT), SECCOMP_RET_ALLOW);
         assert_eq!(fcntl(libc::F_SETLKW, 0), SECCOMP_RET_TRACE);
+    }
+
+    #[test]
+    fn a_node_without_a_disk_does_not_stop_for_it() {
+        let writable = [1, 0, libc::PROT_WRITE as u64, 0, 0, 0];
+        let stops = |disk| {
+            let filter = compile(Profile { disk, ..WITHOUT_NETWORK });
+            let numbers = [libc::SYS_sync, libc::SYS_mprotect, libc::SYS_write, libc::SYS_pread64, libc::SYS_preadv2];
+            numbers.map(|number| run(&filter, number, writable) == SECCOMP_RET_TRACE)
+        };
+        assert_eq!(stops(DiskStops::None), [false; 5]);
+        assert_eq!(stops(DiskStops::Changes), [true, true, true, false, false]);
+        assert_eq!(stops(DiskStops::Reads), [true; 5]);
     }
 
     #[test]

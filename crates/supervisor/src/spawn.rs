@@ -35,7 +35,7 @@ use crate::run_queue::RunQueue;
 use crate::seccomp::install_filter;
 use crate::state::{KernelSignals, Program, Supervisor};
 use crate::streams::Streams;
-use crate::syscalls::Profile;
+use crate::syscalls::{DiskStops, Profile};
 use crate::tasks::Tasks;
 use crate::thread::Thread;
 use crate::timers::Timers;
@@ -77,6 +77,7 @@ impl Supervisor {
             unknown_syscalls: BTreeSet::new(),
             streams,
             network: None,
+            disk: None,
             watchdog: Watchdog::start(step_limit_ms),
             // The watchdog's thread, which reads the clock often, must not inherit this.
             tsc_trap: TscTrap::set()?,
@@ -118,7 +119,10 @@ impl Supervisor {
         directory: Option<PathBuf>,
     ) -> io::Result<Pid> {
         let mut command = node_command("/proc/self/exe", 0);
-        command.arg("traced").args(self.network.is_some().then_some("--with-network")).arg("--").args(argv);
+        command.arg("traced").args(self.network.is_some().then_some("--with-network"));
+        command
+            .args(self.disk.as_ref().map(|disk| if disk.may_fail_reads { "--with-disk-reads" } else { "--with-disk" }));
+        command.arg("--").args(argv);
         if let Some(directory) = directory.or_else(|| self.network.as_ref()?.config.project_directory.clone()) {
             command.current_dir(directory);
         }
@@ -142,10 +146,10 @@ impl Supervisor {
 }
 
 /// The launcher: lets the parent trace this process, and executes `argv`. Returns only on failure.
-pub fn exec_traced(argv: &[String], has_network: bool) -> io::Error {
+pub fn exec_traced(argv: &[String], has_network: bool, disk: DiskStops) -> io::Error {
     // The filter is fixed here, also if the program is a wrapper that later executes a Go program.
     let is_go = argv.first().and_then(|name| find_executable(name)).is_some_and(|executable| is_go(&executable));
-    if let Err(error) = become_tracee(Profile { is_go, has_network }) {
+    if let Err(error) = become_tracee(Profile { is_go, has_network, disk }) {
         return error;
     }
     let Some((name, args)) = argv.split_first() else {

@@ -8,6 +8,7 @@ use splitbrain_sys::TscTrap;
 use crate::abi::{Address, Plain, Timespec};
 use crate::action::Resume;
 use crate::clock::Clock;
+use crate::disk::Disk;
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::machine::inodes::Inodes;
 use crate::machine::ipc_ids::IpcIds;
@@ -48,6 +49,8 @@ pub struct Supervisor {
     pub streams: Streams,
     /// `None` for a program that speaks the node protocol on stdin and stdout.
     pub network: Option<Network>,
+    /// `None` unless the script can crash the node, or give its disk a fault.
+    pub disk: Option<Disk>,
     pub watchdog: Arc<Watchdog>,
     pub tsc_trap: TscTrap,
     /// Why the node cannot continue. The supervisor exits after this step.
@@ -122,6 +125,11 @@ impl Supervisor {
     /// Returns the memory to which the syscall arguments of a thread point.
     pub fn memory(&self, tid: Tid) -> UserMemory<'_> {
         self.tasks.process_of(tid).memory.as_user(tid)
+    }
+
+    /// Returns whether a scheduled crash has stopped the node in this step.
+    pub fn has_lost_power(&self) -> bool {
+        self.disk.as_ref().is_some_and(|disk| disk.has_lost_power)
     }
 
     /// Without a network of its own a node uses the host's resolver, which does not know its name.

@@ -20,7 +20,7 @@ impl Supervisor {
     /// Runs a thread until it blocks, exits or is preempted.
     pub fn run_turn(&mut self, mut tid: Tid, first: Resume) -> io::Result<()> {
         let (mut next, start) = (Some(first), self.run_queue.cost());
-        while let Some(resume) = next {
+        while let Some(resume) = next.filter(|_| !self.has_lost_power()) {
             // Between the handler of a syscall and its end, no other thread may change what the handler has seen.
             let is_over = self.run_queue.cost() - start >= MAX_COST_PER_TURN;
             if is_over && matches!(resume, Resume::WithRegisters(_)) {

@@ -47,6 +47,8 @@ pub(crate) enum WaitReason {
     Sleep,
     /// The end of a pause, because it has been busy-waiting. Its syscall then returns `result`.
     Throttled { since: Nanoseconds, result: i64 },
+    /// The end of a sync on a slow disk, which no signal interrupts. Its syscall then returns `result`.
+    Disk { result: i64 },
     /// The acknowledgement of all data of a socket that it has closed with `SO_LINGER`.
     Linger(SocketId),
     /// Something that the syscall's handler detects. It runs again when one of the channels is notified.
@@ -116,7 +118,7 @@ impl WaitReason {
             Self::Linger(socket) => vec![Channel::Linger(*socket)],
             Self::Event(watch) => watch.channels.clone(),
             Self::Vfork { child } => vec![Channel::Vfork(*child)],
-            Self::Sleep | Self::GroupStop => Vec::new(),
+            Self::Sleep | Self::GroupStop | Self::Disk { .. } => Vec::new(),
         }
     }
 }

@@ -98,6 +98,13 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
             let start = read(&words.value_of("--date")?)?;
             let date = splitbrain_core::base::NodeDate { start, offset: read(&words.value_of("--date-offset")?)? };
             let file_times = words.value_of("--file-times")?.into();
+            let disk = match words.optional("--disk")? {
+                Some(setup) => Some(supervisor::DiskConfig {
+                    setup: serde_json::from_slice(setup.as_encoded_bytes())?,
+                    log_file: words.value_of("--undo-log")?.into(),
+                }),
+                None => None,
+            };
             let network = match words.optional("--address")? {
                 Some(address) => Some(supervisor::NetworkConfig {
                     address: read(&address)?,
@@ -121,6 +128,7 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
                 file_times,
                 argv,
                 network,
+                disk,
             });
         }
         #[cfg(target_arch = "x86_64")]
@@ -128,7 +136,12 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
         #[cfg(target_arch = "x86_64")]
         "traced" => {
             let has_network = words.flag("--with-network");
-            return Err(supervisor::exec_traced(&words.command()?, has_network));
+            let disk = match (words.flag("--with-disk"), words.flag("--with-disk-reads")) {
+                (_, true) => supervisor::DiskStops::Reads,
+                (true, false) => supervisor::DiskStops::Changes,
+                (false, false) => supervisor::DiskStops::None,
+            };
+            return Err(supervisor::exec_traced(&words.command()?, has_network, disk));
         }
         "within" => {
             let (first, folder) = (read(&words.value_of("--first")?)?, words.value_of("--folder")?);

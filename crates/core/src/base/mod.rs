@@ -32,6 +32,6 @@ pub use offset::Offset;
 pub use outside::OutsideService;
 pub use shard::{Shard, ShardError};
 pub use shell_command::{ShellCommand, shell_word};
-pub use text::{beginning, counted, decimal, is_printable, parse_decimal, whole_number};
+pub use text::{beginning, counted, decimal, grouped, is_printable, parse_decimal, whole_number};
 pub use time::{NotASpan, Span, Time};
 pub use verdict::{SystemError, Verdict};

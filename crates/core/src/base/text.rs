@@ -9,6 +9,14 @@ pub fn counted(count: u64, noun: &str) -> String {
     if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") }
 }
 
+/// Writes a number with commas between thousands.
+pub fn grouped(number: u64) -> String {
+    match number {
+        0..1_000 => number.to_string(),
+        _ => format!("{},{:03}", grouped(number / 1_000), number % 1_000),
+    }
+}
+
 /// Writes `number` / 10^`places` as a decimal number without trailing zeros: 15 with one place is `1.5`.
 pub fn decimal(number: u64, places: usize) -> String {
     let digits = format!("{number:0width$}", width = places + 1);

@@ -23,6 +23,8 @@ pub use delay::{Delay, DeliveryOrder, Distribution};
 
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
+
 use crate::base::{ClockRate, NodeName, Offset, Span};
 use crate::wording::{NoEffect, RunWarning};
 
@@ -185,6 +187,28 @@ impl FaultRule {
     }
 }
 
+/// A kind of call that can fail with `EIO`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum DiskAccess {
+    /// Reads of data.
+    Reads,
+    /// Writes of data.
+    Writes,
+    /// Syncs that have something to save.
+    Syncs,
+}
+
+impl fmt::Display for DiskAccess {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match self {
+            Self::Reads => "reads",
+            Self::Writes => "writes",
+            Self::Syncs => "syncs",
+        })
+    }
+}
+
 /// A fault of a node's disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiskFault {
@@ -197,6 +221,8 @@ pub enum DiskFault {
         /// The offset in bytes from the beginning of the file.
         offset: u64,
     },
+    /// These calls fail with `EIO`. Only supervised programs have this fault.
+    Fail(DiskAccess),
     /// Appends fail.
     Full,
     /// Each sync takes this time.
@@ -217,6 +243,7 @@ impl fmt::Display for DiskFault {
             Self::Lie => formatter.write_str("lie"),
             Self::Torn => formatter.write_str("torn"),
             Self::Flip { offset } => write!(formatter, "flip {offset}"),
+            Self::Fail(access) => write!(formatter, "fail {access}"),
             Self::Full => formatter.write_str("full"),
             Self::Slow { by } => write!(formatter, "slow {by}"),
             Self::Wipe => formatter.write_str("wipe"),
@@ -255,6 +282,8 @@ impl fmt::Display for ClockFault {
 pub enum CrashPoint {
     /// The node crashes after this number of further outputs. With 0 it crashes before the next one.
     AfterOutputs(u64),
+    /// A supervised program makes this number of further disk calls, and crashes before the next one.
+    AfterCalls(u64),
     /// The node crashes at the next message that matches.
     AtMessage {
         /// The message that the crash waits for.

@@ -6,7 +6,7 @@
 //! observers match on groups, or on the few events that they need.
 //!
 //! The saved trace and the trace hash consist of these fields, and both are released formats. So numbers, names and the
-//! order of fields never change, and a new event takes the next number: 39.
+//! order of fields never change, and a new event takes the next number: 44.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
@@ -21,6 +21,7 @@ use crate::trace::{
 };
 use crate::wire::control::Revision;
 use crate::wire::disk::FileName;
+use crate::wire::program_disk::{DiskCall, DiskLoss, DiskOrder};
 use crate::wire::{Completion, StateChange};
 use crate::wording::RunWarning;
 
@@ -268,7 +269,18 @@ pub enum NodeEvent<'a> {
         unsent: &'a [u64],
     },
     /// The script gives the node's disk a fault, or lifts the faults that it has.
-    DiskFault(DiskFault),
+    DiskFault {
+        /// The fault.
+        fault: DiskFault,
+        /// The file that `flip` has changed, or the pattern of `fail`, if the script names one.
+        file: Option<&'a str>,
+    },
+    /// A supervised program has made a disk call in the step before.
+    DiskCall(&'a DiskCall),
+    /// The master gives an order to the supervisor of a simulated disk. A replay repeats it.
+    DiskOrdered(&'a DiskOrder),
+    /// The crash just before has undone these changes of a supervised program.
+    DiskLost(&'a [DiskLoss]),
     /// The script changes the node's clock.
     ClockFault(ClockFault),
     /// A timer of the node fires at another time than by a correct clock.
@@ -348,7 +360,13 @@ impl NodeEvent<'_> {
                 let visitor = visitor.saved_if_any("unsent", (!unsent.is_empty()).then_some(unsent));
                 files.iter().fold(visitor, |visitor, (file, length)| visitor.hashed(file).hashed_number(*length))
             }
-            Self::DiskFault(fault) => visitor.kind(16, "disk").text("node", node).text("fault", fault),
+            Self::DiskFault { fault, file } => {
+                let visitor = visitor.kind(16, "disk").text("node", node).text("fault", fault);
+                if let Some(file) = file { visitor.text("file", file) } else { visitor }
+            }
+            Self::DiskCall(call) => visitor.kind(41, "io").text("node", node).json("io", call),
+            Self::DiskOrdered(order) => visitor.kind(42, "disk_order").text("node", node).json("order", order),
+            Self::DiskLost(losses) => visitor.kind(43, "undone").text("node", node).json("lost", losses),
             Self::ClockFault(fault) => visitor.kind(30, "clock").text("node", node).text("fault", fault),
             Self::TimerShifted { timer, after, asked } => {
                 let visitor = visitor.kind(31, "shifted").text("node", node).text("timer", timer);

@@ -19,6 +19,7 @@ use crate::trace::recording::{FORMAT, MachineStart, RECORDING_VERSION};
 use crate::trace::{Event, EventHeader, FaultChange, Memory, Observer, ScriptEvent, Sink};
 use crate::wire::control::Revision;
 use crate::wire::disk::FileName;
+use crate::wire::program_disk::DiskOrder;
 
 /// The version of the trace of a run. It grows when a field or a kind of event is removed or changes its meaning, but
 /// not when one is added. Recordings have version 2, so the next one is 3.
@@ -217,7 +218,11 @@ pub enum SavedNodeEvent<'a> {
     Disk {
         /// The fault, in the words of the script.
         fault: String,
+        /// The file, if the script names one.
+        file: Option<String>,
     },
+    /// The master gave an order to the supervisor of the node's disk.
+    DiskOrdered(Box<DiskOrder>),
 }
 
 /// The fields of a line that show whether its event is one of a node.
@@ -244,6 +249,8 @@ struct Line<'a> {
     #[serde(default)]
     files: Vec<(FileName, u64)>,
     fault: Option<String>,
+    file: Option<String>,
+    order: Option<Box<DiskOrder>>,
     text: Option<String>,
 }
 
@@ -324,7 +331,7 @@ impl<R: BufRead> SavedTrace<R> {
             }
             let Head { kind, text } = serde_json::from_str(&self.text).map_err(|reason| self.error(reason))?;
             match kind {
-                "started" | "step" | "killed" | "crashed" | "refused" | "disk" => break,
+                "started" | "step" | "killed" | "crashed" | "refused" | "disk" | "disk_order" => break,
                 "flushed" | "output" | "input_refused" if self.recorded.is_some() => break,
                 "end" => self.ending = Ending::End,
                 "stopped" => self.ending = Ending::Stopped(text.unwrap_or_default()),
@@ -383,7 +390,7 @@ impl<R: BufRead> SavedTrace<R> {
 
     fn read_event(&self) -> serde_json::Result<SavedEvent<'_>> {
         let missing = serde_json::Error::missing_field;
-        let Line { event, kind, node, protocol, run, revision, line, outputs, after, files, fault, text } =
+        let Line { event, kind, node, protocol, run, revision, line, outputs, after, files, fault, file, order, text } =
             serde_json::from_str(&self.text)?;
         let line = || line.map(RawValue::get).ok_or_else(|| missing("line"));
         let outputs = outputs.map(|outputs| outputs.into_iter().map(RawValue::get).collect());
@@ -394,7 +401,8 @@ impl<R: BufRead> SavedTrace<R> {
             "flushed" => SavedNodeEvent::Flushed(outputs),
             "output" => SavedNodeEvent::Output(line()?),
             "input_refused" => SavedNodeEvent::InputRefused(text.ok_or_else(|| missing("text"))?),
-            "disk" => SavedNodeEvent::Disk { fault: fault.ok_or_else(|| missing("fault"))? },
+            "disk" => SavedNodeEvent::Disk { fault: fault.ok_or_else(|| missing("fault"))?, file },
+            "disk_order" => SavedNodeEvent::DiskOrdered(order.ok_or_else(|| missing("order"))?),
             // `next_event` passes only the kinds that are handled here, so the others are deaths.
             _ => SavedNodeEvent::Died { after, files },
         };

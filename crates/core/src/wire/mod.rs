@@ -11,6 +11,7 @@ pub mod envelope;
 pub mod error;
 pub mod json;
 pub mod printed;
+pub mod program_disk;
 pub mod request;
 pub mod stamp;
 pub mod state;

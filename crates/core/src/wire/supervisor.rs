@@ -1,16 +1,17 @@
-//! The events that the supervisor of a node with a network reports to the master.
+//! The events that the supervisor of a node with a network or a simulated disk reports to the master.
 //!
-//! The supervisor writes each event as one line, before the `done` of the step in which it happened, and never before
-//! `init_ok`. So the master learns of it at the virtual time of that step.
+//! The supervisor writes each event as one line, before the `done` of the step in which it happened.
+//! So the master learns of it at the virtual time of that step.
 //!
-//! Deliberately not part of the node protocol: the master accepts these lines only from such a supervisor, whose
-//! program has another stdout, and leaves them out of the lines of the step. So they are in no trace, record or hash.
+//! Deliberately not part of the node protocol: the master accepts these lines only from such a supervisor, and
+//! leaves them out of the lines of the step. Only those about the disk reach the trace, as events of their own.
 
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
 use crate::wire::json::write_json;
+use crate::wire::program_disk::{DiskCall, DiskLoss};
 
 /// The start of an event's line. A line of the node protocol starts with its envelope instead.
 const PREFIX: &[u8] = b"event ";
@@ -41,6 +42,17 @@ pub enum SupervisorEvent {
     Listening {
         /// All addresses on which the node now listens.
         addresses: Vec<SocketAddr>,
+    },
+    /// The program has made a disk call.
+    DiskCall(DiskCall),
+    /// A power loss has undone a change.
+    DiskLoss(DiskLoss),
+    /// The last line of the answer to a [`DiskOrder`](crate::wire::program_disk::DiskOrder).
+    DiskOrderDone {
+        /// Whether a power loss has found unsynced changes.
+        had_unsynced_changes: bool,
+        /// Why the order has failed.
+        error: Option<String>,
     },
 }
 

@@ -32,9 +32,21 @@ two_texts! {
                  `kill {server}` ends it"
             )
             message(
-                "the program of {server} does not report its writes, so its disk cannot be simulated; use `kill \
-                 {server}` to terminate it"
+                "cannot simulate the disk of {server}: its program neither reports its writes nor runs under the \
+                 supervisor in virtual time; use `kill {server}` to terminate it"
             )
+        OnlyForSupervised(server: NodeName, what: String) =>
+            frozen("{what} needs a program under the supervisor, but {server} implements the node protocol")
+            message("{what} needs a program under the supervisor, but {server} implements the node protocol")
+        OutputsNotKnown(server: NodeName) =>
+            frozen("{server} runs under the supervisor, so its crash can be scheduled only by disk calls")
+            message(
+                "{server} runs under the supervisor, so its crash can be scheduled only by disk calls; use `crash \
+                 {server} after N calls`, or `when {server} sends TYPE to B: crash {server}`"
+            )
+        FlipWithoutFile(server: NodeName) =>
+            frozen("`flip` needs a file for {server}")
+            message("`flip` needs a file for {server}; add `in \"FILE\"`, with a path in the data directory")
 
         // Programs.
         InitUnanswered(limit: Span, nodes: String) =>

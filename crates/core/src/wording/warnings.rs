@@ -55,6 +55,12 @@ two_texts! {
         DateIgnored(server: NodeName) =>
             frozen("`date` has no effect on {server}, which does not run under the supervisor in virtual time")
             message("`date` has no effect on {server}, which does not run under the supervisor in virtual time")
+        DiskModelIgnored(server: NodeName) =>
+            frozen("`disk=` has no effect on {server}, which does not run under the supervisor in virtual time")
+            message("`disk=` has no effect on {server}, which does not run under the supervisor in virtual time")
+        CallNotReached(server: NodeName, calls: u64) =>
+            frozen("{server} has made only {calls} disk calls, so it crashes here")
+            message("{server} has made only {calls} disk calls, so it crashes here")
         DiskExit(node: NodeName, cause: DiskExitCause) =>
             frozen("{} ended by itself, {}", node.in_words(), cause.frozen())
             message("{} exited {cause}", node.in_words())
@@ -276,6 +282,15 @@ two_texts! {
         NoExitOnFullDisk =>
             frozen("the server did not end by it")
             message("the full disk did not make the server exit")
+        NoCallFailed =>
+            frozen("no call failed")
+            message("no call failed")
+        NoFileWithByte(pattern: String) =>
+            frozen("no file that matches `{pattern}` has a byte at that offset")
+            message("no file that matches `{pattern}` has a byte at that offset")
+        TooFewCalls(node: NodeName) =>
+            frozen("{} never reached that number of disk calls", node.in_words())
+            message("{} never reached that number of disk calls", node.in_words())
         NoDiskFault =>
             frozen("the disk has no fault that it lifts")
             message("the disk has no fault to clear")
@@ -330,6 +345,7 @@ two_texts! {
     /// The disk fault that has made a node exit.
     DiskExitCause {
         Full => frozen("because its disk is full") message("because its disk is full")
+        Failed => frozen("because of an I/O error") message("because of an I/O error")
         Contents => frozen("because of what is on its disk") message("because of the contents of its disk")
     }
 }

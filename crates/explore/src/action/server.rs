@@ -41,7 +41,7 @@ impl ServerAction {
             Self::Pause(servers) => Some(Self::Resume(servers.clone())),
             Self::Clock(node, fault) => undo_clock_fault(*fault).map(|undo| Self::Clock(*node, undo)),
             Self::Disk(servers, fault) => match fault {
-                DiskFault::Lie | DiskFault::Torn | DiskFault::Full | DiskFault::Slow { .. } => {
+                DiskFault::Lie | DiskFault::Torn | DiskFault::Full | DiskFault::Fail(_) | DiskFault::Slow { .. } => {
                     Some(Self::Disk(servers.clone(), DiskFault::Heal))
                 }
                 // Nothing restores lost data.

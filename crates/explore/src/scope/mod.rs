@@ -52,7 +52,7 @@ use std::ops::RangeInclusive;
 use std::str::FromStr;
 
 use serde::Serialize;
-use splitbrain_core::base::{Verdict, counted};
+use splitbrain_core::base::{Verdict, counted, grouped};
 
 use crate::search::FailingSchedule;
 
@@ -227,14 +227,6 @@ impl Display for ScopeOutcome {
             writeln!(formatter, "{}\n\n{script}", flaw.text)?;
         }
         formatter.write_str(&self.summary())
-    }
-}
-
-/// Writes a number with commas between thousands.
-fn grouped(number: u64) -> String {
-    match number {
-        0..1_000 => number.to_string(),
-        _ => format!("{},{:03}", grouped(number / 1_000), number % 1_000),
     }
 }
 

@@ -4,11 +4,13 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use splitbrain_core::base::SystemError;
 use splitbrain_core::wire::envelope::StepHeader;
+use splitbrain_core::wire::program_disk::{DiskCall, DiskOrder};
 use splitbrain_core::wire::supervisor::SupervisorEvent;
 use splitbrain_protocols::node::{StepInput, StepOutput};
 use splitbrain_sim::cluster::{
-    ExitSlot, Host, HostedProcess, NodeCommand, Ports, ProgramEnd, ProtocolError, Quoted, ReadinessProbe,
+    DiskAnswer, ExitSlot, Host, HostedProcess, NodeCommand, Ports, ProgramEnd, ProtocolError, Quoted, ReadinessProbe,
     SteppedNetwork,
 };
 
@@ -43,6 +45,8 @@ impl SteppedHost {
                 self.program_end = Some(ProgramEnd { is_expected, ..ProgramEnd::from_wait_status(wait_status) });
             }
             SupervisorEvent::Listening { addresses } => self.readiness.ports = Ports::Reported(addresses),
+            // The inner host takes these.
+            SupervisorEvent::DiskCall(_) | SupervisorEvent::DiskLoss(_) | SupervisorEvent::DiskOrderDone { .. } => {}
         }
     }
 }
@@ -80,6 +84,18 @@ impl Host for SteppedHost {
 
     fn is_supervised(&self) -> bool {
         true
+    }
+
+    fn has_program_disk(&self) -> bool {
+        self.host.has_program_disk()
+    }
+
+    fn take_disk_calls(&mut self) -> Vec<DiskCall> {
+        self.host.take_disk_calls()
+    }
+
+    fn order_disk(&mut self, order: &DiskOrder) -> Result<Result<DiskAnswer, SystemError>, ProtocolError> {
+        self.host.order_disk(order)
     }
 
     fn is_ready(&self) -> bool {

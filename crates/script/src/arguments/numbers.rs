@@ -3,11 +3,29 @@
 use std::fmt::Display;
 
 use splitbrain_core::base::offset::NotAnOffset;
-use splitbrain_core::base::{ClockRate, Date, Offset, Span, decimal, limits, parse_decimal};
+use splitbrain_core::base::{ClockRate, Date, Offset, Span, counted, decimal, limits, parse_decimal};
 
 use crate::arguments::kind::{ReadValue, parameter_kinds, with_text};
 use crate::arguments::reader::ArgumentReader;
 use crate::words::Word;
+
+/// A number of things that a server does: `3 outputs`, `1 call`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Actions {
+    /// Lines that a server writes.
+    Outputs(u64),
+    /// Disk calls.
+    Calls(u64),
+}
+
+/// One disk call of a server, and how the server crashes there: `call 12 torn`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CallNumber {
+    /// The number of the call, from 1.
+    pub number: u64,
+    /// Whether `torn` follows.
+    pub is_torn: bool,
+}
 
 parameter_kinds! {
     /// A length of time, such as `50ms`.
@@ -38,8 +56,8 @@ parameter_kinds! {
         let port = word.text.parse::<u16>().ok().filter(|port| *port > 0);
         reader.scalar(word, port.ok_or("expected an integer from 1 to 65535"), "is not a port from 1 to 65535")
     };
-    /// A number of lines that a server writes: `3 outputs`, `1 output`.
-    Outputs: u64, Phrase, |name| format!("{name} {OUTPUTS}") => |reader, _, word| reader.outputs(word);
+    Actions: Actions, Phrase, |name| format!("{name} outputs|calls") => |reader, _, word| reader.actions(word);
+    CallNumber: CallNumber, Phrase, |name| format!("call {name} [torn]") => |reader, _, word| reader.call_number(word);
     /// The rate of a clock, such as `1.5`.
     Factor: ClockRate, Word => |reader, _, word| {
         reader.scalar(word, word.text.parse::<ClockRate>(), "is not a clock rate such as 0.5 or 2")
@@ -64,8 +82,6 @@ parameter_kinds! {
 }
 
 const DECIMAL_PLACES: usize = 3;
-const OUTPUT: &str = "output";
-const OUTPUTS: &str = "outputs";
 
 /// Parses a number of 64 bits. Unlike `parse`, refuses a leading `+`.
 fn whole_number(text: &str) -> Option<u64> {
@@ -92,14 +108,26 @@ impl ArgumentReader<'_> {
         self.scalar(word, seed.ok_or_else(expected), "is not a valid seed")
     }
 
-    fn outputs(&mut self, word: &Word<'_>) -> ReadValue<u64> {
+    fn actions(&mut self, word: &Word<'_>) -> ReadValue<Actions> {
         let number = self.number(word);
-        let unit = self.word_behind(word, OUTPUTS)?;
-        if unit.text != OUTPUTS && unit.text != OUTPUT {
-            return self.refuse_in_place_of(OUTPUTS, &unit);
+        let unit = self.word_behind(word, "outputs|calls")?;
+        let (actions, noun): (fn(u64) -> Actions, _) = match unit.text {
+            "outputs" | "output" => (Actions::Outputs, "output"),
+            "calls" | "call" => (Actions::Calls, "call"),
+            _ => return self.refuse_in_place_of("outputs|calls", &unit),
+        };
+        number.map(|(number, _)| (actions(number), counted(number, noun)))
+    }
+
+    fn call_number(&mut self, word: &Word<'_>) -> ReadValue<CallNumber> {
+        if word.text != "call" {
+            return self.refuse_rest("call", word);
         }
-        let (number, text) = number?;
-        Some((number, format!("{text} {}", if number == 1 { OUTPUT } else { OUTPUTS })))
+        let digits = self.word_behind(word, "N")?;
+        let is_torn = self.peek().is_some_and(|next| next.text == "torn") && self.next_word().is_some();
+        let number = whole_number(digits.text).filter(|number| *number > 0).ok_or("calls are numbered from 1");
+        let (number, _) = self.scalar(&digits, number, "is not the number of a disk call")?;
+        Some((CallNumber { number, is_torn }, format!("call {number}{}", if is_torn { " torn" } else { "" })))
     }
 
     fn jump(&mut self, word: &Word<'_>) -> ReadValue<Offset> {

@@ -22,7 +22,7 @@ pub(super) fn described(shown: &str) -> String {
         "KEY" => "a key",
         "VALUE" => "a value",
         "N" | "NUMBER" => "a number",
-        "N outputs" => "a count such as `3 outputs`",
+        "N outputs|calls" => "a count such as `3 outputs` or `3 calls`",
         "TIME" | "DELAY" | "JITTER" => "a duration",
         "PERCENT" => "a percentage",
         "FACTOR" => "a factor such as 1.5",

@@ -21,6 +21,8 @@ impl PendingCrash {
     pub fn within<'e>(&mut self, mut effects: impl Iterator<Item = Option<&'e NodeOutput>> + Clone) -> Option<usize> {
         match &mut self.point {
             _ if self.is_called_off => None,
+            // The supervisor counts these.
+            CrashPoint::AfterCalls(_) => None,
             CrashPoint::AfterOutputs(left) => {
                 let count = effects.count() as u64;
                 let happen = (*left <= count).then_some(*left);
@@ -44,6 +46,7 @@ impl PendingCrash {
         let reason = match &self.point {
             _ if self.is_called_off => NoEffect::CrashCancelled(name),
             CrashPoint::AfterOutputs(_) => NoEffect::TooFewOutputs(name),
+            CrashPoint::AfterCalls(_) => NoEffect::TooFewCalls(name),
             CrashPoint::AtMessage { message: AwaitedMessage { kind, to }, .. } => match to {
                 Some(to) => NoEffect::NotSentTo(name, kind.clone(), *to),
                 None => NoEffect::NotSent(name, kind.clone()),

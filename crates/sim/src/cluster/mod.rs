@@ -21,10 +21,10 @@ mod replay;
 mod run_error;
 mod simulation;
 
-pub use disk::{FaultSource, NodeFiles};
+pub use disk::{DiskPlan, FaultSource, NodeFiles};
 pub use hosts::{
-    Beginning, Cancellation, CommandResult, ErrorStream, ExitSlot, Host, HostedProcess, InMemory, Interruption,
-    LineCapture, NetworkDevice, NetworkedProgram, NodeCommand, NodeStart, OngoingWait, Ports, ProgramEnd,
+    Beginning, Cancellation, CommandResult, DiskAnswer, ErrorStream, ExitSlot, Host, HostedProcess, InMemory,
+    Interruption, LineCapture, NetworkDevice, NetworkedProgram, NodeCommand, NodeStart, OngoingWait, Ports, ProgramEnd,
     ProgramOutput, ReadinessProbe, ReadinessSigns, ServerProgram, SignalEffect, Spawner, SteppedNetwork, Waits,
     WallClock, WallClockProgram, fill_in, fill_in_with_network, how_it_died,
 };
@@ -34,6 +34,6 @@ pub use replay::{
 };
 pub use run_error::{LimitReached, RunError};
 pub use simulation::{
-    ClusterSettings, Conduct, DiskExit, DurableLog, LinkState, MessageStorm, NodeExit, OperationId, SimulatedCluster,
-    StartConfig, WatchId,
+    ClusterSettings, Conduct, CrashAtCall, DiskExit, DurableLog, LinkState, MessageStorm, NodeExit, OperationId,
+    SimulatedCluster, StartConfig, WatchId,
 };

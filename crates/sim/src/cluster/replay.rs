@@ -17,6 +17,7 @@ use splitbrain_core::wire::StateChange;
 use splitbrain_core::wire::control::{Init, Revision};
 use splitbrain_core::wire::disk::{DiskOutput, FileName};
 use splitbrain_core::wire::envelope::{LineToNode, StepHeader, kind_of};
+use splitbrain_core::wire::program_disk::{DiskOrder, DiskSetup};
 use splitbrain_protocols::node::{self, NodeOutput, StepInput, StepOutput};
 use splitbrain_protocols::{PROTOCOLS, Protocol};
 
@@ -240,7 +241,7 @@ fn replay_run(
             let program = program_of(protocol, run, spawner).ok_or_else(|| unsound("unknown protocol"))?;
             // The node starts at its first step: a program with a network of its own takes none, and must not run here.
             node.program = Some(program);
-            node.steps = 0;
+            (node.steps, node.disk) = (0, None);
             continue;
         }
         let node = nodes.get_mut(&name).ok_or_else(|| unsound("the node was never started"))?;
@@ -262,7 +263,14 @@ fn replay_run(
                     }
                     let lines = LineCapture::Wanted;
                     let beginning = beginning_in(line).map_err(|error| unsound(&error.to_string()))?;
-                    let start = NodeStart { name, program: &program, files: &node.files, lines, beginning };
+                    let start = NodeStart {
+                        name,
+                        program: &program,
+                        files: &node.files,
+                        lines,
+                        beginning,
+                        disk: node.disk.as_ref(),
+                    };
                     node.host = Some(spawner.spawn(start).map_err(|error| true_reason(error.into()))?);
                 }
                 node.step(name, event, line, &outputs).map_err(true_reason)?;
@@ -271,7 +279,14 @@ fn replay_run(
                 replayed.steps += 1;
             }
             SavedNodeEvent::Died { after, files } => node.die(after, &files)?,
-            SavedNodeEvent::Disk { fault } => node.disk_fault(&fault)?,
+            SavedNodeEvent::Disk { fault, file } => node.disk_fault(&fault, file)?,
+            SavedNodeEvent::DiskOrdered(order) => match (*order, &mut node.host) {
+                (DiskOrder::Begin(setup), _) => node.disk = Some(setup),
+                (order, Some(host)) => {
+                    drop(host.order_disk(&order).map_err(|error| true_reason(unsound(&error.to_string())))??)
+                }
+                (_, None) => return Err(unsound("a dead node cannot get an order")),
+            },
         }
     }
     if let Some((&node, _)) = nodes.iter().find(|(_, node)| node.is_in_real_time) {
@@ -298,7 +313,7 @@ fn program_of(protocol: Option<String>, run: Option<Vec<String>>, spawner: &dyn 
 fn beginning_in(line: &str) -> serde_json::Result<Beginning> {
     let LineToNode { now, date, body, .. } = serde_json::from_str(line)?;
     let Init { seed, incarnation, .. } = serde_json::from_str(body)?;
-    Ok(Beginning { now: now.unwrap_or(Time(0)), date, seed, incarnation })
+    Ok(Beginning { now: now.unwrap_or(Time(0)), date, seed, incarnation, may_have_disk: false })
 }
 
 /// Reads the line of a step, and passes its input to `take`. The error says why the line is no step.
@@ -321,6 +336,8 @@ struct ReplayedNode {
     revision: Revision,
     is_revision_assumed: bool,
     host: Option<Box<dyn Host>>,
+    /// The simulated disk of a supervised program at its last start.
+    disk: Option<DiskSetup>,
     /// The number of steps since its last start.
     steps: u64,
     /// Whether it has taken a step since its first start.
@@ -368,6 +385,7 @@ impl ReplayedNode {
             revision: Revision::default(),
             is_revision_assumed: false,
             host: None,
+            disk: None,
             steps: 0,
             has_run: false,
             is_in_real_time: false,
@@ -414,6 +432,7 @@ impl ReplayedNode {
                 is_revision_assumed,
             }))
         };
+        drop(host.take_disk_calls());
         let is_first = !std::mem::replace(&mut self.has_run, true);
         result.map_err(|error| match error {
             ProtocolError::Died { .. } | ProtocolError::NoVirtualTime if is_first => {
@@ -464,14 +483,16 @@ impl ReplayedNode {
     }
 
     /// Applies a disk fault to the files of a node. What the node itself noticed of it is on the recorded lines.
-    fn disk_fault(&mut self, fault: &str) -> Result<(), SystemError> {
+    fn disk_fault(&mut self, fault: &str, file: Option<String>) -> Result<(), SystemError> {
         self.rename(usize::MAX)?;
-        let log = FileName::log();
+        let file = file.unwrap_or_else(|| FileName::log().to_string());
         match fault.split_once(' ') {
             Some(("flip", offset)) => {
-                let length = self.files.length(log.as_str())?.unwrap_or(0);
+                // Only a file that is found there counts, because the trace may name any path.
+                let length =
+                    self.files.all_files()?.into_iter().find(|(path, _)| *path == file).map_or(0, |(_, length)| length);
                 let offset = offset.parse().ok().filter(|offset| *offset < length);
-                offset.map_or(Ok(()), |offset| self.files.flip(log.as_str(), offset))
+                offset.map_or(Ok(()), |offset| self.files.flip(&file, offset))
             }
             None if fault == "wipe" => self.files.wipe().map(drop),
             Some(_) | None => Ok(()),
@@ -547,7 +568,8 @@ impl NodeByHand {
             SavedNodeEvent::Started { .. }
             | SavedNodeEvent::Step { .. }
             | SavedNodeEvent::Died { .. }
-            | SavedNodeEvent::Disk { .. } => Err("a standalone node never has this event".to_owned()),
+            | SavedNodeEvent::Disk { .. }
+            | SavedNodeEvent::DiskOrdered(_) => Err("a standalone node never has this event".to_owned()),
         };
         Ok(taken.map_err(|why| TraceError::Recording { line, why })?)
     }

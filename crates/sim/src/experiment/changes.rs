@@ -10,6 +10,7 @@ use splitbrain_core::trace::{
     ScriptEvent, is_heartbeat,
 };
 use splitbrain_core::wire::control::InvokeOk;
+use splitbrain_core::wire::program_disk::{CallFault, DiskCall, DiskLoss};
 use splitbrain_core::wire::{Completion, ServerRole, StateChange};
 
 /// What happened since the last command.
@@ -140,6 +141,8 @@ impl ChangeCollector {
                 self.restarted = (*incarnation > Incarnation(0)).then_some(node);
             }
             NodeEvent::Died { death, losses, .. } => self.note_death(node, *death, losses),
+            NodeEvent::DiskLost(losses) => self.changes.note(format!("{node} lost {}", DiskLoss::summary(losses))),
+            NodeEvent::DiskCall(call) => self.note_disk_call(node, call),
             NodeEvent::InputDeferred { from, kind } if !is_heartbeat(kind) => {
                 self.changes.note(format!("{from} -> {node} {kind} waits (paused)"));
             }
@@ -150,6 +153,17 @@ impl ChangeCollector {
             }
             _ => {}
         }
+    }
+
+    /// Notes a disk call that a fault has hit. Other calls are too many to be shown.
+    fn note_disk_call(&mut self, node: NodeName, call: &DiskCall) {
+        self.changes.note(match call.fault {
+            Some(CallFault::Crash) => format!("{node} crashed at call {}: {call}", call.number.unwrap_or_default()),
+            Some(CallFault::Full) => format!("{node} {call} failed (ENOSPC)"),
+            Some(CallFault::Fail) => format!("{node} {call} failed (EIO)"),
+            Some(CallFault::Lie) => format!("{node} {call} saved nothing (lie)"),
+            Some(CallFault::Slow) | None => return,
+        });
     }
 
     /// Notes what happened to a message. Heartbeats are too many to be shown.

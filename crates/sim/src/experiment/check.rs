@@ -66,7 +66,12 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
 
 /// Returns the mistake in the arguments of a command, or of a command that is nested in it.
 pub(super) fn check_arguments(statement: &Statement) -> Option<Diagnostic> {
-    statement.and_nested().find_map(|one| one.action.mistake(one.place))
+    statement.and_nested().find_map(|one| one.action.mistake(one.place)).or_else(|| {
+        let (words, place) =
+            statement.and_nested().skip(1).find_map(|one| Some((one.action.needs_own_line()?, one.place)))?;
+        let text = format!("a command with `{words}` cannot be part of `{}`", statement.typed_name);
+        Some(Diagnostic::new(text, place).label("put this command on a line of its own"))
+    })
 }
 
 /// Returns the first mistake of a command in a script for these protocols.

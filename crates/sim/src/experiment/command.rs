@@ -117,6 +117,11 @@ pub trait Command: fmt::Debug {
         false
     }
 
+    /// Returns the words for which the command cannot be part of another, because it must be certain to run.
+    fn needs_own_line(&self) -> Option<&'static str> {
+        None
+    }
+
     /// Returns the mistake in a combination of arguments that are valid one by one. `place` is the place of the
     /// command.
     fn mistake(&self, _place: SourceSpan) -> Option<Diagnostic> {

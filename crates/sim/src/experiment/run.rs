@@ -215,6 +215,8 @@ impl Runner {
             statement.action.prepare(&mut self.experiment.settings);
         }
         let Experiment { evidence, settings, cluster, .. } = &mut self.experiment;
+        cluster.may_have_disks = settings.wants_disks;
+        settings.crashes_at_calls.drain(..).for_each(|crash| cluster.expect_crash_at_call(crash));
         // Evidence proves something only if it covers the whole run, so the observers are added before the first node
         // starts or not at all.
         if settings.wants_evidence && evidence.is_none() && cluster.node_names().is_empty() {
@@ -525,6 +527,14 @@ impl Runner {
     /// `verify` may be typed later.
     pub fn expect_verify(&mut self) {
         self.experiment.settings.wants_evidence = true;
+    }
+
+    /// Simulates the disks of supervised servers from their start, although no command needs that yet. The prompt and
+    /// searches do this, because they do not know their later commands.
+    pub fn expect_disk_faults(&mut self, may_fail_reads: bool) {
+        let settings = &mut self.experiment.settings;
+        (settings.wants_disks, self.experiment.cluster.may_have_disks) = (true, true);
+        settings.disk_plan.may_fail_reads |= may_fail_reads;
     }
 
     /// Returns the faults that are in force on links.

@@ -194,6 +194,12 @@ impl Experiment {
             self.warn(&RunWarning::SwitchToRealTime(node))?;
         }
         self.warn_of_ignored_date(node)?;
+        if node.is_server()
+            && !self.cluster.has_program_disk(node)
+            && std::mem::take(&mut self.settings.has_chosen_disk_model)
+        {
+            self.warn(&RunWarning::DiskModelIgnored(node))?;
+        }
         self.learn_agreement()
     }
 
@@ -208,7 +214,8 @@ impl Experiment {
     /// Returns the configuration that a server gets when it starts.
     pub fn start_config(&self) -> StartConfig {
         let timeouts = Timeouts::for_delay(self.settings.largest_delay());
-        StartConfig { members: self.members(), timeouts, protocol_options: self.settings.protocol_options }
+        let disk = self.settings.wants_disks.then_some(self.settings.disk_plan);
+        StartConfig { members: self.members(), timeouts, protocol_options: self.settings.protocol_options, disk }
     }
 
     /// Notes the consistency model of a user's servers as soon as one has reported it in `init_ok`. Under consensus the

@@ -110,12 +110,15 @@ impl Events {
             NodeEvent::Died { .. } => "crashed".to_owned(),
             NodeEvent::Paused => "paused".to_owned(),
             NodeEvent::Resumed => "resumed".to_owned(),
-            NodeEvent::DiskFault(fault) => format!("disk {fault}:"),
+            NodeEvent::DiskFault { fault, .. } => format!("disk {fault}:"),
             NodeEvent::ClockFault(fault) => format!("clock {fault}:"),
             NodeEvent::TimerShifted { .. }
             | NodeEvent::InputDeferred { .. }
             | NodeEvent::CommandStarted { .. }
             | NodeEvent::CommandEnded { .. }
+            | NodeEvent::DiskCall(_)
+            | NodeEvent::DiskOrdered(_)
+            | NodeEvent::DiskLost(_)
             | NodeEvent::Step { .. } => return,
         };
         match self.fates.iter_mut().find(|(known, _)| *known == fate) {

@@ -151,6 +151,7 @@ impl Supervisor {
             None if self.tasks.thread(task.tid).is_none() => "Z (zombie)",
             None | Some(WaitReason::Throttled { .. }) => "R (running)",
             Some(WaitReason::GroupStop) => "T (stopped)",
+            Some(WaitReason::Disk { .. }) => "D (disk sleep)",
             Some(_) => "S (sleeping)",
         }
     }

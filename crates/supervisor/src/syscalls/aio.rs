@@ -8,13 +8,16 @@ use std::fs::File;
 use std::io::Write as _;
 use std::os::unix::fs::FileExt as _;
 
+use nix::libc::RWF_APPEND;
 use rustix::fs::OFlags;
 use rustix::io::Errno;
 
 use crate::abi::{Address, IoEvent, Iocb, Iovec, Plain};
 use crate::action::Handled;
 use crate::action::SyscallAction::{Block, Return};
-use crate::descriptors::FileKind;
+use crate::descriptors::{Descriptor, FileKind};
+use crate::disk::syncs::SyncEnd;
+use crate::disk::writes::WriteRequest;
 use crate::ids::{Fd, Tid};
 use crate::process::VDSO_DATA_OFFSET;
 use crate::registers::{Registers, failure};
@@ -61,16 +64,17 @@ pub fn io_submit(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> 
     let room = MAX_EVENTS - supervisor.aio_context(tid, syscall)?.len();
     let count = usize::try_from(count.cast_signed()).map_err(|_| Errno::INVAL)?;
     supervisor.tasks.waiters.notify(&Channel::Aio(supervisor.tasks[tid].pid));
+    let mut syncs_end = SyncEnd::default();
     for index in 0..count {
         let pointer = requests.wrapping_add((index * size_of::<Address>()) as u64);
         let request = if index < room { supervisor.memory(tid).read(pointer) } else { Err(Errno::AGAIN) };
-        match request.and_then(|request| supervisor.execute_aio(tid, request)) {
+        match request.and_then(|request| supervisor.execute_aio(tid, request, &mut syncs_end)) {
             Ok(event) => supervisor.aio_context(tid, syscall)?.push_back(event),
             Err(errno) if index == 0 => return Err(errno),
-            Err(_) => return Ok(Return(index as i64)),
+            Err(_) => return syncs_end.action(index as i64),
         }
     }
-    Ok(Return(count as i64))
+    syncs_end.action(count as i64)
 }
 
 pub fn io_getevents(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
@@ -102,8 +106,9 @@ impl Supervisor {
         Ok(events.len() as i64)
     }
 
-    /// Executes the request at an address. Fails if the kernel would not accept it.
-    fn execute_aio(&mut self, tid: Tid, address: Address) -> Result<IoEvent, Errno> {
+    /// Executes the request at an address. Fails if the kernel would not accept it. `io_submit` waits
+    /// until `syncs_end`, so that no completion comes before its sync has ended.
+    fn execute_aio(&mut self, tid: Tid, address: Address, syncs_end: &mut SyncEnd) -> Result<IoEvent, Errno> {
         let request: Iocb = self.memory(tid).read(address)?;
         let dup = |fd| self.tasks.process_of(tid).dup_fd(Fd(fd)).map(File::from).ok_or(Errno::BADF);
         let (descriptor, file) = (self.descriptor(tid, Fd(request.aio_fildes))?, dup(request.aio_fildes)?);
@@ -126,22 +131,48 @@ impl Supervisor {
         {
             return Err(Errno::BADF);
         }
-        let res = match is_write {
-            true => copy_chunks(&buffers, request.aio_offset, |address, length, offset| {
-                file.write_at(&self.memory(tid).read_bytes(address, length)?, offset).map_err(errno_of)
+        let (res, end) = match request.aio_lio_opcode {
+            IOCB_CMD_FSYNC | IOCB_CMD_FDSYNC => Ok((0, self.sync_open_file(tid, &descriptor))),
+            _ if is_write => self.write_for_aio(tid, (&descriptor, &file), &buffers, &request),
+            _ => self.check_disk_read(tid, &descriptor).map(|()| {
+                let read = copy_chunks(&buffers, request.aio_offset, |address, length, offset| {
+                    let mut bytes = vec![0; length];
+                    let length = file.read_at(&mut bytes, offset).map_err(errno_of)?;
+                    self.memory(tid).write_bytes(address, &bytes[..length]).map(|()| length)
+                });
+                (read, SyncEnd::default())
             }),
-            false => copy_chunks(&buffers, request.aio_offset, |address, length, offset| {
-                let mut bytes = vec![0; length];
-                let length = file.read_at(&mut bytes, offset).map_err(errno_of)?;
-                self.memory(tid).write_bytes(address, &bytes[..length]).map(|()| length)
-            }),
-        };
-        if is_write && res > 0 {
-            self.note_modified(descriptor.inode);
         }
+        .unwrap_or_else(|errno| (failure(errno), SyncEnd::default()));
+        let res = end.error.map_or(res, failure);
+        syncs_end.time = syncs_end.time.max(end.time);
         // This fails only if the counter is at its maximum.
         let _ = eventfd.map(|mut eventfd| eventfd.write_all(&1_u64.to_le_bytes()));
         Ok(IoEvent { data: request.aio_data, obj: address, res, res2: 0 })
+    }
+
+    fn write_for_aio(
+        &mut self,
+        tid: Tid,
+        (descriptor, file): (&Descriptor, &File),
+        buffers: &[Iovec],
+        request: &Iocb,
+    ) -> Result<(i64, SyncEnd), Errno> {
+        let (offset, flags) =
+            (Some(request.aio_offset.cast_unsigned()), request.aio_rw_flags.cast_signed() & !RWF_APPEND);
+        let length = Iovec::total_length(buffers);
+        let write = self.begin_disk_write(tid, descriptor, |_| Some(WriteRequest { offset, length, flags }))?;
+        let written = copy_chunks(buffers, request.aio_offset, |address, length, offset| {
+            file.write_at(&self.memory(tid).read_bytes(address, length)?, offset).map_err(errno_of)
+        });
+        if written <= 0 {
+            return Ok((written, SyncEnd::default()));
+        }
+        self.note_modified(descriptor.inode);
+        Ok((
+            written,
+            write.and_then(|write| self.finish_disk_write(write, written.cast_unsigned())).unwrap_or_default(),
+        ))
     }
 }
 

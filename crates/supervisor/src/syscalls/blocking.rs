@@ -115,7 +115,7 @@ impl Supervisor {
     pub fn time_out(&mut self, tid: Tid) {
         let Some(Wait { syscall, reason, transferred, .. }) = self.tasks.wait(tid).cloned() else { return };
         let result = match (reason, syscall.number()) {
-            (WaitReason::Throttled { result, .. }, _) => Ok(result),
+            (WaitReason::Throttled { result, .. } | WaitReason::Disk { result }, _) => Ok(result),
             _ if transferred > 0 => Ok(transferred.cast_signed()),
             (WaitReason::Sleep | WaitReason::Linger(_), _) => Ok(0),
             (WaitReason::Event(watch), libc::SYS_connect) if !watch.files.is_empty() => Err(Errno::INPROGRESS),

@@ -1,20 +1,18 @@
 //! The syscalls that change a directory or an inode. The kernel executes them, and the supervisor
 //! notes the new file times.
 
-use std::fs::{self, Metadata};
+use std::fs::Metadata;
 
 use nix::libc;
 use rustix::fs::{AtFlags, CWD, utimensat};
 use rustix::io::Errno;
+use splitbrain_disk::FileChange;
 
 use crate::abi::{Timespec, Timeval};
-use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, on_success, rewrite};
-use crate::descriptors::FileKind;
-use crate::ids::{Fd, Tid};
+use crate::ids::Tid;
 use crate::machine::inodes::InodeKey;
 use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
-use crate::process::shared_mapping_at;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::stat::USER_XATTR;
@@ -31,7 +29,9 @@ pub fn create(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     let PathTarget::Host(path) = supervisor.locate(tid, syscall, arg, LastLink::Keep)? else {
         return Err(Errno::EXIST);
     };
+    let change = supervisor.begin_name_change(FileChange::Create(&path.for_supervisor))?;
     on_success(supervisor.with_host_path(tid, syscall, arg, &path)?, move |supervisor, result| {
+        supervisor.finish_change(change);
         supervisor.note_new_entry(&path);
         Ok(result)
     })
@@ -42,7 +42,9 @@ pub fn remove(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     let arg = if syscall.number() == libc::SYS_unlinkat { PathArg::FIRST_AT } else { PathArg::FIRST };
     let path = supervisor.locate_for_change(tid, syscall, arg, LastLink::Keep)?;
     let (file, parent) = (path.metadata().ok(), path.parent_metadata());
+    let change = supervisor.begin_name_change(FileChange::Remove(&path.for_supervisor))?;
     on_success(supervisor.with_host_path(tid, syscall, arg, &path)?, move |supervisor, result| {
+        supervisor.finish_change(change);
         file.iter().for_each(|file| supervisor.note_unlinked(file));
         supervisor.note_directories_changed(&[parent]);
         Ok(result)
@@ -64,7 +66,14 @@ pub fn link_or_rename(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers
     let new = supervisor.locate_for_change(tid, syscall, new_arg, LastLink::Keep)?;
     let (file, replaced) = (old.metadata().ok(), new.metadata().ok());
     let parents = [old.parent_metadata().filter(|_| !is_link), new.parent_metadata()];
+    let (from, to) = (&old.for_supervisor, &new.for_supervisor);
+    let change = supervisor.begin_name_change(match (is_link, is_exchange) {
+        (true, _) => FileChange::Link(to),
+        (false, true) => FileChange::Exchange(from, to),
+        (false, false) => FileChange::Rename { from, to },
+    })?;
     on_success(supervisor.with_host_path(tid, syscall, old_arg, &old)?, move |supervisor, result| {
+        supervisor.finish_change(change);
         match replaced {
             Some(replaced) if file.as_ref().map(InodeKey::of) == Some(InodeKey::of(&replaced)) => return Ok(result),
             Some(exchanged) if is_exchange => supervisor.note_changed(&exchanged, |_, _| ()),
@@ -80,8 +89,16 @@ pub fn link_or_rename(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers
 /// `truncate`, `ftruncate` and `fallocate`.
 pub fn resize(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let arg = (syscall.number() == libc::SYS_truncate).then_some((PathArg::FIRST, LastLink::Follow));
-    change(supervisor, tid, syscall, arg, |supervisor, file, _| {
-        supervisor.note_changed(file, |times, date| times.modify = date);
+    let (path, rewritten) = target(supervisor, tid, syscall, arg)?;
+    let Ok(file) = path.metadata() else { return rewrite(rewritten) };
+    let change = match syscall.number() {
+        libc::SYS_fallocate => supervisor.begin_allocate(&path.for_supervisor, &file, syscall)?,
+        _ => supervisor.begin_truncate(&path.for_supervisor, &file, syscall.args()[1])?,
+    };
+    on_success(rewritten, move |supervisor, result| {
+        supervisor.finish_change(change);
+        supervisor.note_changed(&file, |times, date| times.modify = date);
+        Ok(result)
     })
 }
 
@@ -155,14 +172,7 @@ fn change(
     arg: Option<(PathArg, LastLink)>,
     note: impl FnOnce(&mut Supervisor, &Metadata, &HostPath) + 'static,
 ) -> Handled {
-    let (path, rewritten) = match arg {
-        Some((arg, last_link)) => {
-            let path = supervisor.locate_for_change(tid, syscall, arg, last_link)?;
-            let rewritten = supervisor.with_host_path(tid, syscall, arg, &path)?;
-            (path, rewritten)
-        }
-        None => (HostPath::of_fd(tid, syscall.fd()), *syscall),
-    };
+    let (path, rewritten) = target(supervisor, tid, syscall, arg)?;
     let Ok(file) = path.metadata() else { return rewrite(rewritten) };
     on_success(rewritten, move |supervisor, result| {
         note(supervisor, &file, &path);
@@ -170,45 +180,17 @@ fn change(
     })
 }
 
-/// `fsync`, `fdatasync`, `syncfs` and `sync_file_range`. A sync could change nothing: it takes no
-/// virtual time, and killing a node leaves the host's page cache intact. Waiting for the disk would
-/// only slow the run down.
-pub fn sync(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    match supervisor.descriptor(tid, syscall.fd())?.kind {
-        FileKind::Regular | FileKind::Directory | FileKind::Unknown => Ok(Return(0)),
-        _ if syscall.number() == libc::SYS_syncfs => Ok(Return(0)),
-        FileKind::Substitute(_) => Err(Errno::INVAL),
-        _ => Ok(PassThrough),
-    }
-}
-
-/// `mmap` of a file, shared and writable. The supervisor cannot see the writes, and the real times
-/// depend on the host's writeback. So the file counts as modified now, and at each `msync`.
-pub fn map_for_writing(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    let file = supervisor.descriptor(tid, Fd::from_arg(syscall.args()[4]))?;
-    on_success(*syscall, move |supervisor, address| {
-        if matches!(file.kind, FileKind::Regular) {
-            supervisor.note_modified(file.inode);
-        }
-        Ok(address)
-    })
-}
-
-/// The kernel only checks the arguments.
-pub fn msync(_: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
-    const BOTH_MODES: u64 = (libc::MS_SYNC | libc::MS_ASYNC) as u64;
-    let [address, _, flags, ..] = syscall.args();
-    if flags & BOTH_MODES == BOTH_MODES {
-        return Err(Errno::INVAL);
-    }
-    on_success(syscall.with_arg(2, flags & !BOTH_MODES), move |supervisor, result| {
-        let mapping = shared_mapping_at(tid.as_pid(), address).filter(|mapping| mapping.is_writable);
-        // On some file systems, the device that the kernel lists for a mapping is not that of `stat`.
-        if let Some(file) = mapping.and_then(|mapping| fs::metadata(mapping.path?).ok()) {
-            supervisor.note_modified(InodeKey::of(&file));
-        }
-        Ok(result)
-    })
+/// Returns the file that a syscall changes, and the registers with which the kernel reaches it.
+fn target(
+    supervisor: &mut Supervisor,
+    tid: Tid,
+    syscall: &Registers,
+    arg: Option<(PathArg, LastLink)>,
+) -> Result<(HostPath, Registers), Errno> {
+    let Some((arg, last_link)) = arg else { return Ok((HostPath::of_fd(tid, syscall.fd()), *syscall)) };
+    let path = supervisor.locate_for_change(tid, syscall, arg, last_link)?;
+    let rewritten = supervisor.with_host_path(tid, syscall, arg, &path)?;
+    Ok((path, rewritten))
 }
 
 impl Supervisor {

@@ -11,6 +11,7 @@ mod directories;
 mod epoll;
 mod fcntl;
 mod file_changes;
+mod file_syncs;
 pub mod futex;
 mod ip_sockets;
 mod ip_splice;
@@ -61,6 +62,8 @@ pub enum Class {
 /// When an emulated syscall stops the program. Otherwise the kernel executes it.
 pub enum Trap {
     Always,
+    /// It returns 0 without a stop, as with [`Class::Skip`].
+    Skip,
     /// If all tests of one of these rules hold.
     If(&'static [&'static [Test]]),
     /// As the function says for the kind of program.
@@ -81,6 +84,18 @@ pub struct Test {
 pub struct Profile {
     pub is_go: bool,
     pub has_network: bool,
+    pub disk: DiskStops,
+}
+
+/// The syscalls that stop only for a simulated disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum DiskStops {
+    /// The node has no such disk.
+    None,
+    /// Those that change or sync files.
+    Changes,
+    /// Also those that read them.
+    Reads,
 }
 
 /// Returns the class of a syscall; `None` for a number that the table does not know.

@@ -8,6 +8,7 @@ use std::rc::Rc;
 use nix::libc;
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
+use splitbrain_disk::FileChange;
 
 use crate::action::SyscallAction::{Block, PassThrough, Throttle};
 use crate::action::{Handled, execute, on_success, rewrite};
@@ -89,11 +90,7 @@ fn open_host_file(
         return None;
     }
     let Ok(file) = path.metadata() else {
-        let create = move |supervisor: &mut Supervisor, fd| {
-            supervisor.note_new_entry(&path);
-            Ok(fd)
-        };
-        return flags.contains(OFlags::CREATE).then(|| on_success(open, create));
+        return flags.contains(OFlags::CREATE).then(|| create_file(supervisor, open, path));
     };
     if file.file_type().is_fifo() && !supervisor.inodes.mounts.is_pipe_device(file.dev()) {
         return Some(open_fifo(supervisor, tid, open, &path, flags));
@@ -107,13 +104,29 @@ fn open_host_file(
         return Some(Err(Errno::NOENT));
     }
     (file.is_file() && (is_for_writing(flags) || flags.contains(OFlags::TRUNC))).then(|| {
+        let length = if flags.contains(OFlags::TRUNC) && !flags.contains(OFlags::CREATE | OFlags::EXCL) {
+            0
+        } else {
+            file.len()
+        };
+        let change = supervisor.begin_truncate(&path.for_supervisor, &file, length)?;
         on_success(open, move |supervisor, fd| {
+            supervisor.finish_change(change);
             supervisor.note_opened_for_writing(&file);
             if flags.contains(OFlags::TRUNC) {
                 supervisor.note_modified(InodeKey::of(&file));
             }
             Ok(fd)
         })
+    })
+}
+
+fn create_file(supervisor: &mut Supervisor, open: Registers, path: HostPath) -> Handled {
+    let change = supervisor.begin_name_change(FileChange::Create(&path.for_supervisor))?;
+    on_success(open, move |supervisor, fd| {
+        supervisor.finish_change(change);
+        supervisor.note_new_entry(&path);
+        Ok(fd)
     })
 }
 
@@ -172,7 +185,10 @@ pub fn memfd_create(_: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handle
 
 fn note_anonymous_file(create: Registers, tid: Tid) -> Handled {
     on_success(create, move |supervisor, fd| {
-        fs::metadata(fd_link(tid, Fd(fd as i32))).iter().for_each(|file| supervisor.note_created(InodeKey::of(file)));
+        if let Ok(file) = fs::metadata(fd_link(tid, Fd(fd as i32))) {
+            supervisor.note_created(InodeKey::of(&file));
+            supervisor.note_unnamed_file(&file);
+        }
         Ok(fd)
     })
 }

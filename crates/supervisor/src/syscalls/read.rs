@@ -50,12 +50,23 @@ pub fn read(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
             Content::Directory(_) => Err(Errno::ISDIR),
             _ => Ok(PassThrough),
         },
+        FileKind::Regular if is_plain_read(syscall) => supervisor.check_disk_read(tid, &file).map(|()| PassThrough),
         FileKind::Epoll => Ok(PassThrough),
         FileKind::Socket { .. } if waits_for_all(tid, syscall, &file) => read_all(supervisor, tid, syscall, file),
         FileKind::Socket { .. } | FileKind::Unknown => read_from_stream(supervisor, tid, syscall, file),
         kind if kind.can_block() && is_plain_read(syscall) => read_from_stream(supervisor, tid, syscall, file),
         _ => Ok(PassThrough),
     }
+}
+
+/// `pread64` and `preadv`, which never block.
+pub fn pread(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let file = supervisor.descriptor(tid, syscall.fd()).ok().filter(|file| matches!(file.kind, FileKind::Regular));
+    file.map_or(Ok(()), |file| supervisor.check_disk_read(tid, &file)).map(|()| PassThrough)
+}
+
+pub fn preadv2(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    if syscall.args()[3] as i32 == -1 { read(supervisor, tid, syscall) } else { pread(supervisor, tid, syscall) }
 }
 
 fn read_from_stream(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: Rc<Descriptor>) -> Handled {

@@ -159,8 +159,12 @@ pub fn statfs(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
         Some(substitute) => Mount::of_path(&substitute.file.path),
         None => supervisor.inodes.mounts.of_device(file.dev()),
     });
+    let mut status = mount.statfs();
+    if supervisor.disk.as_ref().is_some_and(|disk| disk.is_full_at(&path.for_supervisor)) {
+        (status.f_bfree, status.f_bavail) = (0, 0);
+    }
     on_success(supervisor.with_host_path(tid, syscall, PathArg::FIRST, &path)?, move |supervisor, _| {
-        supervisor.memory(tid).write(result, &mount.statfs()).map(|()| 0)
+        supervisor.memory(tid).write(result, &status).map(|()| 0)
     })
 }
 

@@ -12,7 +12,7 @@ use crate::machine::{FREE_MEMORY_BYTES, KERNEL_RELEASE, KERNEL_VERSION, MEMORY_B
 use crate::random_device;
 use crate::registers::Registers;
 use crate::state::Supervisor;
-use crate::syscalls::file_changes::map_for_writing;
+use crate::syscalls::file_syncs::map_for_writing;
 use crate::time::{CLOCK_TICK, ClockId, SECOND};
 
 pub fn uname(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {

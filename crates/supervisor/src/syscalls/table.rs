@@ -9,8 +9,8 @@ use crate::registers::TRAP_MARK;
 use crate::run_queue::{FILE_STOP_COST, STOP_COST};
 use crate::syscalls::Class::{self, Pass, Refuse, Skip};
 use crate::syscalls::{
-    Handler, Test, Trap, aio, blocking, date, directories, epoll, fcntl, file_changes, futex, ipc, open, pids, poll,
-    random, read, signals, sockets, stat, system, time, timers, write,
+    DiskStops, Handler, Test, Trap, aio, blocking, date, directories, epoll, fcntl, file_changes, file_syncs, futex,
+    ipc, open, pids, poll, random, read, signals, sockets, stat, system, time, timers, write,
 };
 use crate::wait::WaitReason;
 
@@ -27,6 +27,11 @@ const fn file_stop(handler: Handler) -> Class {
 
 const fn stop_if(rules: &'static [&'static [Test]], handler: Handler) -> Class {
     Class::Emulate { trap: Trap::If(rules), handler, cost: STOP_COST }
+}
+
+/// A stop that only a simulated disk needs. It costs nothing, so that the disk does not change the order of threads.
+const fn disk_stop(trap: Trap, handler: Handler) -> Class {
+    Class::Emulate { trap, handler, cost: 0 }
 }
 
 const fn is(arg: u32, value: i32) -> Test {
@@ -49,7 +54,12 @@ const UNLESS_STDIN_OF_GO: Trap = Trap::Depending(|it| {
     if it.is_go && !it.has_network { Trap::If(const { &[&[is_not(0, 0)], &[HAS_TRAP_MARK]] }) } else { Trap::Always }
 });
 const UNLESS_STDOUT: Trap = Trap::Depending(|it| {
-    if it.has_network { Trap::Always } else { Trap::If(const { &[&[is_not(0, 1), is_not(0, 2)], &[HAS_TRAP_MARK]] }) }
+    // A shell writes to files through its stdout.
+    if it.has_network || it.disk > DiskStops::None {
+        Trap::Always
+    } else {
+        Trap::If(const { &[&[is_not(0, 1), is_not(0, 2)], &[HAS_TRAP_MARK]] })
+    }
 });
 /// Go's scheduler polls with a zero timeout whenever a goroutine ends. Such a poll misses the events of IP
 /// sockets, which the next blocking one gets. `go_runtime.rs` takes care of a program that never blocks.
@@ -59,6 +69,14 @@ const UNLESS_POLL_OF_GO: Trap = Trap::Depending(|it| {
 });
 /// For a syscall that matters only on IP sockets.
 const WITH_NETWORK: Trap = Trap::Depending(|it| if it.has_network { Trap::Always } else { Trap::If(&[]) });
+const IF_READS_MAY_FAIL: Trap =
+    Trap::Depending(|it| if it.disk == DiskStops::Reads { Trap::Always } else { Trap::If(&[]) });
+const PREADV2_TRAP: Trap =
+    Trap::Depending(|it| if it.disk == DiskStops::Reads { Trap::Always } else { Trap::If(const { &[&[is(3, -1)]] }) });
+const SYNC_TRAP: Trap = Trap::Depending(|it| if it.disk == DiskStops::None { Trap::Skip } else { Trap::Always });
+const MPROTECT_TRAP: Trap = Trap::Depending(|it| {
+    Trap::If(if it.disk == DiskStops::None { &[] } else { const { &[&[has_any(2, PROT_WRITE)]] } })
+});
 const EPOLL_CTL_TRAP: Trap =
     Trap::Depending(|it| if it.has_network { Trap::Always } else { Trap::If(const { &[&[is(1, EPOLL_CTL_ADD)]] }) });
 /// The last two rules are for IP sockets.
@@ -125,7 +143,8 @@ pub const TABLE: &[(&[i64], Class)] = &[
     // Reads and writes.
     (&[SYS_read], Class::Emulate { trap: UNLESS_STDIN_OF_GO, handler: read::read, cost: STOP_COST }),
     (&[SYS_readv, SYS_recvfrom, SYS_recvmsg, SYS_recvmmsg, SYS_accept, SYS_accept4], stop(read::read)),
-    (&[SYS_preadv2], stop_if(&[&[is(3, -1)]], read::read)),
+    (&[SYS_preadv2], Class::Emulate { trap: PREADV2_TRAP, handler: read::preadv2, cost: STOP_COST }),
+    (&[SYS_pread64, SYS_preadv], disk_stop(IF_READS_MAY_FAIL, read::pread)),
     (&[SYS_write, SYS_writev], Class::Emulate { trap: UNLESS_STDOUT, handler: write::write, cost: FILE_STOP_COST }),
     (&[SYS_pwrite64, SYS_pwritev, SYS_pwritev2, SYS_sendto, SYS_sendmsg, SYS_sendmmsg], file_stop(write::write)),
     (&[SYS_sendfile, SYS_splice, SYS_tee, SYS_vmsplice], file_stop(write::splice)),
@@ -136,7 +155,7 @@ pub const TABLE: &[(&[i64], Class)] = &[
     (&[SYS_io_getevents], stop(aio::io_getevents)),
     // Each request is complete when `io_submit` returns.
     (&[SYS_io_cancel], Refuse(Errno::INVAL)),
-    (&[SYS_pread64, SYS_preadv, SYS_lseek, SYS_readahead, SYS_fadvise64], Pass),
+    (&[SYS_lseek, SYS_readahead, SYS_fadvise64], Pass),
 
     // Waits.
     (&[SYS_futex], stop(futex::futex)),
@@ -179,8 +198,8 @@ pub const TABLE: &[(&[i64], Class)] = &[
     (&[SYS_utime, SYS_utimes, SYS_futimesat, SYS_utimensat], file_stop(file_changes::set_times)),
     (&[SYS_getxattr, SYS_lgetxattr, SYS_fgetxattr, SYS_listxattr, SYS_llistxattr, SYS_flistxattr], file_stop(stat::read_xattr)),
     (&[SYS_setxattr, SYS_lsetxattr, SYS_fsetxattr, SYS_removexattr, SYS_lremovexattr, SYS_fremovexattr], file_stop(file_changes::change_xattr)),
-    (&[SYS_fsync, SYS_fdatasync, SYS_syncfs, SYS_sync_file_range], file_stop(file_changes::sync)),
-    (&[SYS_sync], Skip),
+    (&[SYS_fsync, SYS_fdatasync, SYS_syncfs, SYS_sync_file_range], file_stop(file_syncs::fsync)),
+    (&[SYS_sync], disk_stop(SYNC_TRAP, file_syncs::sync)),
     (&[SYS_umask], Pass),
     (&[SYS_name_to_handle_at], Refuse(Errno::OPNOTSUPP)),
 
@@ -204,10 +223,11 @@ pub const TABLE: &[(&[i64], Class)] = &[
     (&[SYS_mmap], stop_if(MMAP_RULES, system::mmap)),
     (&[SYS_madvise], stop_if(&[&[is(2, MADV_HUGEPAGE)], &[has_any(2, !0xf), is_not(2, MADV_DONTDUMP), is_not(2, MADV_DODUMP)]], system::madvise)),
     (&[SYS_mincore], stop(system::mincore)),
-    (&[SYS_msync], file_stop(file_changes::msync)),
+    (&[SYS_msync], file_stop(file_syncs::msync)),
+    (&[SYS_mprotect], disk_stop(MPROTECT_TRAP, file_syncs::mprotect)),
     (&[SYS_membarrier], stop_if(&[&[is(0, 0)]], system::membarrier)),
     (&[SYS_mlock, SYS_mlock2, SYS_munlock, SYS_mlockall, SYS_munlockall], Skip),
-    (&[SYS_brk, SYS_munmap, SYS_mremap, SYS_mprotect, SYS_remap_file_pages], Pass),
+    (&[SYS_brk, SYS_munmap, SYS_mremap, SYS_remap_file_pages], Pass),
 
     // Processes. `stops.rs` handles the exits before it consults the table.
     (&[SYS_clone], stop_if(&[&[has_any(0, pids::FORBIDDEN_CLONE_FLAGS)]], |_, _, _| Err(Errno::PERM))),

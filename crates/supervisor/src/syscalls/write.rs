@@ -5,13 +5,14 @@ use std::rc::Rc;
 use nix::libc;
 use rustix::event::PollFlags;
 use rustix::fs::OFlags;
-use rustix::io::Errno;
+use rustix::io::{Errno, ioctl_fionread};
 use rustix::net::sockopt::Timeout;
 
 use crate::abi::{Iovec, NULL};
 use crate::action::SyscallAction::{Block, PassThrough, Return};
 use crate::action::{Handled, execute, on_success};
 use crate::descriptors::{Descriptor, FileKind};
+use crate::disk::writes::WriteRequest;
 use crate::ids::{Fd, Tid};
 use crate::machine::virtual_files::Content;
 use crate::network::netlink;
@@ -28,15 +29,54 @@ pub fn write(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
     }
     let Ok(file) = supervisor.descriptor(tid, syscall.fd()) else { return Ok(PassThrough) };
     match &file.kind {
-        FileKind::Regular if syscall.args()[2] != 0 => {
-            supervisor.note_modified(file.inode);
-            Ok(PassThrough)
-        }
+        FileKind::Regular if syscall.args()[2] != 0 => supervisor.write_to_disk(
+            (tid, syscall),
+            &file,
+            |it| request_of_write(it, tid, syscall),
+            |supervisor| {
+                supervisor.note_modified(file.inode);
+                Ok(PassThrough)
+            },
+        ),
         FileKind::Substitute(substitute) if !matches!(substitute.file.content, Content::Random) => Err(Errno::BADF),
         FileKind::Socket { .. } => write_to_socket(supervisor, tid, syscall, file),
         kind if kind.can_block() => write_to_stream(supervisor, tid, syscall, file),
         _ => Ok(PassThrough),
     }
+}
+
+fn request_of_write(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Option<WriteRequest> {
+    let [.., offset, _, flags] = syscall.args();
+    let (offset, flags) = match syscall.number() {
+        libc::SYS_write | libc::SYS_writev => (None, 0),
+        libc::SYS_pwrite64 | libc::SYS_pwritev => (Some(offset), 0),
+        libc::SYS_pwritev2 => ((offset != u64::MAX).then_some(offset), flags as i32),
+        _ => return None,
+    };
+    Some(WriteRequest { offset, length: Iovec::total_length(&supervisor.buffers_of(tid, syscall)?), flags })
+}
+
+/// Returns what `sendfile`, `splice` or `copy_file_range` can write now. Programs ask for more than `source` has.
+fn request_of_copy(
+    supervisor: &Supervisor,
+    tid: Tid,
+    syscall: &Registers,
+    source: &Descriptor,
+) -> Option<WriteRequest> {
+    let (from, to, length) = match (syscall.number(), syscall.args()) {
+        (libc::SYS_sendfile, [_, _, from, length, ..]) => (from, NULL, length),
+        (libc::SYS_splice | libc::SYS_copy_file_range, [_, from, _, to, length, _]) => (from, to, length),
+        _ => return None,
+    };
+    let [from, offset] = [from, to].map(|address| supervisor.memory(tid).read_optional::<u64>(address).ok());
+    let available = match &source.dup {
+        Some(pipe) => ioctl_fionread(pipe).ok()?,
+        None => {
+            let file = supervisor.open_file(tid, source)?;
+            file.metadata.len().saturating_sub(from?.unwrap_or(file.position))
+        }
+    };
+    Some(WriteRequest { offset: offset?, length: length.min(available), flags: 0 })
 }
 
 fn write_to_socket(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: Rc<Descriptor>) -> Handled {
@@ -97,9 +137,25 @@ pub fn splice(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     let [Ok(from), Ok(to)] = [from, to].map(|index| supervisor.descriptor(tid, Fd::from_arg(args[index]))) else {
         return Ok(PassThrough);
     };
+    supervisor.check_disk_read(tid, &from)?;
     if let Some(handled) = ip_splice::splice(supervisor, tid, syscall, [&from, &to]) {
         return handled;
     }
+    supervisor.write_to_disk(
+        (tid, syscall),
+        &to,
+        |it| request_of_copy(it, tid, syscall, &from),
+        |supervisor| splice_in_kernel(supervisor, (tid, syscall), [Rc::clone(&from), Rc::clone(&to)], flags),
+    )
+}
+
+fn splice_in_kernel(
+    supervisor: &mut Supervisor,
+    (tid, syscall): (Tid, &Registers),
+    [from, to]: [Rc<Descriptor>; 2],
+    flags: u64,
+) -> Handled {
+    let args = syscall.args();
     if matches!(to.kind, FileKind::Regular) {
         supervisor.note_modified(to.inode);
     }
@@ -143,10 +199,19 @@ pub fn copy_file_range(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
     } else {
         *syscall
     };
-    on_success(copy, move |supervisor, copied| {
-        if copied > 0 {
-            supervisor.note_modified(target.inode);
-        }
-        Ok(copied)
-    })
+    supervisor.check_disk_read(tid, &source)?;
+    let inode = target.inode;
+    supervisor.write_to_disk(
+        (tid, syscall),
+        &target,
+        |it| request_of_copy(it, tid, syscall, &source),
+        |_| {
+            on_success(copy, move |supervisor, copied| {
+                if copied > 0 {
+                    supervisor.note_modified(inode);
+                }
+                Ok(copied)
+            })
+        },
+    )
 }

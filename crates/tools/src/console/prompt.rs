@@ -187,6 +187,7 @@ impl Session {
         let options = RunOptions { form: OutputForm::Plain, out: plain, err: warnings, ..options };
         let mut runner = Runner::new(options, NAME);
         runner.expect_verify();
+        runner.expect_disk_faults(true);
         let summary = CommandSummary::default();
         runner.add_observer(transcript);
         runner.add_observer(summary.clone());

@@ -15,7 +15,7 @@ use splitbrain_container::{
     limit_folder,
 };
 use splitbrain_core::base::{NodeName, SystemError};
-use splitbrain_process::Confinement;
+use splitbrain_process::{Confinement, UNDO_LOG_DIRECTORY};
 use splitbrain_protocols::node::DATA_FOLDER;
 
 use crate::grade::files::{FileList, give_to_program, make_folder_for_program};
@@ -106,9 +106,9 @@ impl Boxes {
         sandbox.variables.push((TURN_SECONDS.to_owned(), sandbox.limits.processor_seconds.div_ceil(3).to_string()));
         let Some(folders) = &mut sandbox.folders else { return Ok(sandbox) };
         folders.readable.extend(["shims", "hosts"].map(|name| self.folder.join(name)));
-        // Only a program with a network of its own has these two.
-        let of_network = ["files", "commands"].map(|part| folder.join(part)).into_iter().filter(|part| part.exists());
-        folders.writable.extend(of_network.map(|part| (part.clone(), part)));
+        // Only a program with a network of its own has the first two, and only one with a simulated disk the third.
+        let parts = ["files", "commands", UNDO_LOG_DIRECTORY].map(|part| folder.join(part));
+        folders.writable.extend(parts.into_iter().filter(|part| part.exists()).map(|part| (part.clone(), part)));
         if folder.join("data").exists() && !folder.join("files").exists() {
             folders.writable.push((folder.join("data"), DATA.into()));
             sandbox.variables.push((DATA_FOLDER.to_owned(), DATA.to_owned()));

@@ -54,6 +54,25 @@ impl NodeFiles {
         }
     }
 
+    /// Returns the paths of all regular files at any depth, sorted, each with its length. Follows no link.
+    ///
+    /// # Errors
+    /// If a directory cannot be read.
+    pub fn all_files(&self) -> Result<Vec<(String, u64)>, SystemError> {
+        let mut found = Vec::new();
+        for name in self.names()? {
+            match (self, self.length(&name)?) {
+                (_, Some(length)) => found.push((name, length)),
+                (Self::Folder(folder), None) if folder.join(&name).is_dir() => {
+                    let below = Self::Folder(folder.join(&name)).all_files()?;
+                    found.extend(below.into_iter().map(|(path, length)| (format!("{name}/{path}"), length)));
+                }
+                (_, None) => {}
+            }
+        }
+        Ok(found)
+    }
+
     /// Returns the length of a file in bytes. `None` if there is no file with this name, but nothing, or a folder, link
     /// or pipe.
     ///

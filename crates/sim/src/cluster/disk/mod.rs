@@ -6,15 +6,17 @@
 //! reported is removed, because a run must not depend on it.
 //!
 //! `files.rs` changes the files themselves, `faults.rs` has the active faults, and `slow.rs` the effects that wait for
-//! a slow disk.
+//! a slow disk. `program.rs` is for supervised programs, which report nothing.
 
 mod faults;
 mod files;
 mod length;
+mod program;
 mod slow;
 
 pub use faults::{FaultSource, NodeState};
 pub use files::NodeFiles;
+pub use program::{DiskPlan, ProgramDisk};
 pub use slow::DelayedEffect;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -24,7 +26,8 @@ use splitbrain_core::base::{SystemError, Time};
 use splitbrain_core::fault::UnusedFault;
 use splitbrain_core::trace::{Death, FileLoss};
 use splitbrain_core::wire::disk::{DiskOutput, FileName};
-use splitbrain_core::wording::{NoEffect, UnreportedWrite};
+use splitbrain_core::wire::program_disk::DiskLoss;
+use splitbrain_core::wording::UnreportedWrite;
 use splitbrain_protocols::node::NodeOutput;
 use splitbrain_protocols::node::log::MemoryFolder;
 
@@ -35,8 +38,10 @@ use crate::cluster::disk::length::FileLength;
 #[derive(Debug)]
 pub struct NodeDisk {
     files: NodeFiles,
-    /// The directory of a program with sockets, which reports no writes. Only `wipe` changes it.
+    /// The directory of a program with sockets, which reports no writes. The master changes it only for `wipe` and `flip`.
     unreported_files: Option<NodeFiles>,
+    /// What is known of a supervised program's disk.
+    pub program: ProgramDisk,
     lengths: BTreeMap<FileName, FileLength>,
     faults: DiskFaults,
     /// The end of the last sync that a slow disk has begun.
@@ -67,6 +72,8 @@ pub enum DiskError {
 pub struct DiskAfterCrash {
     /// What each file has lost. Files without losses are left out.
     pub losses: Vec<FileLoss>,
+    /// What a supervised program has lost in a crash.
+    pub undone: Option<Vec<DiskLoss>>,
     /// The lengths of all files.
     pub files: Vec<(FileName, u64)>,
     /// Descriptions of data that the node had written and never reported. It is lost.
@@ -87,6 +94,7 @@ impl NodeDisk {
         Ok(Self {
             files,
             unreported_files: None,
+            program: ProgramDisk::default(),
             lengths,
             faults,
             busy_until: Time(0),
@@ -314,14 +322,13 @@ impl NodeDisk {
 
     /// Removes everything that is not synced, and uses up the fault `torn`.
     fn lose_power(&mut self) -> DiskAfterCrash {
-        let torn = self.faults.torn.take();
+        let is_torn = self.is_torn();
         let mut losses = Vec::new();
         for (file, state) in self.lengths.iter_mut().filter(|(_, state)| state.unsynced_appends() > 0) {
-            let (appends, torn) = state.lose_power(torn.is_some());
+            let (appends, torn) = state.lose_power(is_torn);
             losses.push(FileLoss { file: file.clone(), appends, torn });
         }
-        let nothing_torn = torn.filter(|_| losses.is_empty());
-        let unused_fault = nothing_torn.and_then(|torn| torn.unused("torn", NoEffect::AllSynced));
+        let unused_fault = self.use_up_torn(!losses.is_empty());
         DiskAfterCrash { losses, unused_fault, ..DiskAfterCrash::default() }
     }
 }

@@ -38,6 +38,7 @@ use splitbrain_core::gateway::Access;
 use splitbrain_core::trace::NodeProgram;
 use splitbrain_core::wire::control::{Inspect, InspectOk};
 use splitbrain_core::wire::envelope::StepHeader;
+use splitbrain_core::wire::program_disk::{DiskCall, DiskLoss, DiskOrder, DiskSetup};
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput, refusal_of_message};
 use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 
@@ -91,6 +92,24 @@ pub trait Host {
     /// Returns whether the node runs under the supervisor, where it has a date beside its monotonic clock.
     fn is_supervised(&self) -> bool {
         false
+    }
+
+    /// Returns whether a supervisor simulates the node's disk.
+    fn has_program_disk(&self) -> bool {
+        false
+    }
+
+    /// Returns the disk calls that such a supervisor has reported since the last call.
+    fn take_disk_calls(&mut self) -> Vec<DiskCall> {
+        Vec::new()
+    }
+
+    /// Gives such a supervisor an order, between two steps. The inner error is a failure of the host's files.
+    ///
+    /// # Errors
+    /// The node broke the protocol, or died.
+    fn order_disk(&mut self, _order: &DiskOrder) -> Result<Result<DiskAnswer, SystemError>, ProtocolError> {
+        Ok(Ok(DiskAnswer::default()))
     }
 
     /// Returns whether the node has answered `init`, or met its readiness conditions.
@@ -153,6 +172,15 @@ pub trait Host {
         let last = self.last_stderr_lines().pop()?;
         last.strip_prefix(&refusal_of_message(from)).map(str::to_owned)
     }
+}
+
+/// What a power loss has done to the files of a supervised program.
+#[derive(Debug, Default)]
+pub struct DiskAnswer {
+    /// The changes that were undone.
+    pub losses: Vec<DiskLoss>,
+    /// Whether anything was unsynced. After a torn crash, all of it may have survived.
+    pub had_unsynced_changes: bool,
 }
 
 /// The process of a node, as the cluster sees it.
@@ -374,6 +402,8 @@ pub struct NodeStart<'a> {
     pub lines: LineCapture,
     /// What the program can observe before `init`.
     pub beginning: Beginning,
+    /// The simulated disk that the node gets if it runs under the supervisor.
+    pub disk: Option<&'a DiskSetup>,
 }
 
 /// What a program can find out before it gets `init`.
@@ -387,6 +417,8 @@ pub struct Beginning {
     pub seed: u64,
     /// How often the node was started before.
     pub incarnation: Incarnation,
+    /// Whether the run simulates the disks of supervised programs.
+    pub may_have_disk: bool,
 }
 
 /// Whether an observer of the run reads the lines of steps as text.

@@ -85,6 +85,10 @@ impl SimulatedCluster {
                 if inputs.given > 0 && node.pending_crash.is_some() || node.as_wall_clock_program().is_some() {
                     continue;
                 }
+                // An order for its disk may have to come before the input.
+                if node.disk.program.setup.is_some() {
+                    continue;
+                }
                 let header = node.clock.show(self.now, node.steps + 1 + inputs.given);
                 let host = node.host.as_mut().expect("it runs");
                 if !host.give_ahead(header, StepInput::Input(input)) {

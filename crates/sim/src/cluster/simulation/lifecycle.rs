@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use splitbrain_core::base::{Incarnation, NodeName, SystemError, Time};
-use splitbrain_core::fault::{CrashPoint, DiskFault, UnusedFault};
+use splitbrain_core::fault::{CrashPoint, UnusedFault};
 use splitbrain_core::machine::{AnyInput, Payload};
 use splitbrain_core::trace::{Death, Event, Measure, NodeEvent};
 use splitbrain_core::wire::control::{Init, LOCKSTEP, ProtocolOptions, Timeouts};
@@ -12,12 +12,11 @@ use splitbrain_protocols::node::StepInput;
 use splitbrain_protocols::replicated::ReportedStatus;
 
 use crate::cluster::crash::PendingCrash;
-use crate::cluster::disk::{DiskAfterCrash, DiskError, NodeDisk, NodeState};
+use crate::cluster::disk::{DiskAfterCrash, DiskError, DiskPlan, NodeDisk, NodeState};
 use crate::cluster::hosts::{
     Beginning, CommandResult, ErrorStream, LineCapture, NodeCommand, NodeStart, ReadinessProbe, ServerProgram,
 };
 use crate::cluster::protocol_error::ProtocolError;
-use crate::cluster::queue::DeferredControl;
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::node::{DiskExit, NodeExit, SimulatedNode, unused_pause};
 use crate::cluster::simulation::state::SimulatedCluster;
@@ -32,6 +31,8 @@ pub struct StartConfig {
     pub timeouts: Timeouts,
     /// The options of the protocol that the command `cluster` has set.
     pub protocol_options: ProtocolOptions,
+    /// What the disk of a supervised server must be able to do. `None` if the run cannot use it.
+    pub disk: Option<DiskPlan>,
 }
 
 /// Starting nodes.
@@ -91,10 +92,10 @@ impl SimulatedCluster {
         self.host(name).is_none_or(|host| host.speaks_node_protocol())
     }
 
-    /// Returns whether a server reports its writes, or did so before it died.
+    /// Returns whether a server reports its writes or a supervisor sees them, or that was so before it died.
     #[must_use]
-    pub fn reports_writes(&self, name: NodeName) -> bool {
-        self.nodes.get(name).is_none_or(|node| node.reports_writes)
+    pub fn can_lose_power(&self, name: NodeName) -> bool {
+        self.nodes.get(name).is_none_or(|node| node.reports_writes) || self.has_program_disk(name)
     }
 
     /// Returns whether a node reads the clock of the host, or did so before it died.
@@ -137,8 +138,19 @@ impl SimulatedCluster {
         self.members.extend(&config.members);
         let (now, date) = (node.clock.reading(self.now), node.clock.date());
         let beginning = Beginning { now, date, ..self.beginning(node.incarnation) };
-        let host = self.spawner.spawn(NodeStart { name, program, files: node.disk.files(), lines, beginning });
+        let is_of_user = name.is_server() && !matches!(program, ServerProgram::Protocol(_));
+        let disk =
+            config.disk.filter(|_| is_of_user).map(|plan| node.disk.setup_for(plan, self.crash_call(name, &node)));
+        let host = self.spawner.spawn(NodeStart {
+            name,
+            program,
+            files: node.disk.files(),
+            lines,
+            beginning,
+            disk: disk.as_ref(),
+        });
         node.host = Some(host.map_err(|error| self.start_failure(error))?);
+        node.disk.note_setup(disk);
         node.program = Some(program.clone());
         let incarnation = node.incarnation;
         node.known_disk_space = node.disk.room();
@@ -162,7 +174,8 @@ impl SimulatedCluster {
             self.conduct.note_log(name, log);
         }
         let node = self.node(name);
-        node.reports_writes = node.host.as_ref().map_or(node.reports_writes, |host| host.speaks_node_protocol());
+        let reported = node.reports_writes && node.disk.program.setup.is_none();
+        node.reports_writes = node.host.as_ref().map_or(reported, |host| host.speaks_node_protocol());
         node.host.iter().for_each(|host| node.clock.follow(&**host));
         node.reads_host_clock = node.as_wall_clock_program().is_some();
         // By the wall clock, a start is probed for readiness. The first program that cannot run in virtual time changes
@@ -178,7 +191,13 @@ impl SimulatedCluster {
 
     /// Returns the beginning of a node whose clock is correct.
     pub(super) fn beginning(&self, incarnation: Incarnation) -> Beginning {
-        Beginning { now: self.now, date: self.initial_date(), seed: self.seed, incarnation }
+        Beginning {
+            now: self.now,
+            date: self.initial_date(),
+            seed: self.seed,
+            incarnation,
+            may_have_disk: self.may_have_disks,
+        }
     }
 
     /// Replaces the placeholders in a text of the user's by those of a server: `{name}`, and for servers with a network
@@ -262,7 +281,7 @@ impl SimulatedCluster {
 
     /// Creates the message `init` for a node that starts.
     pub(super) fn init(&self, name: NodeName, incarnation: Incarnation, config: &StartConfig) -> Init {
-        let StartConfig { members, timeouts, protocol_options } = config;
+        let StartConfig { members, timeouts, protocol_options, .. } = config;
         Init {
             msg_id: self.numbers.control,
             node_id: name,
@@ -344,13 +363,15 @@ impl SimulatedCluster {
     fn end_node(&mut self, name: NodeName, death: Death, disk_exit: Option<DiskExit>) -> Result<(), RunError> {
         let received = disk_exit.as_ref().and_then(|exit| exit.received);
         let now = self.now;
+        let of_program = self.has_program_disk(name).then(|| self.end_program_disk(name, death)).transpose()?;
         let node = self.node(name);
         let host = node.host.as_mut().expect("only nodes that are alive die");
         host.kill();
         node.last_death = Some((death, now));
         let unsent = node.disk.drop_delayed();
-        let left = if host.speaks_node_protocol() { node.disk.survive(death) } else { Ok(DiskAfterCrash::default()) };
-        let DiskAfterCrash { losses, files, unreported_writes, unused_fault } = match left {
+        let left =
+            if host.speaks_node_protocol() { node.disk.survive(death) } else { Ok(of_program.unwrap_or_default()) };
+        let DiskAfterCrash { losses, undone, files, unreported_writes, unused_fault } = match left {
             Ok(left) => left,
             Err(error) => return Err(self.disk_failure(name, error)),
         };
@@ -366,6 +387,7 @@ impl SimulatedCluster {
                 name,
                 NodeEvent::Died { death, losses: &losses, files: &files, received, unsent: &unsent },
             ))?;
+            undone.map_or(Ok(()), |losses| self.record(Event::Node(name, NodeEvent::DiskLost(&losses))))?;
             self.watches.note_death(name);
         }
         // The messages in the queue are lost when they would arrive. Those that waited for the pause to end are no
@@ -424,90 +446,5 @@ impl SimulatedCluster {
             self.node(name).host.take().into_iter().for_each(|host| host.retire());
         }
         Ok(())
-    }
-}
-
-/// Disks.
-impl SimulatedCluster {
-    /// Puts a fault of a node's disk in force, or lifts all. Returns the warnings about replaced and lifted faults that
-    /// had no effect.
-    ///
-    /// # Errors
-    /// If the files cannot be changed, or the node broke the protocol or died.
-    pub fn set_disk_fault(
-        &mut self,
-        name: NodeName,
-        fault: DiskFault,
-        line: usize,
-    ) -> Result<Vec<UnusedFault>, RunError> {
-        if matches!(fault, DiskFault::Wipe) {
-            self.spawner.before_wipe(name);
-        }
-        let node = self.node(name);
-        let room_before = node.disk.room();
-        let unused = node.disk.set_fault(fault, line)?.into_iter().map(|unused| unused.of(name)).collect();
-        let (room, is_alive) = (node.disk.room(), node.is_alive());
-        self.record(Event::Node(name, NodeEvent::DiskFault(fault)))?;
-        // The master does not intercept writes, so it tells the node when its disk becomes full or has space again.
-        if is_alive && room != room_before {
-            let news = DeferredControl::DiskSpace(room);
-            if self.is_paused(name) { self.defer_control(name, news)? } else { self.deliver_control(name, &news)? }
-        }
-        Ok(unused)
-    }
-
-    /// Returns whether a fault of this server's disk is in force that can be lifted.
-    #[must_use]
-    pub fn has_disk_fault(&self, name: NodeName) -> bool {
-        self.nodes.get(name).is_some_and(|node| node.disk.has_fault())
-    }
-
-    /// Returns whether a crash of this node is ordered for later, or its clock is wrong.
-    #[must_use]
-    pub fn has_pending_fault(&self, name: NodeName) -> bool {
-        self.has_pending_crash(name) || self.nodes.get(name).is_some_and(|node| !node.clock.is_true())
-    }
-
-    /// Returns whether the clock of this node lets its timers take another time than they were set for.
-    #[must_use]
-    pub fn has_shifted_timers(&self, name: NodeName) -> bool {
-        self.nodes.get(name).is_some_and(|node| node.clock.shifts_timers())
-    }
-
-    /// Returns whether a crash of this node is ordered for later.
-    #[must_use]
-    pub fn has_pending_crash(&self, name: NodeName) -> bool {
-        self.nodes.get(name).and_then(|node| node.pending_crash.as_ref()).is_some_and(|crash| !crash.is_called_off)
-    }
-
-    /// Removes the order for a later crash of this node. Returns whether there was one.
-    pub fn cancel_crash(&mut self, name: NodeName) -> bool {
-        self.node(name).pending_crash.take_if(|crash| !crash.is_called_off).is_some()
-    }
-
-    /// Cancels all crashes that are ordered and have not happened yet.
-    pub fn call_off_crashes(&mut self) {
-        let crashes = self.nodes.values_mut().filter_map(|node| node.pending_crash.as_mut());
-        crashes.for_each(|crash| crash.is_called_off = true);
-    }
-
-    /// Returns whether a fault has removed synced data from this server's disk, or prevented a sync.
-    #[must_use]
-    pub fn has_damaged_disk(&self, name: NodeName) -> bool {
-        self.nodes.get(name).is_some_and(|node| node.disk.is_damaged())
-    }
-
-    /// Returns whether a fault has removed only a part of the data on this server's disk. The server cannot notice
-    /// that, and may break promises that it made to others.
-    #[must_use]
-    pub fn has_gaps_on_disk(&self, name: NodeName) -> bool {
-        self.nodes.get(name).is_some_and(|node| node.disk.has_gaps())
-    }
-
-    /// Returns the warnings about all faults that are in force and have had no effect so far.
-    #[must_use]
-    pub fn unused_faults(&self) -> Vec<UnusedFault> {
-        let of_nodes = self.nodes.iter().flat_map(|(name, node)| node.unused_faults(name));
-        of_nodes.chain(self.switch.unused_faults()).collect()
     }
 }

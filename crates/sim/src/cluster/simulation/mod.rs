@@ -10,6 +10,7 @@
 //!   faults of links. `tcp.rs` resets connections and splits packets.
 //! - `timers.rs` has timers, which follow the clocks of their nodes. `dates.rs` has the dates of supervised nodes.
 //! - `lifecycle.rs` starts and ends nodes, and `pauses.rs` pauses them. `watches.rs` triggers the commands of `when`.
+//! - `disk_faults.rs` sets the faults of disks, and `program_disks.rs` drives the disks of supervised programs.
 //! - `operations.rs` has the operations of clients. `endpoints.rs` has the clients and services that the master is
 //!   itself.
 //! - `conduct.rs` watches programs of the user's for common mistakes.
@@ -31,6 +32,7 @@
 mod ahead;
 mod conduct;
 mod dates;
+mod disk_faults;
 mod endpoints;
 mod held;
 mod inspection;
@@ -43,6 +45,7 @@ mod node;
 mod node_state;
 mod operations;
 mod pauses;
+mod program_disks;
 mod program_ends;
 mod recovery;
 mod state;
@@ -58,6 +61,7 @@ pub use lifecycle::StartConfig;
 pub use links::LinkState;
 pub use node::{DiskExit, NodeExit};
 pub use operations::OperationId;
+pub use program_disks::CrashAtCall;
 pub use recovery::DurableLog;
 pub use state::{ClusterSettings, SimulatedCluster};
 pub use watches::WatchId;

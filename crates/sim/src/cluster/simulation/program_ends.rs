@@ -8,9 +8,10 @@ use splitbrain_core::trace::{Death, Event, NodeEvent};
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_protocols::replicated::ReportedStatus;
 
+use crate::cluster::disk::NodeState;
 use crate::cluster::hosts::{ProgramEnd, ReadinessSigns};
 use crate::cluster::run_error::RunError;
-use crate::cluster::simulation::node::{NodeExit, SimulatedNode};
+use crate::cluster::simulation::node::{DiskExit, NodeExit, SimulatedNode};
 use crate::cluster::simulation::state::SimulatedCluster;
 
 impl SimulatedCluster {
@@ -70,9 +71,14 @@ impl SimulatedCluster {
         let event = NodeEvent::Died { death: Death::Ended, losses: &[], files: &[], received: None, unsent: &[] };
         self.record(Event::Node(name, event))?;
         let is_awaited = self.watches.note_death(name);
+        let is_surprise = !is_expected && !is_awaited;
+        let has_disk = self.has_program_disk(name);
+        let cause = (is_surprise && has_disk).then(|| self.node(name).disk.exit_cause(NodeState::Running)).flatten();
+        let stderr_line = log.last().cloned().unwrap_or_default();
+        let disk_exit = cause.map(|cause| DiskExit { cause, stderr_line, received: None });
         let surprise =
-            (!is_expected && !is_awaited).then(|| CommandFailure::UnexpectedExit(name, end.how.clone(), log));
-        self.exits.push(NodeExit { surprise, ..NodeExit::of(name) });
+            (is_surprise && disk_exit.is_none()).then(|| CommandFailure::UnexpectedExit(name, end.how.clone(), log));
+        self.exits.push(NodeExit { disk_exit, surprise, ..NodeExit::of(name) });
         Ok(())
     }
 }

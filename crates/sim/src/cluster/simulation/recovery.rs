@@ -42,7 +42,7 @@ impl SimulatedCluster {
         // With a full disk the copy might refuse to start, although its log is readable.
         let init = Init { disk: DiskSpace::Space, ..self.init(name, incarnation, config) };
         let (lines, beginning) = (LineCapture::Unwanted, self.beginning(incarnation));
-        let mut host = InMemory.spawn(NodeStart { name, program, files: &files, lines, beginning })?;
+        let mut host = InMemory.spawn(NodeStart { name, program, files: &files, lines, beginning, disk: None })?;
         let header = StepHeader::new(Time(0), 1);
         let begun = host.step(header, StepInput::Init(&init), &mut StepOutput::default());
         let read = begun.and_then(|()| self.read_part(&mut *host, Part::Log, |answer| answer.log));

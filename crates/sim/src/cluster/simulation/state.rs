@@ -19,6 +19,7 @@ use crate::cluster::simulation::endpoints::Endpoints;
 use crate::cluster::simulation::held::HeldMessages;
 use crate::cluster::simulation::node::{NodeExit, SimulatedNode};
 use crate::cluster::simulation::operations::Operations;
+use crate::cluster::simulation::program_disks::CrashAtCall;
 use crate::cluster::simulation::wall_clock_run::WallClockRun;
 use crate::cluster::simulation::watches::Watches;
 use crate::network::{OpenConnections, Switch};
@@ -47,6 +48,10 @@ pub struct SimulatedCluster {
     pub revision: Revision,
     /// Whether a server was started whose behaviour depends on `revision`.
     pub depends_on_revision: bool,
+    /// Whether the run simulates the disks of supervised programs.
+    pub may_have_disks: bool,
+    /// The crashes at disk calls whose commands the script has not reached, in its order.
+    pub(super) crashes_at_calls: Vec<CrashAtCall>,
     pub(super) spawner: Box<dyn Spawner>,
     pub(super) trace: Trace,
     pub(super) interruption: Interruption,
@@ -133,6 +138,8 @@ impl SimulatedCluster {
             start_date: Date::default(),
             revision: Revision::default(),
             depends_on_revision: false,
+            may_have_disks: false,
+            crashes_at_calls: Vec::new(),
             spawner,
             trace,
             interruption,

@@ -148,6 +148,10 @@ impl SimulatedCluster {
         input: StepInput<'_>,
     ) -> Result<(), RunError> {
         self.count_step()?;
+        let state = if matches!(input, StepInput::Init(_)) { NodeState::Starting } else { NodeState::Running };
+        if state == NodeState::Running {
+            self.update_disk_faults(name)?;
+        }
         let now = self.now;
         let node = self.node(name);
         // Programs with a network of their own take no steps. They get packets, and not even `init`.
@@ -164,20 +168,25 @@ impl SimulatedCluster {
         } else {
             StepHeader::new(node.clock.reading(now), node.steps)
         };
-        let state = if matches!(input, StepInput::Init(_)) { NodeState::Starting } else { NodeState::Running };
         let mut output = self.step_output.take().unwrap_or_default();
         let node = self.node(name);
         let host = node.host.as_mut().expect("only nodes that are alive take steps");
-        if let Err(error) = take_step(host, header, input, &mut output) {
+        let stepped = take_step(host, header, input, &mut output);
+        if state == NodeState::Starting {
+            self.begin_disk(name)?;
+        }
+        let node = self.node(name);
+        if let Err(error) = stepped {
             // A client exits if it cannot read a message. That is the fault of the sender, so the error names it.
             if let (StepInput::Input(AnyInput::Message { from, .. }), ProtocolError::Died { line, .. }) =
                 (input, &error)
                 && !name.is_server()
-                && let Some(reason) = host.refused_message(from)
+                && let Some(reason) = node.host.as_ref().and_then(|host| host.refused_message(from))
             {
                 let error = ProtocolError::Refused { by: name, reason, line: line.clone() };
                 return Err(self.node_failure(from, error));
             }
+            self.note_disk_calls(name)?;
             return self.exit_by_itself((name, state), received, error);
         }
         if state == NodeState::Starting {
@@ -189,7 +198,8 @@ impl SimulatedCluster {
         let result = self.apply_step((name, state), received, &mut output);
         self.step_output = Some(output);
         self.assert_invariants();
-        result.and_then(|()| self.find_program_end(name))
+        result?;
+        if self.note_disk_calls(name)? { self.crash_at_call(name) } else { self.find_program_end(name) }
     }
 
     /// Shows the observers the state of the servers after a step, before the outputs are carried out.

@@ -71,7 +71,7 @@ pub(super) fn steps_and_waits(trace: &str) -> Vec<String> {
 
 pub(super) fn start(cluster: &mut SimulatedCluster, node: NodeName) {
     let timeouts = Timeouts { retry: Span::milliseconds(300), election: Span::milliseconds(300) };
-    let terms = StartConfig { members: vec![node], timeouts, protocol_options: ProtocolOptions::default() };
+    let terms = StartConfig { members: vec![node], timeouts, protocol_options: ProtocolOptions::default(), disk: None };
     cluster.start(node, &ServerProgram::Protocol(&PROTOCOLS[0]), &terms).unwrap();
 }
 

@@ -1,8 +1,12 @@
 //! `disk`: gives a server's disk a fault, or lifts its faults.
 
-use splitbrain_core::fault::DiskFault;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::fault::{DiskAccess, DiskFault};
+use splitbrain_core::wire::program_disk::FilePattern;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
-use splitbrain_script::{Choice, Choices, CommandInfo, Duration, Number, Servers, arguments};
+use splitbrain_script::{
+    Choice, Choices, CommandInfo, Diagnostic, Duration, Number, Servers, SourceSpan, Text, arguments,
+};
 
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::{Command, Statement};
@@ -10,8 +14,23 @@ use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::{Experiment, Settings};
 
 arguments! {
-    /// `disk SERVERS FAULT`
-    pub struct Disk { servers: Servers, fault: DiskFaultChoice }
+    /// `disk SERVERS FAULT [in "FILE"]`
+    pub struct Disk { servers: Servers, fault: DiskFaultChoice, file: Option<Text> => behind("in") }
+}
+
+/// The words for a [`DiskAccess`].
+pub struct DiskAccessChoice;
+
+impl Choices for DiskAccessChoice {
+    type Chosen = DiskAccess;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
+        vec![
+            Choice::word("writes", DiskAccess::Writes),
+            Choice::word("syncs", DiskAccess::Syncs),
+            Choice::word("reads", DiskAccess::Reads),
+        ]
+    }
 }
 
 /// The words for a [`DiskFault`].
@@ -27,6 +46,7 @@ impl Choices for DiskFaultChoice {
             Choice::with::<Number>("flip", "OFFSET", |offset| DiskFault::Flip { offset }),
             Choice::word("full", DiskFault::Full),
             Choice::with::<Duration>("slow", "TIME", |by| DiskFault::Slow { by }),
+            Choice::with::<DiskAccessChoice>("fail", "CALLS", DiskFault::Fail),
             Choice::word("wipe", DiskFault::Wipe),
             Choice::word("heal", DiskFault::Heal),
         ]
@@ -44,9 +64,14 @@ impl Command for Disk {
                       server exits. `slow`: each sync takes TIME, and anything that the server sends after a sync \
                       waits until that sync completes. `wipe`: erase the disk of a dead server. Under a consensus \
                       protocol, a wiped server restarts as a learner: it copies committed log entries, but it never \
-                      again votes, counts toward a quorum or becomes leader. `heal`: clear the `lie`, `torn`, `full` \
-                      and `slow` faults. A `torn` fault applies only to the next crash. The `lie`, `full` and `slow` \
-                      faults persist across restarts until they are cleared. See `master help manual faults`.",
+                      again votes, counts toward a quorum or becomes leader. `heal`: clear the `lie`, `torn`, `full`, \
+                      `slow` and `fail` faults. A `torn` fault applies only to the next crash. The others persist across \
+                      restarts until they are cleared. See `master help manual faults`. For a program under the \
+                      supervisor, the faults act on the syscalls in its data directory. `torn` then lets the seed choose \
+                      what survives, `full` returns ENOSPC, and `slow` blocks only the thread that syncs. `fail` is only \
+                      for such programs: writes, syncs or reads return EIO. `in` selects the file for `flip`, or the \
+                      files for `fail`, by a path in the data directory that may contain `*`. See `master help manual \
+                      disks`.",
             example: "disk 1 slow 50ms",
             scripts: &[
                 "disk/a-lie-loses-what-was-acknowledged",
@@ -68,10 +93,14 @@ impl Command for Disk {
         for server in resolve_targets(experiment, statement, &self.servers, may)? {
             if fault == DiskFault::Wipe && experiment.cluster.runs_program(server) {
                 experiment.refuse(&RunWarning::StillAlive(server))?;
-            } else if fault != DiskFault::Wipe && !experiment.cluster.reports_writes(server) {
-                experiment.report_finding(&CommandFailure::WritesNotReported(server))?;
+            } else if let Some(failure) = self.obstacle(&experiment.cluster, server) {
+                experiment.report_finding(&failure)?;
             } else {
-                let unused = experiment.cluster.set_disk_fault(server, fault, statement.place.line)?;
+                let (cluster, line) = (&mut experiment.cluster, statement.place.line);
+                let unused = match &self.file {
+                    Some(file) => cluster.set_file_fault(server, (fault, &FilePattern(file.clone())), line)?,
+                    None => cluster.set_disk_fault(server, fault, line)?,
+                };
                 experiment.warn_of_unused(unused)?;
             }
         }
@@ -79,8 +108,40 @@ impl Command for Disk {
     }
 
     fn prepare(&self, settings: &mut Settings) {
+        settings.wants_disks |= self.fault != DiskFault::Wipe;
+        settings.disk_plan.may_fail_reads |= self.fault == DiskFault::Fail(DiskAccess::Reads);
         if let DiskFault::Slow { by } = self.fault {
             settings.largest_disk_delay = settings.largest_disk_delay.max(by);
+        }
+    }
+
+    fn mistake(&self, place: SourceSpan) -> Option<Diagnostic> {
+        let file = self.file.as_ref()?;
+        if !matches!(self.fault, DiskFault::Flip { .. } | DiskFault::Fail(_)) {
+            let text = "`in` applies only to the faults `flip` and `fail`";
+            return Some(Diagnostic::new(text, place).label("this fault affects the whole disk"));
+        }
+        let is_outside = file.is_empty()
+            || file.starts_with('/')
+            || file.contains("{data}")
+            || file.split('/').any(|name| name == "..");
+        is_outside.then(|| {
+            Diagnostic::new("`in` needs a path relative to the data directory", place)
+                .label("in this command")
+                .help("write a path such as \"wal/*.log\", without `{data}`, `..` or a leading `/`")
+        })
+    }
+}
+
+impl Disk {
+    /// Returns why a server's disk cannot have this fault.
+    fn obstacle(&self, cluster: &SimulatedCluster, server: NodeName) -> Option<CommandFailure> {
+        match (self.fault, cluster.has_program_disk(server)) {
+            (DiskFault::Wipe, _) => None,
+            _ if !cluster.can_lose_power(server) => Some(CommandFailure::WritesNotReported(server)),
+            (DiskFault::Fail(_), false) => Some(CommandFailure::OnlyForSupervised(server, "`fail`".to_owned())),
+            (DiskFault::Flip { .. }, true) if self.file.is_none() => Some(CommandFailure::FlipWithoutFile(server)),
+            _ => None,
         }
     }
 }

@@ -192,6 +192,9 @@ pub fn expect(
     let state: String = result.state.iter().map(|line| format!("\n  {line}")).collect();
     let (expected, found) = (format!("{expectation}{within}"), result.found);
     let failure = CommandFailure::Unexpected(prefix, expected.clone(), found.clone());
+    if experiment.cluster.has_crashed_early() {
+        return experiment.report_finding(&failure);
+    }
     let exhibit = Some(Exhibit::Expectation { expected, found, message: message.map(str::to_owned) });
     let problem = Problem::from(format!("{failure}{state}")).identified_as(failure.frozen() + &state);
     experiment.report_problem(Problem { exhibit, ..problem })

@@ -1,15 +1,11 @@
 //! Commands that start, kill and restart servers, and print their state.
 
 use splitbrain_core::base::{NodeKind, NodeName};
-use splitbrain_core::fault::{AwaitedMessage, CrashPoint};
 use splitbrain_core::trace::Death;
 use splitbrain_core::wire::control::{Control, Part};
 use splitbrain_core::wire::printed;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
-use splitbrain_script::{
-    Choice, Choices, CommandInfo, ConsoleForm, ConsoleShape, Duration, NewServer, OutputSide, Outputs, SendingPoint,
-    Servers, Target, arguments,
-};
+use splitbrain_script::{CommandInfo, ConsoleForm, ConsoleShape, Duration, NewServer, Servers, arguments};
 
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::beginnings::await_signs;
@@ -54,7 +50,7 @@ impl Command for JoinServer {
         experiment.start(server)?;
         // Faults outlive a server's program, and the new program may be one that they cannot reach.
         let cluster = &experiment.cluster;
-        if !cluster.reports_writes(server) && (cluster.has_disk_fault(server) || cluster.has_pending_crash(server)) {
+        if !cluster.can_lose_power(server) && (cluster.has_disk_fault(server) || cluster.has_pending_crash(server)) {
             experiment.report_finding(&CommandFailure::WritesNotReported(server))?;
         }
         introduce_again(experiment, server)?;
@@ -139,95 +135,6 @@ impl Command for Kill {
     fn console_request(&self, typed_name: &str) -> Option<ConsoleRequest<'_>> {
         Some(if LEAVES.contains(&typed_name) { ConsoleRequest::Leave } else { ConsoleRequest::Fail })
     }
-}
-
-arguments! {
-    /// `crash SERVERS [after N outputs|when sends TYPE to B [before|after]|off]`
-    pub struct Crash { servers: Servers, point: Option<CrashOrder> }
-}
-
-/// An order about a later crash.
-#[derive(Clone, Debug)]
-pub enum CrashOrder {
-    At(CrashPoint),
-    /// The crash that was ordered does not happen.
-    Off,
-}
-
-impl Choices for CrashOrder {
-    type Chosen = Self;
-
-    fn choices() -> Vec<Choice<Self>> {
-        let at_message = |SendingPoint { message, side }| {
-            Self::At(CrashPoint::AtMessage {
-                message: AwaitedMessage { to: message.recipient(), kind: message.kind },
-                is_sent: side != Some(OutputSide::Before),
-            })
-        };
-        vec![
-            Choice::with::<Outputs>("after", "N", |outputs| Self::At(CrashPoint::AfterOutputs(outputs))),
-            Choice::with::<SendingPoint>("when", "MESSAGE", at_message),
-            Choice::word("off", Self::Off),
-        ]
-    }
-}
-
-impl Command for Crash {
-    fn info() -> CommandInfo {
-        CommandInfo {
-            name: "crash",
-            summary: "Crash a server as in a power failure: unsynced writes are lost.",
-            details: "By default the crash is immediate. With `after N outputs`, the server crashes after N more \
-                      outputs. An output is one action of the server, such as sending a message, setting a timer, \
-                      appending to a file or syncing the disk. A step is the handling of one event, such as a message \
-                      or an expired timer. If the Nth output occurs partway through a step, the remaining outputs of \
-                      that step are discarded. With `after 0 outputs`, the server crashes in its next step, before any \
-                      output takes effect. With `when sends TYPE to B`, the server crashes right after it next sends a \
-                      message of type TYPE to node B. With `when sends TYPE to B before`, the server crashes just \
-                      before it sends that message. B may be `*` for any recipient. A crash with `after` or `when` is \
-                      called a scheduled crash. If you schedule a crash for a dead server, the crash happens only \
-                      after the server has restarted. `off` cancels a scheduled crash. A warning is printed if a \
-                      scheduled crash never happens. See `master help manual faults` for how outputs are counted.",
-            example: "crash 1 after 3 outputs",
-            scripts: &[
-                "process/a-kill-keeps-and-a-crash-keeps-what-was-synced",
-                "process/a-crash-between-append-and-sync",
-                "process/a-crash-at-a-message-before-and-after-it",
-                "process/a-crash-that-is-called-off-does-not-happen",
-            ],
-            ..CommandInfo::default()
-        }
-    }
-
-    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        let line = statement.place.line;
-        if let Some(CrashOrder::Off) = self.point {
-            return call_off_crashes(experiment, statement, &self.servers);
-        }
-        for server in resolve_targets(experiment, statement, &self.servers, SimulatedCluster::is_alive)? {
-            if self.point.is_none() && !experiment.cluster.is_alive(server) {
-                experiment.refuse(&RunWarning::AlreadyDead(server))?;
-            } else if !experiment.cluster.reports_writes(server) {
-                experiment.report_finding(&CommandFailure::WritesNotReported(server))?;
-            } else if let Some(CrashOrder::At(point)) = &self.point {
-                let replaced = experiment.cluster.schedule_crash(server, point.clone(), line);
-                experiment.warn_of_unused(replaced)?;
-            } else {
-                experiment.cluster.die(server, Death::Crashed)?;
-                handle_node_exits(experiment)?;
-            }
-        }
-        Ok(())
-    }
-}
-
-fn call_off_crashes(experiment: &mut Experiment, statement: &Statement, servers: &[Target]) -> Result<(), RunError> {
-    for server in resolve_targets(experiment, statement, servers, SimulatedCluster::has_pending_crash)? {
-        if !experiment.cluster.cancel_crash(server) {
-            experiment.refuse(&RunWarning::NoPendingCrash(server))?;
-        }
-    }
-    Ok(())
 }
 
 arguments! {

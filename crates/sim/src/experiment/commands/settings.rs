@@ -2,6 +2,7 @@
 
 use splitbrain_core::base::{NodeName, OutsideService};
 use splitbrain_core::gateway::{Access, ClientCommands, GATEWAYS, Gateway};
+use splitbrain_core::wire::program_disk::DiskModel;
 use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 use splitbrain_script::{
     Choice, Choices, CommandInfo, CommandLine, Diagnostic, List, OutsideServices, Phase, Port, Seed, SourceSpan, Text,
@@ -11,7 +12,7 @@ use splitbrain_script::{
 use crate::cluster::{NetworkedProgram, ReadinessSigns, RunError, ServerProgram};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::placeholders::misspelt;
-use crate::experiment::state::Experiment;
+use crate::experiment::state::{Experiment, Settings};
 
 arguments! {
     /// `protocol NAME...`
@@ -85,7 +86,7 @@ impl Command for SetSeed {
 arguments! {
     /// `run "COMMAND" [agreement AGREEMENT] [network=NETWORK] [port=PORT] [ready="TEXT"] [folder="PATH"]
     /// [user="NAME"] [env="NAME=VALUE"] [outside="[NAME=]HOST:PORT"]
-    /// [names="NAME..."] [gateway=GATEWAY] [read="COMMAND"] [write="COMMAND"]`
+    /// [names="NAME..."] [gateway=GATEWAY] [read="COMMAND"] [write="COMMAND"] [disk=MODEL]`
     pub struct RunProgram {
         command: CommandLine,
         agreement: Option<ConsistencyChoice> => behind("agreement"),
@@ -100,6 +101,7 @@ arguments! {
         gateway: Option<GatewayChoice> => key_and_name("gateway", "GATEWAY"),
         read: Option<CommandLine> => key_and_name("read", "COMMAND"),
         write: Option<CommandLine> => key_and_name("write", "COMMAND"),
+        disk: Option<DiskModelChoice> => key_and_name("disk", "MODEL"),
     }
 }
 
@@ -128,6 +130,17 @@ impl Choices for GatewayChoice {
 
     fn choices() -> Vec<Choice<Self::Chosen>> {
         GATEWAYS.iter().map(|gateway| Choice::word(gateway.name, gateway)).collect()
+    }
+}
+
+/// The words for a [`DiskModel`].
+pub struct DiskModelChoice;
+
+impl Choices for DiskModelChoice {
+    type Chosen = DiskModel;
+
+    fn choices() -> Vec<Choice<Self::Chosen>> {
+        vec![Choice::word("journal", DiskModel::Journal), Choice::word("posix", DiskModel::Posix)]
     }
 }
 
@@ -196,7 +209,8 @@ impl Command for RunProgram {
                       own protocol. \
                       Instead of using a gateway, you can supply two commands: one that reads a key (the `read` \
                       option) and one that writes a key (the `write` option). In those commands, `{key}` and `{value}` \
-                      expand to the request's key and value. The `gateway` option accepts these values:",
+                      expand to the request's key and value. `disk=posix` lets `crash` take everything that POSIX does not \
+                      protect, instead of what ext4 and XFS can lose; see `master help manual disks`. The `gateway` option accepts these values:",
             glossary: GATEWAYS.iter().map(|gateway| (gateway.name, gateway.summary)).collect(),
             example: "run \"python3 server.py\"",
             ..CommandInfo::default()
@@ -205,6 +219,8 @@ impl Command for RunProgram {
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         let words = self.command.clone();
+        experiment.settings.disk_plan.model = self.disk.unwrap_or_default();
+        experiment.settings.has_chosen_disk_model = self.disk.is_some();
         experiment.settings.server_program = if self.chooses_network() {
             ServerProgram::Networked(NetworkedProgram {
                 words,
@@ -221,6 +237,10 @@ impl Command for RunProgram {
             ServerProgram::Command(words, self.agreement)
         };
         Ok(())
+    }
+
+    fn prepare(&self, settings: &mut Settings) {
+        settings.wants_disks |= self.disk.is_some();
     }
 
     fn chooses_own_program(&self) -> bool {

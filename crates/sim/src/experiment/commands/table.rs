@@ -6,9 +6,9 @@ use std::sync::LazyLock;
 use splitbrain_script::{Arguments, CommandInfo, Entry, Table, Topic};
 
 use super::{
-    clients, clusters, concurrency, connections, consensus, delays, disks, expectations, links, messages, networks,
-    operations, partitions, pauses, programs, resets, servers, services, settings, snapshots, stabilization, stops,
-    time, verification, workloads,
+    clients, clusters, concurrency, connections, consensus, crashes, delays, disks, expectations, links, messages,
+    networks, operations, partitions, pauses, programs, resets, servers, services, settings, snapshots, stabilization,
+    stops, time, verification, workloads,
 };
 use crate::experiment::command::Command;
 
@@ -24,7 +24,7 @@ pub static TABLE: LazyLock<Table<Rc<dyn Command>>> = LazyLock::new(|| {
         entry::<clusters::StartNodes>(Topic::Start),
         entry::<servers::JoinServer>(Topic::Servers),
         entry::<servers::Kill>(Topic::Servers),
-        entry::<servers::Crash>(Topic::Servers),
+        entry::<crashes::Crash>(Topic::Servers),
         entry::<stops::Stop>(Topic::Servers),
         entry::<servers::Restart>(Topic::Servers),
         entry::<programs::Exec>(Topic::Clients),

@@ -296,7 +296,7 @@ impl Experiment {
     }
 
     /// Reports a finding of the current command: the run continues, and fails at its end. If the command must fail,
-    /// this counts as its failure instead.
+    /// this counts as its failure instead. Between a crash at a call and its `crash` command, commands may fail.
     pub fn report_finding(&mut self, failure: &CommandFailure) -> Result<(), RunError> {
         let kind = match failure {
             CommandFailure::NotConverged(_, why) | CommandFailure::NotConvergedWithoutDigest(_, why)
@@ -307,6 +307,9 @@ impl Experiment {
             _ => FailureKind::Command,
         };
         let (text, frozen) = (failure.to_string(), failure.frozen());
+        if self.cluster.has_crashed_early() && !matches!(failure, CommandFailure::UnexpectedExit(..)) {
+            return self.fail_as_expected(&frozen);
+        }
         self.report(FailureReport { check: &self.current_name(), kind, text, frozen, problems: &[] })
     }
 

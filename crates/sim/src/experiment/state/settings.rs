@@ -6,7 +6,7 @@ use splitbrain_core::base::{NodeName, Span, limits};
 use splitbrain_core::wire::control::ProtocolOptions;
 use splitbrain_protocols::{PROTOCOLS, Protocol};
 
-use crate::cluster::ServerProgram;
+use crate::cluster::{CrashAtCall, DiskPlan, ServerProgram};
 
 /// The seed if neither the command line nor the script chooses one.
 pub const DEFAULT_SEED: u64 = 1;
@@ -37,6 +37,14 @@ pub struct Settings {
     pub largest_link_delay: Span,
     /// The longest time that a sync takes once a command has slowed the disk.
     pub largest_disk_delay: Span,
+    /// Whether a command can crash a server or give its disk a fault, so that supervisors must log unsynced changes.
+    pub wants_disks: bool,
+    /// How they do that for the servers that start from now on.
+    pub disk_plan: DiskPlan,
+    /// Whether `run` has chosen the model, until the user is warned of a server that ignores it.
+    pub has_chosen_disk_model: bool,
+    /// The `crash S at call N` commands that the cluster does not know yet.
+    pub crashes_at_calls: Vec<CrashAtCall>,
 }
 
 impl Settings {
@@ -57,6 +65,10 @@ impl Settings {
             promises: BTreeMap::new(),
             largest_link_delay: limits::DEFAULT_DELAY,
             largest_disk_delay: Span(0),
+            wants_disks: false,
+            disk_plan: DiskPlan::default(),
+            has_chosen_disk_model: false,
+            crashes_at_calls: Vec::new(),
         }
     }
 

@@ -1,0 +1,281 @@
+//! The disk of a supervised program, as the master and the supervisor describe it to each other and in the trace.
+//!
+//! Such a program reports nothing itself. Its supervisor sees each *disk call*: a syscall that changes or syncs
+//! something in the data directory. The master sends [`DiskOrder`]s between steps, so they take no virtual time.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::base::{Span, counted, grouped};
+use crate::fault::DiskAccess;
+
+/// What a program may rely on when the power fails. `docs/disks.md` states both models.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum DiskModel {
+    /// What ext4 and XFS have in common.
+    #[default]
+    Journal,
+    /// Only what POSIX promises.
+    Posix,
+}
+
+/// What a supervisor must know about the disk before it starts the program.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DiskSetup {
+    /// What survives a power loss.
+    pub model: DiskModel,
+    /// Whether reads may have to fail. If not, `pread` needs no stop.
+    pub may_fail_reads: bool,
+    /// The number of disk calls of earlier incarnations.
+    pub calls: u64,
+    /// Whether the last incarnation has left unsynced changes, which a power loss can still take.
+    pub continues_log: bool,
+    /// The faults at the start.
+    pub faults: ActiveDiskFaults,
+}
+
+/// The faults that a supervisor applies to disk calls.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ActiveDiskFaults {
+    /// Whether syncs save nothing.
+    pub lies: bool,
+    /// Whether calls that need space fail with `ENOSPC`.
+    pub is_full: bool,
+    /// How long each sync takes.
+    pub sync_time: Option<Span>,
+    /// The calls that fail with `EIO`.
+    pub failing: Vec<FailingCalls>,
+    /// The power fails just before the call with this number, or the first later one.
+    pub crash_at: Option<u64>,
+}
+
+/// The calls that `disk S fail` selects.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailingCalls {
+    /// Their kind.
+    pub access: DiskAccess,
+    /// Their files. `None` selects all.
+    pub files: Option<FilePattern>,
+}
+
+/// A path in the data directory, in which `*` stands for any part of one name. It also selects what is below it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct FilePattern(pub String);
+
+/// What the master tells a supervisor between two steps. The answer is [`SupervisorEvent::DiskOrderDone`].
+///
+/// [`SupervisorEvent::DiskOrderDone`]: crate::wire::supervisor::SupervisorEvent::DiskOrderDone
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum DiskOrder {
+    /// The first order, which the supervisor gets on its command line.
+    Begin(DiskSetup),
+    /// These faults apply from now on.
+    Faults(ActiveDiskFaults),
+    /// The power fails: undo unsynced changes. The node is killed next.
+    LosePower {
+        /// Whether the seed chooses changes that survive.
+        is_torn: bool,
+    },
+    /// Save the unsynced changes for the next incarnation. The node is killed next.
+    Save,
+    /// The data directory was wiped.
+    Forget,
+}
+
+/// A disk call, or a read that a fault has made fail.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DiskCall {
+    /// Its number among all calls of the node in the run, from 1. Reads have none.
+    #[serde(rename = "call", default, skip_serializing_if = "Option::is_none")]
+    pub number: Option<u64>,
+    /// What it does.
+    #[serde(rename = "op")]
+    pub operation: DiskOperation,
+    /// The path in the data directory, which itself is `.`.
+    pub file: String,
+    /// The new path, for a rename.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to: Option<String>,
+    /// Where a write begins.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub offset: Option<u64>,
+    /// The length of a write, or the new length of a file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bytes: Option<u64>,
+    /// The fault that has hit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fault: Option<CallFault>,
+}
+
+/// What a disk call does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[allow(missing_docs, reason = "the names are those of the syscalls")]
+pub enum DiskOperation {
+    Read,
+    Write,
+    /// Stores into a shared mapping. They are no calls, and appear only among losses.
+    MappedWrite,
+    Sync,
+    /// `truncate`, `O_TRUNC` or `fallocate`.
+    Resize,
+    /// A new name: a file, directory or link.
+    Create,
+    Remove,
+    Rename,
+}
+
+/// What a fault has done to a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CallFault {
+    /// It has failed with `ENOSPC`.
+    Full,
+    /// It has failed with `EIO`.
+    Fail,
+    /// It has reported success, and saved nothing.
+    Lie,
+    /// It takes time.
+    Slow,
+    /// The power has failed before it took effect.
+    Crash,
+}
+
+/// A change that a power loss has undone, or all such writes to one file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DiskLoss {
+    /// The kind of change.
+    #[serde(rename = "op")]
+    pub operation: DiskOperation,
+    /// The path at the time of the change.
+    pub file: String,
+    /// The numbers of the calls.
+    pub calls: Vec<u64>,
+    /// How many written bytes are lost.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bytes: Option<u64>,
+    /// Whether a part of one of the writes has survived.
+    #[serde(rename = "torn", default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_torn: bool,
+}
+
+impl FilePattern {
+    /// Returns whether the pattern selects a path in the data directory.
+    #[must_use]
+    pub fn matches(&self, path: &str) -> bool {
+        let mut names = path.split('/');
+        let mut patterns = self.0.split('/').filter(|pattern| !["", "."].contains(pattern));
+        patterns.all(|pattern| names.next().is_some_and(|name| name_matches(pattern, name)))
+    }
+}
+
+fn name_matches(pattern: &str, name: &str) -> bool {
+    let Some((start, rest)) = pattern.split_once('*') else { return pattern == name };
+    let (middle, end) = rest.rsplit_once('*').unwrap_or(("", rest));
+    let inner = name.strip_prefix(start).and_then(|name| name.strip_suffix(end));
+    inner.and_then(|inner| middle.split('*').try_fold(inner, |inner, part| Some(inner.split_once(part)?.1))).is_some()
+}
+
+impl FailingCalls {
+    /// Returns whether these calls include an access to a file.
+    #[must_use]
+    pub fn include(&self, access: DiskAccess, file: &str) -> bool {
+        self.access == access && self.files.as_ref().is_none_or(|files| files.matches(file))
+    }
+}
+
+impl DiskLoss {
+    /// How many losses [`DiskLoss::summary`] names.
+    const NAMED: usize = 6;
+
+    /// Describes losses for a transcript: `3 writes to wal/0.wal (4,210 B) and the rename of state.tmp`.
+    #[must_use]
+    pub fn summary(losses: &[Self]) -> String {
+        let named = if losses.len() > Self::NAMED { Self::NAMED - 1 } else { Self::NAMED };
+        let mut parts: Vec<_> = losses.iter().take(named).map(ToString::to_string).collect();
+        parts.extend((losses.len() > named).then(|| format!("{} more changes", losses.len() - named)));
+        match parts.split_last() {
+            None => "nothing".to_owned(),
+            Some((only, [])) => only.clone(),
+            Some((last, others)) => format!("{} and {last}", others.join(", ")),
+        }
+    }
+}
+
+/// Programs choose their file names, which must not forge lines of a transcript.
+fn shown(file: &str) -> impl fmt::Display {
+    crate::wire::printed::on_one_line(file)
+}
+
+/// Writes the loss as transcripts do, so the text never changes.
+impl fmt::Display for DiskLoss {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (file, bytes) = (shown(&self.file), grouped(self.bytes.unwrap_or(0)));
+        let torn = if self.is_torn { ", torn" } else { "" };
+        match self.operation {
+            DiskOperation::MappedWrite => write!(formatter, "mapped writes to {file} ({bytes} B{torn})"),
+            DiskOperation::Resize => write!(formatter, "the new length of {file}"),
+            DiskOperation::Create => write!(formatter, "the creation of {file}"),
+            DiskOperation::Remove => write!(formatter, "the removal of {file}"),
+            DiskOperation::Rename => write!(formatter, "the rename of {file}"),
+            DiskOperation::Write | DiskOperation::Read | DiskOperation::Sync => {
+                write!(formatter, "{} to {file} ({bytes} B{torn})", counted(self.calls.len() as u64, "write"))
+            }
+        }
+    }
+}
+
+/// Writes the call as transcripts do: `rename state.tmp to state`.
+impl fmt::Display for DiskCall {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{} {}", self.operation, shown(&self.file))?;
+        self.to.as_ref().map_or(Ok(()), |to| write!(formatter, " to {}", shown(to)))
+    }
+}
+
+impl fmt::Display for DiskOperation {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match self {
+            Self::Read => "read",
+            Self::Write => "write",
+            Self::MappedWrite => "mapped write",
+            Self::Sync => "sync",
+            Self::Resize => "resize",
+            Self::Create => "create",
+            Self::Remove => "remove",
+            Self::Rename => "rename",
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pattern_selects_a_path_and_what_is_below_it() {
+        let selects = |pattern: &str, path| FilePattern(pattern.to_owned()).matches(path);
+        for pattern in ["wal", "wal/", "./wal/0.wal", "*", "*/*.wal", "w*l/0*", "wal/*0*.*l", "wal/0.wal*", "."] {
+            assert!(selects(pattern, "wal/0.wal"), "{pattern}");
+        }
+        for pattern in ["wa", "0.wal", "*.wal", "wal/0.wal/x", "wal/0*0.wal", "wal*wal", "wal/*x*"] {
+            assert!(!selects(pattern, "wal/0.wal"), "{pattern}");
+        }
+    }
+
+    #[test]
+    fn a_summary_names_the_first_losses() {
+        let loss = |operation, file: &str| {
+            let (calls, bytes) = (vec![4, 5, 6], Some(4_210));
+            DiskLoss { operation, file: file.to_owned(), calls, bytes, is_torn: false }
+        };
+        let two = [loss(DiskOperation::Write, "wal/0.wal"), loss(DiskOperation::Rename, "state.tmp")];
+        assert_eq!(DiskLoss::summary(&two), "3 writes to wal/0.wal (4,210 B) and the rename of state.tmp");
+        let many = DiskLoss::summary(&vec![loss(DiskOperation::Create, "a\nb"); 9]);
+        assert!(many.ends_with(r"the creation of a\nb and 4 more changes"), "{many}");
+    }
+}

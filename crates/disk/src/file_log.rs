@@ -1,0 +1,162 @@
+//! The unsynced changes of the content and length of one file.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fs::File;
+use std::io;
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+
+use crate::pages::{PAGE_BYTES, Pages, split};
+
+/// The position of a change among all changes of the directory.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Position(pub u64);
+
+impl Position {
+    /// Comes after every change.
+    pub const END: Self = Self(u64::MAX);
+
+    pub fn take_next(&mut self) -> Self {
+        self.0 += 1;
+        *self
+    }
+}
+
+/// Oldest first.
+#[derive(Default, Serialize, Deserialize)]
+pub struct FileLog {
+    /// The file's path in the data directory at its last change.
+    pub path: String,
+    pub edits: VecDeque<Edit>,
+    /// The parts of writes that a failed sync has marked clean, by page. Only a later write to the page saves them.
+    pub dropped: BTreeMap<u64, Vec<Edit>>,
+    #[serde(skip)]
+    pub mapping: Option<Mapping>,
+}
+
+/// How to take back one change.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Edit {
+    pub position: Position,
+    /// `None` for stores into a mapping.
+    pub call: Option<u64>,
+    pub kind: EditKind,
+    /// The length that the file gets back.
+    pub old_length: u64,
+    /// What was overwritten or cut off.
+    pub old: Pages,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub enum EditKind {
+    Write(Range<u64>),
+    Resize(u64),
+}
+
+/// A file with a shared, writable mapping. Stores need no syscall, so they are found by comparison.
+pub struct Mapping {
+    pub file: File,
+    /// The content without the stores that are not in the log yet.
+    pub known: Pages,
+}
+
+impl Edit {
+    /// Returns the range of a write. That of a resize is empty.
+    pub fn range(&self) -> Range<u64> {
+        if let EditKind::Write(range) = &self.kind { range.clone() } else { 0..0 }
+    }
+
+    pub fn is_resize(&self) -> bool {
+        matches!(self.kind, EditKind::Resize(_))
+    }
+
+    /// Makes a write fit a file whose later length is durable. Without the write, its range is zeros.
+    fn fit_to(&mut self, length: u64) -> bool {
+        let EditKind::Write(range) = &mut self.kind else { return true };
+        (range.end, self.old_length) = (range.end.min(length), length);
+        self.old.truncate(length);
+        !range.is_empty()
+    }
+}
+
+impl FileLog {
+    pub fn is_empty(&self) -> bool {
+        self.edits.is_empty() && self.dropped.is_empty() && self.mapping.is_none()
+    }
+
+    pub fn has_unsynced_writes(&self) -> bool {
+        self.edits.iter().any(|edit| !edit.is_resize())
+    }
+
+    pub fn all_edits(&self) -> impl Iterator<Item = &Edit> {
+        self.edits.iter().chain(self.dropped.values().flatten())
+    }
+
+    /// Makes the changes up to `last` durable.
+    pub fn sync(&mut self, last: Position) {
+        while let Some(edit) = self.edits.pop_front_if(|edit| edit.position <= last) {
+            match edit.kind {
+                _ if self.dropped.is_empty() => {}
+                EditKind::Write(range) => self.save_dropped(range),
+                EditKind::Resize(length) => self.cut_dropped(length),
+            }
+        }
+    }
+
+    /// Writeback saves whole pages, and so what a failed sync has left in them.
+    pub fn save_dropped(&mut self, range: Range<u64>) {
+        split(range, PAGE_BYTES).for_each(|piece| drop(self.dropped.remove(&(piece.start / PAGE_BYTES))));
+    }
+
+    fn cut_dropped(&mut self, length: u64) {
+        self.dropped.retain(|_, edits| {
+            edits.retain_mut(|edit| edit.fit_to(length));
+            !edits.is_empty()
+        });
+    }
+
+    /// Makes the changes of the length up to `last` durable, but not the data.
+    pub fn sync_length(&mut self, last: Position) {
+        while let Some(index) = self.edits.iter().position(|edit| edit.is_resize() && edit.position <= last) {
+            let mut later = self.edits.split_off(index);
+            let Some(Edit { kind: EditKind::Resize(length), .. }) = later.pop_front() else { return };
+            self.edits.retain_mut(|edit| edit.fit_to(length));
+            self.edits.append(&mut later);
+            self.cut_dropped(length);
+        }
+    }
+
+    /// Marks the writes up to `last` clean without saving them, as Linux does when writeback fails.
+    pub fn drop_writes(&mut self, last: Position) {
+        self.sync_length(last);
+        while let Some(edit) = self.edits.pop_front_if(|edit| edit.position <= last) {
+            for piece in split(edit.range(), PAGE_BYTES) {
+                let (page, old) = (piece.start / PAGE_BYTES, edit.old.part(piece.clone()));
+                self.dropped.entry(page).or_default().push(Edit { kind: EditKind::Write(piece), old, ..edit });
+            }
+        }
+    }
+
+    /// Logs the stores into the mapping since the last call, page by page. Returns how many pages have changed.
+    pub fn find_stores(&mut self, last: &mut Position, limit: u64) -> io::Result<u64> {
+        let Some(Mapping { file, known }) = &mut self.mapping else { return Ok(0) };
+        let length = file.metadata()?.len();
+        let old = std::mem::replace(known, Pages::read(file, 0..length, limit)?);
+        let starts: BTreeSet<_> = old.ranges().chain(known.ranges()).map(|range| range.start).collect();
+        let count = self.edits.len();
+        for page in starts.into_iter().map(|start| start..length.min(start + PAGE_BYTES)) {
+            if !page.is_empty() && old.bytes(&page) != known.bytes(&page) {
+                let (position, old) = (last.take_next(), old.part(page.clone()));
+                self.edits.push_back(Edit {
+                    position,
+                    call: None,
+                    kind: EditKind::Write(page),
+                    old_length: length,
+                    old,
+                });
+            }
+        }
+        Ok((self.edits.len() - count) as u64)
+    }
+}

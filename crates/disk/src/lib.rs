@@ -1,0 +1,30 @@
+//! Takes unsynced changes from a directory, as a power loss does. `docs/disks.md` states what survives.
+//!
+//! The kernel carries out every change on the real files. Just before that, the caller lets the [`UndoLog`] note how to
+//! take the change back. A sync drops notes, and a power loss applies the remaining ones in place. A change that the log
+//! never hears of therefore survives, and cannot make a correct program fail.
+//!
+//! | file | job |
+//! |---|---|
+//! | `log.rs` | the `UndoLog`: changes, syncs, and the bound on its size |
+//! | `file_log.rs` | the unsynced writes and lengths of one file |
+//! | `names.rs` | the unsynced names, and the order in which they become durable |
+//! | `power_loss.rs`, `tearing.rs` | undo the changes, and draw those that survive |
+//! | `pages.rs`, `tree.rs` | read and restore the real files |
+//!
+//! Deliberately missing: ptrace, time, and faults other than power loss and failed syncs, which are in
+//! splitbrain-supervisor. Changes of modes, owners, times and extended attributes are never undone.
+
+mod file_log;
+mod log;
+mod names;
+mod pages;
+mod power_loss;
+mod tearing;
+#[cfg(test)]
+mod tests;
+mod tree;
+
+pub use log::{CallLabel, FileChange, LOG_BYTES, PreparedChange, StartedSync, SyncTarget, UndoLog};
+pub use power_loss::PowerLoss;
+pub use tree::HostInode;

@@ -1,0 +1,125 @@
+//! A copy of a part of a file, without its zeros. Logs are often preallocated, and maps are often sparse.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io;
+use std::ops::Range;
+use std::os::unix::fs::FileExt as _;
+
+use rustix::fs::{SeekFrom, seek};
+use serde::{Deserialize, Serialize};
+
+pub const PAGE_BYTES: u64 = 4_096;
+/// How much is read with one syscall.
+const READ_BYTES: u64 = 64 * PAGE_BYTES;
+const ZEROS: [u8; PAGE_BYTES as usize] = [0; PAGE_BYTES as usize];
+
+/// Pieces of a file by their offsets. None crosses a page boundary or is all zeros, and a page has at most one.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Pages(BTreeMap<u64, Vec<u8>>);
+
+/// Splits a range at the multiples of `unit`.
+pub fn split(Range { start, end }: Range<u64>, unit: u64) -> impl DoubleEndedIterator<Item = Range<u64>> {
+    let units = if start < end { start / unit..end.div_ceil(unit) } else { 0..0 };
+    units.map(move |index| (index * unit).max(start)..((index + 1) * unit).min(end))
+}
+
+impl Pages {
+    /// Copies a range that is within the file. Fails if that takes more than `limit` bytes.
+    pub fn read(file: &File, range: Range<u64>, limit: u64) -> io::Result<Self> {
+        let (mut pages, mut size, mut next) = (Self::default(), 0, range.start);
+        let mut buffer = vec![0; READ_BYTES.min(range.end.saturating_sub(range.start)) as usize];
+        while next < range.end {
+            if range.end - next > READ_BYTES {
+                match seek(file, SeekFrom::Data(next)) {
+                    Ok(data) if data < range.end => next = next.max(data - data % PAGE_BYTES),
+                    Ok(_) | Err(rustix::io::Errno::NXIO) => break,
+                    Err(_) => {}
+                }
+            }
+            let end = range.end.min(next - next % PAGE_BYTES + READ_BYTES);
+            file.read_exact_at(&mut buffer[..(end - next) as usize], next)?;
+            for piece in split(next..end, PAGE_BYTES) {
+                size += pages.insert(piece.start, &buffer[(piece.start - next) as usize..(piece.end - next) as usize]);
+            }
+            if size > limit {
+                return Err(io::ErrorKind::FileTooLarge.into());
+            }
+            next = end;
+        }
+        Ok(pages)
+    }
+
+    /// Replaces the piece of a page, and returns the bytes that it takes.
+    pub fn insert(&mut self, offset: u64, bytes: &[u8]) -> u64 {
+        if bytes == &ZEROS[..bytes.len()] {
+            self.0.remove(&offset);
+            return 0;
+        }
+        self.0.insert(offset, bytes.to_vec());
+        bytes.len() as u64
+    }
+
+    /// Returns the bytes of a range within one page.
+    pub fn bytes(&self, range: &Range<u64>) -> Vec<u8> {
+        let mut bytes = vec![0; (range.end - range.start) as usize];
+        if let Some((offset, piece)) = self.0.range(range.start - range.start % PAGE_BYTES..range.end).next() {
+            let (start, end) = (range.start.max(*offset), range.end.min(offset + piece.len() as u64));
+            if start < end {
+                let source = &piece[(start - offset) as usize..(end - offset) as usize];
+                bytes[(start - range.start) as usize..][..source.len()].copy_from_slice(source);
+            }
+        }
+        bytes
+    }
+
+    /// Returns a copy of a range.
+    pub fn part(&self, range: Range<u64>) -> Self {
+        let mut part = Self::default();
+        for page in self.ranges_near(&range) {
+            let piece = page.start.max(range.start)..page.end.min(range.end);
+            if !piece.is_empty() {
+                part.insert(piece.start, &self.bytes(&piece));
+            }
+        }
+        part
+    }
+
+    /// Takes over a range from another copy. Pieces of `self` must begin at page boundaries.
+    pub fn update(&mut self, range: Range<u64>, other: &Self) {
+        for piece in split(range, PAGE_BYTES) {
+            let page = piece.start - piece.start % PAGE_BYTES;
+            let mut bytes = self.bytes(&(page..page + PAGE_BYTES));
+            bytes[(piece.start - page) as usize..(piece.end - page) as usize].copy_from_slice(&other.bytes(&piece));
+            self.insert(page, &bytes);
+        }
+    }
+
+    /// Drops everything from `length` on.
+    pub fn truncate(&mut self, length: u64) {
+        self.0.split_off(&length);
+        if let Some(mut last) = self.0.last_entry() {
+            let kept = usize::try_from(length - last.key()).unwrap_or(usize::MAX);
+            last.get_mut().truncate(kept);
+        }
+    }
+
+    /// Returns the ranges of all pieces.
+    pub fn ranges(&self) -> impl Iterator<Item = Range<u64>> {
+        self.ranges_near(&(0..u64::MAX))
+    }
+
+    fn ranges_near(&self, range: &Range<u64>) -> impl Iterator<Item = Range<u64>> + use<'_> {
+        let first = range.start - range.start % PAGE_BYTES;
+        self.0.range(first..range.end.max(first)).map(|(offset, piece)| *offset..offset + piece.len() as u64)
+    }
+
+    pub fn size(&self) -> u64 {
+        self.0.values().map(|piece| piece.len() as u64).sum()
+    }
+
+    /// Writes the pieces into a file that has zeros in between.
+    pub fn write_to(&self, file: &File) -> io::Result<()> {
+        self.0.iter().try_for_each(|(offset, piece)| file.write_all_at(piece, *offset))
+    }
+}

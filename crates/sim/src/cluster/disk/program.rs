@@ -1,0 +1,96 @@
+//! The master's side of the disk of a supervised program. The files and their undo log belong to the supervisor.
+
+use splitbrain_core::fault::DiskAccess;
+use splitbrain_core::wire::program_disk::{
+    ActiveDiskFaults, CallFault, DiskCall, DiskModel, DiskOperation, DiskSetup, FailingCalls,
+};
+use splitbrain_core::wording::DiskExitCause;
+
+use crate::cluster::disk::{FaultSource, NodeDisk};
+
+/// What a run asks of the disks of its supervised programs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DiskPlan {
+    /// What survives a power loss.
+    pub model: DiskModel,
+    /// Whether a command may make reads fail.
+    pub may_fail_reads: bool,
+}
+
+/// What outlives a supervisor.
+#[derive(Debug, Default)]
+pub struct ProgramDisk {
+    /// The number of disk calls so far, in all incarnations.
+    pub calls: u64,
+    /// What the supervisor of the last start was given, and the faults that it knows now. `None` without a supervisor.
+    pub setup: Option<DiskSetup>,
+    /// Whether the last supervisor has saved its undo log.
+    pub has_saved_log: bool,
+    /// The fault that has last made a call of this incarnation fail.
+    pub(super) last_failure: Option<FaultSource>,
+}
+
+impl NodeDisk {
+    /// Returns what a supervisor needs to start. Unsynced changes keep the model under which they were made.
+    #[must_use]
+    pub fn setup_for(&self, DiskPlan { model, may_fail_reads }: DiskPlan, crash_at: Option<u64>) -> DiskSetup {
+        let ProgramDisk { calls, has_saved_log, setup, .. } = &self.program;
+        let model = setup.as_ref().filter(|_| *has_saved_log).map_or(model, |setup| setup.model);
+        DiskSetup {
+            model,
+            may_fail_reads,
+            calls: *calls,
+            continues_log: *has_saved_log,
+            faults: self.active_faults(crash_at),
+        }
+    }
+
+    /// Records what a node was started with. `None` if it has turned out to have no supervisor.
+    pub fn note_setup(&mut self, setup: Option<DiskSetup>) {
+        self.program = ProgramDisk { calls: self.program.calls, setup, ..ProgramDisk::default() };
+    }
+
+    /// Returns the faults that the supervisor must apply now.
+    #[must_use]
+    pub fn active_faults(&self, crash_at: Option<u64>) -> ActiveDiskFaults {
+        ActiveDiskFaults {
+            lies: self.faults.lie.is_some(),
+            is_full: self.faults.full.is_some(),
+            sync_time: self.faults.slow.map(|(time, _)| time),
+            failing: self.faults.failing.iter().map(|(calls, _)| calls.clone()).collect(),
+            crash_at,
+        }
+    }
+
+    /// Counts a call, and records the effect of the fault that has hit it.
+    pub fn note_call(&mut self, call: &DiskCall) {
+        self.program.calls = call.number.unwrap_or(self.program.calls);
+        let access = match call.operation {
+            DiskOperation::Read => DiskAccess::Reads,
+            DiskOperation::Sync => DiskAccess::Syncs,
+            _ => DiskAccess::Writes,
+        };
+        if let Some((_, slow)) = self.faults.slow.as_mut().filter(|_| access == DiskAccess::Syncs) {
+            slow.has_effect = true;
+        }
+        let (fault, effect) = match call.fault {
+            Some(CallFault::Full) => (self.faults.full.as_mut(), Some(DiskExitCause::Full)),
+            Some(CallFault::Fail) => {
+                // A sync of everything fails for the sake of any file.
+                let is_hit = |calls: &FailingCalls| {
+                    calls.include(access, &call.file) || call.file == "." && calls.access == access
+                };
+                let failing = self.faults.failing.iter_mut().find(|(calls, _)| is_hit(calls));
+                (failing.map(|(_, fault)| fault), Some(DiskExitCause::Failed))
+            }
+            Some(CallFault::Lie) => (self.faults.lie.as_mut(), None),
+            Some(CallFault::Slow | CallFault::Crash) | None => return,
+        };
+        let Some(fault) = fault else { return };
+        fault.has_effect = true;
+        match effect {
+            Some(effect) => self.program.last_failure = Some(FaultSource { line: fault.line, effect }),
+            None => (self.is_damaged, self.has_gaps) = (true, true),
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! The disks of supervised programs: passes faults to the supervisors, records their disk calls, and decides crashes.
+
+use splitbrain_core::base::NodeName;
+use splitbrain_core::fault::CrashPoint;
+use splitbrain_core::trace::{Death, Event, NodeEvent};
+use splitbrain_core::wire::program_disk::{CallFault, DiskOrder};
+
+use crate::cluster::disk::DiskAfterCrash;
+use crate::cluster::hosts::DiskAnswer;
+use crate::cluster::run_error::RunError;
+use crate::cluster::simulation::node::SimulatedNode;
+use crate::cluster::simulation::state::SimulatedCluster;
+
+/// A `crash S at call N`. It happens at that call, even if the script has not reached the command yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CrashAtCall {
+    /// The server.
+    pub server: NodeName,
+    /// The number of the call.
+    pub call: u64,
+    /// Whether the seed chooses changes that survive.
+    pub is_torn: bool,
+    /// Whether the power has failed already.
+    pub has_happened: bool,
+}
+
+impl SimulatedCluster {
+    /// Returns whether a supervisor simulates the disk of a server, or did so before the server died.
+    #[must_use]
+    pub fn has_program_disk(&self, name: NodeName) -> bool {
+        self.nodes.get(name).is_some_and(|node| node.disk.program.setup.is_some())
+    }
+
+    /// Returns how many disk calls a supervised server has made in this run.
+    #[must_use]
+    pub fn disk_calls(&self, name: NodeName) -> u64 {
+        self.nodes.get(name).map_or(0, |node| node.disk.program.calls)
+    }
+
+    /// Adds a crash at a call. Those of a server happen in the order in which they are added.
+    pub fn expect_crash_at_call(&mut self, crash: CrashAtCall) {
+        self.crashes_at_calls.push(crash);
+    }
+
+    /// Removes a server's next crash at a call, because the script has reached its command.
+    pub fn take_crash_at_call(&mut self, server: NodeName) -> Option<CrashAtCall> {
+        let index = self.crashes_at_calls.iter().position(|crash| crash.server == server)?;
+        Some(self.crashes_at_calls.remove(index))
+    }
+
+    /// Returns whether a server has crashed at a call, and the script has not reached that command yet.
+    #[must_use]
+    pub fn has_crashed_early(&self) -> bool {
+        self.crashes_at_calls.iter().any(|crash| crash.has_happened)
+    }
+
+    /// Returns the index of a server's next crash at a call, unless that has happened.
+    fn next_crash_at_call(&self, server: NodeName) -> Option<usize> {
+        let index = self.crashes_at_calls.iter().position(|crash| crash.server == server)?;
+        (!self.crashes_at_calls[index].has_happened).then_some(index)
+    }
+
+    /// Returns the number of the call at which a server must lose power.
+    pub(super) fn crash_call(&self, name: NodeName, node: &SimulatedNode) -> Option<u64> {
+        let scheduled =
+            node.pending_crash.as_ref().filter(|crash| !crash.is_called_off).and_then(|crash| match crash.point {
+                CrashPoint::AfterCalls(left) => Some(node.disk.program.calls.saturating_add(left).saturating_add(1)),
+                CrashPoint::AfterOutputs(_) | CrashPoint::AtMessage { .. } => None,
+            });
+        scheduled.into_iter().chain(self.next_crash_at_call(name).map(|index| self.crashes_at_calls[index].call)).min()
+    }
+
+    /// Records that a server has started with a simulated disk.
+    pub(super) fn begin_disk(&mut self, name: NodeName) -> Result<(), RunError> {
+        let node = self.node(name);
+        if !node.host.as_ref().is_some_and(|host| host.has_program_disk()) {
+            node.disk.note_setup(None);
+        }
+        let Some(setup) = node.disk.program.setup.clone() else { return Ok(()) };
+        self.record(Event::Node(name, NodeEvent::DiskOrdered(&DiskOrder::Begin(setup))))
+    }
+
+    /// Tells a supervisor before its step how the faults of its disk have changed.
+    pub(super) fn update_disk_faults(&mut self, name: NodeName) -> Result<(), RunError> {
+        let Some(node) = self.nodes.get(name).filter(|node| node.disk.program.setup.is_some()) else { return Ok(()) };
+        let crash_at = self.crash_call(name, node);
+        let disk = &mut self.node(name).disk;
+        let faults = disk.active_faults(crash_at);
+        match disk.program.setup.as_mut().filter(|setup| setup.faults != faults) {
+            Some(setup) => setup.faults = faults.clone(),
+            None => return Ok(()),
+        }
+        self.order_disk(name, &DiskOrder::Faults(faults)).map(drop)
+    }
+
+    fn order_disk(&mut self, name: NodeName, order: &DiskOrder) -> Result<DiskAnswer, RunError> {
+        self.record(Event::Node(name, NodeEvent::DiskOrdered(order)))?;
+        let answer = self.node(name).host.as_mut().expect("only live nodes get orders").order_disk(order);
+        let answer = answer.map_err(|error| self.node_failure(name, error))?;
+        answer.map_err(RunError::from)
+    }
+
+    /// Records the disk calls of the last step. Returns whether the power has failed in it.
+    pub(super) fn note_disk_calls(&mut self, name: NodeName) -> Result<bool, RunError> {
+        let calls = self.node(name).host.as_mut().map(|host| host.take_disk_calls()).unwrap_or_default();
+        for call in &calls {
+            self.record(Event::Node(name, NodeEvent::DiskCall(call)))?;
+            let node = self.node(name);
+            node.disk.note_call(call);
+            if let Some(CrashPoint::AfterCalls(left)) = node.pending_crash.as_mut().map(|crash| &mut crash.point)
+                && call.number.is_some()
+            {
+                match left.checked_sub(1) {
+                    Some(fewer) => *left = fewer,
+                    None if call.fault == Some(CallFault::Crash) => node.pending_crash = None,
+                    None => {}
+                }
+            }
+        }
+        Ok(calls.last().is_some_and(|call| call.fault == Some(CallFault::Crash)))
+    }
+
+    /// Ends a server whose supervisor has stopped it at a disk call.
+    pub(super) fn crash_at_call(&mut self, name: NodeName) -> Result<(), RunError> {
+        let calls = self.disk_calls(name);
+        if let Some(crash) = self
+            .next_crash_at_call(name)
+            .map(|index| &mut self.crashes_at_calls[index])
+            .filter(|crash| crash.call <= calls)
+        {
+            crash.has_happened = true;
+            if crash.is_torn {
+                self.tear_next_crash(name);
+            }
+        }
+        self.die(name, Death::Crashed)
+    }
+
+    /// Lets the seed choose what survives the next crash of a server. There is no warning if nothing can be torn.
+    pub fn tear_next_crash(&mut self, name: NodeName) {
+        self.node(name).disk.tear_next_crash();
+    }
+
+    /// Lets the supervisor of a dying node undo the unsynced changes, or save its log.
+    pub(super) fn end_program_disk(&mut self, name: NodeName, death: Death) -> Result<DiskAfterCrash, RunError> {
+        let is_crash = matches!(death, Death::Crashed | Death::CrashedAfter { .. } | Death::CrashedWaiting);
+        let disk = &mut self.node(name).disk;
+        disk.program.has_saved_log = !is_crash;
+        match death {
+            // The supervisor has saved its log, and exited.
+            Death::Refused => Ok(DiskAfterCrash::default()),
+            _ if !is_crash => self.order_disk(name, &DiskOrder::Save).map(|_| DiskAfterCrash::default()),
+            _ => {
+                let order = DiskOrder::LosePower { is_torn: disk.is_torn() };
+                let DiskAnswer { losses, had_unsynced_changes } = self.order_disk(name, &order)?;
+                let unused_fault = self.node(name).disk.use_up_torn(had_unsynced_changes);
+                Ok(DiskAfterCrash { undone: Some(losses), unused_fault, ..DiskAfterCrash::default() })
+            }
+        }
+    }
+
+    /// Drops the undo log of a disk that was wiped.
+    pub(super) fn forget_unsynced(&mut self, name: NodeName) -> Result<(), RunError> {
+        self.node(name).disk.program.has_saved_log = false;
+        let has_supervisor = self.is_alive(name) && self.has_program_disk(name);
+        if has_supervisor { self.order_disk(name, &DiskOrder::Forget).map(drop) } else { Ok(()) }
+    }
+}

@@ -1,0 +1,169 @@
+//! `crash`: a power loss, now or at a later output or disk call.
+
+use splitbrain_core::base::NodeName;
+use splitbrain_core::fault::{AwaitedMessage, CrashPoint};
+use splitbrain_core::trace::Death;
+use splitbrain_core::wording::{CommandFailure, RunWarning};
+use splitbrain_script::{
+    Actions, CallNumber, Choice, Choices, CommandInfo, Diagnostic, OutputSide, SendingPoint, Servers, SourceSpan,
+    Target, arguments,
+};
+
+use crate::cluster::{CrashAtCall, RunError, SimulatedCluster};
+use crate::experiment::command::{Command, Statement};
+use crate::experiment::execution::handle_node_exits;
+use crate::experiment::roles::resolve_targets;
+use crate::experiment::state::{Experiment, Settings};
+
+arguments! {
+    /// `crash SERVERS [after N outputs|after N calls|at call N [torn]|when sends TYPE to B [before|after]|off]`
+    pub struct Crash { servers: Servers, point: Option<CrashOrder> }
+}
+
+/// An order about a later crash.
+#[derive(Clone, Debug)]
+pub enum CrashOrder {
+    At(CrashPoint),
+    /// The crash happens at this call, which may come before the command.
+    AtCall(CallNumber),
+    /// The crash that was ordered does not happen.
+    Off,
+}
+
+impl Choices for CrashOrder {
+    type Chosen = Self;
+
+    fn choices() -> Vec<Choice<Self>> {
+        let at_message = |SendingPoint { message, side }| {
+            Self::At(CrashPoint::AtMessage {
+                message: AwaitedMessage { to: message.recipient(), kind: message.kind },
+                is_sent: side != Some(OutputSide::Before),
+            })
+        };
+        vec![
+            Choice::with::<Actions>("after", "N", |actions| match actions {
+                Actions::Outputs(count) => Self::At(CrashPoint::AfterOutputs(count)),
+                Actions::Calls(count) => Self::At(CrashPoint::AfterCalls(count)),
+            }),
+            Choice::with::<CallNumber>("at", "N", Self::AtCall),
+            Choice::with::<SendingPoint>("when", "MESSAGE", at_message),
+            Choice::word("off", Self::Off),
+        ]
+    }
+}
+
+impl Command for Crash {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: "crash",
+            summary: "Crash a server as in a power failure: unsynced writes are lost.",
+            details: "By default the crash is immediate. With `after N outputs`, the server crashes after N more \
+                      outputs. An output is one action of the server, such as sending a message, setting a timer, \
+                      appending to a file or syncing the disk. A step is the handling of one event, such as a message \
+                      or an expired timer. If the Nth output occurs partway through a step, the remaining outputs of \
+                      that step are discarded. With `after 0 outputs`, the server crashes in its next step, before any \
+                      output takes effect. With `when sends TYPE to B`, the server crashes right after it next sends a \
+                      message of type TYPE to node B. With `when sends TYPE to B before`, the server crashes just \
+                      before it sends that message. B may be `*` for any recipient. A crash with `after` or `when` is \
+                      called a scheduled crash. If you schedule a crash for a dead server, the crash happens only \
+                      after the server has restarted. `off` cancels a scheduled crash. A warning is printed if a \
+                      scheduled crash never happens. See `master help manual faults` for how outputs are counted. A program \
+                      under the supervisor has no outputs, but makes disk calls, such as writes, syncs and renames in its \
+                      data directory. With `after N calls`, it makes N more calls, and crashes before the next one. With \
+                      `at call N`, it crashes before the Nth call since its first start, even if that call comes while \
+                      an earlier command is running. Commands may then fail until the script reaches this one. With \
+                      `at call N torn`, the seed chooses which unsynced changes survive. See `master help manual disks`.",
+            example: "crash 1 after 3 outputs",
+            scripts: &[
+                "process/a-kill-keeps-and-a-crash-keeps-what-was-synced",
+                "process/a-crash-between-append-and-sync",
+                "process/a-crash-at-a-message-before-and-after-it",
+                "process/a-crash-that-is-called-off-does-not-happen",
+            ],
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        let line = statement.place.line;
+        if let Some(CrashOrder::Off) = self.point {
+            return call_off_crashes(experiment, statement, &self.servers);
+        }
+        for server in resolve_targets(experiment, statement, &self.servers, SimulatedCluster::is_alive)? {
+            let at_call = matches!(self.point, Some(CrashOrder::AtCall(_)))
+                .then(|| experiment.cluster.take_crash_at_call(server))
+                .flatten();
+            if at_call.is_some_and(|crash| crash.has_happened) {
+                continue;
+            }
+            if !matches!(self.point, Some(CrashOrder::At(_))) && !experiment.cluster.is_alive(server) {
+                experiment.refuse(&RunWarning::AlreadyDead(server))?;
+            } else if let Some(failure) = self.obstacle(&experiment.cluster, server) {
+                experiment.report_finding(&failure)?;
+            } else if let Some(CrashOrder::At(point)) = &self.point {
+                let replaced = experiment.cluster.schedule_crash(server, point.clone(), line);
+                experiment.warn_of_unused(replaced)?;
+            } else {
+                at_call.map_or(Ok(()), |crash| note_missed_call(experiment, crash))?;
+                experiment.cluster.die(server, Death::Crashed)?;
+                handle_node_exits(experiment)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn prepare(&self, settings: &mut Settings) {
+        settings.wants_disks = true;
+        if let (Some(CrashOrder::AtCall(CallNumber { number, is_torn })), [Target::Node(node)]) =
+            (&self.point, &self.servers[..])
+        {
+            let crash = CrashAtCall { server: node.name, call: *number, is_torn: *is_torn, has_happened: false };
+            settings.crashes_at_calls.push(crash);
+        }
+    }
+
+    fn needs_own_line(&self) -> Option<&'static str> {
+        matches!(self.point, Some(CrashOrder::AtCall(_))).then_some("at call")
+    }
+
+    fn mistake(&self, place: SourceSpan) -> Option<Diagnostic> {
+        let is_at_call = matches!(self.point, Some(CrashOrder::AtCall(_)));
+        (is_at_call && !matches!(self.servers[..], [Target::Node(_)])).then(|| {
+            Diagnostic::new("`at call` needs exactly one server, by its name", place)
+                .label("the server must be known before the run begins")
+                .help("for a role or several servers, use `after N calls`")
+        })
+    }
+}
+
+impl Crash {
+    /// Returns why a server cannot crash in this way.
+    fn obstacle(&self, cluster: &SimulatedCluster, server: NodeName) -> Option<CommandFailure> {
+        let counts_calls =
+            matches!(self.point, Some(CrashOrder::AtCall(_) | CrashOrder::At(CrashPoint::AfterCalls(_))));
+        match (cluster.has_program_disk(server), counts_calls) {
+            _ if !cluster.can_lose_power(server) => Some(CommandFailure::WritesNotReported(server)),
+            (false, true) => Some(CommandFailure::OnlyForSupervised(server, "a crash at a disk call".to_owned())),
+            (true, false) if self.point.is_some() => Some(CommandFailure::OutputsNotKnown(server)),
+            _ => None,
+        }
+    }
+}
+
+/// Prepares the crash of a server that has not reached its call. The crash just after the last call needs no warning.
+fn note_missed_call(experiment: &mut Experiment, crash: CrashAtCall) -> Result<(), RunError> {
+    if crash.is_torn {
+        experiment.cluster.tear_next_crash(crash.server);
+    }
+    let calls = experiment.cluster.disk_calls(crash.server);
+    if crash.call > calls + 1 { experiment.warn(&RunWarning::CallNotReached(crash.server, calls)) } else { Ok(()) }
+}
+
+fn call_off_crashes(experiment: &mut Experiment, statement: &Statement, servers: &[Target]) -> Result<(), RunError> {
+    for server in resolve_targets(experiment, statement, servers, SimulatedCluster::has_pending_crash)? {
+        if !experiment.cluster.cancel_crash(server) {
+            experiment.refuse(&RunWarning::NoPendingCrash(server))?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,151 @@
+//! The simulated disk of a node: numbers the calls in the data directory, applies faults to them, and keeps the undo log.
+//!
+//! The handlers of file syscalls pass their calls to `writes.rs`, `names.rs` and `syncs.rs`. `orders.rs` serves the master.
+//! A node has a disk only if the script can use it, and these functions do nothing otherwise.
+
+pub mod names;
+mod orders;
+pub mod syncs;
+pub mod writes;
+
+use std::collections::{BTreeSet, VecDeque};
+use std::os::fd::AsRawFd as _;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::{fs, io};
+
+use rustix::fs::{Mode, OFlags};
+use rustix::io::Errno;
+use splitbrain_core::base::Draw;
+use splitbrain_core::fault::DiskAccess;
+use splitbrain_core::wire::DATA_FOLDER;
+use splitbrain_core::wire::program_disk::{ActiveDiskFaults, CallFault, DiskCall, DiskOperation, DiskSetup};
+use splitbrain_disk::{CallLabel, HostInode, StartedSync, UndoLog};
+
+use crate::descriptors::{Descriptor, FileKind, fd_link};
+use crate::ids::Tid;
+use crate::time::Nanoseconds;
+
+/// How the master starts the disk of a node.
+#[derive(Clone, Debug)]
+pub struct DiskConfig {
+    /// The model, and the faults at the start.
+    pub setup: DiskSetup,
+    /// The file in which the undo log outlives an incarnation.
+    pub log_file: PathBuf,
+}
+
+pub struct Disk {
+    /// The data directory, as the kernel writes it in `/proc`.
+    root: PathBuf,
+    log_file: PathBuf,
+    log: UndoLog,
+    faults: ActiveDiskFaults,
+    pub may_fail_reads: bool,
+    /// The number of the last call.
+    calls: u64,
+    /// The calls of this step, for the master.
+    pub unreported_calls: Vec<DiskCall>,
+    /// The syncs of a slow disk, by their ends. One that saves nothing still takes its time.
+    running_syncs: VecDeque<(Nanoseconds, Option<StartedSync>)>,
+    /// The files that `sync` or `syncfs` has failed to write. Their next `fsync` says so.
+    unreported_errors: BTreeSet<HostInode>,
+    /// Counts renames, after which open files may have other paths.
+    renames: u64,
+    tearing: Draw,
+    /// Once this is set, no thread runs any more.
+    pub has_lost_power: bool,
+}
+
+/// Returns a call that has no number and no details yet.
+fn call_on(operation: DiskOperation, file: &str) -> DiskCall {
+    DiskCall { number: None, operation, file: file.to_owned(), to: None, offset: None, bytes: None, fault: None }
+}
+
+impl Disk {
+    pub fn open(DiskConfig { setup, log_file }: DiskConfig, tearing: Draw) -> io::Result<Self> {
+        let DiskSetup { model, may_fail_reads, calls, continues_log, faults } = setup;
+        let data = std::env::var_os(DATA_FOLDER).ok_or_else(|| io::Error::other("the node has no data directory"))?;
+        // A log is missing if a supervisor could not save it. The writes in it then survive.
+        let saved = fs::read(&log_file).ok().filter(|_| continues_log);
+        let _ = fs::remove_file(&log_file);
+        Ok(Self {
+            root: fs::canonicalize(&data).unwrap_or_else(|_| data.into()),
+            log_file,
+            log: saved.map_or_else(|| Ok(UndoLog::new(model)), |bytes| UndoLog::load(&bytes))?,
+            faults,
+            may_fail_reads,
+            calls,
+            unreported_calls: Vec::new(),
+            running_syncs: VecDeque::new(),
+            unreported_errors: BTreeSet::new(),
+            renames: 0,
+            tearing,
+            has_lost_power: false,
+        })
+    }
+
+    /// Numbers a call, and reports it with its fault. Fails if the call must not take effect.
+    fn begin_call(&mut self, mut call: DiskCall) -> Result<CallLabel, Errno> {
+        if self.has_lost_power {
+            return Err(Errno::IO);
+        }
+        self.calls += 1;
+        call.number = Some(self.calls);
+        if self.faults.crash_at.is_some_and(|number| number <= self.calls) {
+            (self.has_lost_power, call.fault) = (true, Some(CallFault::Crash));
+        }
+        let result = match (call.fault, call.operation) {
+            (Some(CallFault::Full), _) => Err(Errno::NOSPC),
+            // A sync that fails still changes the state of its file.
+            (Some(CallFault::Fail), DiskOperation::Sync) | (Some(CallFault::Lie | CallFault::Slow) | None, _) => {
+                Ok(CallLabel { call: self.calls, path: call.file.clone() })
+            }
+            (Some(CallFault::Fail | CallFault::Crash), _) => Err(Errno::IO),
+        };
+        self.unreported_calls.push(call);
+        result
+    }
+
+    fn fails(&self, access: DiskAccess, file: &str) -> bool {
+        self.faults.failing.iter().any(|calls| calls.include(access, file))
+    }
+
+    /// Returns whether a path leads to a disk that has no space left.
+    pub fn is_full_at(&self, path: &Path) -> bool {
+        self.faults.is_full && self.name_at(path).is_some()
+    }
+
+    /// Returns the path in the data directory of what the kernel calls `real`; `None` if that is outside.
+    fn name_of_real(&self, real: &Path) -> Option<String> {
+        let name = real.strip_prefix(&self.root).ok()?.to_string_lossy();
+        let Some(deleted) = name.strip_suffix(" (deleted)") else {
+            return Some(if name.is_empty() { "." } else { &name }.to_owned());
+        };
+        // The name of a file from `O_TMPFILE` is its inode number on the host.
+        let without_number = deleted.trim_end_matches(|letter: char| letter.is_ascii_digit());
+        Some(if without_number.ends_with('#') { without_number } else { deleted }.to_owned())
+    }
+
+    /// Follows all links.
+    fn name_at(&self, path: &Path) -> Option<String> {
+        let file = rustix::fs::open(path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty()).ok()?;
+        self.name_of_real(&fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd())).ok()?)
+    }
+
+    /// Returns the name of a directory entry, which need not exist.
+    fn name_of_entry(&self, path: &Path) -> Option<String> {
+        let (directory, name) = (self.name_at(path.parent()?)?, path.file_name()?.to_string_lossy());
+        Some(if directory == "." { name.into_owned() } else { format!("{directory}/{name}") })
+    }
+
+    fn name_of_open(&self, tid: Tid, file: &Descriptor) -> Option<Rc<str>> {
+        if !matches!(file.kind, FileKind::Regular | FileKind::Directory) {
+            return None;
+        }
+        let mut known = file.name_on_disk.borrow_mut();
+        known.take_if(|(renames, _)| *renames != self.renames);
+        let find = || self.name_of_real(&fs::read_link(fd_link(tid, file.fd)).ok()?).map(Rc::from);
+        known.get_or_insert_with(|| (self.renames, find())).1.clone()
+    }
+}

@@ -1,0 +1,75 @@
+//! The disk calls that create, remove or move names.
+
+use std::fs::{self, Metadata};
+use std::path::Path;
+
+use rustix::io::Errno;
+use splitbrain_core::wire::program_disk::{CallFault, DiskCall, DiskOperation};
+use splitbrain_disk::{CallLabel, FileChange, PreparedChange};
+
+use crate::disk::{Disk, call_on};
+use crate::state::Supervisor;
+
+/// A disk call that has begun, or nothing. It is logged only if the kernel carries it out.
+#[derive(Default)]
+pub struct DiskChange(Vec<(PreparedChange, CallLabel)>);
+
+impl Disk {
+    pub(super) fn begin_change<const N: usize>(
+        &mut self,
+        call: DiskCall,
+        changes: [FileChange<'_>; N],
+    ) -> Result<DiskChange, Errno> {
+        let label = self.begin_call(call)?;
+        Ok(DiskChange(changes.into_iter().map(|change| (self.log.prepare(change), label.clone())).collect()))
+    }
+
+    fn describe(&self, change: &FileChange<'_>) -> Option<(DiskCall, bool)> {
+        let exists = |path: &Path| fs::symlink_metadata(path).is_ok();
+        match *change {
+            // The kernel will refuse these. Programs make many, to be sure.
+            FileChange::Create(path) | FileChange::Link(path) if exists(path) => None,
+            FileChange::Remove(path) | FileChange::Rename { from: path, .. } if !exists(path) => None,
+            FileChange::Create(path) | FileChange::Link(path) => {
+                let fault = self.faults.is_full.then_some(CallFault::Full);
+                Some((DiskCall { fault, ..call_on(DiskOperation::Create, &self.name_of_entry(path)?) }, true))
+            }
+            FileChange::Remove(path) => Some((call_on(DiskOperation::Remove, &self.name_of_entry(path)?), true)),
+            FileChange::Rename { from, to } | FileChange::Exchange(from, to) => {
+                let (from, to) = (self.name_of_entry(from), self.name_of_entry(to));
+                // Undoing a move across the boundary would change files outside the run.
+                let can_be_undone = from.is_some() && to.is_some();
+                let call = call_on(DiskOperation::Rename, from.as_ref().or(to.as_ref())?);
+                Some((DiskCall { to: to.filter(|_| can_be_undone), ..call }, can_be_undone))
+            }
+            FileChange::Write { .. }
+            | FileChange::PunchHole { .. }
+            | FileChange::Resize { .. }
+            | FileChange::Irreversible => None,
+        }
+    }
+}
+
+impl Supervisor {
+    /// Begins a change of names, if it is in the data directory.
+    pub fn begin_name_change(&mut self, change: FileChange<'_>) -> Result<DiskChange, Errno> {
+        let Some((call, can_be_undone)) = self.disk.as_ref().and_then(|disk| disk.describe(&change)) else {
+            return Ok(DiskChange::default());
+        };
+        self.note_closed_files();
+        let Some(disk) = self.disk_at_present() else { return Ok(DiskChange::default()) };
+        disk.renames += u64::from(call.operation == DiskOperation::Rename);
+        disk.begin_change(call, [if can_be_undone { change } else { FileChange::Irreversible }])
+    }
+
+    /// Logs a change that the kernel has carried out.
+    pub fn finish_change(&mut self, DiskChange(changes): DiskChange) {
+        let Some(disk) = &mut self.disk else { return };
+        changes.into_iter().for_each(|(change, label)| disk.log.record(change, label));
+    }
+
+    /// Notes a new file that has no name yet.
+    pub fn note_unnamed_file(&mut self, file: &Metadata) {
+        self.disk.iter_mut().for_each(|disk| disk.log.forget(file));
+    }
+}

@@ -1,0 +1,61 @@
+//! Carries out the master's orders for the disk. All threads are stopped meanwhile.
+
+use std::{fs, io};
+
+use splitbrain_core::wire::program_disk::DiskOrder;
+use splitbrain_core::wire::supervisor::SupervisorEvent;
+use splitbrain_disk::{HostInode, UndoLog};
+
+use crate::disk::Disk;
+use crate::machine::inodes::InodeKey;
+use crate::state::Supervisor;
+use crate::time::Nanoseconds;
+
+impl Disk {
+    fn take_log(&mut self) -> UndoLog {
+        let empty = self.log.emptied();
+        self.running_syncs.clear();
+        std::mem::replace(&mut self.log, empty)
+    }
+
+    /// The kernel of the node outlives its processes, and completes their syncs.
+    pub fn save(&mut self) -> io::Result<()> {
+        self.finish_syncs(Nanoseconds::MAX);
+        let bytes = self.take_log().save();
+        fs::write(&self.log_file, bytes)
+    }
+}
+
+impl Supervisor {
+    /// Returns the answer to an order.
+    pub fn on_disk_order(&mut self, order: DiskOrder) -> Vec<SupervisorEvent> {
+        let mut answer = Vec::new();
+        let result = self.carry_out(order, &mut answer);
+        let (had_unsynced_changes, error) = (matches!(result, Ok(true)), result.err().map(|error| error.to_string()));
+        answer.push(SupervisorEvent::DiskOrderDone { had_unsynced_changes, error });
+        answer
+    }
+
+    /// Returns whether a power loss has found unsynced changes.
+    fn carry_out(&mut self, order: DiskOrder, answer: &mut Vec<SupervisorEvent>) -> io::Result<bool> {
+        self.note_closed_files();
+        let disk = self.disk_at_present().ok_or_else(|| io::Error::other("the node has no simulated disk"))?;
+        match order {
+            DiskOrder::Begin(setup) => disk.faults = setup.faults,
+            DiskOrder::Faults(faults) => disk.faults = faults,
+            DiskOrder::Save => disk.save()?,
+            DiskOrder::Forget => drop(disk.take_log()),
+            DiskOrder::LosePower { is_torn } => {
+                let tearing = is_torn.then(|| disk.tearing.numbered(disk.calls));
+                let loss = disk.take_log().lose_power(&disk.root, tearing)?;
+                loss.restored
+                    .into_iter()
+                    .for_each(|HostInode(device, inode)| self.note_created(InodeKey { device, inode }));
+                self.inodes.end_step();
+                answer.extend(loss.losses.into_iter().map(SupervisorEvent::DiskLoss));
+                return Ok(loss.had_unsynced_changes);
+            }
+        }
+        Ok(false)
+    }
+}

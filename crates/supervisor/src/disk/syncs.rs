@@ -1,0 +1,133 @@
+//! Syncs, which may lie, fail or take time. None reaches the host's disk.
+
+use std::fs;
+use std::path::Path;
+
+use rustix::io::Errno;
+use splitbrain_core::fault::DiskAccess;
+use splitbrain_core::wire::program_disk::{CallFault, DiskCall, DiskOperation};
+use splitbrain_disk::{HostInode, SyncTarget};
+
+use crate::action::Handled;
+use crate::action::SyscallAction::{Block, Return};
+use crate::descriptors::{Descriptor, FileKind};
+use crate::disk::{Disk, call_on};
+use crate::ids::Tid;
+use crate::machine::inodes::InodeKey;
+use crate::registers::failure;
+use crate::state::Supervisor;
+use crate::time::{MICROSECOND, Nanoseconds};
+use crate::wait::WaitReason;
+
+/// How and when a sync ends. By default it has succeeded.
+#[derive(Clone, Copy, Default)]
+pub struct SyncEnd {
+    pub error: Option<Errno>,
+    pub time: Option<Nanoseconds>,
+}
+
+impl SyncEnd {
+    /// Ends the syscall that has asked for the sync, with `result` unless the sync has failed.
+    pub fn action(self, result: i64) -> Handled {
+        let result = self.error.map_or(result, failure);
+        Ok(if self.time.is_some() { Block(WaitReason::Disk { result }, self.time) } else { Return(result) })
+    }
+
+    /// Returns the end of this sync and a later one.
+    pub fn and(self, later: Self) -> Self {
+        Self { error: self.error.or(later.error), time: self.time.max(later.time) }
+    }
+}
+
+impl Disk {
+    /// Lets the syncs take effect that have ended by `now`.
+    pub(super) fn finish_syncs(&mut self, now: Nanoseconds) {
+        while let Some((_, sync)) = self.running_syncs.pop_front_if(|(end, _)| *end <= now) {
+            sync.into_iter().for_each(|sync| self.log.finish_sync(sync));
+        }
+    }
+
+    fn sync(&mut self, target: SyncTarget, name: &str, now: Nanoseconds) -> SyncEnd {
+        let sync = self.log.start_sync(target);
+        let failing = match target {
+            _ if self.faults.failing.is_empty() => Vec::new(),
+            SyncTarget::Everything => {
+                let files = self.log.dirty_files().into_iter().filter(|(_, name)| self.fails(DiskAccess::Syncs, name));
+                files.map(|(inode, _)| SyncTarget::File(inode)).collect()
+            }
+            // With nothing to write, a sync does not reach the device.
+            _ => {
+                Vec::from_iter((self.fails(DiskAccess::Syncs, name) && self.log.has_writes_for(sync)).then_some(target))
+            }
+        };
+        let fault = match () {
+            () if !failing.is_empty() => Some(CallFault::Fail),
+            () if self.faults.lies => Some(CallFault::Lie),
+            () => self.faults.sync_time.map(|_| CallFault::Slow),
+        };
+        if let Err(error) = self.begin_call(DiskCall { fault, ..call_on(DiskOperation::Sync, name) }) {
+            return SyncEnd { error: Some(error), time: None };
+        }
+        let had_error = matches!(target, SyncTarget::File(inode) if self.unreported_errors.remove(&inode));
+        for failed in &failing {
+            let sync = self.log.start_sync(*failed);
+            self.log.fail_sync(sync);
+            if let (SyncTarget::Everything, SyncTarget::File(inode)) = (target, failed) {
+                self.unreported_errors.insert(*inode);
+            }
+        }
+        let saves = !self.faults.lies && !failing.contains(&target);
+        // Syncs run one at a time, also those that come when the disk is no longer slow.
+        let start = self.running_syncs.back().map_or(now, |(end, _)| *end);
+        let end = start.saturating_add(self.faults.sync_time.map_or(0, |time| time.0.saturating_mul(MICROSECOND)));
+        self.running_syncs.push_back((end, saves.then_some(sync)));
+        self.finish_syncs(now);
+        SyncEnd { error: (had_error || !failing.is_empty()).then_some(Errno::IO), time: (end > now).then_some(end) }
+    }
+}
+
+impl Supervisor {
+    /// Returns the disk, after the syncs that have ended have taken effect.
+    pub(super) fn disk_at_present(&mut self) -> Option<&mut Disk> {
+        let disk = self.disk.as_mut()?;
+        disk.finish_syncs(self.clock.now());
+        Some(disk)
+    }
+
+    /// A file that a process has written to stays in its descriptor table until it is closed.
+    pub(super) fn note_closed_files(&mut self) {
+        let is_open = |HostInode(device, inode)| {
+            let mut processes = self.tasks.processes().filter(|(_, process)| !process.is_zombie);
+            processes
+                .any(|(_, it)| it.descriptors.entries().iter().any(|file| file.inode == InodeKey { device, inode }))
+        };
+        self.disk.iter_mut().for_each(|disk| disk.log.note_closed(is_open));
+    }
+
+    pub fn sync_disk(&mut self, target: SyncTarget, name: &str) -> SyncEnd {
+        self.note_closed_files();
+        let now = self.clock.now();
+        self.disk_at_present().map(|disk| disk.sync(target, name, now)).unwrap_or_default()
+    }
+
+    pub fn sync_everything(&mut self) -> SyncEnd {
+        self.sync_disk(SyncTarget::Everything, ".")
+    }
+
+    pub fn sync_open_file(&mut self, tid: Tid, file: &Descriptor) -> SyncEnd {
+        let inode = HostInode(file.inode.device, file.inode.inode);
+        match (&file.kind, self.disk.as_ref().and_then(|disk| disk.name_of_open(tid, file))) {
+            // A sync that is missed would make a correct program lose data.
+            (FileKind::Unknown, _) => self.sync_everything(),
+            (FileKind::Directory, Some(name)) => self.sync_disk(SyncTarget::Directory(inode), &name),
+            (_, Some(name)) => self.sync_disk(SyncTarget::File(inode), &name),
+            (_, None) => SyncEnd::default(),
+        }
+    }
+
+    pub fn sync_mapped_file(&mut self, path: &Path) -> SyncEnd {
+        let name = self.disk.as_ref().and_then(|disk| disk.name_at(path));
+        let file = name.and_then(|name| Some((HostInode::of(&fs::metadata(path).ok()?), name)));
+        file.map(|(inode, name)| self.sync_disk(SyncTarget::File(inode), &name)).unwrap_or_default()
+    }
+}

@@ -1,0 +1,206 @@
+//! The disk calls that change the content or length of a file, and reads that fail.
+
+use std::fs::{self, File, Metadata};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+use std::rc::Rc;
+
+use nix::libc;
+use rustix::fs::{OFlags, fcntl_getfl, tell};
+use rustix::io::Errno;
+use splitbrain_core::fault::DiskAccess;
+use splitbrain_core::wire::program_disk::{CallFault, DiskCall, DiskOperation};
+use splitbrain_disk::{CallLabel, FileChange, HostInode, PreparedChange, SyncTarget};
+
+use crate::action::SyscallAction::{Execute, PassThrough};
+use crate::action::{Handled, OnExit, execute};
+use crate::descriptors::{Descriptor, fd_link};
+use crate::disk::call_on;
+use crate::disk::names::DiskChange;
+use crate::disk::syncs::SyncEnd;
+use crate::ids::Tid;
+use crate::process::fdinfo_field;
+use crate::registers::Registers;
+use crate::state::Supervisor;
+
+const RWF_NOAPPEND: i32 = 0x20;
+/// The most that Linux writes in one call.
+const MAX_WRITE_BYTES: u64 = 0x7fff_f000;
+
+/// A write as the program asks for it.
+pub struct WriteRequest {
+    /// `None` is the position of the file.
+    pub offset: Option<u64>,
+    pub length: u64,
+    /// The `RWF_` flags.
+    pub flags: i32,
+}
+
+/// A write to the disk that has begun.
+pub struct DiskWrite {
+    /// `None` if the file is deleted.
+    change: Option<PreparedChange>,
+    label: CallLabel,
+    inode: HostInode,
+    length: u64,
+    is_synchronous: bool,
+}
+
+/// The state of an open file.
+pub struct OpenFile {
+    pub metadata: Metadata,
+    pub position: u64,
+    flags: OFlags,
+}
+
+impl Supervisor {
+    pub fn open_file(&self, tid: Tid, file: &Descriptor) -> Option<OpenFile> {
+        if let Some(dup) = self.tasks.process_of(tid).dup_fd(file.fd).map(File::from) {
+            let (position, flags) = (tell(&dup).ok()?, fcntl_getfl(&dup).ok()?);
+            return Some(OpenFile { metadata: dup.metadata().ok()?, position, flags });
+        }
+        let position = fdinfo_field(tid.as_pid(), file.fd, "pos:")?.parse().ok()?;
+        Some(OpenFile { metadata: fs::metadata(fd_link(tid, file.fd)).ok()?, position, flags: file.flags(tid) })
+    }
+
+    fn name_on_disk(&self, tid: Tid, file: &Descriptor) -> Option<Rc<str>> {
+        self.disk.as_ref()?.name_of_open(tid, file)
+    }
+
+    /// Runs the handler of a syscall that writes to `file`. `request` returns `None` if the syscall will write nothing.
+    pub fn write_to_disk(
+        &mut self,
+        (tid, syscall): (Tid, &Registers),
+        file: &Descriptor,
+        request: impl FnOnce(&Self) -> Option<WriteRequest>,
+        handler: impl FnOnce(&mut Self) -> Handled,
+    ) -> Handled {
+        let Some(write) = self.begin_disk_write(tid, file, request)? else { return handler(self) };
+        let is_mapped = self.disk.as_ref().is_some_and(|disk| disk.log.is_mapped(write.inode));
+        let (rewritten, on_exit): (_, OnExit) = match handler(self)? {
+            Execute(rewritten, on_exit) => (rewritten, on_exit),
+            PassThrough if write.is_synchronous || is_mapped => {
+                // Stops end turns, and so the disk must add none to the count.
+                let cost = self.run_queue.cost();
+                let on_exit = move |supervisor: &mut Self, _| {
+                    supervisor.run_queue.restore_cost(cost);
+                    Ok(PassThrough)
+                };
+                (*syscall, Box::new(on_exit))
+            }
+            // Such a write is short only if it has a bad pointer, which is not worth a second stop for all others.
+            PassThrough => {
+                let length = write.length;
+                self.finish_disk_write(write, length);
+                return Ok(PassThrough);
+            }
+            other => return Ok(other),
+        };
+        execute(rewritten, move |supervisor, result| {
+            let action = on_exit(supervisor, result);
+            let end = u64::try_from(result).ok().and_then(|written| supervisor.finish_disk_write(write, written));
+            end.map_or(action, |end| end.action(result))
+        })
+    }
+
+    /// Returns `None` if the write is no disk call.
+    pub fn begin_disk_write(
+        &mut self,
+        tid: Tid,
+        file: &Descriptor,
+        request: impl FnOnce(&Self) -> Option<WriteRequest>,
+    ) -> Result<Option<DiskWrite>, Errno> {
+        let facts = || Some((self.name_on_disk(tid, file)?, request(self)?, self.open_file(tid, file)?));
+        let Some((name, request, OpenFile { metadata, position, flags })) = facts() else { return Ok(None) };
+        let appends = flags.contains(OFlags::APPEND) && request.flags & RWF_NOAPPEND == 0;
+        let appends = appends || request.flags & libc::RWF_APPEND != 0;
+        let start = if appends { metadata.len() } else { request.offset.unwrap_or(position) };
+        let length = request.length.min(MAX_WRITE_BYTES);
+        let is_valid = length > 0 && flags & OFlags::ACCMODE != OFlags::RDONLY && metadata.is_file();
+        let end = start.checked_add(length).filter(|end| is_valid && i64::try_from(*end).is_ok());
+        let (Some(end), Some(disk)) = (end, self.disk_at_present()) else { return Ok(None) };
+        let fault = match disk.fails(DiskAccess::Writes, &name) {
+            true => Some(CallFault::Fail),
+            false => (disk.faults.is_full && end > metadata.len()).then_some(CallFault::Full),
+        };
+        let call = DiskCall { offset: Some(start), bytes: Some(length), fault, ..call_on(DiskOperation::Write, &name) };
+        let label = disk.begin_call(call)?;
+        let link = fd_link(tid, file.fd);
+        let change = (metadata.nlink() > 0 || flags.contains(OFlags::TMPFILE)).then(|| {
+            disk.log.prepare(FileChange::Write { file: link.as_ref(), metadata: &metadata, range: start..end })
+        });
+        // `O_SYNC` includes this bit.
+        let is_synchronous =
+            flags.bits().cast_signed() & libc::O_DSYNC != 0 || request.flags & (libc::RWF_SYNC | libc::RWF_DSYNC) != 0;
+        Ok(Some(DiskWrite { change, label, inode: HostInode::of(&metadata), length, is_synchronous }))
+    }
+
+    /// Logs a write. Returns the end of its sync, if it is synchronous.
+    pub fn finish_disk_write(&mut self, write: DiskWrite, written: u64) -> Option<SyncEnd> {
+        let DiskWrite { change, label, inode, is_synchronous, .. } = write;
+        let name = is_synchronous.then(|| label.path.clone());
+        if let Some(mut change) = change {
+            change.limit_to(written);
+            self.disk.as_mut()?.log.record(change, label);
+        }
+        name.map(|name| self.sync_disk(SyncTarget::File(inode), &name))
+    }
+
+    /// Begins `truncate`, or an `open` with `O_TRUNC`.
+    pub fn begin_truncate(&mut self, file: &Path, metadata: &Metadata, length: u64) -> Result<DiskChange, Errno> {
+        let is_change = metadata.is_file() && length != metadata.len() && i64::try_from(length).is_ok();
+        let Some(disk) = self.disk_at_present().filter(|_| is_change) else { return Ok(DiskChange::default()) };
+        let Some(name) = disk.name_at(file) else { return Ok(DiskChange::default()) };
+        let call = DiskCall { bytes: Some(length), ..call_on(DiskOperation::Resize, &name) };
+        disk.begin_change(call, [FileChange::Resize { file, metadata, length }])
+    }
+
+    /// Begins `fallocate`.
+    pub fn begin_allocate(
+        &mut self,
+        file: &Path,
+        metadata: &Metadata,
+        syscall: &Registers,
+    ) -> Result<DiskChange, Errno> {
+        const ZEROES: i32 = libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_ZERO_RANGE;
+        let [_, mode, start, length, ..] = syscall.args();
+        let (mode, end) = (mode as i32, start.saturating_add(length));
+        let is_valid = metadata.is_file() && length > 0 && i64::try_from(end).is_ok();
+        let Some(disk) = self.disk_at_present().filter(|_| is_valid) else { return Ok(DiskChange::default()) };
+        let Some(name) = disk.name_at(file) else { return Ok(DiskChange::default()) };
+        let needs_space = end > metadata.len() && mode & libc::FALLOC_FL_PUNCH_HOLE == 0;
+        let fault = (disk.faults.is_full && needs_space).then_some(CallFault::Full);
+        let new_length = if mode & libc::FALLOC_FL_KEEP_SIZE == 0 { end.max(metadata.len()) } else { metadata.len() };
+        let resize = FileChange::Resize { file, metadata, length: new_length };
+        let call = DiskCall { bytes: Some(new_length), fault, ..call_on(DiskOperation::Resize, &name) };
+        match mode & !libc::FALLOC_FL_KEEP_SIZE {
+            0 => disk.begin_change(call, [resize]),
+            mode if mode & !ZEROES == 0 => {
+                let call =
+                    DiskCall { operation: DiskOperation::Write, offset: Some(start), bytes: Some(length), ..call };
+                disk.begin_change(call, [FileChange::PunchHole { file, metadata, range: start..end }, resize])
+            }
+            _ => disk.begin_change(call, [FileChange::Irreversible]),
+        }
+    }
+
+    /// Notes that the program can store into a file through a mapping.
+    pub fn map_on_disk(&mut self, file: &Path) {
+        let Some((name, disk)) = self.disk.as_mut().and_then(|disk| Some((disk.name_at(file)?, disk))) else { return };
+        if let Err(error) = disk.log.note_mapping(file, &name) {
+            eprintln!(
+                "warning: splitbrain cannot copy the mapped file {name}, so a crash keeps stores into it: {error}"
+            );
+        }
+    }
+
+    /// Fails if reads of a file fail.
+    pub fn check_disk_read(&mut self, tid: Tid, file: &Descriptor) -> Result<(), Errno> {
+        let Some(disk) = self.disk.as_mut().filter(|disk| !disk.faults.failing.is_empty()) else { return Ok(()) };
+        let Some(name) = disk.name_of_open(tid, file).filter(|name| disk.fails(DiskAccess::Reads, name)) else {
+            return Ok(());
+        };
+        disk.unreported_calls.push(DiskCall { fault: Some(CallFault::Fail), ..call_on(DiskOperation::Read, &name) });
+        Err(Errno::IO)
+    }
+}

@@ -1,0 +1,86 @@
+//! The syscalls that sync files, or map them for writing.
+//!
+//! No sync reaches the host's disk: killing a node leaves the host's page cache intact, so waiting would only slow
+//! the run down. What a sync saves from a `crash` is up to `disk/`.
+
+use std::fs;
+
+use nix::libc;
+use rustix::io::Errno;
+
+use crate::action::SyscallAction::{PassThrough, Return};
+use crate::action::{Handled, execute, on_success};
+use crate::descriptors::{FileKind, fd_link};
+use crate::disk::syncs::SyncEnd;
+use crate::ids::{Fd, Tid};
+use crate::machine::inodes::InodeKey;
+use crate::process::shared_mappings_in;
+use crate::registers::Registers;
+use crate::state::Supervisor;
+
+/// `fsync`, `fdatasync`, `syncfs` and `sync_file_range`. The last one promises nothing about a power loss.
+pub fn fsync(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let file = supervisor.descriptor(tid, syscall.fd())?;
+    match file.kind {
+        _ if syscall.number() == libc::SYS_syncfs => supervisor.sync_everything().action(0),
+        FileKind::Regular | FileKind::Directory | FileKind::Unknown => match syscall.number() {
+            libc::SYS_sync_file_range => Ok(Return(0)),
+            _ => supervisor.sync_open_file(tid, &file).action(0),
+        },
+        FileKind::Substitute(_) => Err(Errno::INVAL),
+        _ => Ok(PassThrough),
+    }
+}
+
+pub fn sync(supervisor: &mut Supervisor, _: Tid, _: &Registers) -> Handled {
+    SyncEnd { error: None, ..supervisor.sync_everything() }.action(0)
+}
+
+/// `mmap` of a file, shared and writable. The supervisor cannot see the writes, and the real times
+/// depend on the host's writeback. So the file counts as modified now, and at each `msync`.
+pub fn map_for_writing(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let file = supervisor.descriptor(tid, Fd::from_arg(syscall.args()[4]))?;
+    on_success(*syscall, move |supervisor, address| {
+        if matches!(file.kind, FileKind::Regular) {
+            supervisor.note_modified(file.inode);
+            supervisor.map_on_disk(fd_link(tid, file.fd).as_ref());
+        }
+        Ok(address)
+    })
+}
+
+/// An `mprotect` that makes memory writable, on a node with a simulated disk.
+pub fn mprotect(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    let [address, length, ..] = syscall.args();
+    let mappings = shared_mappings_in(tid.as_pid(), address..address.saturating_add(length));
+    mappings.into_iter().filter_map(|mapping| mapping.path).for_each(|path| supervisor.map_on_disk(path.as_ref()));
+    Ok(PassThrough)
+}
+
+/// The kernel only checks the arguments.
+pub fn msync(_: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    const BOTH_MODES: u64 = (libc::MS_SYNC | libc::MS_ASYNC) as u64;
+    let [address, length, flags, ..] = syscall.args();
+    if flags & BOTH_MODES == BOTH_MODES {
+        return Err(Errno::INVAL);
+    }
+    execute(syscall.with_arg(2, flags & !BOTH_MODES), move |supervisor, result| {
+        if result < 0 {
+            return Ok(PassThrough);
+        }
+        let mut end = SyncEnd::default();
+        for mapping in shared_mappings_in(tid.as_pid(), address..address.saturating_add(length.max(1))) {
+            // On some file systems, the device that the kernel lists for a mapping is not that of `stat`.
+            let Some((file, path)) = mapping.path.and_then(|path| Some((fs::metadata(&path).ok()?, path))) else {
+                continue;
+            };
+            if mapping.is_writable {
+                supervisor.note_modified(InodeKey::of(&file));
+            }
+            if flags & libc::MS_SYNC as u64 != 0 {
+                end = end.and(supervisor.sync_mapped_file(path.as_ref()));
+            }
+        }
+        end.action(result)
+    })
+}
