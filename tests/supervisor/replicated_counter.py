@@ -4,7 +4,7 @@ import socket
 import sys
 import time
 
-INCREMENTS = 40
+INCREMENTS = 12
 
 
 def primary():
@@ -18,8 +18,8 @@ def primary():
                     break
             except ConnectionError:
                 connection = None
-                time.sleep(0.01)
-        time.sleep(0.05)
+                # Each attempt costs CPU time, and after the backup has failed they go on to the end of the run.
+                time.sleep(0.5)
     time.sleep(3600)
 
 
@@ -32,7 +32,8 @@ def backup(is_blind):
                 if is_blind or request[0] > count:
                     count += 1
                 assert count == request[0], "an increment was applied twice"
-                time.sleep(0.15)
+                # Almost every reset comes before an acknowledgment, so shrinking needs few runs.
+                time.sleep(0.7)
                 connection.sendall(b"!")
         except ConnectionError:
             connection.close()

@@ -2,7 +2,7 @@
 //! same in virtual and in real time.
 
 use std::fs;
-use std::process::Output;
+use std::process::{Command, Output};
 
 use tempfile::TempDir;
 use test_needs::needs;
@@ -164,8 +164,12 @@ fn a_reset_that_cannot_work_is_refused() {
 #[ignore = "slow"]
 fn explore_finds_a_blind_retry_only_with_resets() {
     let directory = directory();
+    // The search starts Python dozens of times, and a launcher such as that of pyenv would multiply its cost.
+    let python = Command::new("python3").args(["-c", "import sys; print(sys.executable)"]).output().unwrap();
+    let python = String::from_utf8(python.stdout).unwrap();
+    let python = python.trim();
     let explore = |backup: &str, faults: &str| {
-        let script = format!("run \"python3 counter.py {{name}} {backup}\" network=ip\ncluster servers=2\n");
+        let script = format!("run \"{python} -S counter.py {{name}} {backup}\" network=ip\ncluster servers=2\n");
         fs::write(directory.path().join("counter.txt"), script + "async a = exec s1 \"sleep 9\" within 60s\n").unwrap();
         let options = ["--script", "counter.txt", "--faults", faults, "--seeds", "1..3", "--out", "found"];
         run(&directory, &[&["explore"], &options[..]].concat(), "")
