@@ -93,9 +93,14 @@ impl FileLog {
         self.edits.iter().chain(self.dropped.values().flatten())
     }
 
+    fn take_up_to(&mut self, last: Position) -> Vec<Edit> {
+        let count = self.edits.partition_point(|edit| edit.position <= last);
+        self.edits.drain(..count).collect()
+    }
+
     /// Makes the changes up to `last` durable.
     pub fn sync(&mut self, last: Position) {
-        while let Some(edit) = self.edits.pop_front_if(|edit| edit.position <= last) {
+        for edit in self.take_up_to(last) {
             match edit.kind {
                 _ if self.dropped.is_empty() => {}
                 EditKind::Write(range) => self.save_dropped(range),
@@ -130,7 +135,7 @@ impl FileLog {
     /// Marks the writes up to `last` clean without saving them, as Linux does when writeback fails.
     pub fn drop_writes(&mut self, last: Position) {
         self.sync_length(last);
-        while let Some(edit) = self.edits.pop_front_if(|edit| edit.position <= last) {
+        for edit in self.take_up_to(last) {
             for piece in split(edit.range(), PAGE_BYTES) {
                 let (page, old) = (piece.start / PAGE_BYTES, edit.old.part(piece.clone()));
                 self.dropped.entry(page).or_default().push(Edit { kind: EditKind::Write(piece), old, ..edit });

@@ -1,5 +1,5 @@
 //! Every fault of a disk, a clock or the power either works or is refused, for every kind of node: the table "What
-//! each kind of node supports" in `docs/virtual-time.md`.
+//! each kind of node supports" in `docs/virtual-time.md`. `supervisor/disks.rs` has the disks of supervised programs.
 
 use test_needs::needs;
 
@@ -11,8 +11,11 @@ const SOCKETS: &str = "run \"sh -c 'echo found: $(ls {data}).; touch {data}/kept
                        network=ip ready=\"ready\"\ncluster servers=1\n";
 const PROBE: &str = "call s1 {\"type\":\"probe\"}\n";
 
-/// The faults that need a report of each write.
-const NEED_REPORTS: [&str; 8] = [
+/// The faults that need a report of each write, or a supervisor.
+const NEED_REPORTS: [&str; 11] = [
+    "disk s1 fail syncs",
+    "crash s1 after 1 call",
+    "disk s1 flip 0 in \"a\"",
     "disk s1 lie",
     "disk s1 torn",
     "disk s1 flip 0",
@@ -32,7 +35,7 @@ fn assert_refuses_what_needs_reports(start: &str, time: &str) {
     let faults = NEED_REPORTS.join("\n");
     let output = run(&format!("{start}crash s1\n{faults}\nkill s1\n{faults}\n"), time);
     assert_says(&output, 1, "failed");
-    assert_eq!(output.matches("does not report its writes").count(), 1 + 2 * NEED_REPORTS.len(), "{output}");
+    assert_eq!(output.matches("cannot simulate the disk of s1").count(), 1 + 2 * NEED_REPORTS.len(), "{output}");
 }
 
 /// Changes the clock while the server runs, and again while it is dead.
@@ -74,7 +77,6 @@ fn nodes_with_the_node_protocol_take_every_fault_in_both_kinds_of_time() {
 #[test]
 #[ignore = "slow"]
 fn a_program_for_maelstrom_in_virtual_time() {
-    assert_refuses_what_needs_reports(MAELSTROM, "virtual");
     assert_wipes_maelstrom_program("virtual");
     let output = run(&format!("{MAELSTROM}clock s1 jump +60s\nclock s1 rate 2\nwait 61s\n{PROBE}"), "virtual");
     // The probe reads the monotonic clock, which follows only the rate.
@@ -92,7 +94,6 @@ fn a_program_for_maelstrom_in_real_time() {
 #[needs(namespaces, ptrace)]
 #[test]
 fn a_program_with_sockets_in_virtual_time() {
-    assert_refuses_what_needs_reports(SOCKETS, "virtual");
     assert_wipes_socket_program("virtual");
     let date = "exec s1 \"date +%s\"\n";
     let output = run(&format!("{SOCKETS}{date}clock s1 jump +60s\nclock s1 rate 2\nwait 60s\n{date}"), "virtual");
@@ -112,7 +113,7 @@ fn a_program_with_sockets_in_real_time() {
 #[test]
 fn a_fault_is_refused_when_the_server_changes_to_a_program_that_it_cannot_reach() {
     let script = "joinServer 1\ndisk s1 lie\nkill s1\nrun \"python3 idle.py probe\"\njoinServer 1\n";
-    assert_says(&run(script, "auto"), 1, "does not report its writes");
+    assert_says(&run(script, "wall"), 1, "cannot simulate the disk of s1");
 }
 
 #[needs(python3)]

@@ -42,9 +42,8 @@ impl SyncEnd {
 impl Disk {
     /// Lets the syncs take effect that have ended by `now`.
     pub(super) fn finish_syncs(&mut self, now: Nanoseconds) {
-        while let Some((_, sync)) = self.running_syncs.pop_front_if(|(end, _)| *end <= now) {
-            sync.into_iter().for_each(|sync| self.log.finish_sync(sync));
-        }
+        let count = self.running_syncs.partition_point(|(end, _)| *end <= now);
+        self.running_syncs.drain(..count).filter_map(|(_, sync)| sync).for_each(|sync| self.log.finish_sync(sync));
     }
 
     fn sync(&mut self, target: SyncTarget, name: &str, now: Nanoseconds) -> SyncEnd {

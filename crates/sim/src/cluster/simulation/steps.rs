@@ -156,6 +156,7 @@ impl SimulatedCluster {
         let node = self.node(name);
         // Programs with a network of their own take no steps. They get packets, and not even `init`.
         if node.as_networked().is_some() {
+            node.disk.note_setup(None);
             return Ok(());
         }
         node.steps += 1;

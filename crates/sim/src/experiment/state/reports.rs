@@ -307,7 +307,15 @@ impl Experiment {
             _ => FailureKind::Command,
         };
         let (text, frozen) = (failure.to_string(), failure.frozen());
-        if self.cluster.has_crashed_early() && !matches!(failure, CommandFailure::UnexpectedExit(..)) {
+        let is_never_excused = matches!(
+            failure,
+            CommandFailure::UnexpectedExit(..)
+                | CommandFailure::WritesNotReported(_)
+                | CommandFailure::OnlyForSupervised(..)
+                | CommandFailure::OutputsNotKnown(_)
+                | CommandFailure::FlipWithoutFile(_)
+        );
+        if self.cluster.has_crashed_early() && !is_never_excused {
             return self.fail_as_expected(&frozen);
         }
         self.report(FailureReport { check: &self.current_name(), kind, text, frozen, problems: &[] })
