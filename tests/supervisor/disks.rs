@@ -168,7 +168,8 @@ fn a_crash_at_a_call_can_come_in_the_first_start_and_excuses_failures_until_its_
 #[test]
 fn a_server_may_exit_after_a_failed_call() {
     let start = "run \"sh -c 'sleep 1; echo > {data}/a'\" network=ip\ncluster servers=1\n";
-    let output = run_in(directory().path(), &[], &format!("{start}disk s1 full\nwait 2s\ndisk s1 heal\nrestart s1\nwait 2s\n"));
+    let output =
+        run_in(directory().path(), &[], &format!("{start}disk s1 full\nwait 2s\ndisk s1 heal\nrestart s1\nwait 2s\n"));
     assert!(output.contains("exited because its disk is full; caused by line 3"), "{output}");
     assert!(output.starts_with("exit code: 1") && output.matches("exited unexpectedly").count() == 1, "{output}");
 }
@@ -194,7 +195,8 @@ fn records_with_crashes_repeat_and_hold_no_undo_log() {
 #[ignore = "slow"]
 fn a_program_for_maelstrom_loses_power_and_is_replayed() {
     let directory = directory();
-    let program = include_str!("../maelstrom/files.py").replace(r#"= store[body["key"]]"#, r#"= store.get(body["key"], "gone")"#);
+    let program =
+        include_str!("../maelstrom/files.py").replace(r#"= store[body["key"]]"#, r#"= store.get(body["key"], "gone")"#);
     fs::write(directory.path().join("files.py"), program).unwrap();
     let back = "restart s1\njoinClient c1 s1\nget c1 a\n";
     let script = format!(

@@ -8,6 +8,7 @@ use std::os::unix::fs::FileExt as _;
 
 use rustix::fs::{SeekFrom, seek};
 use serde::{Deserialize, Serialize};
+use serde_bytes::ByteBuf;
 
 pub const PAGE_BYTES: u64 = 4_096;
 /// How much is read with one syscall.
@@ -16,7 +17,7 @@ const ZEROS: [u8; PAGE_BYTES as usize] = [0; PAGE_BYTES as usize];
 
 /// Pieces of a file by their offsets. None crosses a page boundary or is all zeros, and a page has at most one.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Pages(BTreeMap<u64, Vec<u8>>);
+pub struct Pages(BTreeMap<u64, ByteBuf>);
 
 /// Splits a range at the multiples of `unit`.
 pub fn split(Range { start, end }: Range<u64>, unit: u64) -> impl DoubleEndedIterator<Item = Range<u64>> {
@@ -56,7 +57,7 @@ impl Pages {
             self.0.remove(&offset);
             return 0;
         }
-        self.0.insert(offset, bytes.to_vec());
+        self.0.insert(offset, bytes.to_vec().into());
         bytes.len() as u64
     }
 

@@ -21,6 +21,7 @@ use crate::disk::syncs::SyncEnd;
 use crate::ids::Tid;
 use crate::process::fdinfo_field;
 use crate::registers::Registers;
+use crate::run_queue::STOP_COST;
 use crate::state::Supervisor;
 
 const RWF_NOAPPEND: i32 = 0x20;
@@ -201,6 +202,8 @@ impl Supervisor {
             return Ok(());
         };
         disk.unreported_calls.push(DiskCall { fault: Some(CallFault::Fail), ..call_on(DiskOperation::Read, &name) });
+        // Otherwise a thread that retries would never end its turn, and the fault could not be healed.
+        self.count_stop(tid, STOP_COST);
         Err(Errno::IO)
     }
 }
