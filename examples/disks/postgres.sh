@@ -18,6 +18,8 @@ serve)
         mv "$data/new" "$data/db"
         sync
     fi
+    # A crash just after the lock file is created leaves it empty, and PostgreSQL then refuses to start.
+    find "$data/db" -maxdepth 1 -name postmaster.pid -empty -delete
     exec postgres -D "$data/db" -h '*' -k '' "$@"
     ;;
 sql)
