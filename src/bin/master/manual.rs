@@ -25,6 +25,7 @@ const PAGES: &[(&str, &str)] = pages![
     "expectations",
     "exploring",
     "faults",
+    "first-crash-bug",
     "first-golden-test",
     "golden-tests",
     "grading",

@@ -1,0 +1,144 @@
+//! Runs the scripts in `examples/disks`, each also with the change that its comment names, and the code of
+//! `docs/first-crash-bug.md`. `etcd-14370.txt` is left out, because Debian's etcd has the fix.
+
+use std::path::Path;
+use std::process::Output;
+use std::{env, fs};
+
+use test_needs::needs;
+
+use super::setup::stdout_of;
+use crate::support::binary::{Run, golden, master_in};
+
+const PAGE: &str = include_str!("../../docs/first-crash-bug.md");
+
+/// Returns a `PATH` with Debian's servers, and with Debian's Python first, which has the packaged modules.
+fn debian_path() -> String {
+    let versions = fs::read_dir("/usr/lib/postgresql").into_iter().flatten();
+    let mut directories = vec!["/usr/bin".to_owned(), "/usr/sbin".to_owned()];
+    directories.extend(versions.map(|version| format!("{}/bin", version.unwrap().path().display())));
+    directories.push(env::var("PATH").unwrap());
+    directories.join(":")
+}
+
+fn run(directory: &Path, arguments: &[&str], script: &str) -> Output {
+    Run::begin(master_in(directory).env("PATH", debian_path()).args(arguments), script).end()
+}
+
+/// Asserts that a script passes, and that it fails with `symptom` once `old` is replaced by `new`.
+#[track_caller]
+fn assert_passes_until_changed(name: &str, (old, new): (&str, &str), symptom: &str) {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/disks");
+    let script = fs::read_to_string(directory.join(name)).unwrap();
+    stdout_of(&run(&directory, &["--time", "virtual"], &script));
+
+    let changed = run(&directory, &["--time", "virtual", "--fail-fast"], &script.replace(old, new));
+    let text = golden(&changed);
+    assert!(changed.status.code() == Some(1) && text.contains(symptom), "{text}");
+}
+
+#[needs("/usr/bin/python3", namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn sqlite_and_renamed_files_need_their_syncs() {
+    assert_passes_until_changed("sqlite.txt", ("FULL", "NORMAL"), "k3 is lost");
+    assert_passes_until_changed("rename.txt", ("file,directory", "file"), "k5 is lost");
+    assert_passes_until_changed("rename.txt", ("file,directory", "directory"), "k0 is lost");
+}
+
+// `needs` cannot declare python3-lmdb, which has no executable.
+#[needs("/usr/bin/python3", namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn lmdb_needs_its_syncs() {
+    assert_passes_until_changed("lmdb.txt", ("lmdb sync", "lmdb nosync"), "k0 is lost");
+}
+
+// `needs` cannot declare python3-plyvel, which has no executable.
+#[needs("/usr/bin/python3", namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn leveldb_needs_ordered_names() {
+    assert_passes_until_changed("leveldb-195.txt", ("disk=posix", "disk=journal"), "found no output");
+}
+
+#[needs("redis-server", "redis-cli", namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn redis_needs_a_sync_for_each_write() {
+    assert_passes_until_changed("redis.txt", ("always", "everysec"), "on s1 exited with code 1");
+}
+
+#[needs(etcd, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn etcd_needs_its_syncs() {
+    assert_passes_until_changed("etcd.txt", ("--name", "--unsafe-no-fsync --name"), "acknowledged writes are lost");
+}
+
+#[needs(etcd, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn etcd_does_not_start_after_a_torn_first_write() {
+    assert_passes_until_changed("etcd-16596.txt", ("9 torn", "9"), "ready to serve client requests");
+}
+
+#[needs("/usr/sbin/nats-server", "/usr/bin/python3", namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn jetstream_loses_acknowledged_messages() {
+    assert_passes_until_changed("nats-7564.txt", ("crash all", "kill all"), "found the output \"20\"");
+}
+
+#[needs(pg_ctlcluster, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn postgres_needs_synchronous_commits() {
+    assert_passes_until_changed("postgres.txt", ("commit=on", "commit=off"), "found the output \"6 rows lost\"");
+}
+
+#[needs(pg_ctlcluster, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn postgres_loses_rows_if_it_retries_a_failed_sync() {
+    assert_passes_until_changed("postgres-fsync-retry.txt", ("retry=on", "retry=off"), "found the output \"100\"");
+}
+
+/// Returns the page's code blocks in this language.
+fn blocks(language: &str) -> Vec<&'static str> {
+    let start = format!("```{language}\n");
+    PAGE.split(start.as_str()).skip(1).map(|block| block.split("```").next().unwrap()).collect()
+}
+
+/// Runs the command in the first line of a `console` block, and asserts that it prints the other lines.
+#[track_caller]
+fn assert_prints(directory: &Path, block: &str, code: i32) {
+    let (command, expected) = block.split_once('\n').unwrap();
+    let arguments: Vec<_> = command.strip_prefix("$ master ").unwrap().split(' ').collect();
+    let output = run(directory, &arguments, "");
+    let text = golden(&output);
+    assert_eq!(output.status.code(), Some(code), "{text}");
+    for line in expected.lines().filter(|line| *line != "...") {
+        assert!(text.lines().any(|printed| printed == line), "{line}\nis not in\n{text}");
+    }
+}
+
+#[needs("/usr/bin/python3", namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn the_tutorial_finds_two_bugs_and_fixes_them() {
+    let directory = tempfile::tempdir().unwrap();
+    let (directory, python, console) = (directory.path(), blocks("python"), blocks("console"));
+    let program = python[0];
+    let first_save = &program[program.find("def save").unwrap()..program.find("def put").unwrap()];
+    let use_save = |save: &str| fs::write(directory.join("store.py"), program.replace(first_save, save)).unwrap();
+    fs::write(directory.join("store.txt"), blocks("text")[0]).unwrap();
+
+    use_save(first_save);
+    assert_prints(directory, console[0], 1);
+    use_save(python[1]);
+    stdout_of(&run(directory, &["store.txt"], ""));
+    assert_prints(directory, console[1], 1);
+    use_save(python[2]);
+    assert_prints(directory, console[2], 0);
+}
