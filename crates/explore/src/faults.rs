@@ -26,7 +26,8 @@ use crate::plan::ScheduleFault::{
     self, Clocks, Crashes, Delays, Duplicates, FullDisks, Losses, Nominations, Partitions, Pauses, SlowDisks,
     TornWrites, WipedDisks,
 };
-use crate::testbed::{Feature, Testbed};
+use crate::power;
+use crate::testbed::{Feature, MAX_DELAY, Testbed};
 use crate::traffic::{MessageHeader, TypeIndex};
 
 /// A function that draws the details of a fault, and executes it.
@@ -34,7 +35,7 @@ pub type Fault = fn(&mut Testbed<'_>) -> Result<(), RunEnd>;
 
 /// All faults, each with the feature that it needs, the kinds of which one must be switched on, and how often it is
 /// drawn compared with the others. A function that executes further kinds asks for these itself.
-pub const FAULTS: [(Feature, &[ScheduleFault], u64, Fault); 16] = [
+pub const FAULTS: [(Feature, &[ScheduleFault], u64, Fault); 21] = [
     (Feature::TypedMessages, &[Losses], 8, drop_messages),
     (Feature::TypedMessages, &[Delays], 12, hold_messages),
     (Feature::TypedMessages, &[Duplicates], 6, duplicate_message),
@@ -52,11 +53,12 @@ pub const FAULTS: [(Feature, &[ScheduleFault], u64, Fault); 16] = [
     (Feature::Links, &[Partitions], 12, depose),
     // Only programs have connections, and the feature alone switches this on.
     (Feature::Connections, &[], 16, reset_connections),
+    (Feature::Power, &[], 8, power::crash_server),
+    (Feature::Power, &[], 8, power::crash_all_servers),
+    (Feature::Power, &[], 6, power::crash_at_disk_call),
+    (Feature::Power, &[], 6, power::crash_during_sync),
+    (Feature::Power, &[], 2, power::slow_down_disk),
 ];
-
-/// The longest delay of a link, and of a disk. Together they stay below 50 ms, from where on timeouts would follow
-/// them. Timeouts are fixed when nodes start, before the nemesis has chosen its faults.
-const MAX_DELAY: Span = Span::milliseconds(20);
 
 const SLOW_CLOCK: ClockFault = ClockFault::Rate { rate: ClockRate(ClockRate::TRUE.0 / 10) };
 pub const FAST_CLOCK: ClockFault = ClockFault::Rate { rate: ClockRate(ClockRate::TRUE.0 * 4) };
@@ -226,7 +228,7 @@ fn crash_server(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     if testbed.cluster().is_alive(server) {
         testbed.perform(crash(server.into()))?;
     }
-    if testbed.dice.one_in(2) { testbed.perform(ServerAction::Restart(server.into())) } else { Ok(()) }
+    if testbed.dice.one_in(2) { testbed.restart(server.into()) } else { Ok(()) }
 }
 
 /// Crashes all servers at once. One of them may stay down, so that the others go on without what it knows.
@@ -235,7 +237,8 @@ fn crash_all_servers(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let others = testbed.servers_with(|_, server| server != last);
     let restarted =
         if others.is_empty() || testbed.dice.one_in(2) { SelectedServers::All } else { SelectedServers::Only(others) };
-    testbed.run.perform_all([crash(SelectedServers::All), ServerAction::Restart(restarted)])
+    testbed.perform(crash(SelectedServers::All))?;
+    testbed.restart(restarted)
 }
 
 fn pause(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {

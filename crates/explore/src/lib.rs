@@ -5,7 +5,7 @@
 //! execution. In virtual time a seed determines its schedule, whatever the number of threads.
 //!
 //! A schedule is a list of values of the enum in `action`, and is generated while it runs (`live.rs`). `nemesis.rs`
-//! chooses its moments, `operations.rs` its operations and `faults.rs` its faults, by what `testbed.rs` knows of the
+//! chooses its moments, `operations.rs` its operations and `faults.rs` and `power.rs` its faults, by what `testbed.rs` knows of the
 //! cluster and `traffic.rs` has learned of its messages. `schedule.rs` has the beginning and the end of a schedule for
 //! state machines, and `program.rs` those for a user's program or script. `plan.rs` says which faults and checks are
 //! on.
@@ -35,6 +35,7 @@ mod operations;
 mod panics;
 mod plan;
 pub mod planted;
+mod power;
 mod program;
 mod repeat;
 mod run;

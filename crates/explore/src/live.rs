@@ -46,11 +46,14 @@ pub struct LiveRun {
     actions: Vec<Action>,
     /// How many of the passed checks say nothing about the faults.
     early_judgments: u64,
+    /// Whether the servers of a program could lose power, if the search asked for that.
+    pub(super) supports_power_loss: bool,
 }
 
 impl LiveRun {
     pub(super) fn new(runner: Runner, protocol: Option<&'static Protocol>) -> Self {
-        Self { runner, protocol, parser: LineParser::new(&TABLE), actions: Vec::new(), early_judgments: 0 }
+        let parser = LineParser::new(&TABLE);
+        Self { runner, protocol, parser, actions: Vec::new(), early_judgments: 0, supports_power_loss: false }
     }
 
     /// Returns the runner, and the script.
@@ -91,6 +94,11 @@ impl LiveRun {
         let script = parse_schedule(&script_of(actions), self.protocol).map_err(RunEnd::Invalid)?;
         self.runner.prepare(&script.statements);
         Ok(())
+    }
+
+    /// Tells the run, before its first action, that servers may lose power.
+    pub(super) fn expect_power_loss(&mut self) {
+        self.runner.expect_disk_faults(false);
     }
 
     /// Executes the lines of a text, and adds them to the script.

@@ -12,7 +12,7 @@
 use splitbrain_core::base::{NodeName, Span};
 use splitbrain_sim::cluster::SimulatedCluster;
 
-use crate::action::{LinkAction, SelectedLinks, SelectedMessages, ServerAction};
+use crate::action::{LinkAction, SelectedLinks, SelectedMessages};
 use crate::faults::{FAULTS, Fault};
 use crate::live::RunEnd;
 use crate::operations::OperationWriter;
@@ -159,10 +159,10 @@ impl<'r> Nemesis<'r> {
             Choice::Fault => testbed.dice.weighted(&profile.faults)(testbed),
             Choice::Heal => {
                 let drawn = testbed.dice.index(active);
-                let heal = match dead.get(drawn) {
-                    Some(server) => ServerAction::Restart((*server).into()).into(),
-                    None => testbed.pending_heals.remove(drawn - dead.len()),
-                };
+                if let Some(server) = dead.get(drawn) {
+                    return testbed.restart((*server).into());
+                }
+                let heal = testbed.pending_heals.remove(drawn - dead.len());
                 testbed.perform(heal)
             }
             Choice::Release => {
@@ -176,7 +176,7 @@ impl<'r> Nemesis<'r> {
     fn restart_at_once(&mut self) -> Result<(), RunEnd> {
         for server in std::mem::take(&mut self.alive) {
             if !self.testbed.cluster().is_alive(server) && self.testbed.dice.one_in(2) {
-                self.testbed.perform(ServerAction::Restart(server.into()))?;
+                self.testbed.restart(server.into())?;
             }
         }
         Ok(())

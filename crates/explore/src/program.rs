@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use splitbrain_core::base::{Dice, Draw, NodeName, Span};
+use splitbrain_core::fault::DiskFault;
 use splitbrain_script::{Nested, Source};
 use splitbrain_sim::experiment::{Statement, joined_servers, networked_program};
 
@@ -43,6 +44,7 @@ pub struct ProgramUnderTest<'a> {
 
 /// The kinds of faults in the schedules for a program.
 #[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "the kinds are independent")]
 pub struct ProgramFaults {
     /// Whether links are cut, and lose or delay messages.
     pub network: bool,
@@ -50,10 +52,12 @@ pub struct ProgramFaults {
     pub processes: bool,
     /// Whether TCP connections are reset.
     pub resets: bool,
+    /// Whether servers lose power, and their disks are slow.
+    pub power: bool,
 }
 
 impl ProgramFaults {
-    const DEFAULT: Self = Self { network: true, processes: true, resets: false };
+    const DEFAULT: Self = Self { network: true, processes: true, resets: false, power: false };
 }
 
 /// What all schedules of a search have in common. The nemesis adds the faults of one seed.
@@ -161,6 +165,20 @@ impl ProgramSchedule {
         Ok(Self { faults, ..self })
     }
 
+    /// Returns the kinds of faults that apply to these servers, but are not drawn. Only a run shows whether the servers
+    /// can lose power, so that is left to the caller.
+    #[must_use]
+    pub fn omitted_faults(&self) -> ProgramFaults {
+        let ProgramFaults { network, processes, resets, power } = self.faults;
+        let has_links = self.servers.len() > 1;
+        ProgramFaults {
+            network: !network && has_links,
+            processes: !processes,
+            resets: !resets && self.has_packets && has_links,
+            power: !power,
+        }
+    }
+
     /// Returns the schedules for a single server of a program, if the command line and not a script says how many there
     /// are.
     #[must_use]
@@ -213,7 +231,11 @@ impl ProgramSchedule {
         let mut head = [&[SetupAction::Seed(seed).into()], &self.start[..], &self.before].concat();
         head.extend(workload.map(|workload| SetupAction::Workload(workload).into()));
         run.announce(head.iter().chain(&self.after))?;
+        if self.faults.power {
+            run.expect_power_loss();
+        }
         run.perform_all(head)?;
+        self.check_power_loss(run)?;
         run.begin_faults();
         // The end of a workload takes most of the time, and adds little to the answers that it has judged already.
         let ends_early =
@@ -223,6 +245,25 @@ impl ProgramSchedule {
         let recovery = recovery_actions(&run.actions()[first_fault..]);
         run.perform_all([Action::RESET_NETWORK].into_iter().chain(recovery).chain(self.after.iter().cloned()))?;
         if ends_early { judge_tail(run, TAILS[1]) } else { Ok(()) }
+    }
+
+    /// Notes whether the servers, which have started, can lose power. Ends the run if they must and cannot.
+    fn check_power_loss(&self, run: &mut LiveRun) -> Result<(), RunEnd> {
+        let cluster = run.cluster();
+        // A supervisor simulates a disk only if the run has asked for one.
+        let has_disk =
+            |server: &NodeName| cluster.can_lose_power(*server) || !self.faults.power && cluster.is_supervised(*server);
+        let obstacle = if cluster.goes_by_wall_clock() {
+            Some("requires virtual time, but the servers run in real time".to_owned())
+        } else {
+            self.servers.iter().find(|server| !has_disk(server)).map(|server| {
+                format!("requires a simulated disk, but {server} is not supervised and does not report its writes")
+            })
+        };
+        run.supports_power_loss = obstacle.is_none();
+        obstacle.filter(|_| self.faults.power).map_or(Ok(()), |obstacle| {
+            Err(RunEnd::Invalid(format!("`--faults power` {obstacle}; `--faults all` kills servers instead")))
+        })
     }
 
     /// Lets the nemesis take turns for the time of the faults, or until an answer is impossible.
@@ -251,6 +292,7 @@ impl ProgramSchedule {
             (Feature::TypedMessages, has_links && !self.has_packets),
             (Feature::Processes, self.faults.processes),
             (Feature::Connections, self.faults.resets),
+            (Feature::Power, self.faults.power),
         ];
         ClusterShape {
             servers: self.servers.clone(),
@@ -271,7 +313,13 @@ impl ProgramSchedule {
             None => (Vec::new(), 1 + self.start.len() + self.before.len()),
         };
         let faults = actions.iter().skip(first_fault).take_while(|action| **action != Action::RESET_NETWORK);
-        [setup, faults.cloned().collect()]
+        let mut faults: Vec<_> = faults.cloned().collect();
+        // The schedule had simulated disks, which a script gets only from a line that uses them. Shrinking removes this
+        // line unless the failure depends on them.
+        if self.faults.power && !faults.iter().any(|fault| ["crash", "disk"].contains(&fault.command())) {
+            faults.push(ServerAction::Disk(SelectedServers::All, DiskFault::Heal).into());
+        }
+        [setup, faults]
     }
 
     /// Returns the script with these [changeable](Self::changeable) actions. Its end heals the faults, and its workload
@@ -331,22 +379,36 @@ fn without_seed(statement: &Statement) -> String {
     line.split(' ').filter(|word| !word.starts_with("seed=")).collect::<Vec<_>>().join(" ")
 }
 
-/// Returns the actions that bring back the servers which these faults leave paused or dead.
+/// Returns the actions that bring back the servers which these faults leave paused, slow or dead.
 fn recovery_actions(faults: &[Action]) -> Vec<Action> {
     use ServerAction::{CancelCrash, Clock, Crash, CrashAt, Disk, Kill, Nominate, Pause, Restart, Resume};
-    let (mut paused, mut dead) = (StoppedServers::default(), StoppedServers::default());
+    let [mut paused, mut dead, mut slow, mut doomed]: [StoppedServers; 4] = Default::default();
     for fault in faults {
         let Action::Server(action) = fault else { continue };
         match action {
             Pause(servers) => paused.add(servers),
             Resume(servers) => paused.remove(servers),
-            Kill(servers) => dead.add(servers),
+            Kill(servers) | Crash(servers) => dead.add(servers),
             Restart(servers) => dead.remove(servers),
-            // These are drawn only for state machines.
-            Crash(_) | CrashAt(..) | CancelCrash(_) | Nominate(_) | Clock(..) | Disk(..) => {}
+            // A script does not tell whether a scheduled crash has happened, so both cases are healed.
+            CrashAt(server, _) => doomed.add(&(*server).into()),
+            CancelCrash(servers) => {
+                doomed.remove(servers);
+                dead.add(servers);
+            }
+            Disk(servers, DiskFault::Slow { .. }) => slow.add(servers),
+            Disk(servers, DiskFault::Heal) => slow.remove(servers),
+            // `torn` needs no heal, and the others are drawn only for state machines.
+            Nominate(_) | Clock(..) | Disk(..) => {}
         }
     }
-    let heals = [(paused, Resume(SelectedServers::All)), (dead, Restart(SelectedServers::All))];
+    dead.named.extend(&doomed.named);
+    let heals = [
+        (doomed, CancelCrash(SelectedServers::All)),
+        (slow, Disk(SelectedServers::All, DiskFault::Heal)),
+        (paused, Resume(SelectedServers::All)),
+        (dead, Restart(SelectedServers::All)),
+    ];
     heals.into_iter().filter(|(stopped, _)| !stopped.is_empty()).map(|(_, heal)| heal.into()).collect()
 }
 
@@ -401,4 +463,34 @@ fn judge_tail(run: &mut LiveRun, tail: Span) -> Result<(), RunEnd> {
         run.probe_workload()?;
     }
     Err(RunEnd::Abandoned)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn recovery(faults: &str) -> String {
+        script_of(&recovery_actions(&Action::parse_script(faults)))
+    }
+
+    #[test]
+    fn a_script_ends_with_running_servers_whichever_lines_shrinking_has_removed() {
+        assert_eq!(recovery("disk s1 torn\ncrash s1\nrestart s1\n"), "");
+        assert_eq!(recovery("disk s1 slow 20ms\ncrash all\nrestart s1\n"), "disk all heal\nrestart all\n");
+        assert_eq!(recovery("crash s1 after 2 calls\nrestart s1\n"), "crash all off\nrestart all\n");
+        assert_eq!(recovery("crash s1 after 2 calls\nwait 1s\ncrash s1 off\n"), "restart all\n");
+    }
+
+    #[test]
+    fn a_schedule_without_a_crash_keeps_its_simulated_disks() {
+        let program = ProgramUnderTest { command: "run \"store\"", servers: 1, workload: "echo", has_gateway: false };
+        let faults = ProgramFaults { power: true, ..ProgramFaults::DEFAULT };
+        let schedule = ProgramSchedule::of_program(program).with_faults(faults).unwrap();
+        let faults = |lines: &str| {
+            let script = format!("seed 1\nrun \"store\"\nnodes 1\nworkload echo rate=2 time=16s\n{lines}");
+            script_of(&schedule.changeable(&Action::parse_script(&script))[1])
+        };
+        assert_eq!(faults("kill n0\n"), "kill n0\ndisk all heal\n");
+        assert_eq!(faults("crash n0\n"), "crash n0\n");
+    }
 }

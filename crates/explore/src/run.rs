@@ -124,6 +124,8 @@ pub struct ScheduleOutcome {
     pub tally: Tally,
     /// Whether a program ran in real time, so that the run may not repeat.
     pub uses_wall_clock: bool,
+    /// Whether `--faults power` applies to the servers of a program.
+    pub supports_power_loss: bool,
 }
 
 /// The outcome if a file or process of this machine has failed.
@@ -207,7 +209,7 @@ impl RunConfig<'_> {
             end = driver(&mut run);
             None
         });
-        let early_judgments = run.early_judgments();
+        let (early_judgments, supports_power_loss) = (run.early_judgments(), run.supports_power_loss);
         let (mut runner, script) = run.finish();
         let finish = || {
             let result = match end {
@@ -227,7 +229,15 @@ impl RunConfig<'_> {
         let (steps, uses_wall_clock) = (runner.events(), runner.cluster().goes_by_wall_clock());
         let unjudged = u64::from(failure.is_none() && runner.judgments() == early_judgments);
         let tally = Tally { checks, unjudged, ..Tally::default() };
-        ScheduleOutcome { script, failure, steps, tally, uses_wall_clock, ..ScheduleOutcome::default() }
+        ScheduleOutcome {
+            script,
+            failure,
+            steps,
+            tally,
+            uses_wall_clock,
+            supports_power_loss,
+            ..ScheduleOutcome::default()
+        }
     }
 
     /// Executes a random schedule, whose lines `driver` chooses.

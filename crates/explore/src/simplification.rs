@@ -243,14 +243,15 @@ pub fn single_faults(actions: &[Action]) -> Vec<Vec<Action>> {
         }
     }
     let alone = |fault: &Action| {
-        let is_instant = matches!(fault, Action::Server(ServerAction::Kill(_)));
+        let is_instant = matches!(fault, Action::Server(ServerAction::Kill(_) | ServerAction::Crash(_)));
         let duration = (!is_instant).then_some(Action::Wait(Span::seconds(2)));
         [Action::Wait(Span::seconds(1)), fault.clone()].into_iter().chain(duration).collect::<Vec<_>>()
     };
     faults.into_iter().map(alone).filter(|single| single.len() < actions.len()).collect()
 }
 
-/// Returns whether the command of an action can inject a fault. Its values are ignored, so `loss * * 0%` counts.
+/// Returns whether the command of an action can inject a fault. Its values are ignored, so `loss * * 0%` counts. The
+/// disk faults of programs matter only together with a crash.
 fn may_be_fault(action: &Action) -> bool {
     use LinkAction::{
         Cut, Delay, Deliver, DeliverNext, Drop, DropNext, Duplicate, DuplicateNext, Hold, HoldNext, Loss, Mend,
@@ -260,10 +261,10 @@ fn may_be_fault(action: &Action) -> bool {
     match action {
         Action::Link(Cut(_) | Drop(_) | DropNext(_) | Hold(_) | HoldNext(_) | ResetConnections(_))
         | Action::Link(Loss { .. } | Duplicate { .. } | DuplicateNext { .. } | Delay { .. })
-        | Action::Server(Crash(_) | CrashAt(..) | Kill(_) | Pause(_) | Nominate(_) | Clock(..) | Disk(..))
+        | Action::Server(Crash(_) | CrashAt(..) | Kill(_) | Pause(_) | Nominate(_) | Clock(..))
         | Action::Opaque(_) => true,
         Action::Link(Mend(_) | Deliver(_) | DeliverNext { .. } | Release(_) | Reset)
-        | Action::Server(CancelCrash(_) | Restart(_) | Resume(_))
+        | Action::Server(CancelCrash(_) | Restart(_) | Resume(_) | Disk(..))
         | Action::Setup(_)
         | Action::Wait(_)
         | Action::Client(_)

@@ -155,12 +155,12 @@ impl Servers {
                 server.life = Life::Down;
                 server.has_lost_writes = !losses.is_empty();
             }
+            NodeEvent::DiskLost(losses) => server.has_lost_writes = !losses.is_empty(),
             NodeEvent::Paused => server.life = Life::Paused,
             NodeEvent::Resumed => server.life = Life::Runs,
             NodeEvent::DiskFault { .. }
             | NodeEvent::DiskCall(_)
             | NodeEvent::DiskOrdered(_)
-            | NodeEvent::DiskLost(_)
             | NodeEvent::ClockFault(_)
             | NodeEvent::TimerShifted { .. }
             | NodeEvent::InputDeferred { .. }

@@ -3,14 +3,21 @@
 use std::sync::Arc;
 
 use splitbrain_core::base::{Dice, NodeName, Span};
+use splitbrain_core::fault::DiskFault;
 use splitbrain_core::trace::MessageName;
 use splitbrain_core::wire::ServerRole;
 use splitbrain_sim::cluster::SimulatedCluster;
 
-use crate::action::{Action, CheckAction, LinkAction, SelectedLinks, SelectedMessages, SelectedNodes};
+use crate::action::{
+    Action, CheckAction, LinkAction, SelectedLinks, SelectedMessages, SelectedNodes, SelectedServers, ServerAction,
+};
 use crate::live::{LiveRun, RunEnd};
 use crate::plan::{ScheduleCheck, ScheduleFault, SchedulePlan};
 use crate::traffic::{MessageHeader, TrafficObserver, TypeIndex};
+
+/// The longest delay of a link, and of a disk. Together they stay below 50 ms, from where on timeouts would follow
+/// them. Timeouts are fixed when nodes start, before the nemesis has chosen its faults.
+pub const MAX_DELAY: Span = Span::milliseconds(20);
 
 /// What a cluster must have, or put up with, for a fault to be drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,6 +30,8 @@ pub enum Feature {
     Connections,
     /// Servers may be killed and paused.
     Processes,
+    /// The servers of a user's program may lose power, and their disks may be slow.
+    Power,
     /// Servers are state machines, whose disks and clocks the master simulates.
     Machines,
     /// The state machines decide by consensus, and have a leader.
@@ -88,6 +97,25 @@ impl<'r> Testbed<'r> {
         let heal = fault.undo().filter(|heal| !self.pending_heals.contains(heal));
         self.pending_heals.extend(heal);
         self.perform(fault)
+    }
+
+    /// Restarts dead servers. Programs first get their fast disks back, because a recovery with thousands of slow syncs
+    /// would miss the limit for becoming ready.
+    pub fn restart(&mut self, servers: SelectedServers) -> Result<(), RunEnd> {
+        if self.has(Feature::Power) {
+            let is_restarted = |cluster: &SimulatedCluster, server| match &servers {
+                SelectedServers::All => !cluster.runs_program(server),
+                SelectedServers::Only(servers) => servers.contains(&server),
+            };
+            for server in self.servers_with(is_restarted) {
+                let heal = ServerAction::Disk(server.into(), DiskFault::Heal).into();
+                if let Some(index) = self.pending_heals.iter().position(|pending| *pending == heal) {
+                    self.pending_heals.remove(index);
+                    self.perform(heal)?;
+                }
+            }
+        }
+        self.perform(ServerAction::Restart(servers))
     }
 
     /// Returns those of these messages that faults can aim at.

@@ -13,6 +13,7 @@ use splitbrain_core::trace::{
     Death, Event, EventHeader, Measure, MessageEvent, MessageName, NodeEvent, Observer, OperationEvent,
 };
 use splitbrain_core::wire::ServerRole;
+use splitbrain_core::wire::program_disk::DiskOperation;
 
 use crate::tally::{MAX_TYPES, Tally, TypeTally};
 
@@ -55,6 +56,8 @@ pub enum Cue {
     Change,
     /// A message of this type is sent.
     Type(TypeIndex),
+    /// This server begins a sync that its supervisor sees.
+    Sync(NodeName),
 }
 
 /// An observer of the messages of a run. Clones share what it has learned.
@@ -224,7 +227,7 @@ impl TrafficNotes {
                 self.is_reached |= *left == 0;
             }
             Cue::Type(awaited) => self.is_reached |= *awaited == kind,
-            Cue::Never | Cue::NovelRounds(_) | Cue::Change => {}
+            Cue::Never | Cue::NovelRounds(_) | Cue::Change | Cue::Sync(_) => {}
         }
     }
 
@@ -269,6 +272,10 @@ impl TrafficNotes {
                 self.note_change();
             }
             NodeEvent::Started { incarnation, .. } if incarnation.0 > 0 => self.count("restarts"),
+            NodeEvent::DiskCall(call) if call.operation == DiskOperation::Sync => {
+                self.is_reached |= self.cue == Cue::Sync(node);
+            }
+            NodeEvent::DiskLost(losses) if !losses.is_empty() => self.count("losses of unsynced data"),
             NodeEvent::Paused => self.count("pauses"),
             NodeEvent::ClockFault(_) => self.count("changes of clocks"),
             NodeEvent::DiskFault { .. } => self.count("changes of disks"),

@@ -15,7 +15,7 @@ use clap_complete::Shell;
 use splitbrain_sim::experiment::HELP_WIDTH;
 use splitbrain_tools::console::VERSION;
 
-pub use explore::{ExploreArguments, ExploreCommand, MergeArguments};
+pub use explore::{ExploreArguments, ExploreCommand, MergeArguments, value_of_faults};
 pub use grade::{GradeArguments, OnOrOff};
 pub use maelstrom::{LatencyDistribution, MaelstromArguments, MaelstromCommand, NemesisFault};
 pub use records::{CheckArguments, CompareArguments, HistoryArguments, HistoryChecker, ReplayArguments, ShowArguments};

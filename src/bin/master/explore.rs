@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use splitbrain_container::Orphans;
 use splitbrain_core::base::{Shard, ShellCommand, SystemError, Verdict};
 use splitbrain_explore::{
-    Coverage, FailingSchedule, FailureCount, FinishedSchedule, Flaw, ProgramSchedule, ProgramUnderTest,
+    Coverage, FailingSchedule, FailureCount, FinishedSchedule, Flaw, ProgramFaults, ProgramSchedule, ProgramUnderTest,
     ScheduleOutcome, ScheduleRunner, Search, SeedRange, ServersUnderTest, Tally, draw_schedule, run_schedule, search,
 };
 use splitbrain_process::listen_for_signals;
@@ -19,7 +19,7 @@ use splitbrain_sim::cluster::Interruption;
 use splitbrain_tools::search::{ProgramRunner, ReportedSchedule, SearchReport, SearchedPart, is_same_on_processes};
 use tempfile::TempDir;
 
-use crate::arguments::{ExploreArguments, ExploreCommand, WallLimits};
+use crate::arguments::{ExploreArguments, ExploreCommand, WallLimits, value_of_faults};
 use crate::common::{Extent, Failure, announce, processes, read_source, remove_at_exit, run_statement, tell};
 use crate::findings::{check_out, file_name, print_report, save_found, verdict_of};
 use crate::merge::merge_results;
@@ -61,8 +61,12 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, Failure> {
     warn_of_useless(arguments, &explored);
     let report = explored.search(arguments, &interruption);
     drop((removal, orphans));
-    let report = report?;
+    let (report, supports_power_loss) = report?;
     print_report(&report, arguments.format)?;
+    if let (Explored::Program { schedule, .. }, Verdict::Passed) = (&explored, verdict_of(&report)) {
+        let omitted = schedule.omitted_faults();
+        name_omitted_faults(arguments, ProgramFaults { power: omitted.power && supports_power_loss, ..omitted });
+    }
     if report.schedules == 0 && interruption.early_end().is_some() && !interruption.happened() {
         tell("warning: no schedule finished within --wall-limit, so there is no result; raise the limit");
     } else if interruption.early_end().is_some() && arguments.shard.is_none() && report.schedules < report.seeds() {
@@ -73,6 +77,24 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, Failure> {
         Verdict::Passed | Verdict::Undecided if interruption.happened() => Verdict::Interrupted,
         verdict => verdict,
     })
+}
+
+/// Names the kinds of faults that a search without findings says nothing about.
+fn name_omitted_faults(arguments: &ExploreArguments, omitted: ProgramFaults) {
+    let kinds = [
+        ("network faults", omitted.network),
+        ("kills and pauses", omitted.processes),
+        ("connection resets", omitted.resets),
+        ("power loss and slow disks", omitted.power),
+    ];
+    let kinds: Vec<_> = kinds.into_iter().filter_map(|(name, is_omitted)| is_omitted.then_some(name)).collect();
+    if kinds.is_empty() {
+        return;
+    }
+    let tried = arguments.program_faults();
+    let (resets, power) = (tried.resets || omitted.resets, tried.power || omitted.power);
+    let value = value_of_faults(ProgramFaults { network: true, processes: true, resets, power });
+    tell(format_args!("notice: faults not tried: {}; to include them, use `--faults {value}`", kinds.join(", ")));
 }
 
 /// Warns of options without an effect, and of a script that judges nothing.
@@ -153,11 +175,17 @@ fn search_line(arguments: &ExploreArguments, explored: &Explored<'_>) -> String 
 struct Reached {
     coverage: Coverage,
     tally: Tally,
+    supports_power_loss: bool,
 }
 
 impl Explored<'_> {
-    /// Runs schedules, and saves the script of each one that fails as soon as it is shortened.
-    fn search(&self, arguments: &ExploreArguments, interruption: &Interruption) -> Result<SearchReport, Failure> {
+    /// Runs schedules, and saves the script of each one that fails as soon as it is shortened. Also returns whether the
+    /// servers of a program can lose power.
+    fn search(
+        &self,
+        arguments: &ExploreArguments,
+        interruption: &Interruption,
+    ) -> Result<(SearchReport, bool), Failure> {
         let shard = arguments.shard.unwrap_or(Shard::WHOLE);
         let seeds = SeedRange { shard, ..arguments.seeds };
         let findings = arguments.findings.get();
@@ -174,9 +202,11 @@ impl Explored<'_> {
                 self.runner(arguments.time, worker, interruption)
             },
             tried: &|FinishedSchedule { seed, outcome }: &FinishedSchedule| {
-                let Reached { coverage, tally } = &mut *reached.lock().expect("no thread panics with it");
+                let Reached { coverage, tally, supports_power_loss } =
+                    &mut *reached.lock().expect("no thread panics with it");
                 coverage.add(*seed, &outcome.states);
                 tally.add(&outcome.tally);
+                *supports_power_loss |= outcome.supports_power_loss;
                 progress.note_tried(outcome.failure.is_some(), coverage.states());
             },
             keep: &|found| self.keep(found, arguments, &progress, interruption),
@@ -186,8 +216,8 @@ impl Explored<'_> {
         let found = found.into_iter().collect::<Result<_, _>>()?;
         let part =
             SearchedPart { release: SearchedPart::release(), search: search_line(arguments, self), seeds, findings };
-        let Reached { coverage, tally } = reached.into_inner().expect("no thread panics with it");
-        Ok(SearchReport::new(part, schedules, found, coverage).with_tally(tally))
+        let Reached { coverage, tally, supports_power_loss } = reached.into_inner().expect("no thread panics with it");
+        Ok((SearchReport::new(part, schedules, found, coverage).with_tally(tally), supports_power_loss))
     }
 
     /// Returns a function that executes schedules, for one of several workers or for the only one.

@@ -174,6 +174,7 @@ fn crash_trigger(words: &[&str]) -> Option<CrashTrigger> {
     Some(match *words {
         ["after", "1", "output"] => CrashTrigger::AfterFirstOutput,
         ["after", count, "outputs"] => CrashTrigger::AfterOutputs(count.parse().ok()?),
+        ["after", count, "calls"] => CrashTrigger::AfterCalls(count.parse().ok()?),
         ["when", "sends", kind, "to", to, ref rest @ ..] => {
             CrashTrigger::Sends { kind: kind.into(), to: nodes(to)?, is_before: rest == ["before"] }
         }

@@ -98,6 +98,8 @@ pub enum CrashTrigger {
     AfterOutputs(u64),
     /// `after 1 output`. It has the effect of `AfterOutputs(1)`, but the script of a seed must keep its spelling.
     AfterFirstOutput,
+    /// `after 2 calls`, for a program whose disk calls a supervisor sees.
+    AfterCalls(u64),
     /// `when sends vote to s2`, followed by `before` if the message does not leave.
     Sends { kind: Arc<str>, to: SelectedNodes, is_before: bool },
 }
@@ -107,6 +109,7 @@ impl Display for CrashTrigger {
         match self {
             Self::AfterOutputs(count) => write!(f, "after {count} outputs"),
             Self::AfterFirstOutput => f.write_str("after 1 output"),
+            Self::AfterCalls(count) => write!(f, "after {count} calls"),
             Self::Sends { kind, to, is_before } => {
                 write!(f, "when sends {kind} to {to}{}", if *is_before { " before" } else { "" })
             }

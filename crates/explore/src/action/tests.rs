@@ -109,6 +109,7 @@ fn server_action() -> impl Strategy<Value = ServerAction> {
     let trigger = prop_oneof![
         (1..5_u64).prop_map(CrashTrigger::AfterOutputs),
         Just(CrashTrigger::AfterFirstOutput),
+        (0..5_u64).prop_map(CrashTrigger::AfterCalls),
         (kind(), nodes(), any::<bool>()).prop_map(|(kind, to, is_before)| CrashTrigger::Sends { kind, to, is_before }),
     ];
     let clock = prop_oneof![

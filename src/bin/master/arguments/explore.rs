@@ -55,8 +55,9 @@ pub struct ExploreArguments {
     #[arg(long, value_name = "FILE", conflicts_with_all = ["protocol", "plant", "run"])]
     pub script: Option<PathBuf>,
     /// Kinds of faults to inject when --run or --script is given. `network` injects only network faults. `all` also
-    /// pauses, kills and restarts servers. `resets` resets TCP connections, and is not part of `all`. Separate several
-    /// kinds with commas: `all,resets`.
+    /// pauses, kills and restarts servers. `resets` resets TCP connections. `power` crashes one or all servers as in a
+    /// power failure, so that unsynced writes are lost, and slows down disks. `resets` and `power` are not part of
+    /// `all`. Separate several kinds with commas: `all,power`.
     #[arg(long, value_enum, value_delimiter = ',', default_value = "all", conflicts_with_all = ["protocol", "plant"])]
     pub faults: Vec<FaultsOf>,
     /// Number of servers to start with the --run command [default: 3].
@@ -114,23 +115,27 @@ impl ExploreArguments {
 
     /// Returns the kinds of faults that `--faults` names.
     pub fn program_faults(&self) -> ProgramFaults {
-        let [all, network, resets] =
-            [FaultsOf::All, FaultsOf::Network, FaultsOf::Resets].map(|kind| self.faults.contains(&kind));
-        ProgramFaults { network: all || network, processes: all, resets }
+        let [all, network, resets, power] = [FaultsOf::All, FaultsOf::Network, FaultsOf::Resets, FaultsOf::Power]
+            .map(|kind| self.faults.contains(&kind));
+        ProgramFaults { network: all || network, processes: all, resets, power }
     }
 
     /// Returns the shortest value of `--faults` with the same meaning, or `None` for the default.
     pub fn faults_value(&self) -> Option<String> {
-        let ProgramFaults { network, processes, resets } = self.program_faults();
-        let kinds = [("all", processes), ("network", network && !processes), ("resets", resets)];
-        let kinds: Vec<_> = kinds.into_iter().filter_map(|(name, is_on)| is_on.then_some(name)).collect();
-        (kinds != ["all"]).then(|| kinds.join(","))
+        Some(value_of_faults(self.program_faults())).filter(|value| value != "all")
     }
 
     /// Returns the bug that `--plant` names.
     pub fn bug(&self) -> Option<&'static PlantedBug> {
         PlantedBug::named(self.plant.as_ref()?.as_ref()?)
     }
+}
+
+/// Returns the shortest value of `--faults` that selects these kinds.
+pub fn value_of_faults(ProgramFaults { network, processes, resets, power }: ProgramFaults) -> String {
+    let kinds = [("all", processes), ("network", network && !processes), ("resets", resets), ("power", power)];
+    let kinds: Vec<_> = kinds.into_iter().filter_map(|(name, is_on)| is_on.then_some(name)).collect();
+    kinds.join(",")
 }
 
 #[derive(Subcommand)]
@@ -162,6 +167,7 @@ pub enum FaultsOf {
     All,
     Network,
     Resets,
+    Power,
 }
 
 /// Parses a range of schedule numbers, both ends included.
