@@ -15,12 +15,15 @@ use std::rc::Rc;
 use splitbrain_core::base::{Incarnation, NodeName, SystemError, Time, counted};
 use splitbrain_core::trace::{Death, Event, EventHeader, NodeEvent, Observer, ScriptEvent};
 use splitbrain_core::wire::printed;
+use splitbrain_core::wire::program_disk::{DiskLoss, DiskOperation};
 
 use crate::experiment::changes::{ChangeCollector, Changes};
 use crate::network::LinkEnds;
 
 /// The most characters of the line with changes.
 const WIDTH: usize = 78;
+/// The most characters in which the losses of a crash are named. Longer lists are only counted.
+const LOSS_WIDTH: usize = 56;
 
 /// The faults of each link that has any, in words.
 pub type LinkFaults = BTreeMap<LinkEnds, String>;
@@ -37,6 +40,8 @@ struct Events {
     is_partitioned: bool,
     /// What happened to nodes, such as `crashed`, each with the nodes to which it happened.
     fates: Vec<(String, Vec<NodeName>)>,
+    /// What the disks of programs lost in crashes, in words.
+    losses: Vec<String>,
     /// The answers that the command does not print, such as `success`.
     answers: Vec<String>,
     /// Whether the user has already seen output of the command, a warning or a finding.
@@ -57,6 +62,7 @@ impl CommandSummary {
             .into_iter()
             .map(|(fate, nodes)| format!("{fate} {}", listed(&nodes)))
             .collect();
+        parts.append(&mut events.losses);
         parts.extend(changes_in_words(&changes));
         // After `partition`, one of the notes names its groups. A list of all links that it cuts would only repeat
         // them.
@@ -82,6 +88,11 @@ impl Observer for CommandSummary {
     fn observe(&mut self, EventHeader { at, .. }: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         let mut events = self.0.borrow_mut();
         events.now = at;
+        // The transcript's note comes after others and is long, so it would seldom fit into the line.
+        if let Event::Node(node, NodeEvent::DiskLost(losses)) = event {
+            events.losses.push(format!("{node} lost {}", losses_in_brief(losses)));
+            return Ok(());
+        }
         events.changes.observe(at, event);
         match event {
             Event::Script(ScriptEvent::Answered { text }) => events.answers.push((*text).to_owned()),
@@ -110,7 +121,8 @@ impl Events {
             NodeEvent::Died { .. } => "crashed".to_owned(),
             NodeEvent::Paused => "paused".to_owned(),
             NodeEvent::Resumed => "resumed".to_owned(),
-            NodeEvent::DiskFault { fault, .. } => format!("disk {fault}:"),
+            NodeEvent::DiskFault { fault, file: Some(file) } => format!("disk {fault} in \"{file}\":"),
+            NodeEvent::DiskFault { fault, file: None } => format!("disk {fault}:"),
             NodeEvent::ClockFault(fault) => format!("clock {fault}:"),
             NodeEvent::TimerShifted { .. }
             | NodeEvent::InputDeferred { .. }
@@ -125,6 +137,20 @@ impl Events {
             Some((_, nodes)) => nodes.push(node),
             None => self.fates.push((fate, vec![node])),
         }
+    }
+}
+
+/// Names the losses of a crash if that is short, and otherwise counts them: `3 writes and 2 other changes`.
+fn losses_in_brief(losses: &[DiskLoss]) -> String {
+    let named = DiskLoss::summary(losses);
+    if named.chars().count() <= LOSS_WIDTH {
+        return named;
+    }
+    let (writes, others): (Vec<_>, Vec<_>) = losses.iter().partition(|loss| loss.operation == DiskOperation::Write);
+    match (writes.iter().map(|loss| loss.calls.len() as u64).sum(), others.len() as u64) {
+        (0, others) => counted(others, "change"),
+        (writes, 0) => counted(writes, "write"),
+        (writes, others) => format!("{} and {}", counted(writes, "write"), counted(others, "other change")),
     }
 }
 
@@ -196,6 +222,24 @@ mod tests {
         assert_eq!(link_changes(&cut, &held), ["held: s1 -> s3", "open: s3 -> s1"]);
         assert_eq!(link_changes(&held, &LinkFaults::new()), ["all links are open"]);
         assert!(link_changes(&held, &held).is_empty());
+    }
+
+    #[test]
+    fn a_crash_says_what_it_lost_however_much_that_is() {
+        let said = |losses: &[DiskLoss]| {
+            let mut summary = CommandSummary::default();
+            let event = Event::Node(NodeName::server(1), NodeEvent::DiskLost(losses));
+            summary.observe(EventHeader { event: 1, at: Time(0) }, &event).unwrap();
+            summary.take(LinkFaults::new())
+        };
+        let loss = |operation, calls: &[u64]| {
+            let file = "appendonly.aof".to_owned();
+            DiskLoss { operation, file, calls: calls.to_vec(), bytes: Some(9), is_torn: false }
+        };
+        let losses = [loss(DiskOperation::Write, &[2, 3]), loss(DiskOperation::Create, &[1])];
+        assert_eq!(said(&[]), ["s1 lost nothing"]);
+        assert_eq!(said(&losses[..1]), ["s1 lost 2 writes to appendonly.aof (9 B)"]);
+        assert_eq!(said(&losses), ["s1 lost 2 writes and 1 other change"]);
     }
 
     #[test]

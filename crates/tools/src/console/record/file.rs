@@ -23,8 +23,8 @@ const END_BYTES: usize = 1024 * 1024;
 /// The most bytes of lines that are kept between the beginning and the end.
 const BETWEEN_BYTES: usize = 256 * 1024;
 /// The kinds of events that are kept there, besides all with a change of the faults of links.
-const KEPT_KINDS: [&str; 10] =
-    ["finding", "warning", "started", "killed", "crashed", "refused", "paused", "resumed", "disk", "clock"];
+const KEPT_KINDS: [&str; 11] =
+    ["finding", "warning", "started", "killed", "crashed", "undone", "refused", "paused", "resumed", "disk", "clock"];
 
 /// A file of a record. Clones write to the same file.
 #[derive(Clone)]
@@ -123,7 +123,9 @@ impl Contents {
                 kind.find(line).and_then(|at| line[at + kind.needle().len()..].split(|byte| *byte == b'"').next());
             let is_kept = name.is_some_and(|name| KEPT_KINDS.iter().any(|kept| kept.as_bytes() == name));
             let is_kept = line.starts_with(br#"{"event":"#) && (is_kept || faults.find(line).is_some());
-            if is_kept && self.between.len() + line.len() <= BETWEEN_BYTES {
+            // One crash may lose thousands of calls, whose list must leave room for findings.
+            let room = if name == Some(b"undone") { BETWEEN_BYTES / 2 } else { BETWEEN_BYTES };
+            if is_kept && self.between.len() + line.len() <= room {
                 self.between.extend_from_slice(line);
             } else {
                 self.omitted += 1;
@@ -208,6 +210,20 @@ mod tests {
         assert!(rest.len() >= END_BYTES / 1_000);
         let (lines, _) = lines_left("trace.jsonl", 0, 5_000);
         assert!(lines[0].starts_with(r#"{"kind":"omitted","lines":"#), "{}", lines[0]);
+    }
+
+    #[test]
+    fn the_losses_of_crashes_are_kept_and_leave_room_for_findings() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("trace.jsonl");
+        let mut file = RecordFile::create(&path, 0).unwrap();
+        for (kind, count) in [("undone", 300), ("finding", 100), ("io", 3_000)] {
+            let line = format!("{{\"event\":1,\"kind\":\"{kind}\"{}}}\n", " ".repeat(1_000));
+            (0..count).for_each(|_| file.write_all(line.as_bytes()).unwrap());
+        }
+        assert!(!file.finish().unwrap());
+        let text = fs::read_to_string(&path).unwrap();
+        assert_eq!(["undone", "finding"].map(|kind| text.matches(kind).count()), [127, 100]);
     }
 
     #[test]
