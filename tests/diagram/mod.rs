@@ -1,4 +1,5 @@
 //! Tests of `master show`, on a terminal and in a browser.
 
+mod disk_calls;
 mod show;
 mod show_page;

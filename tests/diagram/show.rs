@@ -16,7 +16,7 @@ fn said(words: &[&str]) -> String {
 }
 
 /// Returns how `master show` shows this script.
-fn shown(script: &str, options: &[&str]) -> String {
+pub fn shown(script: &str, options: &[&str]) -> String {
     let folder = tempfile::tempdir().expect("a folder");
     fs::write(folder.path().join("run.txt"), script).expect("a file");
     let mut master = Command::new(env!("CARGO_BIN_EXE_master"));

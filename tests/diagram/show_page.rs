@@ -66,7 +66,7 @@ fn the_page_shows_what_the_trace_says() {
 }
 
 /// Returns what a driver sees on the page of a script.
-fn seen_of(script: &str, options: &[&str], driver: &str) -> Value {
+pub fn seen_of(script: &str, options: &[&str], driver: &str) -> Value {
     let folder = tempfile::tempdir().expect("a folder");
     fs::write(folder.path().join("run.txt"), script).expect("our own folder");
     fs::write(folder.path().join("workloads.py"), include_str!("../maelstrom/workloads.py")).expect("our own folder");

@@ -2,6 +2,8 @@
 //!
 //! If the columns of all nodes do not fit, there are none, and each line begins with the name of its node instead.
 
+mod disks;
+
 use std::collections::BTreeSet;
 
 use splitbrain_core::base::{NodeName, Time, counted};
@@ -9,7 +11,8 @@ use splitbrain_core::trace::is_heartbeat;
 
 use crate::words::{body_in_words, changes_in_words, clipped, in_rows, padded, visible};
 use crate::{
-    Cause, Diagram, DrawnFault, DrawnMessage, Fate, Judgement, NoteKind, Past, Step, StepKind, TimePoint, TimedOutcome,
+    Cause, DISK_CALL_TYPE, Diagram, DrawnFault, DrawnMessage, Fate, Judgement, NoteKind, Past, Step, StepKind,
+    TimePoint, TimedOutcome,
 };
 
 /// The least width of a column, in characters.
@@ -32,6 +35,12 @@ const EXCERPT_LINES: usize = 60;
 /// The option of `master show` for heartbeats, as the end of the line that counts them.
 pub(super) const HEARTBEAT_HINT: &str = "; show them with --type heartbeat,heartbeat_ok";
 
+/// The option of `master show` for disk calls, as the end of the line that counts them.
+pub(super) const DISK_CALL_HINT: &str = "; show each with --type io";
+
+/// The [`rank`] of the lines of sends.
+const SEND_RANK: u8 = 2;
+
 /// The part of a diagram that is shown.
 #[derive(Clone, Debug)]
 pub struct View {
@@ -39,7 +48,8 @@ pub struct View {
     pub width: usize,
     /// The nodes that are shown; all if this is empty.
     pub nodes: BTreeSet<NodeName>,
-    /// The types of messages that are shown; all except heartbeats if this is empty.
+    /// The types of messages that are shown; all except heartbeats if this is empty. [`DISK_CALL_TYPE`]
+    /// selects each disk call.
     pub types: Vec<String>,
     /// The time of the first events that are shown.
     pub from: Time,
@@ -66,6 +76,15 @@ impl View {
     #[must_use]
     pub fn shows_type(&self, kind: &str) -> bool {
         if self.types.is_empty() { !is_heartbeat(kind) } else { self.types.iter().any(|shown| shown == kind) }
+    }
+
+    fn shows_disk_calls(&self) -> bool {
+        self.past.is_none() && self.shows_type(DISK_CALL_TYPE)
+    }
+
+    /// Returns whether disk calls are shown without folding.
+    pub(super) fn shows_each_disk_call(&self) -> bool {
+        !self.types.is_empty() && self.shows_type(DISK_CALL_TYPE)
     }
 }
 
@@ -168,6 +187,10 @@ pub fn columns(diagram: &Diagram, view: &View, length: DiagramLength, paint: &dy
         let count = counted(hidden, "heartbeat");
         out.push_str(&paint(Tone::Faint, &format!("{count} omitted{HEARTBEAT_HINT}\n")));
     }
+    if !diagram.disk_calls.is_empty() && view.types.is_empty() && view.past.is_none() {
+        let count = counted(diagram.disk_calls.len() as u64, "disk call");
+        out.push_str(&paint(Tone::Faint, &format!("{count} in the run{DISK_CALL_HINT}\n")));
+    }
     if let Some(missing) = &diagram.missing {
         out.push_str(&paint(Tone::Loss, &format!("incomplete: {missing}\n")));
     }
@@ -188,6 +211,7 @@ pub(super) fn lines(diagram: &Diagram, view: &View) -> Vec<Line> {
     };
     if view.past.is_none() {
         lines.extend(message_lines(diagram, view));
+        lines.extend(disks::loss_lines(diagram, view));
     }
     let is_shown = |line: &Line| {
         let is_node = line.node.is_none_or(|node| view.shows_node(node));
@@ -196,7 +220,7 @@ pub(super) fn lines(diagram: &Diagram, view: &View) -> Vec<Line> {
     lines.retain(is_shown);
     // An event may have several lines, which `rank` orders.
     lines.sort_by_key(|line| (line.moment, rank(&line.text)));
-    lines
+    if view.shows_disk_calls() { disks::with_disk_calls(lines, diagram, view) } else { lines }
 }
 
 fn note_lines(diagram: &Diagram, view: &View) -> Vec<Line> {
@@ -330,6 +354,7 @@ fn lines_of_past(diagram: &Diagram, past: &Past) -> Vec<Line> {
         text: visible(&fault.text),
         tone: Tone::Loss,
     }));
+    lines.extend(disks::losses_in_past(diagram, past));
     for place in &past.lost {
         let message = &diagram.messages[*place];
         let (body, Fate::Lost(reason)) = (body_in_words(&message.kind, &message.body), &message.fate) else { continue };
@@ -348,7 +373,7 @@ fn lines_of_past(diagram: &Diagram, past: &Past) -> Vec<Line> {
 fn rank(text: &str) -> u8 {
     match text.chars().next() {
         Some('←') => 0,
-        Some('→') => 2,
+        Some('→') => SEND_RANK,
         Some('✗') => 3,
         _ => 1,
     }

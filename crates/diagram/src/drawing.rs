@@ -12,7 +12,7 @@ use std::{env, fmt, fs, io, thread};
 use splitbrain_core::base::wrap::wrapped;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::columns::{HEARTBEAT_HINT, columns};
+use crate::columns::{DISK_CALL_HINT, HEARTBEAT_HINT, columns};
 use crate::{Diagram, DiagramLength, MAX_PICTURE_HEIGHT, NoteKind, View, page, past, picture};
 
 /// The width of the text, in characters.
@@ -47,7 +47,8 @@ impl Drawing {
     #[must_use]
     pub fn text(&self) -> String {
         let columns = columns(&self.diagram, &self.view, DiagramLength::Whole, &|_, text| text.to_owned());
-        format!("{}\n{}", wrapped(&self.diagram.verdict(), WIDTH), columns.replace(HEARTBEAT_HINT, ""))
+        let columns = columns.replace(HEARTBEAT_HINT, "").replace(DISK_CALL_HINT, "");
+        format!("{}\n{columns}", wrapped(&self.diagram.verdict(), WIDTH))
     }
 
     /// Returns the run as one HTML page, which needs no other files. It opens at the moment that went wrong.

@@ -151,6 +151,8 @@ impl NodeFaults {
             ["clock", "rate", "1"] => self.end(step, "clock rate"),
             // Both are done at once, and their events are marked at the node.
             ["disk", "flip" | "wipe", ..] => {}
+            // Faults of different calls or files are in force together.
+            ["disk", "fail", ..] => self.begin(step, text, text),
             ["clock", "jump", offset] => {
                 let sum = self.jumps.entry(step.node).or_default();
                 *sum += offset.parse().map_or(0, |offset| match offset {

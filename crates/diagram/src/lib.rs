@@ -2,18 +2,20 @@
 //! HTML. It leaves out access to a live run: a diagram shows only what is in the trace, or follows from replaying it.
 //!
 //! `reading.rs` builds the diagram from a saved trace, with the durations of faults (`faults.rs`) and the verdict
-//! (`findings.rs`); `states.rs` adds the servers' states. `causes.rs` finds the steps that led to a response, and the lost
-//! messages that would have changed it. `columns.rs` renders a diagram for a terminal, `page.rs` as HTML, `picture.rs`
-//! as SVG, and `comparison.rs` shows two runs side by side. `timeline.rs` plots throughput and latency, `html.rs` has
-//! the template of all pages, and `words.rs` the labels of all views. `drawing.rs` exposes the views in the library.
+//! (`findings.rs`); `states.rs` adds the servers' states, and `disk_calls.rs` joins disk calls with the crashes that
+//! undid them. `causes.rs` finds the steps that led to a response, and the lost messages that would have changed it.
+//! `columns.rs` renders a diagram for a terminal, `page.rs` as HTML, `picture.rs` as SVG, and `comparison.rs` shows two
+//! runs side by side. `timeline.rs` plots throughput and latency, `html.rs` has the template of all pages, and
+//! `words.rs` the labels of all views. `drawing.rs` exposes the views in the library.
 //!
 //! Invariants:
-//! 1. Steps, messages, operations, notes, faults, findings and states are each in the order of their events.
+//! 1. Steps, disk calls, messages, operations, notes, faults, findings and states are each in the order of their events.
 //! 2. No message ends before it was sent.
 
 mod causes;
 mod columns;
 mod comparison;
+mod disk_calls;
 mod drawing;
 mod faults;
 mod findings;
@@ -30,6 +32,7 @@ mod words;
 pub use causes::{Past, past};
 pub use columns::{DiagramLength, Tone, View, columns, message_types};
 pub use comparison::{comparison_page, side_by_side};
+pub use disk_calls::{DISK_CALL_TYPE, DrawnDiskCall};
 pub use drawing::{Drawing, DrawingSource};
 pub use faults::DrawnFault;
 pub use findings::{DrawnFinding, Judgement};
@@ -44,9 +47,12 @@ pub use words::visible;
 /// The word before the program in [`StepKind::Started`] if the node has run before.
 const RESTARTED: &str = "again";
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 use splitbrain_core::base::{NodeName, Time};
 use splitbrain_core::wire::StateChange;
+use splitbrain_core::wire::program_disk::DiskLoss;
 
 /// The space-time diagram of a run.
 #[derive(Clone, Debug, Default)]
@@ -55,6 +61,10 @@ pub struct Diagram {
     pub nodes: Vec<NodeName>,
     /// The steps of all nodes, and the faults and other events that each node went through.
     pub steps: Vec<Step>,
+    /// The disk calls of supervised programs.
+    pub disk_calls: Vec<DrawnDiskCall>,
+    /// What each crash of such a program has lost, by the index of the crash in `steps`.
+    pub disk_losses: BTreeMap<usize, Vec<DiskLoss>>,
     /// The messages between nodes.
     pub messages: Vec<DrawnMessage>,
     /// The operations of clients.
@@ -136,7 +146,7 @@ pub enum StepKind {
     Paused,
     /// The node was resumed.
     Resumed,
-    /// The script changed the faults of the node's disk or clock, as in `disk full`.
+    /// The script changed the faults of the node's disk or clock, as in `disk full` or `disk flip 7 in "wal"`.
     Fault(String),
     /// The node received `init`.
     Init,

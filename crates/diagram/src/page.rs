@@ -11,6 +11,8 @@
 //! | `types` | the types of messages |
 //! | `messages` | from, to, type, body, time and event of send and of end, fate, reason, marks, sending step |
 //! | `steps` | event, time, node, kind, text, kind of the cause, index of the cause, changes, log |
+//! | `diskCalls` | event, time, node, number, text, whether it is ordinary, the step of the crash that undid it |
+//! | `diskLosses` | for each step that is a crash with a simulated disk: a `summary`, the lost `changes`, the number of lost `calls` |
 //! | `operations` | client, text, time and event of begin and of end, answer, 1 if its outcome is known, judgement, brief answer |
 //! | `notes` | event, time, kind, text |
 //! | `states` | event, node, the parts that changed: `chain`, `log`, `queue`, `store` |
@@ -18,7 +20,7 @@
 //! | `findings` | objects with `event`, the event `wrongAt`, `line`, `text`, `headline`, `problems`, and the `main` problem and `operation` to look at first |
 //! | `pasts` | for each operation that is explained: the `steps` that led to its answer, and `lost` messages |
 //! | `losses` | for each operation whose effect is missed: the lost messages that carried it |
-//! | `view` | what is shown at first: `nodes`, `types`, `from`, `to`, and the operation of `why` |
+//! | `view` | what is shown at first: `nodes`, `types`, `from`, `to`, `eachDiskCall`, and the operation of `why` |
 //!
 //! Fates are 0 arrived, 1 lost, 2 open. Marks are a sum of 1 held, 2 duplicated, 4 copy, 8 reordered, 16 let through.
 //! Kinds of causes are 0 none, 1 message, 2 step, 3 operation. Kinds of notes are 0 command, 1 output, 2 partition, 3
@@ -32,6 +34,7 @@ use serde::Serialize;
 use serde_json::{Value as Json, json};
 use splitbrain_core::base::{NodeName, Time};
 use splitbrain_core::trace::Exhibit;
+use splitbrain_core::wire::program_disk::DiskLoss;
 use splitbrain_core::wire::{ServerRole, StateChange};
 
 use crate::causes::{lost_effects, past};
@@ -50,6 +53,7 @@ const SCRIPT: &str = concat!(
     include_str!("page/drawing.js"),
     include_str!("page/faults.js"),
     include_str!("page/text.js"),
+    include_str!("page/disks.js"),
     include_str!("page/verdict.js"),
     include_str!("page/controls.js"),
 );
@@ -150,7 +154,10 @@ fn explanations(diagram: &Diagram, view: &View, sent: &[usize]) -> Json {
         "findings": diagram.findings.iter().map(finding).collect::<Vec<_>>(),
         "pasts": explained.into_iter().map(past_of).collect::<BTreeMap<_, _>>(),
         "losses": losses,
-        "view": {"nodes": view.nodes, "types": view.types, "from": view.from, "to": to, "why": why},
+        "view": {
+            "nodes": view.nodes, "types": view.types, "from": view.from, "to": to, "why": why,
+            "eachDiskCall": view.shows_each_disk_call(),
+        },
     })
 }
 
@@ -258,7 +265,24 @@ fn data(diagram: &Diagram, view: &View) -> String {
             fields(&(&fault.kind, &fault.text, fault.node, &fault.links)),
         ]
     });
-    data + "}"
+    data + &disk_fields(diagram, &places) + "}"
+}
+
+/// Returns the fields of the data about disks. `places` has the indices of nodes.
+fn disk_fields(diagram: &Diagram, places: &BTreeMap<NodeName, usize>) -> String {
+    let calls = table("diskCalls", &diagram.disk_calls, |drawn| {
+        let crash = drawn.lost_in.map_or(-1, |step| number(step as u64));
+        [
+            fields(&(drawn.moment.event, drawn.moment.at, places[&drawn.node], drawn.call.number.map_or(-1, number))),
+            fields(&(drawn.in_words(), drawn.is_ordinary(), crash)),
+        ]
+    });
+    let of_crash = |(step, losses): (&usize, &Vec<DiskLoss>)| {
+        let changes: Vec<_> = losses.iter().map(ToString::to_string).collect();
+        let calls: BTreeSet<_> = losses.iter().flat_map(|loss| &loss.calls).collect();
+        (step.to_string(), json!({"summary": DiskLoss::summary(losses), "changes": changes, "calls": calls.len()}))
+    };
+    format!("{calls},\"diskLosses\":{}", Json::Object(diagram.disk_losses.iter().map(of_crash).collect()))
 }
 
 fn time_and_event(moment: Option<TimePoint>) -> (i64, i64) {

@@ -16,12 +16,15 @@ use splitbrain_core::store;
 use splitbrain_core::trace::{Exhibit, FailureKind, FaultChange, Problem, SavedTrace, TraceError, upgrade_finding};
 use splitbrain_core::wire::control::InvokeOk;
 use splitbrain_core::wire::envelope::{CLOCK, Done, LineFromNode, LineToNode, MASTER, SetTimer, kind_of};
+use splitbrain_core::wire::program_disk::DiskCall;
 use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode, StateChange, printed};
 use splitbrain_protocols::multi_paxos;
 
+use crate::disk_calls::DiskCallReader;
 use crate::faults::LinkFaultReader;
 use crate::packets::{WITHOUT_DATA, reset_body, segment_body, shown_body};
 use crate::unnumbered::UnnumberedMessages;
+use crate::words::visible;
 use crate::{
     Cause, Diagram, DrawnFinding, DrawnMessage, DrawnOperation, Fate, Judgement, Note, NoteKind, RESTARTED, Step,
     StepKind, TimePoint, TimedOutcome,
@@ -88,6 +91,11 @@ struct Line<'a> {
     outputs: Vec<&'a RawValue>,
     log: Option<String>,
     fault: Option<String>,
+    file: Option<String>,
+    io: Option<DiskCall>,
+    /// Its form depends on the kind.
+    #[serde(borrow)]
+    lost: Option<&'a RawValue>,
     incarnation: Option<u32>,
     protocol: Option<String>,
     run: Option<Vec<String>>,
@@ -131,6 +139,7 @@ struct Reader {
     /// The `msg_id` and the index of the last operation of each client that the master is itself.
     requests: BTreeMap<NodeName, (u64, usize)>,
     link_faults: LinkFaultReader,
+    disk_calls: DiskCallReader,
     /// The command that is being executed, if it is `expect`, `must` or `!`, which judge the answers that they get.
     expectation: Option<String>,
     /// The indices of the operations that this command has begun since its last finding.
@@ -158,9 +167,12 @@ impl Reader {
             ("paused", Some(node)) => self.add_step(moment, node, StepKind::Paused, None),
             ("resumed", Some(node)) => self.add_step(moment, node, StepKind::Resumed, None),
             ("disk" | "clock", Some(node)) => {
-                let text = format!("{} {}", line.kind, line.fault.as_deref().unwrap_or_default());
+                let file = line.file.as_ref().map(|file| format!(" in \"{}\"", visible(file))).unwrap_or_default();
+                let text = format!("{} {}{file}", line.kind, line.fault.as_deref().unwrap_or_default());
                 self.add_step(moment, node, StepKind::Fault(text), None);
             }
+            ("io", Some(node)) => self.add_disk_call(moment, node, line),
+            ("undone", Some(node)) => self.add_disk_losses(moment, node, line)?,
             ("invoked", Some(client)) => {
                 let text = line.operation.as_ref().map(ToString::to_string).unwrap_or_default();
                 let index = self.begin_operation(moment, client, text);
@@ -416,6 +428,24 @@ impl Reader {
             }
         }
         Ok(None)
+    }
+
+    fn add_disk_call(&mut self, moment: TimePoint, node: NodeName, line: &Line<'_>) {
+        let Some(call) = line.io.clone() else { return };
+        self.nodes.insert(node);
+        self.disk_calls.read_call(&mut self.diagram, (moment, node), call);
+    }
+
+    fn add_disk_losses(&mut self, moment: TimePoint, node: NodeName, line: &Line<'_>) -> serde_json::Result<()> {
+        let Some(lost) = line.lost else { return Ok(()) };
+        let losses = serde_json::from_str(lost.get())?;
+        // The omitted part of a record may end with the crash.
+        let is_crash = |step: &Step| step.node == node && step.moment.event.checked_add(1) == Some(moment.event);
+        if !self.diagram.steps.last().is_some_and(is_crash) {
+            self.add_step(moment, node, StepKind::Died("crashed".to_owned()), None);
+        }
+        self.disk_calls.read_losses(&mut self.diagram, node, losses);
+        Ok(())
     }
 
     fn die(&mut self, moment: TimePoint, node: NodeName, line: &Line<'_>) {

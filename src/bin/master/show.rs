@@ -11,8 +11,9 @@ use splitbrain_core::base::{NodeName, ShellCommand, SystemError, Time, Verdict};
 use splitbrain_core::trace::{Memory, Sink, TraceError, TraceLines};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_diagram::{
-    Diagram, DiagramLength, DrawnOperation, Judgement, MAX_PICTURE_HEIGHT, PAGE_MARK, PICTURE_MARK, Tone, View,
-    columns, comparison_page, message_types, page, past, picture, read_diagram, read_states, side_by_side, visible,
+    DISK_CALL_TYPE, Diagram, DiagramLength, DrawnOperation, Judgement, MAX_PICTURE_HEIGHT, PAGE_MARK, PICTURE_MARK,
+    Tone, View, columns, comparison_page, message_types, page, past, picture, read_diagram, read_states, side_by_side,
+    visible,
 };
 use splitbrain_explore::planted::PlantedBug;
 use splitbrain_host::whole_file::may_be_replaced;
@@ -98,8 +99,8 @@ fn show_one(
     }
     if let Some(file) = &arguments.html {
         // Only the page shows states. To find them, the whole trace has to be replayed.
-        // Programs that talk TCP have none to show.
-        if !diagram.has_packets {
+        // Programs that talk TCP or have a simulated disk have none to show.
+        if !diagram.has_packets && diagram.disk_calls.is_empty() && diagram.disk_losses.is_empty() {
             add_states(diagram, trace, (arguments, folder), interruption)?;
         }
         write(file, &page(diagram, name, &view))?;
@@ -353,6 +354,7 @@ fn view(arguments: &ShowArguments, diagrams: &[&Diagram]) -> Result<View, Failur
         )));
     }
     let mut types: Vec<_> = diagrams.iter().flat_map(|diagram| message_types(diagram)).collect();
+    types.extend(diagrams.iter().any(|diagram| !diagram.disk_calls.is_empty()).then_some(DISK_CALL_TYPE));
     if let Some(unknown) = view.types.iter().find(|one| !types.contains(&one.as_str())) {
         types.sort_unstable();
         types.dedup();

@@ -51,7 +51,7 @@ function scrollToPosition(position) {
 function showNodeOf(item) {
   const place = placeOf(item);
   const nodes = { [AN_OPERATION]: run.operations[place]?.[CLIENT], [A_STEP]: run.steps[place]?.[NODE], [A_MESSAGE]: run.from[place] };
-  const lane = area.lanes[nodes[kindOf(item)]];
+  const lane = area.lanes[isDiskItem(item) ? run.diskCalls[place][NODE] : nodes[kindOf(item)]];
   if (lane < area.top + area.lane || lane > area.bottom - area.lane) view.shift += lane - (area.top + area.bottom) / 2;
 }
 
@@ -191,6 +191,10 @@ function itemAt(time, across) {
   for (const item of view.items.subarray(from, to)) {
     if (kindOf(item) !== A_STEP || view.isDense) continue;
     offer(Math.hypot(alongEvent(eventOf(item)) - time, area.lanes[run.steps[placeOf(item)][NODE]] - across) - 1, item);
+  }
+  for (const item of diskItemsBetween(first, last)) {
+    const [markTime, markAcross] = diskPoint(item);
+    offer(Math.hypot(markTime - time, markAcross - across) - 1, item);
   }
   const [start, end] = between(run.operationReach, first, last);
   for (let place = start; place < end && best.item === undefined; place++) {
@@ -347,7 +351,10 @@ function isFound(item, { isNumber, expression }) {
       return isIn(...names, message[FATE] === LOST ? `lost ${message[REASON]}` : "") || isInStep(run.receipt[place]);
     }
     case AN_OPERATION: return isIn(nameOf(run.operations[place][CLIENT]), run.operations[place][OPERATION], run.operations[place][ANSWER]);
-    case A_STEP: return isIn(nameOf(run.steps[place][NODE]), run.steps[place][WHAT], run.steps[place][TEXT]) || isInStep(place);
+    case A_STEP: return isIn(nameOf(run.steps[place][NODE]), run.steps[place][WHAT], run.steps[place][TEXT]) || isInStep(place) ||
+      (run.diskLosses[place]?.changes ?? []).some((change) => isIn(`lost ${change}`));
+    case A_DISK_CALL: case A_DISK_RUN:
+      return isIn(nameOf(run.diskCalls[place][NODE])) || callsOf(item).some((call) => isIn(run.diskCalls[call][CALL_TEXT]));
     case A_FAULT: return isIn(run.faults[place].text);
     default: return isIn(run.notes[place][NOTE]);
   }
@@ -479,6 +486,7 @@ function summarize() {
 async function start() {
   readRun(await loadData());
   makeFilters();
+  makeDiskFilter();
   summarize();
   showEvidence();
   // The chart takes room from the diagram, which a failed run or one with many nodes needs more.

@@ -1,7 +1,7 @@
 "use strict";
 // Shows a run: what went wrong, who said what to whom, what was lost, and what each server held. The data stand at the end of
 // the page, as `page.rs` describes them. The files of this script, in reading order: `data.js`, `states.js` (what servers
-// held), `scale.js`, `drawing.js`, `faults.js`, `text.js`, `verdict.js` and `controls.js`.
+// held), `scale.js`, `drawing.js`, `faults.js`, `text.js`, `disks.js`, `verdict.js` and `controls.js`.
 //
 // 1. What users wrote reaches the page as text only, with what cannot be seen as escapes.
 // 2. Everything is found by the number of its event; times may be equal, these are not.
@@ -19,6 +19,7 @@ const CLIENT = 0, OPERATION = 1, BEGUN_AT = 2, BEGUN = 3, DONE_AT = 4, DONE = 5,
 // The marks and classes of operations, by their judgement.
 const JUDGEMENT_SIGNS = ["", "✓ ", "✗ "], JUDGEMENT_CLASSES = ["", "right", "wrong"], WRONG = 2;
 const FAULT_BEGUN_AT = 0, FAULT_BEGUN = 1, FAULT_ENDED_AT = 2, FAULT_ENDED = 3;
+const CALL_NUMBER = 3, CALL_TEXT = 4, IS_ORDINARY = 5, LOST_IN = 6; // after EVENT, AT and NODE
 const NOTE_KIND = 2, NOTE = 3;
 const LOST = 1, OPEN = 2;
 const HELD = 1, COPY = 4, REORDERED = 8;
@@ -27,7 +28,7 @@ const COMMAND = 0, WARNING = 3;
 const FROM_MESSAGE = 1, FROM_STEP = 2, FROM_OPERATION = 3;
 
 // An item is anything that can be chosen: one number that sorts by event, then by kind.
-const A_NOTE = 0, AN_OPERATION = 1, A_STEP = 2, A_MESSAGE = 3, A_FAULT = 4;
+const A_NOTE = 0, AN_OPERATION = 1, A_STEP = 2, A_MESSAGE = 3, A_FAULT = 4, A_DISK_CALL = 5, A_DISK_RUN = 6;
 const itemOf = (event, kind, place) => event * 2 ** 26 + kind * 2 ** 23 + place;
 const eventOf = (item) => Math.floor(item / 2 ** 26);
 const kindOf = (item) => Math.floor(item / 2 ** 23) % 8;
@@ -80,6 +81,7 @@ function readRun(data) {
   readFaults(data.faults);
   run.servers = data.nodes.flatMap(([, kind], node) => (kind === "server" ? [node] : []));
   readLinks();
+  readDiskCalls();
   readHistories();
 }
 
@@ -88,6 +90,7 @@ function timesOfEvents() {
   const columns = [
     [run.stepEvent, run.steps, AT], [run.noteEvent, run.notes, AT], [run.sent, run.messages, SENT_AT],
     [run.ended, run.messages, ENDED_AT], [run.begun, run.operations, BEGUN_AT], [run.done, run.operations, DONE_AT],
+    [run.diskCalls.map((row) => row[EVENT]), run.diskCalls, AT],
     [run.faults.map((row) => row[FAULT_BEGUN]), run.faults, FAULT_BEGUN_AT],
     [run.faults.map((row) => row[FAULT_ENDED]), run.faults, FAULT_ENDED_AT],
   ];
@@ -214,8 +217,8 @@ function answerOf(operation) {
 
 // The item with all that led to it, and what came of it. A timer ends the way back: what set it is no reason for what it does.
 function relativesOf(item) {
-  // Nothing is faded for a line of the script, which has no relatives.
-  if (kindOf(item) === A_NOTE) return new Set();
+  // Nothing is faded for a line of the script or a disk call, which have no relatives.
+  if (kindOf(item) === A_NOTE || isDiskItem(item)) return new Set();
   const found = new Set([item]);
   const isOperation = kindOf(item) === AN_OPERATION, answer = isOperation ? answerOf(placeOf(item)) : undefined;
   for (let cause = answer === undefined ? causeOf(item) : messageItem(answer); cause !== undefined && !found.has(cause); cause = causeOf(cause)) {

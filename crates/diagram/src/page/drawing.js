@@ -107,6 +107,7 @@ function draw() {
   drawMessages(view.visible);
   drawOperations(first, last);
   drawLifeEvents(first, last);
+  drawDiskCalls(first, last);
   drawLabels(view.visible);
   context.restore();
   drawScript(first, last);
@@ -391,7 +392,8 @@ function drawLifeEvents(first, last) {
     const time = alongEvent(event), colour = what === "died" ? colours.loss : colours.wait;
     context.fillStyle = colour;
     context.fillRect(time - 1.5, lane - 9, 3, 18);
-    const words = what === "started" ? "restarted" : what === "died" || what === "fault" ? visibleText(text) : what;
+    const lost = run.diskLosses[place]?.calls > 0 ? `, lost ${counted(run.diskLosses[place].calls, "call")}` : "";
+    const words = what === "started" ? "restarted" : what === "died" || what === "fault" ? visibleText(text) + lost : what;
     if (time < written[node]) continue;
     written[node] = time + (view.isDown ? LINE : context.measureText(words).width + 8);
     writeLabel(words, [view.isDown ? [time + 12, lane + 3] : [time + 4, lane - 12]], colour, true);

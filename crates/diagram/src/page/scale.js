@@ -12,6 +12,7 @@ const view = {
   scale: new Float64Array(0), // where each event stands
   stops: [], // the events that have room of their own
   isShown: new Uint8Array(0), // which messages are shown
+  showsEachDiskCall: false, diskItems: [], diskRuns: new Map(), // the calls of each run, by the first of them
   isDense: false, visible: [], // are there too many to draw each, and which are drawn
   labels: [], // the boxes of the texts that are drawn between the lines of nodes
 };
@@ -61,6 +62,11 @@ function layOut() {
     if (!run.isOperation[place]) give(event, 0.4);
   });
   run.faults.forEach((_, place) => items.push(faultItem(place)));
+  foldDiskCalls(room);
+  for (const item of view.diskItems) {
+    items.push(item);
+    give(eventOf(item), run.diskCalls[placeOf(item)][IS_ORDINARY] ? 0.4 : 0.7);
+  }
   view.items = new Float64Array(items).sort();
   view.scale = new Float64Array(last + 1);
   room[last] = 1;

@@ -94,8 +94,10 @@ function sentence(item) {
     }
     case A_STEP: {
       const [, , node, what, text] = run.steps[place];
+      if (run.diskLosses[place]) return `${nameOf(node)} crashed and lost ${run.diskLosses[place].summary}`;
       return `${nameOf(node)} ${what === "message" ? "receives a message" : what} ${text}`.trimEnd();
     }
+    case A_DISK_CALL: case A_DISK_RUN: return `${nameOf(run.diskCalls[place][NODE])} ${diskText(item)}`;
     default: {
       const [, , kind, text] = run.notes[place];
       return `${["command", "output", "partition", "warning", "finding"][kind]}: ${text}`;
@@ -135,7 +137,7 @@ function describe(item) {
   } else {
     line(`at ${seconds(run.timeOf[eventOf(item)])}`);
     if (kindOf(item) === A_STEP) tellStep(place);
-    else outputsOf(place).forEach((text) => line(text, ""));
+    else if (kindOf(item) === A_NOTE) outputsOf(place).forEach((text) => line(text, ""));
   }
   return parts;
 }
@@ -174,7 +176,7 @@ function showChosen() {
     return next.map((one) => [word, one]);
   });
   const rows = throughSteps.map(([word, item]) => make("li", {}, `${word} `, link(item, visibleText(sentence(item)))));
-  section.replaceChildren(...describe(view.chosen), make("ul", {}, ...rows));
+  section.replaceChildren(...describe(view.chosen), make("ul", {}, ...rows), ...diskLinks(view.chosen));
 }
 
 // How many keys, blocks or requests of a server are shown.

@@ -135,6 +135,7 @@ function causesOf(problem, finding) {
   const first = Math.min(last - 1, ...named.map((place) => run.begun[place]));
   const faultLink = (place) => link(faultItem(place), visibleText(sentence(faultItem(place))));
   const during = faultsBetween(first, last), before = faultsBetween(0, first).filter((place) => !during.includes(place));
+  row("lost on disk", ...lossyCrashes(last).slice(-MOST_CAUSES / 2).map(stepItem).map((item) => link(item, visibleText(sentence(item)))));
   row("active faults", ...during.slice(0, MOST_CAUSES).map(faultLink));
   row("earlier faults", ...before.slice(-MOST_CAUSES / 2).map(faultLink));
   const leaders = leadersAt(last);

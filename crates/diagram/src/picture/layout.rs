@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use splitbrain_core::base::{NodeName, Time};
 
 use crate::columns::View;
+use crate::disk_calls::losses_in_words;
 use crate::words::changes_in_words;
 use crate::{
     Cause, Diagram, DrawnFault, DrawnMessage, Fate, Judgement, NoteKind, Past, RESTARTED, StepKind, TimePoint,
@@ -97,7 +98,9 @@ impl<'d> Layout<'d> {
             let changes = changes_in_words(&step.changes, diagram.word_for_term())
                 .into_iter()
                 .filter(|_| step.what != StepKind::Init);
-            for label in event.into_iter().chain(changes.map(|text| (text, "state"))) {
+            let losses = diagram.disk_losses.get(&index).into_iter().flat_map(|losses| losses_in_words(losses));
+            let losses = losses.map(|text| (text, "warning"));
+            for label in event.into_iter().chain(losses).chain(changes.map(|text| (text, "state"))) {
                 labels.entry((step.moment, Some(step.node))).or_default().push(label);
             }
         }

@@ -92,7 +92,7 @@ pub struct ShowArguments {
     /// Show only these nodes (comma-separated).
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     pub node: Vec<NodeName>,
-    /// Show only messages of these types (comma-separated).
+    /// Show only messages of these types (comma-separated). The type `io` shows each disk call.
     #[arg(long = "type", value_name = "TYPES", value_delimiter = ',')]
     pub message_type: Vec<String>,
     /// Hide events before this time, such as 3s or 1500ms.
