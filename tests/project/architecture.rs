@@ -35,7 +35,7 @@ const LAYERS: &[(&str, Layers)] = &[
         ],
     ),
     ("crates/sim/src", &[&["network"], &["cluster"], &["experiment"]]),
-    ("crates/tools/src", &[&["console", "search"], &["golden", "standalone"], &["grade"]]),
+    ("crates/tools/src", &[&["console", "crashes", "search"], &["golden", "standalone"], &["grade"]]),
 ];
 
 /// The largest number of files that may import each other in a cycle.

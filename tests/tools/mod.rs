@@ -1,5 +1,6 @@
-//! Tests of the prompt, records, `master test` and `master grade`.
+//! Tests of the prompt, records, `master test`, `master crashes` and `master grade`.
 
+mod crashes;
 mod golden_files;
 pub mod golden_runner;
 mod grade;

@@ -54,11 +54,11 @@ pub use coverage::Coverage;
 pub use live::{LiveRun, RunEnd};
 pub use panics::catch_quietly;
 pub use plan::{ScheduleCheck, ScheduleFault, SchedulePlan};
-pub use program::{ProgramFaults, ProgramSchedule, ProgramUnderTest, replay_prefix};
+pub use program::{ProgramFaults, ProgramSchedule, ProgramUnderTest, replay_prefix, without_seed};
 pub use repeat::{FailureCount, WallRun};
 pub use run::{
-    Driver, FirstFailure, Flaw, KIND_NODE_FAULT, KIND_PANIC, Replay, RunConfig, ScheduleOutcome, ServersUnderTest,
-    Watch, draw_schedule, drive_schedule, run_schedule, run_watched_schedule, script_of_seed,
+    Driver, FirstFailure, Flaw, KIND_LIMIT_REACHED, KIND_NODE_FAULT, KIND_PANIC, Replay, RunConfig, ScheduleOutcome,
+    ServersUnderTest, Watch, draw_schedule, drive_schedule, run_schedule, run_watched_schedule, script_of_seed,
 };
 pub use scope::{Scope, ScopeEnd, ScopeOutcome, ScopeProgress, ScopeSearch, ScopeSubject, StateView, search_scope};
 pub use search::{FailingSchedule, FinishedSchedule, ScheduleRunner, Search, SeedRange, search};

@@ -371,7 +371,8 @@ fn with_joined_waits(actions: &[Action]) -> Vec<Action> {
 }
 
 /// Returns the line of a statement, without the option `seed` of `cluster`.
-fn without_seed(statement: &Statement) -> String {
+#[must_use]
+pub fn without_seed(statement: &Statement) -> String {
     let line = statement.canonical();
     if statement.command.name != "cluster" {
         return line;

@@ -145,7 +145,7 @@ pub const KIND_NODE_FAULT: &str = "a server fails";
 /// The failure kind when a TCP program exits unexpectedly: the identifier of `s1 ended by itself`.
 const KIND_UNEXPECTED_EXIT: &str = "s ended by itself";
 /// The kind of a failure if a run reaches a limit instead of its end.
-pub(super) const KIND_LIMIT_REACHED: &str = "the run has no end";
+pub const KIND_LIMIT_REACHED: &str = "the run has no end";
 
 /// The options for executing a script.
 pub struct RunConfig<'i> {

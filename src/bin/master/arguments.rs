@@ -1,5 +1,6 @@
 //! The command line of `master`.
 
+mod crashes;
 mod explore;
 mod grade;
 mod maelstrom;
@@ -15,6 +16,7 @@ use clap_complete::Shell;
 use splitbrain_sim::experiment::HELP_WIDTH;
 use splitbrain_tools::console::VERSION;
 
+pub use crashes::CrashesArguments;
 pub use explore::{ExploreArguments, ExploreCommand, MergeArguments, value_of_faults};
 pub use grade::{GradeArguments, OnOrOff};
 pub use maelstrom::{LatencyDistribution, MaelstromArguments, MaelstromCommand, NemesisFault};
@@ -76,6 +78,8 @@ pub enum MasterCommand {
     /// Search for a sequence of faults (such as partitions and crashes) that makes a correctness check fail, then
     /// shrink that sequence to a short script.
     Explore(ExploreArguments),
+    /// Crash a server before each of its disk calls in turn, and run a script's checks after each restart.
+    Crashes(CrashesArguments),
     /// Check a recorded run, or a Jepsen or Maelstrom history, for consistency violations.
     Check(CheckArguments),
     /// Export the operations of a recorded run as EDN, for Knossos or Elle.

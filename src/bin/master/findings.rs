@@ -122,7 +122,7 @@ pub fn save_found(folder: &Path, name: &Path, found: &ReportedSchedule) -> Resul
 
 /// Writes a text to a new file in a folder, and returns its path. If a file with the same text exists, that one is
 /// used.
-fn save_new(folder: &Path, name: &Path, text: &str) -> Result<PathBuf, Failure> {
+pub fn save_new(folder: &Path, name: &Path, text: &str) -> Result<PathBuf, Failure> {
     let (stem, ending) =
         (name.file_stem().unwrap_or_default().display(), name.extension().unwrap_or_default().display());
     let path_of = |number: u32| match number {

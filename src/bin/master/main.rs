@@ -9,6 +9,7 @@ mod check_process;
 mod common;
 mod compare;
 mod completions;
+mod crashes;
 mod explore;
 mod explore_scope;
 mod findings;
@@ -89,6 +90,7 @@ fn main() -> ExitCode {
             Some(scope) => explore_scope::explore_scope(scope, &arguments),
             None => explore::explore(&arguments),
         },
+        Some(MasterCommand::Crashes(arguments)) => crashes::crashes(&arguments),
         Some(MasterCommand::Check(arguments)) => check::check(&arguments),
         Some(MasterCommand::History(arguments)) => history::history(&arguments),
         Some(MasterCommand::Maelstrom(MaelstromCommand::Test(arguments))) => maelstrom::maelstrom(&arguments),

@@ -21,6 +21,7 @@ const PAGES: &[(&str, &str)] = pages![
     "ci",
     "comparing",
     "courses",
+    "crash-points",
     "disks",
     "expectations",
     "exploring",

@@ -1,4 +1,4 @@
-//! Prints the progress of `master explore` on standard error: on a terminal as one line that is overwritten, and
+//! Prints the progress of a search on standard error: on a terminal as one line that is overwritten, and
 //! elsewhere as a line from time to time.
 
 use std::io::{self, IsTerminal as _};
@@ -25,6 +25,11 @@ impl ProgressLine {
     /// Starts the first interval.
     pub fn begin() -> Self {
         Self { begun: Instant::now(), is_terminal: io::stderr().is_terminal(), last: Mutex::default() }
+    }
+
+    /// Returns the time since the beginning.
+    pub fn elapsed(&self) -> Duration {
+        self.begun.elapsed()
     }
 
     /// Prints the progress if the next update is due. `parts` gets the time since the beginning, and returns the most
@@ -113,7 +118,7 @@ impl SearchProgress {
 }
 
 /// Writes a duration in its greatest unit of which there are at least two.
-fn in_words(time: Duration) -> String {
+pub fn in_words(time: Duration) -> String {
     let seconds = time.as_secs();
     match seconds {
         0..120 => format!("{seconds} s"),

@@ -10,7 +10,7 @@ use splitbrain_script::{Diagnostic, DiagnosticReport, Source, nearest_choice};
 
 use crate::experiment::command::{Script, Statement};
 use crate::experiment::commands::TABLE;
-use crate::experiment::state::Settings;
+use crate::experiment::state::{DEFAULT_SEED, Settings};
 
 /// Parses a script, and gives its statements to `check`.
 ///
@@ -87,6 +87,12 @@ pub(super) fn check_command(statement: &Statement, protocols: &[&'static Protoco
 #[must_use]
 pub fn listed_protocols(statements: &[Statement]) -> Vec<&'static Protocol> {
     statements.iter().flat_map(|statement| statement.action.protocols()).copied().collect()
+}
+
+/// Returns the seed of a script, if the command line names none.
+#[must_use]
+pub fn seed_of(statements: &[Statement]) -> u64 {
+    statements.iter().find_map(|statement| statement.action.seed()).unwrap_or(DEFAULT_SEED)
 }
 
 /// Returns the first command that makes servers run a user's own program.

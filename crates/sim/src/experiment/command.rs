@@ -76,6 +76,11 @@ pub trait Command: fmt::Debug {
         &[]
     }
 
+    /// Returns the seed that the command sets.
+    fn seed(&self) -> Option<u64> {
+        None
+    }
+
     /// Returns the name of the snapshot that this command takes.
     fn snapshot_name(&self) -> Option<&str> {
         None

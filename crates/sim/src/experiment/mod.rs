@@ -37,7 +37,7 @@ mod summary;
 mod transcript;
 
 pub use check::{
-    check, joined_servers, listed_protocols, networked_program, own_program, parse_checked, snapshot_names,
+    check, joined_servers, listed_protocols, networked_program, own_program, parse_checked, seed_of, snapshot_names,
 };
 pub use command::{Command, ConsoleRequest, Script, ShownState, Statement};
 pub use commands::TABLE;

@@ -114,6 +114,9 @@ pub struct ScriptOutcome {
     pub depends_on_revision: bool,
     /// Whether the run has used real time, from its beginning or later.
     pub uses_real_time: bool,
+    /// How many workloads were undecided only because no write was acknowledged.
+    #[serde(skip)]
+    pub unacknowledged_workloads: u64,
 }
 
 /// Runs a whole script, and reports every error to the user. `observers` also get the events of the trace.
@@ -437,6 +440,7 @@ impl Runner {
             tested_services: self.tested_services(),
             depends_on_revision: self.cluster().depends_on_revision && !self.cluster().goes_by_wall_clock(),
             uses_real_time: self.cluster().goes_by_wall_clock(),
+            unacknowledged_workloads: self.experiment.reports.unacknowledged_workloads,
         };
         match result {
             Ok(()) => {

@@ -224,6 +224,7 @@ mod tests {
             tested_services: [].into(),
             depends_on_revision: false,
             uses_real_time: false,
+            unacknowledged_workloads: 0,
         }
     }
 

@@ -159,7 +159,7 @@ pub struct MergeArguments {
 }
 
 /// The default folder of found scripts.
-const FOUND: &str = "scripts/found";
+pub(super) const FOUND: &str = "scripts/found";
 
 /// What has faults in schedules for a program.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]

@@ -102,6 +102,10 @@ impl Command for Cluster {
         Ok(())
     }
 
+    fn seed(&self) -> Option<u64> {
+        self.seed
+    }
+
     fn prepare(&self, settings: &mut Settings) {
         settings.members.extend((1..=self.servers).map(NodeName::server));
         settings.clients.extend((1..=self.clients.unwrap_or(0)).map(NodeName::client));

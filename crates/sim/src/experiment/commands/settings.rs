@@ -81,6 +81,10 @@ impl Command for SetSeed {
         experiment.set_seed(self.number);
         Ok(())
     }
+
+    fn seed(&self) -> Option<u64> {
+        Some(self.number)
+    }
 }
 
 arguments! {

@@ -326,6 +326,7 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     let writes = WriteEvidence::of(&*run.workload, &run.operations, &others);
     if report.unknown.is_empty() && writes == WriteEvidence::NoneAcknowledged {
         report.unknown.push(format!("{NO_ACKNOWLEDGED_WRITE}; {MORE_REQUESTS}"));
+        experiment.reports.unacknowledged_workloads += 1;
     }
     let is_idle = run.operations.iter().all(|call| call.is_last);
     experiment.workloads.other_calls.append(&mut run.operations);

@@ -42,6 +42,8 @@ pub struct Reports {
     pub passed_checks: BTreeSet<&'static str>,
     /// How often a check has passed with evidence about the servers. A search reports schedules without any.
     pub judgments: u64,
+    /// How many workloads were undecided only because no write was acknowledged.
+    pub unacknowledged_workloads: u64,
     /// The names of the workloads whose kinds of requests servers have got, from any command.
     pub tested_workloads: BTreeSet<&'static str>,
     /// The lines of operations that were not answered in time although the script did not expect that.

@@ -1,0 +1,117 @@
+//! `master crashes`: crashes a server before each of its disk calls in turn, and saves a script for each group of
+//! failures.
+
+use std::num::NonZeroUsize;
+use std::path::Path;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use splitbrain_container::Orphans;
+use splitbrain_core::base::{Shard, SystemError, Verdict};
+use splitbrain_process::WallLimit;
+use splitbrain_sim::experiment::{check, parse_checked};
+use splitbrain_tools::crashes::{CrashReport, CrashScript, CrashSweep, SweepError, SweepProgress};
+
+use crate::arguments::{CrashesArguments, ReportFormat, WallLimits};
+use crate::common::{
+    Extent, Failure, is_standard_input, listen, print, processes, read_source, remove_at_exit, tell, warn_of_words,
+};
+use crate::findings::{check_out, save_new};
+use crate::search_progress::{ProgressLine, in_words};
+
+/// Tests the crash points of a script.
+pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, Failure> {
+    check_out(&arguments.out)?;
+    let (source, _) = read_source(Some(&arguments.script), None, Extent::Whole)?;
+    let script = parse_checked(&source, |statements| check(statements, None))?;
+    warn_of_words(&script);
+    let script = CrashScript::new(&script)?;
+    let orphans = Orphans::adopt()?;
+    let interruption = listen()?;
+    let _limit = arguments.wall_limit.map(|seconds| WallLimit::start(seconds, &interruption)).transpose()?;
+    let directory =
+        tempfile::tempdir().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
+    let removal = remove_at_exit(directory.path(), &interruption);
+    let progress = CrashProgress { line: ProgressLine::begin(), first_point: OnceLock::new() };
+    let report = CrashSweep {
+        script: &script,
+        node: arguments.node,
+        seeds: arguments.seeds.clone(),
+        calls: arguments.calls.clone().unwrap_or(1..=u64::MAX),
+        is_torn: arguments.torn,
+        shard: arguments.shard.unwrap_or(Shard::WHOLE),
+        jobs: arguments.jobs.or_else(|| std::thread::available_parallelism().ok()).unwrap_or(NonZeroUsize::MIN),
+        directory: directory.path(),
+        processes: &|nodes| processes(nodes, &WallLimits::default(), &interruption),
+        interruption: &interruption,
+        progress: &|reached| progress.show(reached),
+    }
+    .run();
+    drop((progress, removal, orphans));
+    let mut report = report?;
+    save_scripts(&mut report, arguments)?;
+    print(match arguments.format {
+        ReportFormat::Human => report.to_string(),
+        ReportFormat::Json => serde_json::to_string(&report).expect("texts and numbers") + "\n",
+    })?;
+    if report.tested < report.points {
+        tell("notice: stopped before all crash points were tested; --calls and --shard select a part of them");
+    }
+    Ok(match report.verdict() {
+        Verdict::Undecided if interruption.happened() => Verdict::Interrupted,
+        verdict => verdict,
+    })
+}
+
+impl From<SweepError> for Failure {
+    fn from(error: SweepError) -> Self {
+        match error {
+            SweepError::Unsuitable(text) => Self::Mistake(format!("error: {text}")),
+            SweepError::Environment(error) => Self::Environment(error),
+        }
+    }
+}
+
+/// Saves the script of each group. The report is still worth printing if that fails.
+fn save_scripts(report: &mut CrashReport, arguments: &CrashesArguments) -> Result<(), Failure> {
+    let stem = arguments.script.file_stem().filter(|_| !is_standard_input(Some(&arguments.script)));
+    let stem = stem.map_or("script".into(), |stem| stem.to_string_lossy());
+    for group in &mut report.groups {
+        let name = format!("{stem}-{}.txt", group.file_word());
+        match save_new(&arguments.out, Path::new(&name), &group.script()) {
+            Err(Failure::Environment(error)) => tell(format_args!("warning: {name} was not saved: {error}")),
+            saved => group.saved = Some(saved?),
+        }
+    }
+    Ok(())
+}
+
+/// The progress of a sweep.
+struct CrashProgress {
+    line: ProgressLine,
+    /// When the first point was finished. The time before it says little about the rate, since it includes counting.
+    first_point: OnceLock<Duration>,
+}
+
+impl CrashProgress {
+    fn show(&self, reached: SweepProgress) {
+        match reached {
+            SweepProgress::Counting { done, seeds } => {
+                self.line.update(|_| vec![format!("counting disk calls: {done} of {seeds} seeds")]);
+            }
+            SweepProgress::Testing { done, points, failed } => {
+                let begun = *self.first_point.get_or_init(|| self.line.elapsed());
+                self.line.update(|now| {
+                    // After one point there is no rate, and the conversion of the quotient fails.
+                    let each = now.saturating_sub(begun).as_secs_f64() / (done - 1) as f64;
+                    let left = Duration::try_from_secs_f64(each * (points - done) as f64).ok();
+                    let left = left.map(|left| format!("about {} left", in_words(left)));
+                    [format!("{done} of {points} crash points"), format!("failed: {failed}")]
+                        .into_iter()
+                        .chain(left)
+                        .collect()
+                });
+            }
+        }
+    }
+}

@@ -1,0 +1,169 @@
+//! `master crashes`: the points that it tests, its report, and the scripts that it refuses.
+
+use std::fs;
+use std::process::Output;
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use test_needs::needs;
+
+use crate::support::binary::{golden, master_in};
+
+const PAGE: &str = include_str!("../../docs/crash-points.md");
+const START: &str = "run \"sleep infinity\" network=ip\ncluster servers=1\n";
+/// Two disk calls.
+const LOAD: &str = "exec s1 \"sh -c 'echo a > {data}/1.log'\"\n";
+const ENDING: &str = "crash s1\nrestart s1\nexec s1 \"true\"\n";
+
+/// A node that saves each value in a file before it sends `REPLY`.
+const STORE: &str = r#"
+import json, os, sys
+os.chdir(os.environ["SPLITBRAIN_DATA"])
+for line in sys.stdin:
+    message = json.loads(line)
+    body = message["body"]
+    key, reply = str(body.get("key")), {"type": "init_ok"}
+    if body["type"] == "write":
+        with open(key, "w") as file: json.dump(body["value"], file)
+        os.sync()
+        reply = REPLY
+    elif body["type"] == "read":
+        reply = {"type": "read_ok", "value": json.load(open(key))} if os.path.exists(key) else {"type": "error", "code": 20}
+    print(json.dumps({"src": message["dest"], "dest": message["src"], "body": {**reply, "in_reply_to": body["msg_id"]}}))
+"#;
+
+/// A directory with the script `state.txt`.
+struct Project(TempDir);
+
+impl Project {
+    fn new(script: &str) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        fs::write(directory.path().join("state.txt"), script).unwrap();
+        Self(directory)
+    }
+
+    fn master(&self, arguments: &[&str]) -> Output {
+        master_in(self.0.path()).args(arguments).env("TMPDIR", self.0.path()).output().unwrap()
+    }
+
+    fn crashes(&self, options: &[&str]) -> Output {
+        self.master(&[&["crashes", "state.txt"], options].concat())
+    }
+
+    fn report(&self, options: &[&str]) -> Value {
+        let output = self.crashes(&[options, &["--format", "json"]].concat());
+        serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", golden(&output)))
+    }
+}
+
+fn block(language: &str) -> &'static str {
+    PAGE.split_once(&format!("```{language}\n")).unwrap().1.split_once("```").unwrap().0
+}
+
+#[track_caller]
+fn assert_says(output: &Output, code: i32, text: &str) {
+    let said = golden(output);
+    assert!(output.status.code() == Some(code) && said.contains(text), "{said}");
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn the_example_of_the_manual_fails_as_shown_and_passes_with_a_sync() {
+    let project = Project::new(block("text"));
+    let shown = block("console").split_once('\n').unwrap().1;
+    for jobs in ["1", "3"] {
+        assert_says(&project.crashes(&["--jobs", jobs]), 1, &format!("stdout:\n{shown}stderr:"));
+    }
+    let saved = shown.lines().find_map(|line| line.strip_prefix("  saved: ")).unwrap();
+    assert_eq!(project.master(&[saved]).status.code(), Some(1));
+    assert_eq!(project.master(&["state.txt"]).status.code(), Some(0));
+    let fixed = Project::new(&block("text").replace("mv new", "sync new; mv new"));
+    assert_says(&fixed.crashes(&["--torn"]), 0, "crash points: 12, failed: 0");
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn seeds_calls_and_shards_select_points_and_numbered_files_form_one_group() {
+    let load = "exec s1 \"sh -c 'cd {data}; mkdir 1 2 30'\"\n";
+    let project = Project::new(&format!("seed 9\n{START}{load}{}", ENDING.replace("true", "sh -c 'seq 9; false'")));
+    let calls = |options: &[&str]| project.report(options)["groups"][0]["calls"].clone();
+    let report = project.report(&[]);
+    let text = report["groups"][0]["first"]["text"].as_str().unwrap();
+    assert!(text.starts_with("state.txt:7: ") && text.ends_with("code 1\n  | 5\n  | 6\n  | 7\n  | 8\n  | 9"), "{text}");
+    assert_eq!(report["groups"][0]["calls"], json!([{"seed": 9, "ranges": [[1, 3]]}]));
+    assert_eq!((&report["groups"][0]["before"], &report["groups"][0]["line"]), (&json!("create *"), &json!(7)));
+    assert_eq!((&report["groups"][1]["before"], &report["failed"]), (&Value::Null, &json!(4)));
+    assert_eq!(
+        calls(&["--seeds", "4..5", "--calls", "1..3", "--shard", "2/2"]),
+        json!([{"seed": 4, "ranges": [[2, 2]]}, {"seed": 5, "ranges": [[1, 1], [3, 3]]}])
+    );
+    assert_says(&project.crashes(&["--calls", "5..9"]), 5, "those of seed 9 are 1..4");
+    assert_says(&project.crashes(&["--shard", "5/5"]), 5, "shard 5/5 has no crash point");
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn the_last_crash_of_the_chosen_server_is_rewritten_in_either_notation() {
+    let recovery = "exec s1 \"mkdir {data}/a\"\n";
+    let before = format!("{}{LOAD}crash s1\nrestart s1\n{recovery}", START.replace("=1", "=2"));
+    let after = "restart all\nexec s1 \"false\"\n";
+    let project = Project::new(&format!("{before}disk s1 torn\ncrash all\n{after}"));
+    assert_says(&project.crashes(&[]), 2, "crashes several servers (s1, s2); choose one, as in `--node s1`");
+    assert_says(&project.crashes(&["--node", "3"]), 2, "no plain `crash` line of state.txt crashes s3");
+    let yaml = String::from_utf8(project.master(&["fmt", "--to", "yaml", "state.txt"]).stdout).unwrap();
+    for project in [project, Project::new(&yaml)] {
+        let report = project.report(&["--node", "s1"]);
+        assert_eq!(report["seeds"], json!([{"seed": 1, "server": "s1", "torn": true, "first": 3, "last": 4}]));
+        let expected = format!("seed 1\n{before}crash s1 at call 3 torn\ncrash s2\n{after}");
+        assert_eq!(report["groups"][0]["first"]["script"], expected);
+    }
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_script_that_proves_nothing_does_not_pass() {
+    let crashes = |script: String| Project::new(&script).crashes(&[]);
+    assert_says(&crashes(format!("{START}{ENDING}")), 5, "s1 made no disk calls before its crash");
+    assert_says(
+        &crashes(format!("{START}{LOAD}exec s1 \"false\"\n{ENDING}")),
+        2,
+        "state.txt:5: with seed 1, the script fails",
+    );
+    let other = format!("{}{LOAD}{}", START.replace("=1", "=2"), ENDING.replace("t s1\nexec s1", "t s2\nexec s2"));
+    assert_says(&crashes(other), 2, "add:\n  restart s1");
+    let once = "exec s1 \"sh -c 'test -e seen || mkdir seen {data}/a'\"\n";
+    assert_says(&crashes(format!("{START}{once}{ENDING}")), 5, "`create a` in the first run, but is missing now");
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_crash_before_the_first_acknowledged_write_passes_unless_the_whole_load_has_none() {
+    let script = "run \"python3 -S store.py\"\nnodes 1\nworkload durable time=1s\nwait 2s\ncrash n0\nrestart n0\n";
+    let crashes = |reply: &str| {
+        let project = Project::new(script);
+        fs::write(project.0.path().join("store.py"), STORE.replace("REPLY", reply)).unwrap();
+        project.crashes(&["--calls", "1"])
+    };
+    assert_says(&crashes(r#"{"type": "write_ok"}"#), 0, "crash points: 1, failed: 0");
+    assert_says(&crashes(r#"{"type": "error", "code": 11}"#), 5, "no write was acknowledged");
+}
+
+#[test]
+fn a_script_without_a_crash_a_restart_or_a_check_is_refused() {
+    for (script, text) in [
+        ("cluster servers=1\ncrash s1\nrestart s1\nverify all\n".to_owned(), "has no `run` line"),
+        (format!("{START}{LOAD}crash s1 after 2 calls\n"), "add lines such as:\n  crash s1\n  restart s1\n  exec s1"),
+        (format!("{START}{LOAD}crash s1\nexec s1 \"true\"\n"), "state.txt:4: the server is not restarted"),
+        (format!("{START}{LOAD}crash s1\nrestart s1\nlog s1\n"), "state.txt:4: nothing is checked after `crash s1`"),
+    ] {
+        assert_says(&Project::new(&script).crashes(&[]), 2, text);
+    }
+    for [option, value] in [["--calls", "0..3"], ["--calls", "4..3"], ["--node", "c1"], ["--seeds", "0..100000"]] {
+        assert_says(&Project::new("").crashes(&[option, value]), 2, &format!("invalid value '{value}'"));
+    }
+}
