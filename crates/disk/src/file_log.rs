@@ -32,7 +32,7 @@ pub struct FileLog {
     /// The parts of writes that a failed sync has marked clean, by page. Only a later write to the page saves them.
     pub dropped: BTreeMap<u64, Vec<Edit>>,
     #[serde(skip)]
-    pub mapping: Option<Mapping>,
+    pub mapping: Option<MappedFile>,
 }
 
 /// How to take back one change.
@@ -55,7 +55,7 @@ pub enum EditKind {
 }
 
 /// A file with a shared, writable mapping. Stores need no syscall, so they are found by comparison.
-pub struct Mapping {
+pub struct MappedFile {
     pub file: File,
     /// The content without the stores that are not in the log yet.
     pub known: Pages,
@@ -145,7 +145,7 @@ impl FileLog {
 
     /// Logs the stores into the mapping since the last call, page by page. Returns how many pages have changed.
     pub fn find_stores(&mut self, last: &mut Position, limit: u64) -> io::Result<u64> {
-        let Some(Mapping { file, known }) = &mut self.mapping else { return Ok(0) };
+        let Some(MappedFile { file, known }) = &mut self.mapping else { return Ok(0) };
         let length = file.metadata()?.len();
         let old = std::mem::replace(known, Pages::read(file, 0..length, limit)?);
         let starts: BTreeSet<_> = old.ranges().chain(known.ranges()).map(|range| range.start).collect();

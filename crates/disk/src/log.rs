@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use splitbrain_core::wire::program_disk::DiskModel;
 
-use crate::file_log::{Edit, EditKind, FileLog, Mapping, Position};
+use crate::file_log::{Edit, EditKind, FileLog, MappedFile, Position};
 use crate::names::{NameChange, NameEntry, NameLog, Removed, Slot};
 use crate::pages::{PAGE_BYTES, Pages};
 use crate::tree::{Attributes, DeletedFile, FileId, HostInode};
@@ -299,7 +299,7 @@ impl UndoLog {
         }
         let log = self.files.entry(id).or_default();
         log.path.clone_from(&label.path);
-        if let Some(Mapping { file, known }) = &mut log.mapping {
+        if let Some(MappedFile { file, known }) = &mut log.mapping {
             match &edit.kind {
                 EditKind::Resize(length) => known.truncate(*length),
                 EditKind::Write(range) => match Pages::read(file, range.clone(), self.limit) {
@@ -345,7 +345,7 @@ impl UndoLog {
         let known = Pages::read(&file, 0..metadata.len(), self.limit)?;
         let id = self.id_of(&metadata);
         let log = self.files.entry(id).or_default();
-        (log.mapping, log.path) = (Some(Mapping { file, known }), path.to_owned());
+        (log.mapping, log.path) = (Some(MappedFile { file, known }), path.to_owned());
         Ok(())
     }
 

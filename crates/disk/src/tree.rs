@@ -73,7 +73,7 @@ pub struct Tree {
     paths: BTreeMap<FileId, Vec<PathBuf>>,
     /// The modes that files get back in the end. Until then their owner may read and write them.
     modes: BTreeMap<FileId, u32>,
-    /// The same for directories without an id, whose paths may change.
+    /// The modes of directories without an id, by open file, because their paths may change.
     other_modes: Vec<(File, u32)>,
     /// The files and directories that were created again, in order.
     restored: Vec<FileId>,

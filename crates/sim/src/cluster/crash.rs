@@ -1,4 +1,4 @@
-//! A crash that the script has ordered for a later output of a node.
+//! A crash that the script has ordered for a later output or disk call of a node.
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::fault::{AwaitedMessage, CrashPoint, UnusedFault};
@@ -13,6 +13,19 @@ pub(super) struct PendingCrash {
     pub line: usize,
     /// Whether `verify` has cancelled the crash.
     pub is_called_off: bool,
+}
+
+/// A `crash S at call N`. It happens at that call, even if the script has not reached the command yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CrashAtCall {
+    /// The server.
+    pub server: NodeName,
+    /// The number of the call.
+    pub call: u64,
+    /// Whether the seed chooses changes that survive.
+    pub is_torn: bool,
+    /// Whether the power has failed already.
+    pub has_happened: bool,
 }
 
 impl PendingCrash {

@@ -21,6 +21,7 @@ mod replay;
 mod run_error;
 mod simulation;
 
+pub use crash::CrashAtCall;
 pub use disk::{DiskPlan, FaultSource, NodeFiles};
 pub use hosts::{
     Beginning, Cancellation, CommandResult, DiskAnswer, ErrorStream, ExitSlot, Host, HostedProcess, InMemory,
@@ -34,6 +35,6 @@ pub use replay::{
 };
 pub use run_error::{LimitReached, RunError};
 pub use simulation::{
-    ClusterSettings, Conduct, CrashAtCall, DiskExit, DurableLog, LinkState, MessageStorm, NodeExit, OperationId,
-    SimulatedCluster, StartConfig, WatchId,
+    ClusterSettings, Conduct, DiskExit, DurableLog, LinkState, MessageStorm, NodeExit, OperationId, SimulatedCluster,
+    StartConfig, WatchId,
 };

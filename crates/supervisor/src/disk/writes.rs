@@ -29,7 +29,7 @@ const RWF_NOAPPEND: i32 = 0x20;
 const MAX_WRITE_BYTES: u64 = 0x7fff_f000;
 
 /// A write as the program asks for it.
-pub struct WriteRequest {
+pub struct RequestedWrite {
     /// `None` is the position of the file.
     pub offset: Option<u64>,
     pub length: u64,
@@ -73,7 +73,7 @@ impl Supervisor {
         &mut self,
         (tid, syscall): (Tid, &Registers),
         file: &Descriptor,
-        request: impl FnOnce(&Self) -> Option<WriteRequest>,
+        request: impl FnOnce(&Self) -> Option<RequestedWrite>,
         handler: impl FnOnce(&mut Self) -> Handled,
     ) -> Handled {
         let Some(write) = self.begin_disk_write(tid, file, request)? else { return handler(self) };
@@ -109,7 +109,7 @@ impl Supervisor {
         &mut self,
         tid: Tid,
         file: &Descriptor,
-        request: impl FnOnce(&Self) -> Option<WriteRequest>,
+        request: impl FnOnce(&Self) -> Option<RequestedWrite>,
     ) -> Result<Option<DiskWrite>, Errno> {
         let facts = || Some((self.name_on_disk(tid, file)?, request(self)?, self.open_file(tid, file)?));
         let Some((name, request, OpenFile { metadata, position, flags })) = facts() else { return Ok(None) };

@@ -17,7 +17,7 @@ use crate::action::Handled;
 use crate::action::SyscallAction::{Block, Return};
 use crate::descriptors::{Descriptor, FileKind};
 use crate::disk::syncs::SyncEnd;
-use crate::disk::writes::WriteRequest;
+use crate::disk::writes::RequestedWrite;
 use crate::ids::{Fd, Tid};
 use crate::process::VDSO_DATA_OFFSET;
 use crate::registers::{Registers, failure};
@@ -161,7 +161,7 @@ impl Supervisor {
         let (offset, flags) =
             (Some(request.aio_offset.cast_unsigned()), request.aio_rw_flags.cast_signed() & !RWF_APPEND);
         let length = Iovec::total_length(buffers);
-        let write = self.begin_disk_write(tid, descriptor, |_| Some(WriteRequest { offset, length, flags }))?;
+        let write = self.begin_disk_write(tid, descriptor, |_| Some(RequestedWrite { offset, length, flags }))?;
         let written = copy_chunks(buffers, request.aio_offset, |address, length, offset| {
             file.write_at(&self.memory(tid).read_bytes(address, length)?, offset).map_err(errno_of)
         });

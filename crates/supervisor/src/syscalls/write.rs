@@ -12,7 +12,7 @@ use crate::abi::{Iovec, NULL};
 use crate::action::SyscallAction::{Block, PassThrough, Return};
 use crate::action::{Handled, execute, on_success};
 use crate::descriptors::{Descriptor, FileKind};
-use crate::disk::writes::WriteRequest;
+use crate::disk::writes::RequestedWrite;
 use crate::ids::{Fd, Tid};
 use crate::machine::virtual_files::Content;
 use crate::network::netlink;
@@ -45,7 +45,7 @@ pub fn write(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
     }
 }
 
-fn request_of_write(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Option<WriteRequest> {
+fn request_of_write(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Option<RequestedWrite> {
     let [.., offset, _, flags] = syscall.args();
     let (offset, flags) = match syscall.number() {
         libc::SYS_write | libc::SYS_writev => (None, 0),
@@ -53,7 +53,7 @@ fn request_of_write(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> O
         libc::SYS_pwritev2 => ((offset != u64::MAX).then_some(offset), flags as i32),
         _ => return None,
     };
-    Some(WriteRequest { offset, length: Iovec::total_length(&supervisor.buffers_of(tid, syscall)?), flags })
+    Some(RequestedWrite { offset, length: Iovec::total_length(&supervisor.buffers_of(tid, syscall)?), flags })
 }
 
 /// Returns what `sendfile`, `splice` or `copy_file_range` can write now. Programs ask for more than `source` has.
@@ -62,7 +62,7 @@ fn request_of_copy(
     tid: Tid,
     syscall: &Registers,
     source: &Descriptor,
-) -> Option<WriteRequest> {
+) -> Option<RequestedWrite> {
     let (from, to, length) = match (syscall.number(), syscall.args()) {
         (libc::SYS_sendfile, [_, _, from, length, ..]) => (from, NULL, length),
         (libc::SYS_splice | libc::SYS_copy_file_range, [_, from, _, to, length, _]) => (from, to, length),
@@ -76,7 +76,7 @@ fn request_of_copy(
             file.metadata.len().saturating_sub(from?.unwrap_or(file.position))
         }
     };
-    Some(WriteRequest { offset: offset?, length: length.min(available), flags: 0 })
+    Some(RequestedWrite { offset: offset?, length: length.min(available), flags: 0 })
 }
 
 fn write_to_socket(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, file: Rc<Descriptor>) -> Handled {

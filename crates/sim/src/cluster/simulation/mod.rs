@@ -61,7 +61,6 @@ pub use lifecycle::StartConfig;
 pub use links::LinkState;
 pub use node::{DiskExit, NodeExit};
 pub use operations::OperationId;
-pub use program_disks::CrashAtCall;
 pub use recovery::DurableLog;
 pub use state::{ClusterSettings, SimulatedCluster};
 pub use watches::WatchId;

@@ -5,24 +5,12 @@ use splitbrain_core::fault::CrashPoint;
 use splitbrain_core::trace::{Death, Event, NodeEvent};
 use splitbrain_core::wire::program_disk::{CallFault, DiskOrder};
 
+use crate::cluster::crash::CrashAtCall;
 use crate::cluster::disk::DiskAfterCrash;
 use crate::cluster::hosts::DiskAnswer;
 use crate::cluster::run_error::RunError;
 use crate::cluster::simulation::node::SimulatedNode;
 use crate::cluster::simulation::state::SimulatedCluster;
-
-/// A `crash S at call N`. It happens at that call, even if the script has not reached the command yet.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CrashAtCall {
-    /// The server.
-    pub server: NodeName,
-    /// The number of the call.
-    pub call: u64,
-    /// Whether the seed chooses changes that survive.
-    pub is_torn: bool,
-    /// Whether the power has failed already.
-    pub has_happened: bool,
-}
 
 impl SimulatedCluster {
     /// Returns whether a supervisor simulates the disk of a server, or did so before the server died.

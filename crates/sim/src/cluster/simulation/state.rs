@@ -9,6 +9,7 @@ use splitbrain_core::wire::{Digest, ServerRole};
 use splitbrain_protocols::node::StepOutput;
 use splitbrain_protocols::replicated::ReportedStatus;
 
+use crate::cluster::crash::CrashAtCall;
 use crate::cluster::disk::NodeDisk;
 use crate::cluster::hosts::{Host, Interruption, Spawner};
 use crate::cluster::protocol_error::{NodeFailure, ProtocolError};
@@ -19,7 +20,6 @@ use crate::cluster::simulation::endpoints::Endpoints;
 use crate::cluster::simulation::held::HeldMessages;
 use crate::cluster::simulation::node::{NodeExit, SimulatedNode};
 use crate::cluster::simulation::operations::Operations;
-use crate::cluster::simulation::program_disks::CrashAtCall;
 use crate::cluster::simulation::wall_clock_run::WallClockRun;
 use crate::cluster::simulation::watches::Watches;
 use crate::network::{OpenConnections, Switch};
