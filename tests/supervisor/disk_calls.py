@@ -21,10 +21,10 @@ def check(result):
         raise OSError(ctypes.get_errno(), "")
 
 
-def aio(fd, opcode, flags=0):
+def aio(fd, opcode, flags=0, eventfd=0):
     context, data, event = long(), ctypes.create_string_buffer(b"new"), (long * 4)()
     count = 0 if opcode == AIO_SYNC else 3
-    block = struct.pack("QIIHhiQQqQII", 0, 0, flags, opcode, 0, fd, ctypes.addressof(data), count, 0, 0, 0, 0)
+    block = struct.pack("QIIHhiQQqQII", 0, 0, flags, opcode, 0, fd, ctypes.addressof(data), count, 0, 0, eventfd > 0, eventfd)
     request = ctypes.create_string_buffer(block)
     check(libc.syscall(206, 1, ctypes.byref(context)))
     check(libc.syscall(209, context, long(1), ctypes.byref(long(ctypes.addressof(request)))))
@@ -65,6 +65,14 @@ def store_in_child(fd):
     os.wait()
 
 
+def msync_without_a_name(fd):
+    name = os.readlink(f"/proc/self/fd/{fd}")
+    os.link(name, "other")
+    memory = store(os.open("other", os.O_RDWR))
+    os.unlink("other")
+    memory.flush()
+
+
 def reopened(fd, flags):
     return os.open(f"/proc/self/fd/{fd}", os.O_WRONLY | flags)
 
@@ -101,6 +109,7 @@ SYNCS = {
     "aio-dsync": lambda fd: aio(fd, AIO_WRITE, os.RWF_DSYNC),
     "aio-fsync": lambda fd: (aio(fd, AIO_WRITE), aio(fd, AIO_SYNC)),
     "msync": lambda fd: store(fd).flush(),
+    "msync-without-a-name": msync_without_a_name,
     "mmap-fsync": lambda fd: (store(fd), os.fsync(fd)),
     "sync-file-range": lambda fd: (os.write(fd, b"new"), check(libc.sync_file_range(fd, long(0), long(0), 7))),
 }
@@ -153,6 +162,7 @@ def dump():
 
 
 def attempt_all():
+    earlier = os.open("a", os.O_RDONLY)
     calls = {
         "read": lambda fd: os.read(fd, 1),
         "pread": lambda fd: os.pread(fd, 1, 0),
@@ -163,6 +173,7 @@ def attempt_all():
         "append": lambda fd: os.write(reopened(fd, os.O_APPEND), b"new"),
         "fsync": os.fsync,
         "fsync-again": os.fsync,
+        "fsync-of-earlier-fd": lambda fd: os.fsync(earlier),
         "o-sync": lambda fd: os.write(reopened(fd, os.O_SYNC), b"new"),
         "aio-write": lambda fd: aio(fd, AIO_WRITE),
         "aio-fsync": lambda fd: aio(fd, AIO_SYNC),
@@ -193,6 +204,9 @@ def sync_slowly():
     threading.Timer(0.4, report, ["synced b", lambda: os.write(reopened(fds["b"], os.O_DSYNC), b"3")]).start()
     signal.setitimer(signal.ITIMER_REAL, 0.5)
     report("synced a", lambda: check(libc.fsync(fds["a"])))
+    done = os.eventfd(0)
+    threading.Thread(target=report, args=["completed", lambda: os.read(done, 8)]).start()
+    aio(fds["b"], AIO_SYNC, eventfd=done)
 
 
 def overwrite_sectors():

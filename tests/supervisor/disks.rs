@@ -65,7 +65,7 @@ fn every_way_to_write_is_saved_by_a_sync() {
 #[ignore = "slow"]
 fn every_kind_of_sync_saves_its_file_but_sync_file_range_does_not() {
     let (before, after) = before_and_after_crash("sync_all");
-    assert_eq!(before.matches(" b'new'\n").count(), 11, "{before}");
+    assert_eq!(before.matches(" b'new'\n").count(), 12, "{before}");
     assert_eq!(after, before.replace("sync-file-range b'new'", "sync-file-range b'old'"));
 }
 

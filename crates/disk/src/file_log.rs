@@ -31,6 +31,8 @@ pub struct FileLog {
     pub edits: VecDeque<Edit>,
     /// The parts of writes that a failed sync has marked clean, by page. Only a later write to the page saves them.
     pub dropped: BTreeMap<u64, Vec<Edit>>,
+    /// Whether writeback has failed, and no sync of this file has said so.
+    pub has_unreported_error: bool,
     #[serde(skip)]
     pub mapping: Option<MappedFile>,
 }
@@ -71,10 +73,10 @@ impl Edit {
         matches!(self.kind, EditKind::Resize(_))
     }
 
-    /// Makes a write fit a file whose later length is durable. Without the write, its range is zeros.
-    fn fit_to(&mut self, length: u64) -> bool {
+    /// Shortens a write to a file that was truncated later. Returns whether anything is left.
+    fn cut_at(&mut self, length: u64) -> bool {
         let EditKind::Write(range) = &mut self.kind else { return true };
-        (range.end, self.old_length) = (range.end.min(length), length);
+        range.end = range.end.min(length);
         self.old.truncate(length);
         !range.is_empty()
     }
@@ -82,7 +84,7 @@ impl Edit {
 
 impl FileLog {
     pub fn is_empty(&self) -> bool {
-        self.edits.is_empty() && self.dropped.is_empty() && self.mapping.is_none()
+        self.edits.is_empty() && self.dropped.is_empty() && self.mapping.is_none() && !self.has_unreported_error
     }
 
     pub fn has_unsynced_writes(&self) -> bool {
@@ -116,20 +118,26 @@ impl FileLog {
 
     fn cut_dropped(&mut self, length: u64) {
         self.dropped.retain(|_, edits| {
-            edits.retain_mut(|edit| edit.fit_to(length));
+            edits.retain_mut(|edit| edit.cut_at(length));
             !edits.is_empty()
         });
     }
 
     /// Makes the changes of the length up to `last` durable, but not the data.
     pub fn sync_length(&mut self, last: Position) {
-        while let Some(index) = self.edits.iter().position(|edit| edit.is_resize() && edit.position <= last) {
-            let mut later = self.edits.split_off(index);
-            let Some(Edit { kind: EditKind::Resize(length), .. }) = later.pop_front() else { return };
-            self.edits.retain_mut(|edit| edit.fit_to(length));
-            self.edits.append(&mut later);
-            self.cut_dropped(length);
+        let is_saved = |edit: &Edit| edit.is_resize() && edit.position <= last;
+        let Some(index) = self.edits.iter().rposition(is_saved) else { return };
+        let earlier: Vec<_> = self.edits.drain(..=index).collect();
+        let (mut length, mut shortest) = (None, u64::MAX);
+        for mut edit in earlier.into_iter().rev() {
+            if let EditKind::Resize(new) = edit.kind {
+                (length, shortest) = (length.or(Some(new)), shortest.min(new));
+            } else if edit.cut_at(shortest) {
+                // Without the write, its range is zeros.
+                self.edits.push_front(Edit { old_length: length.unwrap_or(shortest), ..edit });
+            }
         }
+        self.cut_dropped(shortest);
     }
 
     /// Marks the writes up to `last` clean without saving them, as Linux does when writeback fails.

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::fs::{self, File, Metadata};
 use std::io;
 use std::ops::Range;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -27,7 +26,7 @@ pub struct UndoLog {
     pub(crate) files: BTreeMap<FileId, FileLog>,
     pub(crate) names: NameLog,
     pub(crate) ids: BTreeMap<HostInode, FileId>,
-    /// The files whose last name an unsynced change has removed.
+    /// The files of which an unsynced change has removed a name.
     pub(crate) deleted: BTreeMap<FileId, DeletedFile>,
     /// How many unsynced changes have removed a name of each file.
     removals: BTreeMap<FileId, u64>,
@@ -37,6 +36,8 @@ pub struct UndoLog {
     last_position: Position,
     /// The size when it was last measured, plus what was added since.
     size_at_most: u64,
+    /// The mapped files whose stores are no longer found, until the caller takes them.
+    abandoned_mappings: Vec<String>,
 }
 
 /// A change that is about to happen. The paths are those by which this process reaches the files.
@@ -116,6 +117,12 @@ pub struct StartedSync {
 }
 
 impl PreparedChange {
+    /// Returns whether recording the change will make everything durable, because it cannot be undone.
+    #[must_use]
+    pub fn is_irreversible(&self) -> bool {
+        matches!(self.0, Prepared::Irreversible)
+    }
+
     /// Shortens a write to the bytes that the kernel has written.
     pub fn limit_to(&mut self, written: u64) {
         let Prepared::Edits(_, edits) = &mut self.0 else { return };
@@ -143,6 +150,7 @@ impl UndoLog {
             last_id: 0,
             last_position: Position::default(),
             size_at_most: 0,
+            abandoned_mappings: Vec::new(),
         }
     }
 
@@ -190,8 +198,8 @@ impl UndoLog {
             FileChange::Link(path) => name(NameChange::Create(self.slot(path)?), None),
             FileChange::Remove(path) => {
                 let (slot, file) = (self.slot(path)?, fs::symlink_metadata(path)?);
-                let change = NameChange::Remove(slot, self.removed(&file));
-                Prepared::Name { change, created: None, deleted: self.copy_if_last(path, &file)? }
+                let change = NameChange::Remove(slot, self.removed(path, &file));
+                Prepared::Name { change, created: None, deleted: Some(self.copy_before_removal(path, &file)?) }
             }
             FileChange::Rename { from, to } => self.prepare_rename(from, to)?,
             FileChange::Exchange(first, second) => {
@@ -206,8 +214,8 @@ impl UndoLog {
         if replaced.as_ref().map(HostInode::of) == Some(HostInode::of(&moved)) {
             return Ok(Prepared::Nothing);
         }
-        let deleted = replaced.as_ref().map(|file| self.copy_if_last(to, file)).transpose()?.flatten();
-        let (replaced, moves_directory) = (replaced.map(|file| self.removed(&file)), moved.is_dir());
+        let deleted = replaced.as_ref().map(|file| self.copy_before_removal(to, file)).transpose()?;
+        let (replaced, moves_directory) = (replaced.map(|file| self.removed(to, &file)), moved.is_dir());
         let change = NameChange::Rename { from: self.slot(from)?, to: self.slot(to)?, replaced, moves_directory };
         Ok(Prepared::Name { change, created: None, deleted })
     }
@@ -224,20 +232,15 @@ impl UndoLog {
         Ok(Slot { directory: self.id_of(&fs::metadata(directory)?), name: name.to_owned() })
     }
 
-    fn removed(&mut self, file: &Metadata) -> Removed {
+    fn removed(&mut self, path: &Path, file: &Metadata) -> Removed {
         let id = self.id_of(file);
-        if file.is_dir() { Removed::Directory(id, Attributes::of(file)) } else { Removed::File(id) }
+        if file.is_dir() { Removed::Directory(id, Attributes::of(path, file)) } else { Removed::File(id) }
     }
 
-    /// Returns the inode that a removal will free, with a copy of its file.
-    fn copy_if_last(&mut self, path: &Path, file: &Metadata) -> io::Result<Option<(HostInode, Option<DeletedFile>)>> {
+    fn copy_before_removal(&mut self, path: &Path, file: &Metadata) -> io::Result<(HostInode, Option<DeletedFile>)> {
         let id = self.id_of(file);
         self.find_stores(id);
-        Ok(match (file.is_dir(), file.nlink()) {
-            (true, _) => Some((HostInode::of(file), None)),
-            (false, ..=1) => Some((HostInode::of(file), Some(DeletedFile::copy(path, file, self.limit)?))),
-            (false, _) => None,
-        })
+        Ok((HostInode::of(file), (!file.is_dir()).then(|| DeletedFile::copy(path, file, self.limit)).transpose()?))
     }
 
     fn read_old(&mut self, path: &Path, file: &Metadata, range: Range<u64>) -> io::Result<(FileId, Pages)> {
@@ -265,12 +268,7 @@ impl UndoLog {
                 if let Some(Removed::File(id)) = change.removed() {
                     *self.removals.entry(*id).or_default() += 1;
                 }
-                if let Some((id, copy)) = deleted.and_then(|(inode, copy)| Some((self.ids.remove(&inode)?, copy?))) {
-                    self.files.entry(id).and_modify(|log| log.mapping = None);
-                    self.truncated.remove(&id);
-                    self.size_at_most += copy.content.size();
-                    self.deleted.insert(id, copy);
-                }
+                deleted.into_iter().for_each(|(inode, copy)| self.note_removal(inode, copy));
                 let position = self.last_position.take_next();
                 self.push_name(position, change, label);
             }
@@ -281,6 +279,18 @@ impl UndoLog {
             }
         }
         self.keep_bounded();
+    }
+
+    /// `copy` is `None` for a directory.
+    fn note_removal(&mut self, inode: HostInode, copy: Option<DeletedFile>) {
+        let Some(id) = self.ids.get(&inode).copied() else { return };
+        if copy.as_ref().is_none_or(|copy| copy.is_gone) {
+            self.ids.remove(&inode);
+            self.files.entry(id).and_modify(|log| log.mapping = None);
+            self.truncated.remove(&id);
+        }
+        self.size_at_most += copy.as_ref().map_or(0, |copy| copy.content.size());
+        self.deleted.extend(copy.map(|copy| (id, copy)));
     }
 
     /// Notes that the inode of a new file may have belonged to another one.
@@ -304,7 +314,7 @@ impl UndoLog {
                 EditKind::Resize(length) => known.truncate(*length),
                 EditKind::Write(range) => match Pages::read(file, range.clone(), self.limit) {
                     Ok(written) => known.update(range.clone(), &written),
-                    Err(_) => log.mapping = None,
+                    Err(_) => self.abandoned_mappings.extend(log.mapping.take().map(|_| label.path.clone())),
                 },
             }
         }
@@ -316,8 +326,8 @@ impl UndoLog {
         self.names.0.push_back(NameEntry { position, call, path, change });
     }
 
-    /// Notes which of the files that were truncated to zero and written again have been closed. Call this before a
-    /// change of names, a sync or a power loss.
+    /// Notes which of the files that were truncated to zero and written again have been closed. Call this before an
+    /// `open` for writing, a change of names, a sync or a power loss.
     pub fn note_closed(&mut self, is_open: impl Fn(HostInode) -> bool) {
         let is_written = |id: &FileId| self.files.get(id).is_some_and(FileLog::has_unsynced_writes);
         let closed = self.truncated.iter().filter(|(id, inode)| is_written(id) && !is_open(**inode));
@@ -333,10 +343,38 @@ impl UndoLog {
 /// Mapped files.
 impl UndoLog {
     /// Notes that a file can be changed through a mapping from now on.
-    ///
-    /// # Errors
-    /// If the file cannot be read, or holds more than [`LOG_BYTES`]. Its stores then survive.
-    pub fn note_mapping(&mut self, file: &Path, path: &str) -> io::Result<()> {
+    pub fn note_mapping(&mut self, file: &Path, path: &str) {
+        if self.copy_mapped_file(file, path).is_err() {
+            self.abandoned_mappings.push(path.to_owned());
+        }
+    }
+
+    /// Returns the mapped files that have turned out to be unreadable or larger than [`LOG_BYTES`]. Their stores survive.
+    pub fn take_abandoned_mappings(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.abandoned_mappings)
+    }
+
+    /// Frees the copies of the files that are no longer mapped.
+    pub fn forget_mappings(&mut self, is_still_mapped: impl Fn(HostInode) -> bool) {
+        let is_unmapped = |mapped: &MappedFile| mapped.file.metadata().is_ok_and(|it| !is_still_mapped(HostInode::of(&it)));
+        let unmapped = self.files.iter().filter(|(_, log)| log.mapping.as_ref().is_some_and(is_unmapped));
+        for id in unmapped.map(|(id, _)| *id).collect::<Vec<_>>() {
+            self.find_stores(id);
+            self.change_file(id, |log| log.mapping = None);
+        }
+        self.keep_bounded();
+    }
+
+    /// Notes that the lowest bit of a byte has flipped on the disk, so that a power loss does not take it for a store.
+    pub fn note_flip(&mut self, file: HostInode, offset: u64) {
+        let log = self.ids.get(&file).and_then(|id| self.files.get_mut(id));
+        let Some(MappedFile { known, .. }) = log.and_then(|log| log.mapping.as_mut()) else { return };
+        let (range, mut flipped) = (offset..offset + 1, Pages::default());
+        flipped.insert(offset, &[known.bytes(&range)[0] ^ 1]);
+        known.update(range, &flipped);
+    }
+
+    fn copy_mapped_file(&mut self, file: &Path, path: &str) -> io::Result<()> {
         let file = File::open(file)?;
         let metadata = file.metadata()?;
         if self.is_mapped(HostInode::of(&metadata)) {
@@ -359,7 +397,7 @@ impl UndoLog {
         let Some(log) = self.files.get_mut(&id) else { return };
         match log.find_stores(&mut self.last_position, self.limit) {
             Ok(pages) => self.size_at_most += pages * PAGE_BYTES,
-            Err(_) => log.mapping = None,
+            Err(_) => self.abandoned_mappings.extend(log.mapping.take().map(|_| log.path.clone())),
         }
     }
 
@@ -380,6 +418,7 @@ impl UndoLog {
             SyncTarget::Everything => self.find_all_stores(),
             SyncTarget::File(_) | SyncTarget::Directory(_) => id.into_iter().for_each(|id| self.find_stores(id)),
         }
+        self.keep_bounded();
         StartedSync { target, id, last: self.last_position }
     }
 
@@ -411,17 +450,30 @@ impl UndoLog {
             }
             (SyncTarget::File(_), DiskModel::Posix) => {}
         }
-        id.into_iter().for_each(|id| self.change_file(id, |log| log.sync(last)));
+        if let Some(id) = id {
+            self.change_file(id, |log| log.sync(last));
+            // A program that syncs a file does not rely on the flush at its close.
+            self.truncated.remove(&id);
+        }
     }
 
     /// Ends the sync of a file with an error, as Linux does: the data stays readable, and later syncs succeed without
     /// saving it. A directory keeps its unsynced names.
     pub fn fail_sync(&mut self, StartedSync { target, id, last }: StartedSync) {
         let (SyncTarget::File(_), Some(id)) = (target, id) else { return };
-        self.change_file(id, |log| log.drop_writes(last));
+        self.change_file(id, |log| {
+            log.drop_writes(last);
+            log.has_unreported_error = true;
+        });
         if self.model == DiskModel::Journal {
             self.sync_names(last);
         }
+    }
+
+    /// Returns whether a sync has failed to write a file since this was last asked.
+    pub fn take_error(&mut self, file: HostInode) -> bool {
+        let log = self.ids.get(&file).and_then(|id| self.files.get_mut(id));
+        log.is_some_and(|log| std::mem::take(&mut log.has_unreported_error))
     }
 
     fn change_file(&mut self, id: FileId, change: impl FnOnce(&mut FileLog)) {
@@ -434,27 +486,36 @@ impl UndoLog {
     }
 
     fn sync_names(&mut self, last: Position) {
-        self.names.take_up_to(last).iter().for_each(|entry| self.note_durable(entry));
+        let entries = self.names.take_up_to(last);
+        self.note_durable(&entries);
     }
 
     /// Makes the selected changes of names durable, with those that must come before them.
     pub(crate) fn keep_names(&mut self, is_selected: impl Fn(&NameEntry) -> bool) {
-        self.names.take_durable(self.model, is_selected).iter().for_each(|entry| self.note_durable(entry));
+        let entries = self.names.take_durable(self.model, is_selected);
+        self.note_durable(&entries);
     }
 
-    fn note_durable(&mut self, entry: &NameEntry) {
-        match (&entry.change, entry.change.removed()) {
-            (NameChange::Resize(id), _) => self.change_file(*id, |log| log.sync_length(entry.position)),
-            (NameChange::Flush(id), _) => self.change_file(*id, |log| log.sync(entry.position)),
-            (_, Some(Removed::File(id))) => {
-                let count = self.removals.remove(id).unwrap_or(1);
-                if count > 1 {
-                    self.removals.insert(*id, count - 1);
-                } else if self.deleted.remove(id).is_some() {
-                    self.files.remove(id);
-                }
+    fn note_durable(&mut self, entries: &[NameEntry]) {
+        // One pass over a file's log saves all its lengths.
+        let mut last_resizes = BTreeMap::new();
+        for entry in entries {
+            match (&entry.change, entry.change.removed()) {
+                (NameChange::Resize(id), _) => _ = last_resizes.insert(*id, entry.position),
+                (NameChange::Flush(id), _) => self.change_file(*id, |log| log.sync(entry.position)),
+                (_, Some(Removed::File(id))) => self.note_durable_removal(*id),
+                (_, Some(Removed::Directory(..)) | None) => {}
             }
-            (_, Some(Removed::Directory(..)) | None) => {}
+        }
+        last_resizes.into_iter().for_each(|(id, last)| self.change_file(id, |log| log.sync_length(last)));
+    }
+
+    fn note_durable_removal(&mut self, id: FileId) {
+        let count = self.removals.remove(&id).unwrap_or(1);
+        if count > 1 {
+            self.removals.insert(id, count - 1);
+        } else if self.deleted.remove(&id).is_some_and(|copy| copy.is_gone) {
+            self.files.remove(&id);
         }
     }
 

@@ -249,7 +249,7 @@ fn change_a_file(disk: &mut Disk, reference: &mut Reference, dice: &mut Dice) {
         4..7 => disk.write(name, inside as u64, &write(inside, count)),
         7 if inside < length => {
             // A write that the log does not see is like a store into a mapping.
-            disk.log.note_mapping(&disk.path(name), name).unwrap();
+            disk.log.note_mapping(&disk.path(name), name);
             disk.open(name).write_all_at(&write(inside, count.min(length - inside)), inside as u64).unwrap();
             // An unfinished sync finds the store. Otherwise a later write would hide this version.
             disk.log.start_sync(disk.target(name));
@@ -414,6 +414,25 @@ fn the_oldest_changes_beyond_the_bound_count_as_written_back() {
     disk.write("a", 0, &[1; 9 * 4_096]);
     disk.remove("a");
     assert_eq!((disk.crash(None).as_str(), disk.content().len()), ("nothing", 0));
+}
+
+#[test]
+fn a_replaced_file_returns_although_its_other_name_is_outside() {
+    let (mut disk, outside) = (Disk::with_file(DiskModel::Journal, b"old"), tempfile::tempdir().unwrap());
+    fs::hard_link(disk.path("a"), outside.path().join("backup")).unwrap();
+    disk.create("b");
+    disk.rename("b", "a");
+    disk.crash(None);
+    assert_eq!(disk.read("a"), b"old");
+}
+
+#[test]
+fn a_flipped_bit_of_a_mapped_file_is_no_store() {
+    let mut disk = Disk::with_file(DiskModel::Journal, b"old");
+    disk.log.note_mapping(&disk.path("a"), "a");
+    disk.open("a").write_all_at(b"m", 1).unwrap();
+    disk.log.note_flip(HostInode::of(&fs::metadata(disk.path("a")).unwrap()), 1);
+    assert_eq!((disk.crash(None).as_str(), disk.read("a")), ("nothing", b"omd".to_vec()));
 }
 
 #[test]

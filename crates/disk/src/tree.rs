@@ -6,7 +6,7 @@ use std::io;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, lchown, symlink};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{CWD, FileType, Mode, RenameFlags, mknodat, renameat_with};
+use rustix::fs::{CWD, FileType, Mode, RenameFlags, XattrFlags, lgetxattr, llistxattr, lsetxattr, mknodat, renameat_with};
 use serde::{Deserialize, Serialize};
 
 use crate::pages::Pages;
@@ -33,20 +33,30 @@ pub struct FileId(pub u64);
 pub struct Attributes {
     mode: u32,
     owner: (u32, u32),
+    extended: Vec<(Vec<u8>, Vec<u8>)>,
 }
 
-/// A copy of a file whose last name was removed.
+/// A copy of a file of which a name was removed. Its other names may be outside the tree.
 #[derive(Serialize, Deserialize)]
 pub struct DeletedFile {
     attributes: Attributes,
+    /// Whether that was its last name.
+    pub is_gone: bool,
     length: u64,
     pub content: Pages,
     link_target: Option<std::ffi::OsString>,
 }
 
 impl Attributes {
-    pub fn of(file: &Metadata) -> Self {
-        Self { mode: file.mode(), owner: (file.uid(), file.gid()) }
+    pub fn of(path: &Path, file: &Metadata) -> Self {
+        let read = |get: &dyn Fn(&mut [u8]) -> rustix::io::Result<usize>| {
+            let mut bytes = vec![0; get(&mut []).ok()?];
+            get(&mut bytes).ok().map(|_| bytes)
+        };
+        let names = read(&|bytes| llistxattr(path, bytes)).unwrap_or_default();
+        let names = names.split(|byte| *byte == 0).filter(|name| name.starts_with(b"user."));
+        let extended = names.filter_map(|name| Some((name.to_vec(), read(&|bytes| lgetxattr(path, name, bytes))?)));
+        Self { mode: file.mode(), owner: (file.uid(), file.gid()), extended: extended.collect() }
     }
 }
 
@@ -54,7 +64,8 @@ impl DeletedFile {
     pub fn copy(path: &Path, file: &Metadata, limit: u64) -> io::Result<Self> {
         let has_content = file.is_file() && file.len() > 0;
         Ok(Self {
-            attributes: Attributes::of(file),
+            attributes: Attributes::of(path, file),
+            is_gone: file.nlink() <= 1,
             length: file.len(),
             content: if has_content {
                 Pages::read(&File::open(path)?, 0..file.len(), limit)?
@@ -181,7 +192,6 @@ impl Tree {
             self.paths.entry(id).or_default().push(path.to_owned());
             return Ok(());
         }
-        // Without a copy, its other names are outside the tree.
         let Some(DeletedFile { attributes, length, content, link_target }) = copy else { return Ok(()) };
         match (link_target, FileType::from_raw_mode(attributes.mode)) {
             (Some(target), _) => symlink(target, path)?,
@@ -204,6 +214,7 @@ impl Tree {
     fn note_restored(&mut self, id: FileId, path: &Path, attributes: &Attributes) -> io::Result<()> {
         // Only root's programs can have had another owner.
         let _ = lchown(path, Some(attributes.owner.0), Some(attributes.owner.1));
+        attributes.extended.iter().try_for_each(|(name, value)| lsetxattr(path, &name[..], value, XattrFlags::empty()))?;
         let file = fs::symlink_metadata(path)?;
         if !file.is_symlink() {
             self.modes.insert(id, attributes.mode);

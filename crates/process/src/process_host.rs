@@ -21,6 +21,9 @@ use crate::timekeeping::Timekeeping;
 /// The most bytes of inputs that a node may have ahead of its steps.
 const BYTES_AHEAD: usize = 32 * 1024;
 
+/// The most disk calls in a step. One `io_submit` can make many.
+const DISK_CALLS_IN_A_STEP: usize = 5_000_000;
+
 /// A node in a process that works in steps.
 pub(super) struct ProcessHost {
     name: NodeName,
@@ -199,7 +202,8 @@ impl ProcessHost {
             if let Some(events) = &mut self.events
                 && let Some(event) = SupervisorEvent::parse_line(line)
             {
-                if events.len() + self.disk_calls.as_ref().map_or(0, Vec::len) >= limits::OUTPUTS_IN_A_STEP {
+                let calls = self.disk_calls.as_ref().map_or(0, Vec::len);
+                if events.len() >= limits::OUTPUTS_IN_A_STEP || calls >= DISK_CALLS_IN_A_STEP {
                     return Err(ProtocolError::TooMuchOutput { line: Quoted::new(line), is_in_lines: true });
                 }
                 // An event is not among the lines of the step, which a replay compares.

@@ -46,6 +46,8 @@ pub struct Descriptor {
     pub listing: RefCell<Option<Listing>>,
     /// Its path in the data directory if it is there, as of a number of renames.
     pub name_on_disk: RefCell<Option<(u64, Option<Rc<str>>)>>,
+    /// Whether its next sync must report that writeback has failed.
+    pub has_sync_error: Cell<bool>,
 }
 
 /// The entries of a directory at the time when a program began to read it.

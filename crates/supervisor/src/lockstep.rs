@@ -103,7 +103,7 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
             supervisor.feed_stdin(&format!("{{\"src\":\"{src}\",\"dest\":\"{dest}\",\"body\":{body}}}\n"));
         }
         let deadline = supervisor.run_until_idle(now * MICROSECOND)?;
-        let calls = supervisor.disk.iter_mut().flat_map(|disk| disk.unreported_calls.drain(..));
+        let calls = supervisor.disk.iter_mut().flat_map(Disk::take_calls);
         calls.for_each(|call| output.event(&SupervisorEvent::DiskCall(call)));
         output.bytes.append(&mut supervisor.streams.take_output()?);
         if supervisor.has_lost_power() {

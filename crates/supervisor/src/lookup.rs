@@ -56,6 +56,7 @@ impl Supervisor {
             epoll_id: OnceCell::new(),
             listing: RefCell::new(None),
             name_on_disk: RefCell::new(None),
+            has_sync_error: Cell::new(false),
         })
     }
 

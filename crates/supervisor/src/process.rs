@@ -161,6 +161,12 @@ pub struct Mapping {
     pub offset: u64,
 }
 
+impl Mapping {
+    pub fn inode_number(&self) -> Option<u64> {
+        self.file_id.rsplit(' ').next()?.parse().ok()
+    }
+}
+
 /// Looks up an address in `/proc/PID/maps`.
 pub fn mapping_at(pid: Pid, address: Address) -> Option<Mapping> {
     mappings_in(pid, &(address..address.saturating_add(1))).pop()

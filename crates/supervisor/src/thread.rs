@@ -1,8 +1,9 @@
 //! A thread of the program.
 
+use std::fs::File;
 use std::rc::Rc;
 
-use crate::abi::{Address, NULL};
+use crate::abi::{Address, IoEvent, NULL};
 use crate::descriptors::Descriptor;
 use crate::ids::{Pid, VirtualPid};
 use crate::time::Nanoseconds;
@@ -25,6 +26,15 @@ pub struct Thread {
     pub last_syscall: i64,
     pub cpu_time: Nanoseconds,
     pub nice: i32,
+    /// The requests of its `io_submit` that wait for a slow disk.
+    pub delayed_aio: Vec<AioCompletion>,
+}
+
+/// The result of an AIO request, and who is told of it.
+pub struct AioCompletion {
+    pub context: Address,
+    pub event: IoEvent,
+    pub eventfd: Option<File>,
 }
 
 impl Thread {
@@ -39,6 +49,7 @@ impl Thread {
             last_syscall: -1,
             cpu_time: 0,
             nice: 0,
+            delayed_aio: Vec::new(),
         }
     }
 

@@ -3,6 +3,7 @@
 //! Such a program reports nothing itself. Its supervisor sees each *disk call*: a syscall that changes or syncs
 //! something in the data directory. The master sends [`DiskOrder`]s between steps, so they take no virtual time.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -82,6 +83,13 @@ pub enum DiskOrder {
     },
     /// Save the unsynced changes for the next incarnation. The node is killed next.
     Save,
+    /// The master has flipped a bit, which is not a store of the program.
+    Flipped {
+        /// The path in the data directory.
+        file: String,
+        /// The offset of the byte.
+        offset: u64,
+    },
     /// The data directory was wiped.
     Forget,
 }
@@ -143,6 +151,8 @@ pub enum CallFault {
     Slow,
     /// The power has failed before it took effect.
     Crash,
+    /// The undo log cannot hold it, so it and all earlier changes count as written back.
+    WriteBack,
 }
 
 /// A change that a power loss has undone, or all such writes to one file.
@@ -195,9 +205,22 @@ impl DiskLoss {
     /// Describes losses for a transcript: `3 writes to wal/0.wal (4,210 B) and the rename of state.tmp`.
     #[must_use]
     pub fn summary(losses: &[Self]) -> String {
-        let named = if losses.len() > Self::NAMED { Self::NAMED - 1 } else { Self::NAMED };
-        let mut parts: Vec<_> = losses.iter().take(named).map(ToString::to_string).collect();
-        parts.extend((losses.len() > named).then(|| format!("{} more changes", losses.len() - named)));
+        let (mut merged, mut places) = (Vec::<Self>::new(), BTreeMap::new());
+        for loss in losses {
+            let place = *places.entry((loss.operation, &loss.file)).or_insert(merged.len());
+            match merged.get_mut(place) {
+                Some(earlier) => {
+                    earlier.calls.extend(&loss.calls);
+                    earlier.bytes = earlier.bytes.zip(loss.bytes).map(|(one, other)| one + other);
+                    earlier.is_torn |= loss.is_torn;
+                }
+                None => merged.push(loss.clone()),
+            }
+        }
+        let named = if merged.len() > Self::NAMED { Self::NAMED - 1 } else { Self::NAMED };
+        let mut parts: Vec<_> = merged.iter().take(named).map(ToString::to_string).collect();
+        let more: usize = merged.iter().skip(named).map(|loss| loss.calls.len().max(1)).sum();
+        parts.extend((more > 0).then(|| format!("{more} more changes")));
         match parts.split_last() {
             None => "nothing".to_owned(),
             Some((only, [])) => only.clone(),
@@ -216,12 +239,16 @@ impl fmt::Display for DiskLoss {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (file, bytes) = (shown(&self.file), grouped(self.bytes.unwrap_or(0)));
         let torn = if self.is_torn { ", torn" } else { "" };
+        let some = |noun| match self.calls.len() {
+            1 => format!("the {noun}"),
+            count => counted(count as u64, noun),
+        };
         match self.operation {
             DiskOperation::MappedWrite => write!(formatter, "mapped writes to {file} ({bytes} B{torn})"),
-            DiskOperation::Resize => write!(formatter, "the new length of {file}"),
-            DiskOperation::Create => write!(formatter, "the creation of {file}"),
-            DiskOperation::Remove => write!(formatter, "the removal of {file}"),
-            DiskOperation::Rename => write!(formatter, "the rename of {file}"),
+            DiskOperation::Resize => write!(formatter, "{} of {file}", some("new length")),
+            DiskOperation::Create => write!(formatter, "{} of {file}", some("creation")),
+            DiskOperation::Remove => write!(formatter, "{} of {file}", some("removal")),
+            DiskOperation::Rename => write!(formatter, "{} of {file}", some("rename")),
             DiskOperation::Write | DiskOperation::Read | DiskOperation::Sync => {
                 write!(formatter, "{} to {file} ({bytes} B{torn})", counted(self.calls.len() as u64, "write"))
             }
@@ -270,12 +297,13 @@ mod tests {
     #[test]
     fn a_summary_names_the_first_losses() {
         let loss = |operation, file: &str| {
-            let (calls, bytes) = (vec![4, 5, 6], Some(4_210));
+            let (calls, bytes) = (if operation == DiskOperation::Write { vec![4, 5, 6] } else { vec![7] }, Some(4_210));
             DiskLoss { operation, file: file.to_owned(), calls, bytes, is_torn: false }
         };
         let two = [loss(DiskOperation::Write, "wal/0.wal"), loss(DiskOperation::Rename, "state.tmp")];
         assert_eq!(DiskLoss::summary(&two), "3 writes to wal/0.wal (4,210 B) and the rename of state.tmp");
-        let many = DiskLoss::summary(&vec![loss(DiskOperation::Create, "a\nb"); 9]);
-        assert!(many.ends_with(r"the creation of a\nb and 4 more changes"), "{many}");
+        let files = ["a", "b", "a", "c", "d", "e\n", "f", "g", "g"];
+        let many = DiskLoss::summary(&files.map(|file| loss(DiskOperation::Create, file)));
+        assert!(many.starts_with("2 creations of a, ") && many.ends_with(r"of e\n and 3 more changes"), "{many}");
     }
 }

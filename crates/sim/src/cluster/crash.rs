@@ -26,6 +26,8 @@ pub struct CrashAtCall {
     pub is_torn: bool,
     /// Whether the power has failed already.
     pub has_happened: bool,
+    /// Whether the server has stayed down since.
+    pub keeps_server_down: bool,
 }
 
 impl PendingCrash {

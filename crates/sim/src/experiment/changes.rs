@@ -162,6 +162,7 @@ impl ChangeCollector {
             Some(CallFault::Full) => format!("{node} {call} failed (ENOSPC)"),
             Some(CallFault::Fail) => format!("{node} {call} failed (EIO)"),
             Some(CallFault::Lie) => format!("{node} {call} saved nothing (lie)"),
+            Some(CallFault::WriteBack) => format!("{node} {call} cannot be undone, so everything was written back"),
             Some(CallFault::Slow) | None => return,
         });
     }

@@ -1,14 +1,15 @@
 //! The simulated disk of a node: numbers the calls in the data directory, applies faults to them, and keeps the undo log.
 //!
-//! The handlers of file syscalls pass their calls to `writes.rs`, `names.rs` and `syncs.rs`. `orders.rs` serves the master.
+//! The handlers of file syscalls pass their calls to `writes.rs`, `names.rs`, `mappings.rs` and `syncs.rs`. `orders.rs` serves the master.
 //! A node has a disk only if the script can use it, and these functions do nothing otherwise.
 
+mod mappings;
 pub mod names;
 mod orders;
 pub mod syncs;
 pub mod writes;
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::os::fd::AsRawFd as _;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -20,11 +21,14 @@ use splitbrain_core::base::Draw;
 use splitbrain_core::fault::DiskAccess;
 use splitbrain_core::wire::DATA_FOLDER;
 use splitbrain_core::wire::program_disk::{ActiveDiskFaults, CallFault, DiskCall, DiskOperation, DiskSetup};
-use splitbrain_disk::{CallLabel, HostInode, StartedSync, UndoLog};
+use splitbrain_disk::{CallLabel, PreparedChange, StartedSync, UndoLog};
 
 use crate::descriptors::{Descriptor, FileKind, fd_link};
 use crate::ids::Tid;
 use crate::time::Nanoseconds;
+
+/// The end of the path of a file from `O_TMPFILE`.
+const UNNAMED: char = '#';
 
 /// How the master starts the disk of a node.
 #[derive(Clone, Debug)]
@@ -45,11 +49,11 @@ pub struct Disk {
     /// The number of the last call.
     calls: u64,
     /// The calls of this step, for the master.
-    pub unreported_calls: Vec<DiskCall>,
+    unreported_calls: Vec<DiskCall>,
     /// The syncs of a slow disk, by their ends. One that saves nothing still takes its time.
     running_syncs: VecDeque<(Nanoseconds, Option<StartedSync>)>,
-    /// The files that `sync` or `syncfs` has failed to write. Their next `fsync` says so.
-    unreported_errors: BTreeSet<HostInode>,
+    /// How often a file was mapped for writing.
+    mappings: u64,
     /// Counts renames, after which open files may have other paths.
     renames: u64,
     tearing: Draw,
@@ -78,7 +82,7 @@ impl Disk {
             calls,
             unreported_calls: Vec::new(),
             running_syncs: VecDeque::new(),
-            unreported_errors: BTreeSet::new(),
+            mappings: 0,
             renames: 0,
             tearing,
             has_lost_power: false,
@@ -98,13 +102,29 @@ impl Disk {
         let result = match (call.fault, call.operation) {
             (Some(CallFault::Full), _) => Err(Errno::NOSPC),
             // A sync that fails still changes the state of its file.
-            (Some(CallFault::Fail), DiskOperation::Sync) | (Some(CallFault::Lie | CallFault::Slow) | None, _) => {
+            (Some(CallFault::Fail), DiskOperation::Sync) | (Some(CallFault::Lie | CallFault::Slow | CallFault::WriteBack) | None, _) => {
                 Ok(CallLabel { call: self.calls, path: call.file.clone() })
             }
             (Some(CallFault::Fail | CallFault::Crash), _) => Err(Errno::IO),
         };
         self.unreported_calls.push(call);
         result
+    }
+
+    /// Logs a change that the kernel has carried out.
+    fn record(&mut self, change: PreparedChange, label: CallLabel) {
+        if let Some(call) = self.unreported_calls.last_mut().filter(|_| change.is_irreversible()) {
+            call.fault = Some(CallFault::WriteBack);
+        }
+        self.log.record(change, label);
+    }
+
+    /// Ends a step, and returns its calls.
+    pub fn take_calls(&mut self) -> Vec<DiskCall> {
+        for file in self.log.take_abandoned_mappings() {
+            eprintln!("warning: splitbrain cannot copy the mapped file {file}, so a crash keeps stores into it");
+        }
+        std::mem::take(&mut self.unreported_calls)
     }
 
     fn fails(&self, access: DiskAccess, file: &str) -> bool {
@@ -124,7 +144,7 @@ impl Disk {
         };
         // The name of a file from `O_TMPFILE` is its inode number on the host.
         let without_number = deleted.trim_end_matches(|letter: char| letter.is_ascii_digit());
-        Some(if without_number.ends_with('#') { without_number } else { deleted }.to_owned())
+        Some(if without_number.ends_with(UNNAMED) { without_number } else { deleted }.to_owned())
     }
 
     /// Follows all links.

@@ -65,7 +65,7 @@ impl Supervisor {
     /// Logs a change that the kernel has carried out.
     pub fn finish_change(&mut self, DiskChange(changes): DiskChange) {
         let Some(disk) = &mut self.disk else { return };
-        changes.into_iter().for_each(|(change, label)| disk.log.record(change, label));
+        changes.into_iter().for_each(|(change, label)| disk.record(change, label));
     }
 
     /// Notes a new file that has no name yet.

@@ -1,18 +1,17 @@
 //! Syncs, which may lie, fail or take time. None reaches the host's disk.
 
 use std::fs;
-use std::path::Path;
 
 use rustix::io::Errno;
 use splitbrain_core::fault::DiskAccess;
-use splitbrain_core::wire::program_disk::{CallFault, DiskCall, DiskOperation};
-use splitbrain_disk::{HostInode, SyncTarget};
+use splitbrain_core::wire::program_disk::{CallFault, DiskCall, DiskOperation, FailingCalls};
+use splitbrain_disk::{HostInode, StartedSync, SyncTarget};
 
 use crate::action::Handled;
 use crate::action::SyscallAction::{Block, Return};
-use crate::descriptors::{Descriptor, FileKind};
-use crate::disk::{Disk, call_on};
-use crate::ids::Tid;
+use crate::descriptors::{Descriptor, FileKind, fd_link, open_fds};
+use crate::disk::{Disk, UNNAMED, call_on};
+use crate::ids::{Fd, Tid};
 use crate::machine::inodes::InodeKey;
 use crate::registers::failure;
 use crate::state::Supervisor;
@@ -46,42 +45,47 @@ impl Disk {
         self.running_syncs.drain(..count).filter_map(|(_, sync)| sync).for_each(|sync| self.log.finish_sync(sync));
     }
 
-    fn sync(&mut self, target: SyncTarget, name: &str, now: Nanoseconds) -> SyncEnd {
+    /// Returns the files, or the directory, that a sync fails to write. With nothing to write it does not reach the device.
+    fn failing_in(&mut self, sync: StartedSync, target: SyncTarget, name: &str) -> Vec<SyncTarget> {
+        let may_fail = |calls: &FailingCalls| calls.access == DiskAccess::Syncs;
+        if !self.faults.failing.iter().any(may_fail) {
+            return Vec::new();
+        }
+        // Syncs that have begun before the fault will report success, so their data must not be dropped.
+        self.running_syncs.iter_mut().filter_map(|(_, sync)| sync.take()).for_each(|sync| self.log.finish_sync(sync));
+        if target != SyncTarget::Everything {
+            return Vec::from_iter((self.fails(DiskAccess::Syncs, name) && self.log.has_writes_for(sync)).then_some(target));
+        }
+        // Whether the log still knows a closed file without a name depends on the host's reuse of inodes.
+        let fails = |name: &str| !name.ends_with(UNNAMED) && self.fails(DiskAccess::Syncs, name);
+        self.log.dirty_files().into_iter().filter(|(_, name)| fails(name)).map(|(inode, _)| SyncTarget::File(inode)).collect()
+    }
+
+    /// Returns the end of the sync, and what it has failed to write.
+    fn sync(&mut self, target: SyncTarget, name: &str, now: Nanoseconds) -> (SyncEnd, Vec<SyncTarget>) {
         let sync = self.log.start_sync(target);
-        let failing = match target {
-            _ if self.faults.failing.is_empty() => Vec::new(),
-            SyncTarget::Everything => {
-                let files = self.log.dirty_files().into_iter().filter(|(_, name)| self.fails(DiskAccess::Syncs, name));
-                files.map(|(inode, _)| SyncTarget::File(inode)).collect()
-            }
-            // With nothing to write, a sync does not reach the device.
-            _ => {
-                Vec::from_iter((self.fails(DiskAccess::Syncs, name) && self.log.has_writes_for(sync)).then_some(target))
-            }
-        };
+        let failing = self.failing_in(sync, target, name);
         let fault = match () {
             () if !failing.is_empty() => Some(CallFault::Fail),
             () if self.faults.lies => Some(CallFault::Lie),
             () => self.faults.sync_time.map(|_| CallFault::Slow),
         };
         if let Err(error) = self.begin_call(DiskCall { fault, ..call_on(DiskOperation::Sync, name) }) {
-            return SyncEnd { error: Some(error), time: None };
+            return (SyncEnd { error: Some(error), time: None }, Vec::new());
         }
-        let had_error = matches!(target, SyncTarget::File(inode) if self.unreported_errors.remove(&inode));
         for failed in &failing {
             let sync = self.log.start_sync(*failed);
             self.log.fail_sync(sync);
-            if let (SyncTarget::Everything, SyncTarget::File(inode)) = (target, failed) {
-                self.unreported_errors.insert(*inode);
-            }
         }
+        let had_error = matches!(target, SyncTarget::File(inode) if self.log.take_error(inode));
         let saves = !self.faults.lies && !failing.contains(&target);
         // Syncs run one at a time, also those that come when the disk is no longer slow.
         let start = self.running_syncs.back().map_or(now, |(end, _)| *end);
         let end = start.saturating_add(self.faults.sync_time.map_or(0, |time| time.0.saturating_mul(MICROSECOND)));
         self.running_syncs.push_back((end, saves.then_some(sync)));
         self.finish_syncs(now);
-        SyncEnd { error: (had_error || !failing.is_empty()).then_some(Errno::IO), time: (end > now).then_some(end) }
+        let error = (had_error || !failing.is_empty()).then_some(Errno::IO);
+        (SyncEnd { error, time: (end > now).then_some(end) }, failing)
     }
 }
 
@@ -106,7 +110,13 @@ impl Supervisor {
     pub fn sync_disk(&mut self, target: SyncTarget, name: &str) -> SyncEnd {
         self.note_closed_files();
         let now = self.clock.now();
-        self.disk_at_present().map(|disk| disk.sync(target, name, now)).unwrap_or_default()
+        let (end, failed) = self.disk_at_present().map(|disk| disk.sync(target, name, now)).unwrap_or_default();
+        for target in failed {
+            if let SyncTarget::File(inode) = target {
+                self.tell_open_files(inode);
+            }
+        }
+        end
     }
 
     pub fn sync_everything(&mut self) -> SyncEnd {
@@ -119,14 +129,20 @@ impl Supervisor {
             // A sync that is missed would make a correct program lose data.
             (FileKind::Unknown, _) => self.sync_everything(),
             (FileKind::Directory, Some(name)) => self.sync_disk(SyncTarget::Directory(inode), &name),
-            (_, Some(name)) => self.sync_disk(SyncTarget::File(inode), &name),
+            (_, Some(name)) => {
+                let end = self.sync_disk(SyncTarget::File(inode), &name);
+                end.and(SyncEnd { error: file.has_sync_error.take().then_some(Errno::IO), time: None })
+            }
             (_, None) => SyncEnd::default(),
         }
     }
 
-    pub fn sync_mapped_file(&mut self, path: &Path) -> SyncEnd {
-        let name = self.disk.as_ref().and_then(|disk| disk.name_at(path));
-        let file = name.and_then(|name| Some((HostInode::of(&fs::metadata(path).ok()?), name)));
-        file.map(|(inode, name)| self.sync_disk(SyncTarget::File(inode), &name)).unwrap_or_default()
+    /// Linux reports a failed writeback to everybody who has the file open.
+    fn tell_open_files(&self, file: HostInode) {
+        for tid in self.tasks.processes().filter_map(|(_, process)| process.threads.first().copied()) {
+            let is_of_file = |fd: &Fd| fs::metadata(fd_link(tid, *fd)).is_ok_and(|it| HostInode::of(&it) == file);
+            let files = open_fds(tid).into_iter().filter(is_of_file).filter_map(|fd| self.descriptor(tid, fd).ok());
+            files.for_each(|file| file.has_sync_error.set(true));
+        }
     }
 }

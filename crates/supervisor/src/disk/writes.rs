@@ -10,7 +10,7 @@ use rustix::fs::{OFlags, fcntl_getfl, tell};
 use rustix::io::Errno;
 use splitbrain_core::fault::DiskAccess;
 use splitbrain_core::wire::program_disk::{CallFault, DiskCall, DiskOperation};
-use splitbrain_disk::{CallLabel, FileChange, HostInode, PreparedChange, SyncTarget};
+use splitbrain_disk::{CallLabel, FileChange, HostInode, PreparedChange};
 
 use crate::action::SyscallAction::{Execute, PassThrough};
 use crate::action::{Handled, OnExit, execute};
@@ -18,7 +18,7 @@ use crate::descriptors::{Descriptor, fd_link};
 use crate::disk::call_on;
 use crate::disk::names::DiskChange;
 use crate::disk::syncs::SyncEnd;
-use crate::ids::Tid;
+use crate::ids::{Fd, Tid};
 use crate::process::fdinfo_field;
 use crate::registers::Registers;
 use crate::run_queue::STOP_COST;
@@ -42,6 +42,7 @@ pub struct DiskWrite {
     /// `None` if the file is deleted.
     change: Option<PreparedChange>,
     label: CallLabel,
+    writer: (Tid, Fd),
     inode: HostInode,
     length: u64,
     is_synchronous: bool,
@@ -133,22 +134,23 @@ impl Supervisor {
         // `O_SYNC` includes this bit.
         let is_synchronous =
             flags.bits().cast_signed() & libc::O_DSYNC != 0 || request.flags & (libc::RWF_SYNC | libc::RWF_DSYNC) != 0;
-        Ok(Some(DiskWrite { change, label, inode: HostInode::of(&metadata), length, is_synchronous }))
+        Ok(Some(DiskWrite { change, label, writer: (tid, file.fd), inode: HostInode::of(&metadata), length, is_synchronous }))
     }
 
     /// Logs a write. Returns the end of its sync, if it is synchronous.
     pub fn finish_disk_write(&mut self, write: DiskWrite, written: u64) -> Option<SyncEnd> {
-        let DiskWrite { change, label, inode, is_synchronous, .. } = write;
-        let name = is_synchronous.then(|| label.path.clone());
+        let DiskWrite { change, label, writer: (tid, fd), is_synchronous, .. } = write;
         if let Some(mut change) = change {
             change.limit_to(written);
-            self.disk.as_mut()?.log.record(change, label);
+            self.disk.as_mut()?.record(change, label);
         }
-        name.map(|name| self.sync_disk(SyncTarget::File(inode), &name))
+        let file = is_synchronous.then(|| self.descriptor(tid, fd))?.ok()?;
+        Some(self.sync_open_file(tid, &file))
     }
 
-    /// Begins `truncate`, or an `open` with `O_TRUNC`.
+    /// Begins `truncate`, or an `open` for writing, which may truncate.
     pub fn begin_truncate(&mut self, file: &Path, metadata: &Metadata, length: u64) -> Result<DiskChange, Errno> {
+        self.note_closed_files();
         let is_change = metadata.is_file() && length != metadata.len() && i64::try_from(length).is_ok();
         let Some(disk) = self.disk_at_present().filter(|_| is_change) else { return Ok(DiskChange::default()) };
         let Some(name) = disk.name_at(file) else { return Ok(DiskChange::default()) };
@@ -182,16 +184,6 @@ impl Supervisor {
                 disk.begin_change(call, [FileChange::PunchHole { file, metadata, range: start..end }, resize])
             }
             _ => disk.begin_change(call, [FileChange::Irreversible]),
-        }
-    }
-
-    /// Notes that the program can store into a file through a mapping.
-    pub fn map_on_disk(&mut self, file: &Path) {
-        let Some((name, disk)) = self.disk.as_mut().and_then(|disk| Some((disk.name_at(file)?, disk))) else { return };
-        if let Err(error) = disk.log.note_mapping(file, &name) {
-            eprintln!(
-                "warning: splitbrain cannot copy the mapped file {name}, so a crash keeps stores into it: {error}"
-            );
         }
     }
 

@@ -22,6 +22,8 @@ use crate::ids::{Fd, Tid};
 use crate::process::VDSO_DATA_OFFSET;
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
+use crate::thread::AioCompletion;
+use crate::time::Nanoseconds;
 use crate::wait::{Channel, WaitReason};
 
 const IOCB_CMD_PREAD: u16 = 0;
@@ -63,13 +65,17 @@ pub fn io_submit(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> 
     let [_, count, requests, ..] = syscall.args();
     let room = MAX_EVENTS - supervisor.aio_context(tid, syscall)?.len();
     let count = usize::try_from(count.cast_signed()).map_err(|_| Errno::INVAL)?;
-    supervisor.tasks.waiters.notify(&Channel::Aio(supervisor.tasks[tid].pid));
     let mut syncs_end = SyncEnd::default();
     for index in 0..count {
         let pointer = requests.wrapping_add((index * size_of::<Address>()) as u64);
         let request = if index < room { supervisor.memory(tid).read(pointer) } else { Err(Errno::AGAIN) };
-        match request.and_then(|request| supervisor.execute_aio(tid, request, &mut syncs_end)) {
-            Ok(event) => supervisor.aio_context(tid, syscall)?.push_back(event),
+        match request.and_then(|request| supervisor.execute_aio(tid, syscall.args()[0], request)) {
+            Ok((completion, None)) => supervisor.complete_aio(tid, completion),
+            // As for buffered files on Linux, `io_submit` waits for syncs.
+            Ok((completion, time)) => {
+                syncs_end.time = time;
+                supervisor.tasks[tid].delayed_aio.push(completion);
+            }
             Err(errno) if index == 0 => return Err(errno),
             Err(_) => return syncs_end.action(index as i64),
         }
@@ -106,9 +112,9 @@ impl Supervisor {
         Ok(events.len() as i64)
     }
 
-    /// Executes the request at an address. Fails if the kernel would not accept it. `io_submit` waits
-    /// until `syncs_end`, so that no completion comes before its sync has ended.
-    fn execute_aio(&mut self, tid: Tid, address: Address, syncs_end: &mut SyncEnd) -> Result<IoEvent, Errno> {
+    /// Executes the request at an address, and says when it completes if that is later. Fails if the kernel would not
+    /// accept it.
+    fn execute_aio(&mut self, tid: Tid, context: Address, address: Address) -> Result<(AioCompletion, Option<Nanoseconds>), Errno> {
         let request: Iocb = self.memory(tid).read(address)?;
         let dup = |fd| self.tasks.process_of(tid).dup_fd(Fd(fd)).map(File::from).ok_or(Errno::BADF);
         let (descriptor, file) = (self.descriptor(tid, Fd(request.aio_fildes))?, dup(request.aio_fildes)?);
@@ -145,10 +151,16 @@ impl Supervisor {
         }
         .unwrap_or_else(|errno| (failure(errno), SyncEnd::default()));
         let res = end.error.map_or(res, failure);
-        syncs_end.time = syncs_end.time.max(end.time);
+        let event = IoEvent { data: request.aio_data, obj: address, res, res2: 0 };
+        Ok((AioCompletion { context, event, eventfd }, end.time))
+    }
+
+    pub fn complete_aio(&mut self, tid: Tid, AioCompletion { context, event, eventfd }: AioCompletion) {
+        let Some(events) = self.tasks.process_of_mut(tid).aio_contexts.get_mut(&context) else { return };
+        events.push_back(event);
+        self.tasks.waiters.notify(&Channel::Aio(self.tasks[tid].pid));
         // This fails only if the counter is at its maximum.
         let _ = eventfd.map(|mut eventfd| eventfd.write_all(&1_u64.to_le_bytes()));
-        Ok(IoEvent { data: request.aio_data, obj: address, res, res2: 0 })
     }
 
     fn write_for_aio(

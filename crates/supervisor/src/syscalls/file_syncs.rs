@@ -71,14 +71,10 @@ pub fn msync(_: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
         let mut end = SyncEnd::default();
         for mapping in shared_mappings_in(tid.as_pid(), address..address.saturating_add(length.max(1))) {
             // On some file systems, the device that the kernel lists for a mapping is not that of `stat`.
-            let Some((file, path)) = mapping.path.and_then(|path| Some((fs::metadata(&path).ok()?, path))) else {
-                continue;
-            };
-            if mapping.is_writable {
-                supervisor.note_modified(InodeKey::of(&file));
-            }
+            let file = mapping.path.as_ref().filter(|_| mapping.is_writable).and_then(|path| fs::metadata(path).ok());
+            file.iter().for_each(|file| supervisor.note_modified(InodeKey::of(file)));
             if flags & libc::MS_SYNC as u64 != 0 {
-                end = end.and(supervisor.sync_mapped_file(path.as_ref()));
+                end = end.and(supervisor.sync_mapping(&mapping));
             }
         }
         end.action(result)

@@ -73,6 +73,10 @@ impl NodeDisk {
         if let Some((_, slow)) = self.faults.slow.as_mut().filter(|_| access == DiskAccess::Syncs) {
             slow.has_effect = true;
         }
+        if access == DiskAccess::Syncs && self.faults.full.is_none() && self.faults.failing.is_empty() {
+            // The program has recovered, so a later exit has another reason.
+            self.program.last_failure = None;
+        }
         let (fault, effect) = match call.fault {
             Some(CallFault::Full) => (self.faults.full.as_mut(), Some(DiskExitCause::Full)),
             Some(CallFault::Fail) => {
@@ -84,7 +88,7 @@ impl NodeDisk {
                 (failing.map(|(_, fault)| fault), Some(DiskExitCause::Failed))
             }
             Some(CallFault::Lie) => (self.faults.lie.as_mut(), None),
-            Some(CallFault::Slow | CallFault::Crash) | None => return,
+            Some(CallFault::Slow | CallFault::Crash | CallFault::WriteBack) | None => return,
         };
         let Some(fault) = fault else { return };
         fault.has_effect = true;

@@ -3,7 +3,7 @@
 use splitbrain_core::base::NodeName;
 use splitbrain_core::fault::{DiskFault, UnusedFault};
 use splitbrain_core::trace::{Event, NodeEvent};
-use splitbrain_core::wire::program_disk::{FailingCalls, FilePattern};
+use splitbrain_core::wire::program_disk::{DiskOrder, FailingCalls, FilePattern};
 use splitbrain_core::wording::NoEffect;
 
 use crate::cluster::queue::DeferredControl;
@@ -24,7 +24,8 @@ impl SimulatedCluster {
     ) -> Result<Vec<UnusedFault>, RunError> {
         if matches!(fault, DiskFault::Wipe) {
             self.spawner.before_wipe(name);
-            self.forget_unsynced(name)?;
+            self.node(name).disk.program.has_saved_log = false;
+            self.report_file_change(name, &DiskOrder::Forget)?;
         }
         let node = self.node(name);
         let room_before = node.disk.room();
@@ -62,6 +63,9 @@ impl SimulatedCluster {
             name,
             NodeEvent::DiskFault { fault, file: Some(file.as_ref().unwrap_or(&pattern.0)) },
         ))?;
+        if let (DiskFault::Flip { offset }, Some(file)) = (fault, file) {
+            self.report_file_change(name, &DiskOrder::Flipped { file, offset })?;
+        }
         Ok(unused.into_iter().map(|unused| unused.of(name)).collect())
     }
 

@@ -36,10 +36,10 @@ impl SimulatedCluster {
         Some(self.crashes_at_calls.remove(index))
     }
 
-    /// Returns whether a server has crashed at a call, and the script has not reached that command yet.
+    /// Returns whether a server is down because of a crash at a call, whose command the script has not reached yet.
     #[must_use]
     pub fn has_crashed_early(&self) -> bool {
-        self.crashes_at_calls.iter().any(|crash| crash.has_happened)
+        self.crashes_at_calls.iter().any(|crash| crash.keeps_server_down)
     }
 
     /// Returns the index of a server's next crash at a call, unless that has happened.
@@ -60,6 +60,7 @@ impl SimulatedCluster {
 
     /// Records that a server has started with a simulated disk.
     pub(super) fn begin_disk(&mut self, name: NodeName) -> Result<(), RunError> {
+        self.crashes_at_calls.iter_mut().filter(|crash| crash.server == name).for_each(|crash| crash.keeps_server_down = false);
         let node = self.node(name);
         if !node.host.as_ref().is_some_and(|host| host.has_program_disk()) {
             node.disk.note_setup(None);
@@ -116,7 +117,7 @@ impl SimulatedCluster {
             .map(|index| &mut self.crashes_at_calls[index])
             .filter(|crash| crash.call <= calls)
         {
-            crash.has_happened = true;
+            (crash.has_happened, crash.keeps_server_down) = (true, true);
             if crash.is_torn {
                 self.tear_next_crash(name);
             }
@@ -147,10 +148,9 @@ impl SimulatedCluster {
         }
     }
 
-    /// Drops the undo log of a disk that was wiped.
-    pub(super) fn forget_unsynced(&mut self, name: NodeName) -> Result<(), RunError> {
-        self.node(name).disk.program.has_saved_log = false;
+    /// Tells the supervisor of a live node what the master has done to its files.
+    pub(super) fn report_file_change(&mut self, name: NodeName, change: &DiskOrder) -> Result<(), RunError> {
         let has_supervisor = self.is_alive(name) && self.has_program_disk(name);
-        if has_supervisor { self.order_disk(name, &DiskOrder::Forget).map(drop) } else { Ok(()) }
+        if has_supervisor { self.order_disk(name, change).map(drop) } else { Ok(()) }
     }
 }
