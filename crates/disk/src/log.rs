@@ -356,7 +356,8 @@ impl UndoLog {
 
     /// Frees the copies of the files that are no longer mapped.
     pub fn forget_mappings(&mut self, is_still_mapped: impl Fn(HostInode) -> bool) {
-        let is_unmapped = |mapped: &MappedFile| mapped.file.metadata().is_ok_and(|it| !is_still_mapped(HostInode::of(&it)));
+        let is_unmapped =
+            |mapped: &MappedFile| mapped.file.metadata().is_ok_and(|it| !is_still_mapped(HostInode::of(&it)));
         let unmapped = self.files.iter().filter(|(_, log)| log.mapping.as_ref().is_some_and(is_unmapped));
         for id in unmapped.map(|(id, _)| *id).collect::<Vec<_>>() {
             self.find_stores(id);

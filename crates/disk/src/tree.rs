@@ -6,7 +6,9 @@ use std::io;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, lchown, symlink};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{CWD, FileType, Mode, RenameFlags, XattrFlags, lgetxattr, llistxattr, lsetxattr, mknodat, renameat_with};
+use rustix::fs::{
+    CWD, FileType, Mode, RenameFlags, XattrFlags, lgetxattr, llistxattr, lsetxattr, mknodat, renameat_with,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::pages::Pages;
@@ -214,7 +216,10 @@ impl Tree {
     fn note_restored(&mut self, id: FileId, path: &Path, attributes: &Attributes) -> io::Result<()> {
         // Only root's programs can have had another owner.
         let _ = lchown(path, Some(attributes.owner.0), Some(attributes.owner.1));
-        attributes.extended.iter().try_for_each(|(name, value)| lsetxattr(path, &name[..], value, XattrFlags::empty()))?;
+        attributes
+            .extended
+            .iter()
+            .try_for_each(|(name, value)| lsetxattr(path, &name[..], value, XattrFlags::empty()))?;
         let file = fs::symlink_metadata(path)?;
         if !file.is_symlink() {
             self.modes.insert(id, attributes.mode);

@@ -102,7 +102,8 @@ impl Disk {
         let result = match (call.fault, call.operation) {
             (Some(CallFault::Full), _) => Err(Errno::NOSPC),
             // A sync that fails still changes the state of its file.
-            (Some(CallFault::Fail), DiskOperation::Sync) | (Some(CallFault::Lie | CallFault::Slow | CallFault::WriteBack) | None, _) => {
+            (Some(CallFault::Fail), DiskOperation::Sync)
+            | (Some(CallFault::Lie | CallFault::Slow | CallFault::WriteBack) | None, _) => {
                 Ok(CallLabel { call: self.calls, path: call.file.clone() })
             }
             (Some(CallFault::Fail | CallFault::Crash), _) => Err(Errno::IO),

@@ -45,7 +45,9 @@ impl Supervisor {
             DiskOrder::Faults(faults) => disk.faults = faults,
             DiskOrder::Save => disk.save()?,
             DiskOrder::Flipped { file, offset } => {
-                fs::metadata(disk.root.join(file)).iter().for_each(|file| disk.log.note_flip(HostInode::of(file), offset));
+                fs::metadata(disk.root.join(file))
+                    .iter()
+                    .for_each(|file| disk.log.note_flip(HostInode::of(file), offset));
             }
             DiskOrder::Forget => drop(disk.take_log()),
             DiskOrder::LosePower { is_torn } => {

@@ -54,11 +54,18 @@ impl Disk {
         // Syncs that have begun before the fault will report success, so their data must not be dropped.
         self.running_syncs.iter_mut().filter_map(|(_, sync)| sync.take()).for_each(|sync| self.log.finish_sync(sync));
         if target != SyncTarget::Everything {
-            return Vec::from_iter((self.fails(DiskAccess::Syncs, name) && self.log.has_writes_for(sync)).then_some(target));
+            return Vec::from_iter(
+                (self.fails(DiskAccess::Syncs, name) && self.log.has_writes_for(sync)).then_some(target),
+            );
         }
         // Whether the log still knows a closed file without a name depends on the host's reuse of inodes.
         let fails = |name: &str| !name.ends_with(UNNAMED) && self.fails(DiskAccess::Syncs, name);
-        self.log.dirty_files().into_iter().filter(|(_, name)| fails(name)).map(|(inode, _)| SyncTarget::File(inode)).collect()
+        self.log
+            .dirty_files()
+            .into_iter()
+            .filter(|(_, name)| fails(name))
+            .map(|(inode, _)| SyncTarget::File(inode))
+            .collect()
     }
 
     /// Returns the end of the sync, and what it has failed to write.

@@ -134,7 +134,14 @@ impl Supervisor {
         // `O_SYNC` includes this bit.
         let is_synchronous =
             flags.bits().cast_signed() & libc::O_DSYNC != 0 || request.flags & (libc::RWF_SYNC | libc::RWF_DSYNC) != 0;
-        Ok(Some(DiskWrite { change, label, writer: (tid, file.fd), inode: HostInode::of(&metadata), length, is_synchronous }))
+        Ok(Some(DiskWrite {
+            change,
+            label,
+            writer: (tid, file.fd),
+            inode: HostInode::of(&metadata),
+            length,
+            is_synchronous,
+        }))
     }
 
     /// Logs a write. Returns the end of its sync, if it is synchronous.

@@ -114,7 +114,12 @@ impl Supervisor {
 
     /// Executes the request at an address, and says when it completes if that is later. Fails if the kernel would not
     /// accept it.
-    fn execute_aio(&mut self, tid: Tid, context: Address, address: Address) -> Result<(AioCompletion, Option<Nanoseconds>), Errno> {
+    fn execute_aio(
+        &mut self,
+        tid: Tid,
+        context: Address,
+        address: Address,
+    ) -> Result<(AioCompletion, Option<Nanoseconds>), Errno> {
         let request: Iocb = self.memory(tid).read(address)?;
         let dup = |fd| self.tasks.process_of(tid).dup_fd(Fd(fd)).map(File::from).ok_or(Errno::BADF);
         let (descriptor, file) = (self.descriptor(tid, Fd(request.aio_fildes))?, dup(request.aio_fildes)?);

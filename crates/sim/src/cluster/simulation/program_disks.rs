@@ -60,7 +60,10 @@ impl SimulatedCluster {
 
     /// Records that a server has started with a simulated disk.
     pub(super) fn begin_disk(&mut self, name: NodeName) -> Result<(), RunError> {
-        self.crashes_at_calls.iter_mut().filter(|crash| crash.server == name).for_each(|crash| crash.keeps_server_down = false);
+        self.crashes_at_calls
+            .iter_mut()
+            .filter(|crash| crash.server == name)
+            .for_each(|crash| crash.keeps_server_down = false);
         let node = self.node(name);
         if !node.host.as_ref().is_some_and(|host| host.has_program_disk()) {
             node.disk.note_setup(None);

@@ -117,7 +117,13 @@ impl Command for Crash {
         if let (Some(CrashOrder::AtCall(CallNumber { number, is_torn })), [Target::Node(node)]) =
             (&self.point, &self.servers[..])
         {
-            let crash = CrashAtCall { server: node.name, call: *number, is_torn: *is_torn, has_happened: false, keeps_server_down: false };
+            let crash = CrashAtCall {
+                server: node.name,
+                call: *number,
+                is_torn: *is_torn,
+                has_happened: false,
+                keeps_server_down: false,
+            };
             settings.crashes_at_calls.push(crash);
         }
     }
