@@ -194,7 +194,7 @@ impl Tree {
             self.paths.entry(id).or_default().push(path.to_owned());
             return Ok(());
         }
-        let Some(DeletedFile { attributes, length, content, link_target }) = copy else { return Ok(()) };
+        let Some(DeletedFile { attributes, length, content, link_target, .. }) = copy else { return Ok(()) };
         match (link_target, FileType::from_raw_mode(attributes.mode)) {
             (Some(target), _) => symlink(target, path)?,
             (None, FileType::RegularFile) => {
