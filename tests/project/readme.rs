@@ -8,11 +8,12 @@ use test_needs::needs;
 
 const README: &str = include_str!("../../README.md");
 /// The files of the repository that the commands read.
-const FILES: [&str; 4] = [
+const FILES: [&str; 5] = [
     "scripts/failover.yaml",
     "snapshots/failover/transcript.txt",
     "snapshots/failover/split.txt",
     "examples/etcd.yaml",
+    "examples/disks/early-rename.txt",
 ];
 
 /// Runs each command of the `console` blocks that is selected, and compares its output with the lines below it.
@@ -53,7 +54,14 @@ fn run(command: &str) -> String {
 
 #[test]
 fn the_commands_print_what_the_readme_shows() {
-    check_commands(|command| !command.contains("etcd"));
+    check_commands(|command| !command.contains("etcd") && !command.contains("crashes"));
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn the_crash_example_prints_what_the_readme_shows() {
+    check_commands(|command| command.contains("crashes"));
 }
 
 #[needs(etcd, namespaces, ptrace)]

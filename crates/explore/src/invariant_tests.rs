@@ -205,7 +205,7 @@ impl<S: ProtocolUnderTest> Observer for InvariantChecker<S> {
                         server.held.clear();
                         self.counts.borrow_mut().deaths += 1;
                     }
-                    NodeEvent::DiskFault(DiskFault::Wipe) => server.is_disk_empty = true,
+                    NodeEvent::DiskFault { fault: DiskFault::Wipe, .. } => server.is_disk_empty = true,
                     _ => {}
                 }
             }

@@ -57,6 +57,7 @@ pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, Failure> {
     if report.tested < report.points {
         tell("notice: stopped before all crash points were tested; --calls and --shard select a part of them");
     }
+    report.advice().into_iter().for_each(|advice| tell(format_args!("notice: {advice}")));
     Ok(match report.verdict() {
         Verdict::Undecided if interruption.happened() => Verdict::Interrupted,
         verdict => verdict,

@@ -58,6 +58,9 @@ two_texts! {
         DiskModelIgnored(server: NodeName) =>
             frozen("`disk=` has no effect on {server}, which does not run under the supervisor in virtual time")
             message("`disk=` has no effect on {server}, which does not run under the supervisor in virtual time")
+        NoDiskCalls(server: NodeName) =>
+            frozen("{server} has changed nothing in its data directory, so `crash` can lose nothing")
+            message("{server} has changed nothing in its data directory, so `crash` can lose nothing; other files survive")
         CallNotReached(server: NodeName, calls: u64) =>
             frozen("{server} has made only {calls} disk calls, so it crashes here")
             message("{server} has made only {calls} disk calls, so it crashes here")

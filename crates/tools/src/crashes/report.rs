@@ -87,6 +87,19 @@ struct FirstPoint {
     lost: Option<Vec<DiskLoss>>,
     text: String,
     script: String,
+    #[serde(skip)]
+    is_torn: bool,
+}
+
+impl FirstPoint {
+    /// Says what the crash did. After a torn crash, a change that has survived may be the problem.
+    fn outcome(&self) -> String {
+        match &self.lost {
+            None => "was not reached".to_owned(),
+            Some(lost) if lost.is_empty() && self.is_torn => "kept all changes, synced or not".to_owned(),
+            Some(lost) => format!("lost {}", DiskLoss::summary(lost)),
+        }
+    }
 }
 
 /// The results so far. They do not depend on the order in which they are added.
@@ -119,7 +132,15 @@ impl PointResults {
         if group.first.as_ref().is_none_or(|first| (seed, number) < (first.seed, first.number)) {
             let lost = run.crashes_of(server).nth(plan.earlier_crashes).map(|crash| crash.losses.clone());
             let script = lines.iter().flat_map(|line| [&line.text, "\n"]).collect();
-            group.first = Some(FirstPoint { seed, number, call: point.call.clone(), lost, text, script });
+            group.first = Some(FirstPoint {
+                seed,
+                number,
+                call: point.call.clone(),
+                lost,
+                text,
+                script,
+                is_torn: plan.rewrite.is_torn,
+            });
         }
     }
 }
@@ -157,6 +178,20 @@ impl CrashReport {
         });
         let vacuous = why_vacuous(plans, (shard, points));
         Self { shard: shard.to_string(), points, tested, failed, undecided, vacuous, seeds: seeds.collect(), groups }
+    }
+
+    /// Returns what to try next, if the result may mislead.
+    #[must_use]
+    pub fn advice(&self) -> Option<&'static str> {
+        match self.verdict() {
+            Verdict::Failed if self.failed == self.tested && self.tested > 1 => Some(
+                "every crash point fails, so first make sure that the script passes with `kill` in place of `crash`",
+            ),
+            Verdict::Passed if !self.seeds.iter().any(|seed| seed.torn) => {
+                Some("each crash lost all unsynced changes; add --torn to let some of them survive")
+            }
+            _ => None,
+        }
     }
 
     /// Returns the verdict, which is `Passed` only if there are disk calls and every point has passed.
@@ -202,9 +237,8 @@ impl PointGroup {
     /// Returns the script of the first point, with a comment that describes it.
     #[must_use]
     pub fn script(&self) -> String {
-        let FirstPoint { call, lost, script, .. } = &self.first;
-        let lost = lost.as_ref().map(|lost| format!(", and loses {}", DiskLoss::summary(lost))).unwrap_or_default();
-        format!("# {} crashes {}{lost}.\n{script}", self.key.server, moment(call.as_ref()))
+        let Self { key, first, .. } = self;
+        format!("# The crash of {} {} {}.\n{}", key.server, moment(first.call.as_ref()), first.outcome(), first.script)
     }
 }
 
@@ -235,11 +269,7 @@ impl Display for PointGroup {
         if calls.len() > LISTED_SEEDS {
             writeln!(formatter, "  and {}", counted((calls.len() - LISTED_SEEDS) as u64, "more seed"))?;
         }
-        let lost = first
-            .lost
-            .as_ref()
-            .map_or_else(|| "was not reached".to_owned(), |lost| format!("lost {}", DiskLoss::summary(lost)));
-        writeln!(formatter, "  the crash at call {} {lost}", first.number)?;
+        writeln!(formatter, "  the crash at call {} {}", first.number, first.outcome())?;
         writeln!(formatter, "  {}", first.text.replace('\n', "\n  "))?;
         let Some(path) = saved else { return Ok(()) };
         writeln!(formatter, "  saved: {}\n  repeat: {}", shell_word(path), ShellCommand::new("master -v").script(path))

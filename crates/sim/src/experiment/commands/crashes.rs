@@ -105,6 +105,9 @@ impl Command for Crash {
                 experiment.warn_of_unused(replaced)?;
             } else {
                 at_call.map_or(Ok(()), |crash| note_missed_call(experiment, crash))?;
+                if experiment.cluster.has_program_disk(server) && experiment.cluster.disk_calls(server) == 0 {
+                    experiment.warn(&RunWarning::NoDiskCalls(server))?;
+                }
                 experiment.cluster.die(server, Death::Crashed)?;
                 handle_node_exits(experiment)?;
             }
