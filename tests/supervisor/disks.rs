@@ -174,6 +174,25 @@ fn a_server_may_exit_after_a_failed_call() {
     assert!(output.starts_with("exit code: 1") && output.matches("exited unexpectedly").count() == 1, "{output}");
 }
 
+#[needs(namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn edge_cases_of_crashes_are_explained() {
+    let script = [
+        IDLE,
+        "async a = ",
+        &shell("sleep 0.1; echo 1 > a; echo 2 > \\\"a (deleted)\\\""),
+        "wait 1s\ncrash s1 at call 4\nrestart s1\nawait a\n! ",
+        &shell("mkdir b; false"),
+        "crash s1 at call 1\nrestart s1\n",
+        &shell("echo 3 > c; rm -r {data}"),
+        "crash s1\nrestart s1\ndisk s1 slow 10s\n",
+        &shell("echo 4 > d; sync d &"),
+        "wait 1s\nkill s1\nrestart s1\ncrash s1\n",
+    ];
+    insta::assert_snapshot!(transcript(&script.concat()));
+}
+
 /// The second run also has another record, and so other inode numbers.
 #[needs(python3, namespaces, ptrace)]
 #[test]

@@ -133,7 +133,7 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
                 return output.report_unsupported(&what);
             }
             Some(end) => {
-                supervisor.disk.as_mut().map_or(Ok(()), Disk::save)?;
+                supervisor.disk.as_mut().map_or(Ok(()), |disk| disk.save(supervisor.clock.now()))?;
                 return output.end(end);
             }
         }

@@ -61,6 +61,9 @@ two_texts! {
         NoDiskCalls(server: NodeName) =>
             frozen("{server} has changed nothing in its data directory, so `crash` can lose nothing")
             message("{server} has changed nothing in its data directory, so `crash` can lose nothing; other files survive")
+        CallPassed(server: NodeName, call: u64) =>
+            frozen("call {call} of {server} had passed, so the crash came later")
+            message("call {call} of {server} had passed, so the crash came later; calls are numbered across restarts")
         CallNotReached(server: NodeName, calls: u64) =>
             frozen("{server} has made only {calls} disk calls, so it crashes here")
             message("{server} has made only {calls} disk calls, so it crashes here")

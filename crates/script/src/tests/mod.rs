@@ -18,10 +18,10 @@ use std::sync::LazyLock;
 use splitbrain_core::base::{ClockRate, NodeKind, Offset, Span};
 
 use super::{
-    Arguments, BegunOperation, Choice, Choices, Client, CommandInfo, CommandLine, ConnectionEnd, ConsoleForm,
+    Actions, Arguments, BegunOperation, Choice, Choices, Client, CommandInfo, CommandLine, ConnectionEnd, ConsoleForm,
     ConsoleShape, Datum, Duration, Entry, Expectation, Factor, Groups, Jump, LinkSelector, List, MessageSelector,
-    Nested, NewClient, NewClients, NewOperation, NewServer, NewServers, NewSnapshot, Node, Number, Outputs, Phase,
-    Rate, Seed, SendingPoint, Server, Servers, Source, Statement, Table, Text, WhenCondition, arguments,
+    Nested, NewClient, NewClients, NewOperation, NewServer, NewServers, NewSnapshot, Node, Number, Phase, Rate, Seed,
+    SendingPoint, Server, Servers, Source, Statement, Table, Text, WhenCondition, arguments,
 };
 
 /// Declares a type with several words to choose from, which have no effect here.
@@ -79,7 +79,7 @@ impl Choices for Change {
 
 #[derive(Clone, Debug, PartialEq)]
 enum Point {
-    After(u64),
+    After(Actions),
     When(SendingPoint),
 }
 
@@ -88,7 +88,7 @@ impl Choices for Point {
 
     fn choices() -> Vec<Choice<Self>> {
         vec![
-            Choice::with::<Outputs>("after", "N", Self::After),
+            Choice::with::<Actions>("after", "N", Self::After),
             Choice::with::<SendingPoint>("when", "MESSAGE", Self::When),
         ]
     }
@@ -140,7 +140,7 @@ arguments! {
     }
 }
 arguments! { #[derive(PartialEq)] struct Pause { node: Node } }
-arguments! { #[derive(PartialEq)] struct Crash { node: Server, n: Option<Outputs> => behind("after") } }
+arguments! { #[derive(PartialEq)] struct Crash { node: Server, n: Option<Actions> => behind("after") } }
 arguments! { #[derive(PartialEq)] struct Disk { node: Server, fault: Fault } }
 arguments! { #[derive(PartialEq)] struct Kill { s: Servers } }
 arguments! { #[derive(PartialEq)] struct Cut { links: LinkSelector } }

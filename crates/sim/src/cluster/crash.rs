@@ -24,8 +24,8 @@ pub struct CrashAtCall {
     pub call: u64,
     /// Whether the seed chooses changes that survive.
     pub is_torn: bool,
-    /// Whether the power has failed already.
-    pub has_happened: bool,
+    /// The call at which the power has failed already. It is a later one if `call` came before the previous such crash.
+    pub happened_at: Option<u64>,
     /// Whether the server has stayed down since.
     pub keeps_server_down: bool,
 }

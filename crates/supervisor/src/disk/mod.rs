@@ -27,6 +27,8 @@ use crate::descriptors::{Descriptor, FileKind, fd_link};
 use crate::ids::Tid;
 use crate::time::Nanoseconds;
 
+/// The name of the data directory itself.
+const ROOT: &str = ".";
 /// The end of the path of a file from `O_TMPFILE`.
 const UNNAMED: char = '#';
 
@@ -64,6 +66,17 @@ pub struct Disk {
 /// Returns a call that has no number and no details yet.
 fn call_on(operation: DiskOperation, file: &str) -> DiskCall {
     DiskCall { number: None, operation, file: file.to_owned(), to: None, offset: None, bytes: None, fault: None }
+}
+
+/// Returns the path that the kernel has for a file.
+fn real_path(path: &Path) -> Option<PathBuf> {
+    let file = rustix::fs::open(path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty()).ok()?;
+    fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd())).ok()
+}
+
+/// Returns a path in the data directory as text.
+fn shown(path: &Path) -> String {
+    if path.as_os_str().is_empty() { ROOT.to_owned() } else { path.to_string_lossy().into_owned() }
 }
 
 impl Disk {
@@ -139,9 +152,9 @@ impl Disk {
 
     /// Returns the path in the data directory of what the kernel calls `real`; `None` if that is outside.
     fn name_of_real(&self, real: &Path) -> Option<String> {
-        let name = real.strip_prefix(&self.root).ok()?.to_string_lossy();
-        let Some(deleted) = name.strip_suffix(" (deleted)") else {
-            return Some(if name.is_empty() { "." } else { &name }.to_owned());
+        let name = shown(real.strip_prefix(&self.root).ok()?);
+        let Some(deleted) = name.strip_suffix(" (deleted)").filter(|_| !real.exists()) else {
+            return Some(name);
         };
         // The name of a file from `O_TMPFILE` is its inode number on the host.
         let without_number = deleted.trim_end_matches(|letter: char| letter.is_ascii_digit());
@@ -150,14 +163,13 @@ impl Disk {
 
     /// Follows all links.
     fn name_at(&self, path: &Path) -> Option<String> {
-        let file = rustix::fs::open(path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty()).ok()?;
-        self.name_of_real(&fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd())).ok()?)
+        self.name_of_real(&real_path(path)?)
     }
 
     /// Returns the name of a directory entry, which need not exist.
     fn name_of_entry(&self, path: &Path) -> Option<String> {
-        let (directory, name) = (self.name_at(path.parent()?)?, path.file_name()?.to_string_lossy());
-        Some(if directory == "." { name.into_owned() } else { format!("{directory}/{name}") })
+        let real = real_path(path.parent()?)?.join(path.file_name()?);
+        Some(shown(real.strip_prefix(&self.root).ok()?))
     }
 
     fn name_of_open(&self, tid: Tid, file: &Descriptor) -> Option<Rc<str>> {

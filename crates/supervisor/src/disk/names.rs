@@ -7,7 +7,7 @@ use rustix::io::Errno;
 use splitbrain_core::wire::program_disk::{CallFault, DiskCall, DiskOperation};
 use splitbrain_disk::{CallLabel, FileChange, PreparedChange};
 
-use crate::disk::{Disk, call_on};
+use crate::disk::{Disk, ROOT, call_on};
 use crate::state::Supervisor;
 
 /// A disk call that has begun, or nothing. It is logged only if the kernel carries it out.
@@ -24,6 +24,7 @@ impl Disk {
         Ok(DiskChange(changes.into_iter().map(|change| (self.log.prepare(change), label.clone())).collect()))
     }
 
+    /// Returns the call of a change in the data directory, and whether the change stays inside it.
     fn describe(&self, change: &FileChange<'_>) -> Option<(DiskCall, bool)> {
         let exists = |path: &Path| fs::symlink_metadata(path).is_ok();
         match *change {
@@ -59,6 +60,8 @@ impl Supervisor {
         self.note_closed_files();
         let Some(disk) = self.disk_at_present() else { return Ok(DiskChange::default()) };
         disk.renames += u64::from(call.operation == DiskOperation::Rename);
+        // The entry of the data directory itself is outside of it.
+        let can_be_undone = can_be_undone && call.file != ROOT;
         disk.begin_change(call, [if can_be_undone { change } else { FileChange::Irreversible }])
     }
 

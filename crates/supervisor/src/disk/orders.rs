@@ -18,9 +18,9 @@ impl Disk {
         std::mem::replace(&mut self.log, empty)
     }
 
-    /// The kernel of the node outlives its processes, and completes their syncs.
-    pub fn save(&mut self) -> io::Result<()> {
-        self.finish_syncs(Nanoseconds::MAX);
+    /// Saves the log for the next incarnation. A sync that has not returned has promised nothing, and saves nothing.
+    pub fn save(&mut self, now: Nanoseconds) -> io::Result<()> {
+        self.finish_syncs(now);
         let bytes = self.take_log().save();
         fs::write(&self.log_file, bytes)
     }
@@ -39,11 +39,12 @@ impl Supervisor {
     /// Returns whether a power loss has found unsynced changes.
     fn carry_out(&mut self, order: DiskOrder, answer: &mut Vec<SupervisorEvent>) -> io::Result<bool> {
         self.note_closed_files();
+        let now = self.clock.now();
         let disk = self.disk_at_present().ok_or_else(|| io::Error::other("the node has no simulated disk"))?;
         match order {
             DiskOrder::Begin(setup) => disk.faults = setup.faults,
             DiskOrder::Faults(faults) => disk.faults = faults,
-            DiskOrder::Save => disk.save()?,
+            DiskOrder::Save => disk.save(now)?,
             DiskOrder::Flipped { file, offset } => {
                 fs::metadata(disk.root.join(file))
                     .iter()

@@ -10,7 +10,7 @@ use splitbrain_disk::{HostInode, StartedSync, SyncTarget};
 use crate::action::Handled;
 use crate::action::SyscallAction::{Block, Return};
 use crate::descriptors::{Descriptor, FileKind, fd_link, open_fds};
-use crate::disk::{Disk, UNNAMED, call_on};
+use crate::disk::{Disk, ROOT, UNNAMED, call_on};
 use crate::ids::{Fd, Tid};
 use crate::machine::inodes::InodeKey;
 use crate::registers::failure;
@@ -127,7 +127,7 @@ impl Supervisor {
     }
 
     pub fn sync_everything(&mut self) -> SyncEnd {
-        self.sync_disk(SyncTarget::Everything, ".")
+        self.sync_disk(SyncTarget::Everything, ROOT)
     }
 
     pub fn sync_open_file(&mut self, tid: Tid, file: &Descriptor) -> SyncEnd {

@@ -45,7 +45,7 @@ impl SimulatedCluster {
     /// Returns the index of a server's next crash at a call, unless that has happened.
     fn next_crash_at_call(&self, server: NodeName) -> Option<usize> {
         let index = self.crashes_at_calls.iter().position(|crash| crash.server == server)?;
-        (!self.crashes_at_calls[index].has_happened).then_some(index)
+        self.crashes_at_calls[index].happened_at.is_none().then_some(index)
     }
 
     /// Returns the number of the call at which a server must lose power.
@@ -120,7 +120,7 @@ impl SimulatedCluster {
             .map(|index| &mut self.crashes_at_calls[index])
             .filter(|crash| crash.call <= calls)
         {
-            (crash.has_happened, crash.keeps_server_down) = (true, true);
+            (crash.happened_at, crash.keeps_server_down) = (Some(calls), true);
             if crash.is_torn {
                 self.tear_next_crash(name);
             }

@@ -1,5 +1,7 @@
 //! `crash`: a power loss, now or at a later output or disk call.
 
+use std::cmp::Ordering;
+
 use splitbrain_core::base::NodeName;
 use splitbrain_core::fault::{AwaitedMessage, CrashPoint};
 use splitbrain_core::trace::Death;
@@ -93,7 +95,10 @@ impl Command for Crash {
             let at_call = matches!(self.point, Some(CrashOrder::AtCall(_)))
                 .then(|| experiment.cluster.take_crash_at_call(server))
                 .flatten();
-            if at_call.is_some_and(|crash| crash.has_happened) {
+            if let Some(CrashAtCall { call, happened_at: Some(actual), .. }) = at_call {
+                if actual != call {
+                    experiment.warn(&RunWarning::CallPassed(server, call))?;
+                }
                 continue;
             }
             if !matches!(self.point, Some(CrashOrder::At(_))) && !experiment.cluster.is_alive(server) {
@@ -124,7 +129,7 @@ impl Command for Crash {
                 server: node.name,
                 call: *number,
                 is_torn: *is_torn,
-                has_happened: false,
+                happened_at: None,
                 keeps_server_down: false,
             };
             settings.crashes_at_calls.push(crash);
@@ -165,7 +170,11 @@ fn note_missed_call(experiment: &mut Experiment, crash: CrashAtCall) -> Result<(
         experiment.cluster.tear_next_crash(crash.server);
     }
     let calls = experiment.cluster.disk_calls(crash.server);
-    if crash.call > calls + 1 { experiment.warn(&RunWarning::CallNotReached(crash.server, calls)) } else { Ok(()) }
+    match crash.call.cmp(&(calls + 1)) {
+        Ordering::Less => experiment.warn(&RunWarning::CallPassed(crash.server, crash.call)),
+        Ordering::Equal => Ok(()),
+        Ordering::Greater => experiment.warn(&RunWarning::CallNotReached(crash.server, calls)),
+    }
 }
 
 fn call_off_crashes(experiment: &mut Experiment, statement: &Statement, servers: &[Target]) -> Result<(), RunError> {

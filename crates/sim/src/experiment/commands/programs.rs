@@ -85,7 +85,7 @@ pub fn report_commands(experiment: &mut Experiment, started: &StartedCommands) -
         let ended = await_end(experiment, ticket)?;
         let prefix = if are_several { format!("{node}: ") } else { String::new() };
         ended.output.lines().try_for_each(|line| experiment.print(&format!("{prefix}{line}")))?;
-        report_failure(experiment, (node, &started.command), ended.end)?;
+        report_failure(experiment, (node, &started.command), &ended)?;
     }
     Ok(())
 }
@@ -94,19 +94,19 @@ pub fn report_commands(experiment: &mut Experiment, started: &StartedCommands) -
 pub fn report_failure(
     experiment: &mut Experiment,
     (node, command): (NodeName, &str),
-    end: CommandEnd,
+    ended: &EndedCommand,
 ) -> Result<(), RunError> {
     // The command is judged at its end, which may be long after the line that has started it.
     experiment.reports.judgments += 1;
     let command = quoted(command);
-    let failure = match end {
+    let failure = match ended.end {
         CommandEnd::Exited(0) => return Ok(()),
         CommandEnd::Exited(code) => CommandFailure::ExecFailed(command, node, code),
         CommandEnd::TimedOut(limit) => CommandFailure::ExecTimedOut(command, node, limit),
         CommandEnd::NodeDied => CommandFailure::ExecNodeDied(command, node),
     };
     experiment.note_failure();
-    experiment.report_finding(&failure)
+    if ended.is_excused { experiment.fail_as_expected(&failure.frozen()) } else { experiment.report_finding(&failure) }
 }
 
 arguments! {

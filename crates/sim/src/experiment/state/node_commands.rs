@@ -43,6 +43,8 @@ pub struct EndedCommand {
     pub output: String,
     /// Its standard error, if that is apart.
     pub errors: String,
+    /// Whether it may fail, because a server was down after a crash at a call while it ran.
+    pub is_excused: bool,
 }
 
 /// What is to run at a node, and how.
@@ -71,6 +73,7 @@ struct RunningCommand {
     command: NodeCommand,
     limit: Span,
     deadline: Time,
+    is_excused: bool,
 }
 
 impl NodeCommands {
@@ -94,7 +97,7 @@ impl NodeCommands {
         // The command may have ended its node in the first step.
         let incarnation = cluster.incarnation(node).unwrap_or(Incarnation(0));
         let deadline = cluster.present() + limit;
-        self.running.insert(ticket, RunningCommand { node, incarnation, command, limit, deadline });
+        self.running.insert(ticket, RunningCommand { node, incarnation, command, limit, deadline, is_excused: false });
         Ok(Some(ticket))
     }
 
@@ -107,6 +110,7 @@ impl NodeCommands {
     pub fn update(&mut self, cluster: &mut SimulatedCluster) -> Result<bool, RunError> {
         let mut ends = Vec::new();
         for (&ticket, running) in &mut self.running {
+            running.is_excused |= cluster.has_crashed_early();
             let is_alive = cluster.incarnation(running.node) == Some(running.incarnation);
             if !is_alive {
                 ends.push((ticket, Some(CommandEnd::NodeDied)));
@@ -119,14 +123,15 @@ impl NodeCommands {
         }
         let were_any = !ends.is_empty();
         for (ticket, end) in ends {
-            let RunningCommand { node, command, .. } = self.running.remove(&ticket).expect("it ran");
+            let RunningCommand { node, command, is_excused, .. } = self.running.remove(&ticket).expect("it ran");
             let result = cluster.result_of_command(node, command)?;
             // A command without an exit code was killed from outside of the run.
             let end = end.unwrap_or(CommandEnd::Exited(result.code.unwrap_or(1)));
             let code = if let CommandEnd::Exited(code) = end { Some(code) } else { None };
             let output = &(result.output.clone() + &result.errors);
             cluster.record(Event::Node(node, NodeEvent::CommandEnded { number: ticket.0, code, output }))?;
-            self.ended.insert(ticket, (node, EndedCommand { end, output: result.output, errors: result.errors }));
+            self.ended
+                .insert(ticket, (node, EndedCommand { end, output: result.output, errors: result.errors, is_excused }));
         }
         Ok(were_any)
     }
