@@ -70,8 +70,8 @@ impl Command for Disk {
                       supervisor, the faults act on the syscalls in its data directory. `torn` then lets the seed choose \
                       what survives, `full` returns ENOSPC, and `slow` blocks only the thread that syncs. `fail` is only \
                       for such programs: writes, syncs or reads return EIO. `in` selects the file for `flip`, or the \
-                      files for `fail`, by a path in the data directory that may contain `*`. See `master help manual \
-                      disks`.",
+                      files for `fail`, by a path in the data directory that may contain `*`. See \
+                      `master help manual disks`.",
             example: "disk 1 slow 50ms",
             scripts: &[
                 "disk/a-lie-loses-what-was-acknowledged",
