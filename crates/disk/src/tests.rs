@@ -216,7 +216,7 @@ fn change_a_name(disk: &mut Disk, reference: &mut Reference, dice: &mut Dice) {
         3 if disk.mkdir(name) => reference.change_names(|names| _ = names.insert(name.into(), None)),
         4 if disk.remove(name) => reference.change_names(|names| _ = names.remove(Path::new(name))),
         5 | 6 if disk.rename(name, other) && !is_same => {
-            reference.change_names(|names| move_names(names, &[(name, other)]))
+            reference.change_names(|names| move_names(names, &[(name, other)]));
         }
         7 if disk.change(other, FileChange::Link(&other_path), || fs::hard_link(&path, &other_path)) => {
             reference.change_names(|names| _ = names.insert(other.into(), file.unwrap()));

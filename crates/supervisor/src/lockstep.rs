@@ -88,7 +88,7 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
         let Some(step) = step else {
             match src {
                 DISK => {
-                    supervisor.on_disk_order(serde_json::from_str(body.get())?).iter().for_each(|it| output.event(it))
+                    supervisor.on_disk_order(serde_json::from_str(body.get())?).iter().for_each(|it| output.event(it));
                 }
                 _ => output.reject_query(body)?,
             }

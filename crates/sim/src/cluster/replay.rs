@@ -283,7 +283,7 @@ fn replay_run(
             SavedNodeEvent::DiskOrdered(order) => match (*order, &mut node.host) {
                 (DiskOrder::Begin(setup), _) => node.disk = Some(setup),
                 (order, Some(host)) => {
-                    drop(host.order_disk(&order).map_err(|error| true_reason(unsound(&error.to_string())))??)
+                    drop(host.order_disk(&order).map_err(|error| true_reason(unsound(&error.to_string())))??);
                 }
                 (_, None) => return Err(unsound("a dead node cannot get an order")),
             },
