@@ -9,6 +9,7 @@ import struct
 import sys
 import threading
 import time
+from pathlib import Path
 
 libc = ctypes.CDLL(None, use_errno=True)
 libc.mmap.restype = ctypes.c_void_p
@@ -158,7 +159,7 @@ def change_names():
 def dump():
     for directory, directories, files in os.walk("."):
         for path in sorted(os.path.join(directory, name)[2:] for name in directories + files):
-            print(path, *([open(path, "rb").read()] if os.path.isfile(path) else []))
+            print(path, *([Path(path).read_bytes()] if os.path.isfile(path) else []))
 
 
 def attempt_all():
@@ -217,7 +218,7 @@ def overwrite_sectors():
 
 
 def show_sectors():
-    content = open("a").read()
+    content = Path("a").read_text()
     print("".join("".join(sorted(set(content[at : at + 512]))) for at in range(0, len(content), 512)))
 
 
