@@ -380,6 +380,17 @@ fn a_truncated_file_is_flushed_when_it_is_closed() {
 }
 
 #[test]
+fn what_a_durable_truncation_has_cut_off_does_not_return() {
+    let mut disk = Disk::with_file(DiskModel::Journal, b"old");
+    disk.write("a", 0, b"new");
+    disk.resize("a", 1);
+    disk.resize("a", 3);
+    disk.sync("");
+    disk.crash(None);
+    assert_eq!(disk.read("a"), b"o\0\0");
+}
+
+#[test]
 fn a_sync_does_not_cover_what_is_written_meanwhile() {
     let mut disk = Disk::with_file(DiskModel::Journal, b"");
     disk.write("a", 0, b"before");
