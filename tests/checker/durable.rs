@@ -4,7 +4,7 @@ use std::fs;
 
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden};
+use crate::support::binary::{Run, golden, python_interpreter};
 
 const RESTART: &str = "workload durable rate=10 time=1s\nwait 500ms\nkill all\nwait 2s\nrestart all\n";
 
@@ -114,7 +114,8 @@ fn a_search_finds_a_store_that_forgets() {
     let folder = tempfile::tempdir().expect("a directory");
     let out = folder.path().to_str().expect("UTF-8");
     let search = "explore --gateway redis --workload durable --servers 1 --seeds 1".split(' ');
-    let search: Vec<_> = search.chain(["--run", "python3 tests/sockets/store.py", "--out", out]).collect();
+    let program = format!("{} tests/sockets/store.py", python_interpreter());
+    let search: Vec<_> = search.chain(["--run", &program, "--out", out]).collect();
     let found = golden(&Run::start(&search, "").end());
     assert!(found.starts_with("exit code: 1\n") && found.contains(": missing on s1"), "{found}");
     assert!(!found.contains("can be lost"), "the headline of `verify durable`: {found}");

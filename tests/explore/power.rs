@@ -2,12 +2,11 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden};
+use crate::support::binary::{Run, golden, python_interpreter};
 
 /// A directory with a script, in which a search saves its findings.
 struct Search(TempDir);
@@ -20,10 +19,7 @@ impl Search {
     }
 
     fn of_store(mode: &str) -> Self {
-        // The search starts Python dozens of times, and a launcher such as that of pyenv would multiply its cost.
-        let python = Command::new("python3").args(["-c", "import sys; print(sys.executable)"]).output().unwrap();
-        let python = String::from_utf8(python.stdout).unwrap();
-        let run = format!("run \"{} log_store.py {mode}\"", python.trim());
+        let run = format!("run \"{} log_store.py {mode}\"", python_interpreter());
         let search = Self::of(&format!("{run}\nnodes 1\nworkload durable rate=5 time=8s\n"));
         fs::write(search.0.path().join("log_store.py"), include_str!("log_store.py")).unwrap();
         search

@@ -2,12 +2,12 @@
 //! same in virtual and in real time.
 
 use std::fs;
-use std::process::{Command, Output};
+use std::process::Output;
 
 use tempfile::TempDir;
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden};
+use crate::support::binary::{Run, golden, python_interpreter};
 
 const START: &str = "run \"python3 streams.py serve\" port=80\ncluster servers=1 clients=1\n";
 const AWAIT_CLIENT: &str = "exec c1 \"sh -c 'until rm /tmp/ready 2>/dev/null; do sleep 0.05; done'\" within 30s";
@@ -164,10 +164,7 @@ fn a_reset_that_cannot_work_is_refused() {
 #[ignore = "slow"]
 fn explore_finds_a_blind_retry_only_with_resets() {
     let directory = directory();
-    // The search starts Python dozens of times, and a launcher such as that of pyenv would multiply its cost.
-    let python = Command::new("python3").args(["-c", "import sys; print(sys.executable)"]).output().unwrap();
-    let python = String::from_utf8(python.stdout).unwrap();
-    let python = python.trim();
+    let python = python_interpreter();
     let explore = |backup: &str, faults: &str| {
         let script = format!("run \"{python} -S counter.py {{name}} {backup}\" network=ip\ncluster servers=2\n");
         fs::write(directory.path().join("counter.txt"), script + "async a = exec s1 \"sleep 9\" within 60s\n").unwrap();

@@ -70,6 +70,13 @@ impl Run {
     }
 }
 
+/// Returns the path of `python3` itself. A search starts it dozens of times, and a launcher such as that of pyenv would
+/// multiply the cost.
+pub fn python_interpreter() -> String {
+    let output = Command::new("python3").args(["-c", "import sys; print(sys.executable)"]).output().expect("Python");
+    String::from_utf8_lossy(&output.stdout).trim().to_owned()
+}
+
 /// `master`, to be started in a folder, and not in CI, wherever the tests run.
 pub fn master_in(folder: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_master"));
