@@ -20,7 +20,7 @@ use splitbrain_sim::cluster::Interruption;
 use splitbrain_tools::search::is_same_on_processes;
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden, kill};
+use crate::support::binary::{Run, golden, kill, python_interpreter};
 
 /// The first seed that finds each bug, as `cargo bench --profile release --bench explore -- planted` prints it. In a
 /// debug build an assertion may find a bug with an earlier seed.
@@ -434,9 +434,9 @@ fn a_search_that_finds_nothing_says_what_it_has_tried_with_any_number_of_jobs() 
 fn a_program_that_saves_nothing_is_found_and_one_that_saves_passes_the_script() {
     let folder = tempfile::tempdir().expect("a folder");
     let out = folder.path().to_str().expect("UTF-8");
+    let program = format!("{} tests/maelstrom/raft.py saves-nothing", python_interpreter());
     let explore = |more: &[&str]| {
-        let search =
-            ["explore", "--run", "python3 tests/maelstrom/raft.py saves-nothing", "--servers", "1", "--out", out];
+        let search = ["explore", "--run", &program, "--servers", "1", "--out", out];
         Run::start(&[&search, more].concat(), "").end()
     };
     let spared = explore(&["--faults", "network", "--seeds", "1..2"]);

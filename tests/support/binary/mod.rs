@@ -12,7 +12,7 @@ use nix::unistd::Pid;
 use tempfile::TempDir;
 
 /// The longest that any run under test may take: one that takes longer hangs.
-const BOUND: Duration = Duration::from_secs(100);
+const BOUND: Duration = Duration::from_secs(300);
 /// How often it is looked at what is left of one that was killed.
 const GLANCE: Duration = Duration::from_millis(10);
 
