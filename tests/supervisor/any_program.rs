@@ -91,7 +91,7 @@ fn every_fault_reaches_a_server_with_sockets() {
     let run = "python3 kv.py {name} {name}";
     let question = "python3 kv.py ask SERVER copy x here";
     meets_every_fault(folder.path(), &Service { run, servers: 2, port: 80, question, answer: "here" });
-    let script = "run \"python3 kv.py s1 s1\" network=ip port=80\ncluster servers=2 clients=1\n! exec c1 \"false\"\n! crash s1\n\
+    let script = "run \"python3 kv.py s1 s1\" network=ip port=80\ncluster servers=2 clients=1\n! exec c1 \"false\"\n! crash s1 after 1 output\n\
                   ! exec s2 \"python3 kv.py ask 192.0.2.1 get x\" within 300ms\n";
     assert_eq!(golden(&Run::start_in(folder.path(), &[], script).end()), "exit code: 0\nstdout:\nstderr:\n");
 }
