@@ -22,8 +22,8 @@ use splitbrain_core::wire::program_disk::DiskSetup;
 use splitbrain_host::{fixed_modes, open_files};
 use splitbrain_protocols::node::DATA_FOLDER;
 use splitbrain_sim::cluster::{
-    Beginning, Host, Interruption, LineCapture, NetworkedProgram, NodeFiles, NodeStart, Ports, ReadinessProbe,
-    ReadinessSigns, ServerProgram, Spawner, Transport, fill_in_with_network,
+    Beginning, Host, Interruption, LineCapture, NetworkedProgram, NodeFiles, NodeStart, Ports, ProgramNetwork,
+    ReadinessProbe, ReadinessSigns, ServerProgram, Spawner, Transport, fill_in_with_network,
 };
 
 use crate::file_times::FileTimesJournal;
@@ -373,7 +373,7 @@ impl Spawner for Processes {
 impl Processes {
     /// Lets all nodes find these, and what their program may use outside.
     fn add_to_hosts(&mut self, names: &[NodeName], program: &NetworkedProgram) -> Result<(), SystemError> {
-        self.hosts.is_dual |= program.is_dual;
+        self.hosts.is_dual |= program.network == ProgramNetwork::Dual;
         let servers = names.iter().filter(|name| name.is_server());
         self.hosts.aliases.extend(servers.map(|server| (*server, program.names.clone())));
         self.hosts.add(names, &program.outside)

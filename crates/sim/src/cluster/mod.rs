@@ -26,8 +26,8 @@ pub use disk::{DiskPlan, FaultSource, NodeFiles};
 pub use hosts::{
     Beginning, Cancellation, CommandResult, DiskAnswer, ErrorStream, ExitSlot, Host, HostedProcess, InMemory,
     Interruption, LineCapture, NetworkDevice, NetworkedProgram, NodeCommand, NodeStart, OngoingWait, Ports, ProgramEnd,
-    ProgramOutput, ReadinessProbe, ReadinessSigns, ServerProgram, SignalEffect, Spawner, SteppedNetwork, Waits,
-    WallClock, WallClockProgram, fill_in, fill_in_with_network, how_it_died,
+    ProgramNetwork, ProgramOutput, ReadinessProbe, ReadinessSigns, ServerProgram, SignalEffect, Spawner,
+    SteppedNetwork, Waits, WallClock, WallClockProgram, fill_in, fill_in_with_network, how_it_died,
 };
 pub use protocol_error::{Activity, LineProblem, NodeFailure, ProtocolError, QUOTABLE_BYTES, Quoted, Transport};
 pub use replay::{

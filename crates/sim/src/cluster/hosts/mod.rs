@@ -23,7 +23,7 @@ pub use memory::InMemory;
 pub use memory::MemoryHost;
 pub use networked::{
     CommandResult, ErrorStream, ExitSlot, NetworkDevice, NetworkedProgram, NodeCommand, Ports, ProgramEnd,
-    ReadinessProbe, ReadinessSigns, SteppedNetwork, how_it_died,
+    ProgramNetwork, ReadinessProbe, ReadinessSigns, SteppedNetwork, how_it_died,
 };
 pub use placeholders::{fill_in, fill_in_with_network};
 pub use waits::{OngoingWait, Waits};

@@ -9,7 +9,7 @@ use splitbrain_script::{
     Variables, arguments,
 };
 
-use crate::cluster::{NetworkedProgram, ReadinessSigns, RunError, ServerProgram};
+use crate::cluster::{NetworkedProgram, ProgramNetwork, ReadinessSigns, RunError, ServerProgram};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::placeholders::misspelt;
 use crate::experiment::state::{Experiment, Settings};
@@ -109,20 +109,11 @@ arguments! {
     }
 }
 
-/// The network that a program uses.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ProgramNetwork {
-    /// TCP and UDP, over a network device of its own.
-    Ip,
-    /// TCP and UDP, with names that stand for addresses of IPv4 and of IPv6.
-    Dual,
-}
-
 impl Choices for ProgramNetwork {
     type Chosen = Self;
 
     fn choices() -> Vec<Choice<Self>> {
-        vec![Choice::word("ip", Self::Ip), Choice::word("dual", Self::Dual)]
+        vec![Choice::word("ip", Self::Ip), Choice::word("dual", Self::Dual), Choice::word("localhost", Self::Localhost)]
     }
 }
 
@@ -235,7 +226,7 @@ impl Command for RunProgram {
                 outside: self.outside.clone().unwrap_or_default(),
                 names: self.names(),
                 access: self.access(),
-                is_dual: self.network == Some(ProgramNetwork::Dual),
+                network: self.network.unwrap_or(ProgramNetwork::Ip),
             })
         } else {
             ServerProgram::Command(words, self.agreement)

@@ -38,8 +38,19 @@ pub struct NetworkedProgram {
     pub access: Option<Access>,
     /// The names by which other nodes find its servers, beside `s1` and so on.
     pub names: Vec<String>,
-    /// Whether the names of nodes resolve to IPv6 addresses, too.
-    pub is_dual: bool,
+    /// The addresses that its nodes have.
+    pub network: ProgramNetwork,
+}
+
+/// The network that a program uses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProgramNetwork {
+    /// Each node has an address and a hostname of its own.
+    Ip,
+    /// The same, and the hostnames resolve to IPv6 addresses, too.
+    Dual,
+    /// All nodes share one hostname, its addresses and its ports, like the processes of one machine.
+    Localhost,
 }
 
 /// What only a node with a network device can do. It runs in real time.
