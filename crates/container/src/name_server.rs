@@ -104,9 +104,11 @@ fn records(name: &str, hosts: &str) -> Vec<(DnsQueryType, Vec<u8>)> {
         let mut words = line.split_whitespace();
         Some((words.next()?.parse::<Ipv4Addr>().ok()?, words))
     });
+    // Only the machine of `network=localhost` lists `::1`.
+    let loopback_v6 = hosts.contains("\n::1 ").then_some(Ipv6Addr::LOCALHOST);
     let records = lines.flat_map(|(address, mut names)| {
         // Relays to the outside have no address of IPv6.
-        let v6 = Some(ipv6_of(address)).filter(|_| !address.is_loopback());
+        let v6 = Some(ipv6_of(address)).filter(|_| !address.is_loopback()).or(loopback_v6);
         if name_of_v4(address) == name || v6.is_some_and(|address| name_of_v6(address) == name) {
             return names.next().map(|name| (DnsQueryType::from(POINTER), encoded(name))).into_iter().collect();
         }

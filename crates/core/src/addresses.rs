@@ -11,6 +11,10 @@ use crate::ip::{IpPacket, IpProtocol};
 /// The address of the relay to the first external host.
 pub const FIRST_RELAY: Ipv4Addr = Ipv4Addr::new(127, 0, 1, 1);
 
+/// The address of `eth0` on the machine that the nodes of `network=localhost` share. It is not in `10.0.0.0/8`, because
+/// programs find their own address by connecting to `10.255.255.255`, which must not be a broadcast address.
+pub const SHARED_ADDRESS: Ipv4Addr = Ipv4Addr::new(172, 16, 0, 1);
+
 /// The kinds of nodes, and the subnet of `10.0.0.0/8` for each.
 const SUBNETS: [(NodeKind, u32); 3] = [(NodeKind::Server, 0), (NodeKind::Client, 1), (NodeKind::Node, 2)];
 /// The lowest bit of the node kind in an address.
@@ -85,6 +89,11 @@ pub fn recipient(packet: &[u8]) -> Option<(NodeName, Cow<'static, str>)> {
 /// ports, because clients use ephemeral ports.
 #[must_use]
 pub fn message_type(packet: &[u8]) -> Cow<'static, str> {
+    message_type_with(packet, u16::min)
+}
+
+/// Does the same as [`message_type`], with a function that returns the port of the service for the two ports.
+pub fn message_type_with(packet: &[u8], service_port: impl FnOnce(u16, u16) -> u16) -> Cow<'static, str> {
     let packet = IpPacket::parse(packet);
     let protocol = match packet.map_or(IpProtocol::Other, |packet| packet.protocol) {
         IpProtocol::Tcp => "tcp",
@@ -93,7 +102,7 @@ pub fn message_type(packet: &[u8]) -> Cow<'static, str> {
         IpProtocol::Other => "ip",
     };
     match packet.and_then(|packet| packet.ports()) {
-        Some((from, to)) => format!("{protocol}:{}", from.min(to)).into(),
+        Some((from, to)) => format!("{protocol}:{}", service_port(from, to)).into(),
         None => protocol.into(),
     }
 }

@@ -8,7 +8,7 @@
 
 mod tcp_builder;
 
-pub use tcp_builder::{reset_packet, split_into_segments};
+pub use tcp_builder::{acknowledgment_packet, reset_packet, split_into_segments};
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 

@@ -234,7 +234,8 @@ impl Stack {
         let is_listed = |socket: &Socket| {
             let is_active =
                 if transport == SocketProtocol::Udp { socket.holds_port } else { socket.state() != TcpState::Closed };
-            (socket.transport, socket.family) == (transport, family) && is_active
+            let is_foreign_connection = socket.owner.is_some() && socket.peer.is_some();
+            (socket.transport, socket.family) == (transport, family) && is_active && !is_foreign_connection
         };
         let summary = |(&id, socket): (&SocketId, &Socket)| {
             let queues = match (&socket.listener, &socket.connection) {

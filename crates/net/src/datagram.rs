@@ -14,7 +14,6 @@ use crate::routes::Device;
 use crate::sockaddr::{Family, family_number, sockaddr_of};
 use crate::socket::{Delivery, Socket, SocketId, SocketProtocol};
 use crate::stack::{READABLE, Stack, WRITABLE};
-use crate::wire::encode;
 
 /// For IPv4 and for IPv6: the IP and UDP headers, the largest payload, and how much of one ICMP quotes.
 const HEADER_BYTES: [usize; 2] = [28, 48];
@@ -108,7 +107,7 @@ impl Stack {
         self.check_broadcast(socket, to_ip)?;
         let (source, destination) = (SocketAddr::new(from, socket.local.port()), SocketAddr::new(to_ip, to.port()));
         Ok((
-            NetPacket { source, destination, marks: overrides.marks, payload: PacketBody::Udp(Vec::new()) },
+            NetPacket { source, destination, marks: overrides.marks, payload: PacketBody::Udp(Vec::new()), hop: None },
             Device::of(from),
         ))
     }
@@ -142,14 +141,17 @@ impl Stack {
         self.wake(id, WRITABLE | PollFlags::WRBAND);
         let to = packet.destination.ip();
         if !self.routes.is_group(to) {
-            return self.transmit(packet);
+            return self.transmit(NetPacket { hop: self.hop_of(id, &packet), ..packet });
         }
         if device == Device::Ethernet && !to.is_loopback() && packet.marks.hop_limit > 0 {
-            self.outbox.push(encode(&packet));
+            self.transmit(packet.clone());
         }
         let loops =
             self.sockets[id].options.for_family(to, [option::V4_MULTICAST_LOOP, option::V6_MULTICAST_LOOP]) != 0;
         if loops || !to.is_multicast() || device == Device::Loopback {
+            for hop in self.hops_of_group(&packet, device) {
+                self.transmit(NetPacket { hop: Some(hop), ..packet.clone() });
+            }
             self.on_datagram(&packet, device);
         }
     }

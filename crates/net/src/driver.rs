@@ -6,8 +6,9 @@
 use std::net::SocketAddr;
 
 use rustix::event::PollFlags;
+use splitbrain_core::base::NodeName;
 
-use crate::packet::{NetPacket, PacketBody, TcpSegment};
+use crate::packet::{Hop, NetPacket, OutgoingPacket, PacketBody, TcpSegment};
 use crate::routes::Device;
 use crate::socket::{Socket, SocketId};
 use crate::stack::{READABLE, Stack, WRITABLE};
@@ -46,20 +47,31 @@ impl Stack {
         self.deadlines.first().map(|(deadline, _)| *deadline)
     }
 
-    /// Takes a packet from another node.
+    /// Takes a packet from another machine.
     pub fn receive_packet(&mut self, bytes: &[u8]) {
-        let is_for_node = |packet: &NetPacket| {
-            let to = packet.destination.ip();
-            self.routes.is_local(to) || self.routes.is_group(to) && matches!(packet.payload, PacketBody::Udp(_))
+        decode(bytes).into_iter().for_each(|packet| self.receive(packet));
+    }
+
+    /// Takes a packet from another node, which may be on the same machine.
+    pub fn receive_packet_from(&mut self, node: NodeName, bytes: &[u8]) {
+        let Some(packet) = decode(bytes) else { return };
+        let service_port = match &packet.payload {
+            PacketBody::Tcp(segment) if !segment.is_opening() => packet.source.port().min(packet.destination.port()),
+            _ => packet.destination.port(),
         };
-        if let Some(packet) = decode(bytes).filter(is_for_node) {
+        self.receive(NetPacket { hop: self.routes.is_shared.then_some(Hop { node, service_port }), ..packet });
+    }
+
+    fn receive(&mut self, packet: NetPacket) {
+        let to = packet.destination.ip();
+        if self.routes.is_local(to) || self.routes.is_group(to) && matches!(packet.payload, PacketBody::Udp(_)) {
             self.deliver(packet);
             self.settle();
         }
     }
 
     /// Returns the packets for other nodes.
-    pub fn take_packets(&mut self) -> Vec<Vec<u8>> {
+    pub fn take_packets(&mut self) -> Vec<OutgoingPacket> {
         for id in std::mem::take(&mut self.unflushed) {
             self.drive(id, TcpConnection::flush);
         }
@@ -68,9 +80,9 @@ impl Stack {
     }
 
     pub(crate) fn transmit(&mut self, packet: NetPacket) {
-        match self.routes.is_local(packet.destination.ip()) {
+        match packet.hop.is_none() && self.routes.is_local(packet.destination.ip()) {
             true => self.loopback.push_back(packet),
-            false => self.outbox.push(encode(&packet)),
+            false => self.outbox.push(OutgoingPacket { bytes: encode(&packet), hop: packet.hop }),
         }
     }
 
@@ -85,8 +97,9 @@ impl Stack {
         match &packet.payload {
             PacketBody::Tcp(segment) => self.on_segment(&packet, segment),
             PacketBody::Udp(_) => {
-                let device = Device::of(packet.destination.ip());
-                self.on_datagram(&packet, device);
+                // A group has no interface of its own.
+                let is_group = self.routes.is_group(packet.destination.ip());
+                self.on_datagram(&packet, Device::of(if is_group { packet.source } else { packet.destination }.ip()));
             }
             PacketBody::PortUnreachable(_) => self.on_port_unreachable(packet),
         }
@@ -116,12 +129,18 @@ impl Stack {
         act: impl FnOnce(&mut TcpConnection, TcpContext<'_>) -> T,
     ) -> Option<T> {
         let socket = self.sockets.by_id.get_mut(&id)?;
-        let Socket { connection: Some(connection), options, is_read_shut, is_orphan, .. } = socket else { return None };
+        let Socket { connection: Some(connection), options, is_read_shut, is_orphan, hop, .. } = socket else {
+            return None;
+        };
         let context = TcpContext { now: self.now, options, is_read_shut: *is_read_shut, is_orphan: *is_orphan };
         let before = Progress::of(connection);
         let result = act(connection, context);
         // The connection is about to be replaced by what `TIME_WAIT` needs, which owes no acknowledgement.
-        if connection.is_local || connection.state == TcpState::TimeWait {
+        // On a shared machine, a FIN must not fall behind a later write to another socket.
+        if connection.is_local
+            || connection.state == TcpState::TimeWait
+            || hop.is_some() && connection.sender.is_finished
+        {
             connection.flush(context);
         } else if self.unflushed.last() != Some(&id) {
             self.unflushed.push(id);
@@ -136,8 +155,8 @@ impl Stack {
 
     fn transmit_segments(&mut self, id: SocketId, [source, destination]: [SocketAddr; 2], segments: Vec<TcpSegment>) {
         for segment in segments {
-            let marks = self.sockets[id].options.marks_for(destination.ip());
-            self.transmit(NetPacket { source, destination, marks, payload: PacketBody::Tcp(segment) });
+            let (marks, hop) = (self.sockets[id].options.marks_for(destination.ip()), self.sockets[id].hop);
+            self.transmit(NetPacket { source, destination, marks, payload: PacketBody::Tcp(segment), hop });
         }
     }
 
@@ -199,6 +218,9 @@ impl Stack {
         };
         let context = TcpContext { now: self.now, options, is_read_shut: *is_read_shut, is_orphan: *is_orphan };
         let times = [connection.deadline(options), connection.expiry(context)];
+        if let Some(shared) = self.shared.as_mut().filter(|_| scheduled[1] != times[1]) {
+            shared.changed.insert(id);
+        }
         for ((timers, old), new) in [&mut self.deadlines, &mut self.expiries]
             .into_iter()
             .zip(scheduled)

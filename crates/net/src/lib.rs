@@ -18,6 +18,7 @@
 //! | `calls.rs` | the socket calls that both protocols have |
 //! | `driver.rs` | moves packets, and fires timers |
 //! | `ports.rs`, `routes.rs` | `bind`, which socket gets a packet, and which address sends one |
+//! | `localhost.rs` | the sockets of other nodes, if all share one machine |
 //! | `stream.rs`, `listener.rs` | the calls on TCP sockets |
 //! | `tcp/` | the protocol: one connection, without its socket |
 //! | `datagram.rs`, `multicast.rs`, `ancillary.rs` | UDP |
@@ -29,6 +30,7 @@ mod calls;
 mod datagram;
 mod driver;
 mod listener;
+mod localhost;
 mod message;
 mod multicast;
 mod options;
@@ -49,6 +51,7 @@ mod wire;
 pub use calls::{Queue, SocketSummary};
 pub use message::{ReadRequest, ReadResult, WriteRequest};
 pub use options::{Direction, OptionValue};
+pub use packet::{Hop, OutgoingPacket};
 pub use routes::{ETHERNET_MTU, LOOPBACK_MTU};
 pub use sockaddr::{Family, sockaddr_of};
 pub use socket::{SocketId, SocketProtocol};

@@ -6,7 +6,7 @@ use rustix::event::PollFlags;
 use rustix::io::Errno;
 
 use crate::options::DEFER_ACCEPT_SECONDS;
-use crate::packet::{ACK, NetPacket, PacketBody, RST, SYN, TcpSegment};
+use crate::packet::{ACK, NetPacket, PacketBody, RST, TcpSegment};
 use crate::sockaddr::sockaddr_of;
 use crate::socket::{Listener, Reported, Socket, SocketId, SocketProtocol};
 use crate::stack::{READABLE, Stack};
@@ -72,7 +72,8 @@ impl Stack {
     /// Returns the addresses of all listeners, if they have changed since the last call.
     pub fn take_changed_listeners(&mut self) -> Option<Vec<SocketAddr>> {
         let listeners = self.receivers.range(..(SocketProtocol::Udp, 0)).flat_map(|(_, ids)| ids);
-        std::mem::take(&mut self.have_listeners_changed).then(|| listeners.map(|id| self.sockets[*id].local).collect())
+        let own = listeners.map(|id| &self.sockets[*id]).filter(|socket| socket.owner.is_none());
+        std::mem::take(&mut self.have_listeners_changed).then(|| own.map(|socket| socket.local).collect())
     }
 
     /// Stops listening, and resets the connections that the program has not accepted.
@@ -88,7 +89,7 @@ impl Stack {
     }
 
     pub(crate) fn on_segment_without_connection(&mut self, packet: &NetPacket, segment: &TcpSegment) {
-        match self.receiver_of(SocketProtocol::Tcp, packet).filter(|_| is_opening(segment)) {
+        match self.receiver_of(SocketProtocol::Tcp, packet).filter(|_| segment.is_opening()) {
             Some(id) => self.on_syn(id, packet, segment),
             None => {
                 segment.rejection().into_iter().for_each(|reset| self.transmit(packet.reply(PacketBody::Tcp(reset))));
@@ -102,11 +103,10 @@ impl Stack {
         if !self.sockets[id].listener.as_ref().is_some_and(has_room) {
             return;
         }
-        let mut connection = self.new_connection(id, packet.source.ip());
+        let mut connection = self.new_connection(id, packet.source.ip(), packet.hop);
         connection.enter(TcpState::SynReceived, self.now);
-        let child =
-            Socket { parent: Some(id), ..self.sockets[id].offspring([packet.destination, packet.source], connection) };
-        let child = self.add_connection(child);
+        let child = self.sockets[id].offspring([packet.destination, packet.source], connection);
+        let child = self.add_connection(Socket { parent: Some(id), hop: packet.hop, ..child });
         self.sockets[id].listener.iter_mut().for_each(|listener| listener.half_open.extend([child]));
         self.drive(child, |connection, context| connection.on_syn(syn, context));
     }
@@ -114,7 +114,7 @@ impl Stack {
     /// Returns whether a segment opens a new connection in place of one in `TIME_WAIT`.
     pub(crate) fn gives_way_to(&self, id: SocketId, packet: &NetPacket, segment: &TcpSegment) -> bool {
         let is_over = self.sockets[id].state() == TcpState::TimeWait;
-        is_opening(segment) && is_over && self.receiver_of(SocketProtocol::Tcp, packet).is_some()
+        segment.is_opening() && is_over && self.receiver_of(SocketProtocol::Tcp, packet).is_some()
     }
 
     /// Returns whether a segment has to be dropped, because the listener cannot take its connection yet.
@@ -146,8 +146,4 @@ impl Stack {
             self.wake(parent, READABLE | PollFlags::PRI);
         }
     }
-}
-
-fn is_opening(segment: &TcpSegment) -> bool {
-    segment.flags & (SYN | ACK | RST) == SYN
 }

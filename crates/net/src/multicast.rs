@@ -136,6 +136,7 @@ impl Stack {
         let mut recipients = self.candidates(SocketProtocol::Udp, packet, device);
         // By default a socket also gets the groups that other sockets have joined.
         recipients.retain(|id| match memberships(id).next() {
+            _ if self.sockets[*id].owner.is_some() => false,
             _ if !group.is_multicast() => true,
             Some(_) => memberships(id).any(admits),
             None => {

@@ -2,6 +2,8 @@
 
 use std::net::SocketAddr;
 
+use splitbrain_core::base::NodeName;
+
 pub const DEFAULT_HOP_LIMIT: u8 = 64;
 
 pub const FIN: u8 = 0x01;
@@ -21,6 +23,26 @@ pub struct NetPacket {
     pub destination: SocketAddr,
     pub marks: Marks,
     pub payload: PacketBody,
+    /// On a shared machine, the other node that it goes to or comes from.
+    pub hop: Option<Hop>,
+}
+
+/// The way to another node of a shared machine, which the addresses of a packet do not show.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Hop {
+    /// That node.
+    pub node: NodeName,
+    /// The port by which fault commands select the packet.
+    pub service_port: u16,
+}
+
+/// A packet that leaves the node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OutgoingPacket {
+    /// The IP packet.
+    pub bytes: Vec<u8>,
+    /// `None` if it also leaves the machine.
+    pub hop: Option<Hop>,
 }
 
 /// The fields of an IP header that a program can choose.
@@ -65,13 +87,18 @@ impl Default for Marks {
 impl NetPacket {
     /// Returns a packet in the opposite direction.
     pub fn reply(&self, payload: PacketBody) -> Self {
-        Self { source: self.destination, destination: self.source, marks: Marks::default(), payload }
+        Self { source: self.destination, destination: self.source, marks: Marks::default(), payload, hop: self.hop }
     }
 }
 
 impl TcpSegment {
     pub fn has(&self, flag: u8) -> bool {
         self.flags & flag != 0
+    }
+
+    /// Returns whether the segment asks for a new connection.
+    pub fn is_opening(&self) -> bool {
+        self.flags & (SYN | ACK | RST) == SYN
     }
 
     /// Returns how many sequence numbers the segment occupies.

@@ -44,6 +44,11 @@ fn conflicts(socket: &Socket, other: &Socket) -> bool {
     (socket.reach().into_iter().zip(other.reach()).any(meet) || meets_in_disguise) && !are_apart && !may_share
 }
 
+/// Returns whether another node still uses a socket.
+fn is_in_use_elsewhere(socket: &Socket) -> bool {
+    socket.owner.is_some_and(|owner| !owner.is_expiring)
+}
+
 impl Stack {
     /// `bind`.
     ///
@@ -137,18 +142,23 @@ impl Stack {
         };
         let socket = &self.sockets[id];
         if socket.holds_port {
-            let old = self.connections.get(&[SocketAddr::new(from, socket.local.port()), to]);
-            return old
-                .is_none_or(|old| self.sockets[*old].state() == TcpState::TimeWait)
-                .then_some(socket.local.port());
+            let from = SocketAddr::new(from, socket.local.port());
+            let is_twin = |other: &Socket| is_in_use_elsewhere(other) && (other.local, other.peer) == (from, Some(to));
+            let has_twin =
+                self.shared.is_some() && self.holders(SocketProtocol::Tcp, from.port()).any(|it| is_twin(it.1));
+            let old = self.connections.get(&[from, to]);
+            let is_free = old.is_none_or(|old| self.sockets[*old].state() == TcpState::TimeWait);
+            return (is_free && !has_twin).then_some(from.port());
         }
         self.ephemeral_port(|stack, port| {
-            let are_connections = stack.holders(SocketProtocol::Tcp, port).all(|(_, other)| other.peer.is_some());
+            let may_share = |other: &Socket| other.peer.is_some() && !is_in_use_elsewhere(other);
+            let are_connections = stack.holders(SocketProtocol::Tcp, port).all(|(_, other)| may_share(other));
             are_connections && is_unique(stack, port) && SocketAddr::new(from, port) != to
         })
     }
 
     pub(crate) fn hold_port(&mut self, id: SocketId, port: u16) {
+        self.note_claim(id);
         let socket = &mut self.sockets[id];
         socket.local.set_port(port);
         self.bindings += 1;
@@ -161,6 +171,7 @@ impl Stack {
 
     /// Makes a socket stop receiving. It keeps a port that the program has chosen, until it is closed.
     pub(crate) fn release_port(&mut self, id: SocketId) {
+        self.note_claim(id);
         let socket = &mut self.sockets[id];
         let key = (socket.transport, socket.local.port());
         socket.holds_port &= socket.is_port_fixed && !socket.is_orphan;
@@ -172,7 +183,7 @@ impl Stack {
         }
     }
 
-    /// Returns the listeners or UDP sockets that a packet fits.
+    /// Returns the listeners or UDP sockets that a packet fits, on all nodes of the machine.
     pub(crate) fn candidates(&self, transport: SocketProtocol, packet: &NetPacket, device: Device) -> Vec<SocketId> {
         let fits = |id: &SocketId| {
             let socket = &self.sockets[*id];
@@ -189,9 +200,15 @@ impl Stack {
             .collect()
     }
 
-    /// Returns the socket that fits a packet most closely. Among those with `SO_REUSEPORT`, its source decides.
+    /// Returns the socket of this node that gets a packet.
     pub(crate) fn receiver_of(&self, transport: SocketProtocol, packet: &NetPacket) -> Option<SocketId> {
         let mut candidates = self.candidates(transport, packet, Device::of(packet.destination.ip()));
+        candidates.retain(|id| self.sockets[*id].owner.is_none());
+        self.best_of(candidates, packet)
+    }
+
+    /// Returns the socket that fits a packet most closely. Among those with `SO_REUSEPORT`, its source decides.
+    pub(crate) fn best_of(&self, mut candidates: Vec<SocketId>, packet: &NetPacket) -> Option<SocketId> {
         let score = |id: &SocketId| {
             let Socket { local, peer, options, family, .. } = &self.sockets[*id];
             (!local.ip().is_unspecified(), peer.is_some(), options.device.is_some(), *family == Family::V4)

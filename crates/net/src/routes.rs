@@ -1,5 +1,8 @@
 //! The node's addresses, and the routes from them. `lo` has `127.0.0.0/8` and `::1`. `eth0` is in
 //! `10.0.0.0/8` and `fd00::/64`, and also carries broadcast and multicast. There is no gateway.
+//!
+//! A machine that several nodes share has its `eth0` in another network. It has a route to every address, with a loopback
+//! address as the source: programs connect a UDP socket to a public address to find the one at which peers reach them.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -21,6 +24,8 @@ pub enum Device {
 #[derive(Clone, Copy, Debug)]
 pub struct Routes {
     pub address: Ipv4Addr,
+    /// Whether other nodes have the same addresses.
+    pub is_shared: bool,
 }
 
 impl Device {
@@ -89,6 +94,10 @@ impl Routes {
             IpAddr::V6(to) => to.segments()[..4] == ipv6_of(self.address).segments()[..4],
         };
         let leaves = !self.is_local(to) && !self.is_group(to);
+        if leaves && self.is_shared {
+            let from = from.unwrap_or_else(|| self.address_of(Device::Loopback, to));
+            return Some([from, to]).filter(|_| from.is_ipv4() == to.is_ipv4()).ok_or(Errno::NETUNREACH);
+        }
         match from.unwrap_or_else(|| self.address_of(device.unwrap_or(Device::of(to)), to)) {
             from if from.is_ipv4() != to.is_ipv4() || !self.is_local(from) => Err(Errno::NETUNREACH),
             _ if leaves && (!is_on_link || device == Some(Device::Loopback)) => Err(Errno::NETUNREACH),

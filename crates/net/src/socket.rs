@@ -5,9 +5,10 @@ use std::collections::{BTreeSet, VecDeque};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use rustix::io::Errno;
+use splitbrain_core::base::NodeName;
 
 use crate::options::{SocketOptions, V6_ONLY};
-use crate::packet::NetPacket;
+use crate::packet::{Hop, NetPacket};
 use crate::routes::Device;
 use crate::sockaddr::Family;
 use crate::tcp::{TcpConnection, TcpState};
@@ -70,6 +71,18 @@ pub struct Socket {
     pub memberships: Vec<Membership>,
     /// The datagram that `MSG_MORE` or `UDP_CORK` is assembling.
     pub corked: Option<(NetPacket, Device)>,
+    /// On a shared machine, the way to the other end of its connection, if another node has that.
+    pub hop: Option<Hop>,
+    /// Present if this only stands in for a socket of another node.
+    pub owner: Option<Owner>,
+}
+
+/// The node that really has a socket.
+#[derive(Clone, Copy, Debug)]
+pub struct Owner {
+    pub node: NodeName,
+    /// Whether the socket is closed, and only waits for a timeout.
+    pub is_expiring: bool,
 }
 
 #[derive(Debug, Default)]
@@ -137,6 +150,8 @@ impl Socket {
             inbox: DatagramQueues::default(),
             memberships: Vec::new(),
             corked: None,
+            hop: None,
+            owner: None,
         }
     }
 
@@ -150,6 +165,7 @@ impl Socket {
             is_read_shut: self.is_read_shut,
             is_write_shut: self.is_write_shut,
             reported: Reported::Connected,
+            hop: self.hop,
             connection: Some(Box::new(connection)),
             ..Self::new(SocketProtocol::Tcp, self.family)
         }

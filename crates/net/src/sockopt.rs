@@ -39,6 +39,7 @@ impl Stack {
             return Err(Errno::NOPROTOOPT);
         }
         self.set_multicast_option(id, key, value).unwrap_or_else(|| self.sockets[id].set_option(key, value))?;
+        self.note_claim(id);
         let socket = &mut self.sockets[id];
         match key {
             (SOL_IP, libc::IP_RECVERR) | (SOL_IPV6, libc::IPV6_RECVERR)

@@ -5,9 +5,10 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::ops::{Index, IndexMut};
 
 use rustix::event::PollFlags;
-use splitbrain_core::base::Draw;
+use splitbrain_core::base::{Draw, NodeName};
+use splitbrain_core::wire::ports::PortClaim;
 
-use crate::packet::NetPacket;
+use crate::packet::{NetPacket, OutgoingPacket};
 use crate::routes::Routes;
 use crate::socket::{Socket, SocketId, SocketProtocol};
 use crate::time::Nanoseconds;
@@ -44,9 +45,22 @@ pub struct Stack {
     /// The connections to other nodes that may have something to send, in the order of their last changes.
     pub(crate) unflushed: Vec<SocketId>,
     pub(crate) loopback: VecDeque<NetPacket>,
-    pub(crate) outbox: Vec<Vec<u8>>,
+    pub(crate) outbox: Vec<OutgoingPacket>,
     pub(crate) wakeups: Vec<Wakeup>,
     pub(crate) have_listeners_changed: bool,
+    /// `None` if the node has a machine of its own.
+    pub(crate) shared: Option<SharedPorts>,
+}
+
+/// What a node of a shared machine has told the others, and has heard from them.
+#[derive(Debug)]
+pub struct SharedPorts {
+    pub node: NodeName,
+    /// The sockets whose claims may differ from those in `published`.
+    pub changed: BTreeSet<SocketId>,
+    pub published: BTreeMap<SocketId, PortClaim>,
+    /// By the owner, and the number of the socket there.
+    pub stand_ins: BTreeMap<(NodeName, u64), SocketId>,
 }
 
 /// Something has happened that threads, or epoll instances, may be waiting for.
@@ -69,7 +83,7 @@ impl Stack {
     #[must_use]
     pub fn new(address: Ipv4Addr, seed: Draw) -> Self {
         Self {
-            routes: Routes { address },
+            routes: Routes { address, is_shared: false },
             seed,
             now: 0,
             date: 0,
@@ -87,6 +101,14 @@ impl Stack {
             outbox: Vec::new(),
             wakeups: Vec::new(),
             have_listeners_changed: false,
+            shared: None,
+        }
+    }
+
+    /// Notes that other nodes may have to learn something new about a socket.
+    pub(crate) fn note_claim(&mut self, socket: SocketId) {
+        if let Some(shared) = &mut self.shared {
+            shared.changed.insert(socket);
         }
     }
 

@@ -8,13 +8,17 @@ use rustix::io::Errno;
 
 use crate::ancillary::ControlWriter;
 use crate::message::{ReadRequest, ReadResult, WriteRequest};
-use crate::options::{FIN_TIMEOUT_SECONDS, LOW_WATER, MAX_SEGMENT, URGENT_INLINE};
+use crate::options::{CORK, FIN_TIMEOUT_SECONDS, LOW_WATER, MAX_SEGMENT, URGENT_INLINE};
+use crate::packet::{Hop, Marks, NetPacket, PacketBody, TcpSegment};
 use crate::socket::{Reported, Socket, SocketId};
 use crate::stack::{READABLE, Stack, WRITABLE};
 use crate::tcp::{TcpConnection, TcpState, UrgentByte};
 
 /// The headers of IPv4 and TCP, and of IPv6 and TCP.
 const HEADER_BYTES: [u32; 2] = [40, 60];
+
+/// With so many packets waiting to leave a node of a shared machine, further writes are joined.
+const MAX_SEPARATE_WRITES: usize = 256;
 
 /// How much a read takes from the buffer.
 struct Portion {
@@ -62,13 +66,19 @@ impl Stack {
             return Err(Errno::NETUNREACH);
         }
         let [from, to_ip] = self.route_from(socket, to.ip())?;
+        if self.routes.is_shared && !self.routes.is_local(to_ip) {
+            return Err(Errno::NETUNREACH);
+        }
         let to = SocketAddr::new(to_ip, to.port());
         let from = SocketAddr::new(from, self.port_for_connection(id, from, to).ok_or(Errno::ADDRNOTAVAIL)?);
         self.connections.get(&[from, to]).copied().into_iter().for_each(|old| self.discard_connection(old));
-        let connection = Some(Box::new(self.new_connection(id, to_ip)));
+        let payload = PacketBody::Tcp(TcpSegment::default());
+        let hop =
+            self.hop_of(id, &NetPacket { source: from, destination: to, marks: Marks::default(), payload, hop: None });
+        let connection = Some(Box::new(self.new_connection(id, to_ip, hop)));
         let socket = &mut self.sockets[id];
         (socket.local, socket.peer, socket.connection) = (from, Some(to), connection);
-        (socket.reported, socket.error) = (Reported::Connecting, None);
+        (socket.reported, socket.error, socket.hop) = (Reported::Connecting, None, hop);
         self.hold_port(id, from.port());
         self.connections.insert([from, to], id);
         self.drive(id, TcpConnection::open);
@@ -93,14 +103,14 @@ impl Stack {
         self.routes.route(from, device, to)
     }
 
-    pub(crate) fn new_connection(&mut self, id: SocketId, peer: IpAddr) -> TcpConnection {
+    pub(crate) fn new_connection(&mut self, id: SocketId, peer: IpAddr, hop: Option<Hop>) -> TcpConnection {
         self.handshakes += 1;
         let mss = self.routes.mtu_to(peer).min(u16::MAX.into()) - HEADER_BYTES[usize::from(peer.is_ipv6())];
         let mss = self.sockets[id].options.positive(MAX_SEGMENT).unwrap_or(u64::MAX).min(mss.into());
         TcpConnection::new(
             self.seed.numbered(self.handshakes).below(1 << 32) as u32,
             mss as u16,
-            self.routes.is_local(peer),
+            hop.is_none() && self.routes.is_local(peer),
         )
     }
 
@@ -123,6 +133,7 @@ impl Stack {
         (socket.connection, socket.reported) = (None, Reported::Unconnected);
         (socket.is_read_shut, socket.is_write_shut) = (false, false);
         socket.forget_peer();
+        self.note_claim(id);
         self.wake(id, PollFlags::ERR);
     }
 
@@ -189,11 +200,16 @@ impl Stack {
             0 => return Ok(0),
             _ => fetch(length)?,
         };
-        self.drive(id, |connection, _| {
+        // Within one machine a write arrives before the next one is made, and many programs rely on one `read` for each.
+        let leaves_at_once = socket.hop.is_some() && self.outbox.len() < MAX_SEPARATE_WRITES;
+        self.drive(id, |connection, context| {
             connection.sender.write(&data);
             connection.expects_more = request.has(libc::MSG_MORE);
             if request.has(libc::MSG_OOB) {
                 connection.sender.urgent_end = connection.sender.written;
+            }
+            if leaves_at_once && !connection.expects_more && !context.options.is_on(CORK) {
+                connection.push(context);
             }
         });
         Ok(data.len())

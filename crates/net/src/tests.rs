@@ -59,7 +59,7 @@ impl World {
     /// Runs the next event, unless it comes after `limit`. Returns whether there was one.
     fn step(&mut self, limit: Nanoseconds) -> bool {
         for node in [CLIENT, SERVER] {
-            for packet in self.stacks[node].take_packets() {
+            for packet in self.stacks[node].take_packets().into_iter().map(|packet| packet.bytes) {
                 self.bytes += packet.len();
                 self.free_at[node] = self.free_at[node].max(self.now) + packet.len() as u64 * self.byte_time;
                 let draw = self.seed.numbered(self.sent);

@@ -127,7 +127,7 @@ pub fn decode(bytes: &[u8]) -> Option<NetPacket> {
     };
     let (from, to) = packet.ports()?;
     let (source, destination) = (SocketAddr::new(packet.source, from), SocketAddr::new(packet.destination, to));
-    Some(NetPacket { source, destination, marks, payload })
+    Some(NetPacket { source, destination, marks, payload, hop: None })
 }
 
 fn decode_icmp(packet: &IpPacket<'_>) -> Option<NetPacket> {
@@ -192,7 +192,7 @@ mod tests {
         let ends = [["10.0.0.1:80", "10.64.0.1:40000"], ["[fd00::a00:1]:80", "[fd00::a40:1]:40000"]];
         let packet = |[source, destination]: [SocketAddr; 2], payload: &PacketBody| {
             let marks = Marks { hop_limit: 3, traffic_class: 0xb4 };
-            NetPacket { source, destination, marks, payload: payload.clone() }
+            NetPacket { source, destination, marks, payload: payload.clone(), hop: None }
         };
         let ends = ends.map(|ends| ends.map(|end| end.parse().unwrap()));
         ends.iter().flat_map(|ends| payloads.iter().map(|payload| packet(*ends, payload))).collect()

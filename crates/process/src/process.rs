@@ -15,7 +15,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use splitbrain_container::{FOLDER_OF_NODES, NodeUser, node_command};
-use splitbrain_core::addresses::address_of;
+use splitbrain_core::addresses::{SHARED_ADDRESS, address_of};
 use splitbrain_core::base::{NodeKind, NodeName, SystemError};
 use splitbrain_core::gateway::{Access, ClientCommands};
 use splitbrain_core::wire::program_disk::DiskSetup;
@@ -23,7 +23,7 @@ use splitbrain_host::{fixed_modes, open_files};
 use splitbrain_protocols::node::DATA_FOLDER;
 use splitbrain_sim::cluster::{
     Beginning, Host, Interruption, LineCapture, NetworkedProgram, NodeFiles, NodeStart, Ports, ProgramNetwork,
-    ReadinessProbe, ReadinessSigns, ServerProgram, Spawner, Transport, fill_in_with_network,
+    ReadinessProbe, ServerProgram, Spawner, Transport,
 };
 
 use crate::file_times::FileTimesJournal;
@@ -44,6 +44,7 @@ use crate::watchdog::Watchdog;
 
 /// As the `folder` of a program: the master's working directory, under a path that is the same everywhere.
 const PROJECT: &str = "{project}";
+const LOCALHOST: &str = "network=localhost";
 
 /// Starts nodes as processes.
 pub struct Processes {
@@ -296,7 +297,7 @@ impl Spawner for Processes {
         let data = self.data_of(server);
         let renamed = data.strip_prefix(self.absolute_nodes()).map(|data| Path::new(FOLDER_OF_NODES).join(data));
         let data = renamed.ok().filter(|_| self.renames_nodes).unwrap_or(data);
-        fill_in_with_network(word, server, &self.hosts.servers(), &data)
+        self.hosts.fill_in(word, server, &data)
     }
 
     fn files(&mut self, name: NodeName) -> NodeFiles {
@@ -373,6 +374,11 @@ impl Spawner for Processes {
 impl Processes {
     /// Lets all nodes find these, and what their program may use outside.
     fn add_to_hosts(&mut self, names: &[NodeName], program: &NetworkedProgram) -> Result<(), SystemError> {
+        let is_localhost = program.network == ProgramNetwork::Localhost;
+        if is_localhost != self.hosts.is_localhost && !self.hosts.names.is_empty() {
+            return Err(unusable_option(LOCALHOST, "either all programs with sockets in a run must have it, or none"));
+        }
+        self.hosts.is_localhost = is_localhost;
         self.hosts.is_dual |= program.network == ProgramNetwork::Dual;
         let servers = names.iter().filter(|name| name.is_server());
         self.hosts.aliases.extend(servers.map(|server| (*server, program.names.clone())));
@@ -393,7 +399,7 @@ impl Processes {
         let log = self.folder_of(name).join("log");
         let (watchdog, interruption) = (self.watchdog()?, self.interruption.clone());
         let pipes = NodePipes::new(child, (name, NodeProcess::Guard), log, watchdog, interruption)?;
-        let signs = if name.is_server() { program.signs.clone() } else { ReadinessSigns::default() };
+        let signs = program.signs_of(name)?;
         let hosts = self.hosts.path.clone();
         Ok(Box::new(NetworkedHost::new(pipes, network, self.executable.clone(), (signs, log_start), hosts)))
     }
@@ -410,6 +416,7 @@ impl Processes {
         if let Some(option) = option.filter(|_| self.confinement.is_some()) {
             return Err(unusable_option(option, "`master grade` chooses the user and the directory of its sandboxes"));
         }
+        let option = option.or((program.network == ProgramNetwork::Localhost).then_some(LOCALHOST));
         let in_real_time = |why: &str| match option {
             Some(option) => Err(unusable_option(option, &format!("it needs virtual time, but {why}"))),
             None => Ok(false),
@@ -455,11 +462,11 @@ impl Processes {
         make_folder(&commands)?;
         let commands = std::path::absolute(&commands).unwrap_or(commands);
         // Whether the folder can be renamed is not known before the start.
-        let fill_in = |word: &String| fill_in_with_network(word, name, &self.hosts.servers(), &data);
+        let fill_in = |word: &String| self.hosts.fill_in(word, name, &data);
         let (mut words, mut variables) = (Vec::new(), vec![(DATA_FOLDER.to_owned(), data.display().to_string())]);
         let mut place = vec![
             "--address".to_owned(),
-            address_of(name).to_string(),
+            if self.hosts.is_localhost { SHARED_ADDRESS } else { address_of(name) }.to_string(),
             "--hosts".to_owned(),
             self.hosts.path.display().to_string(),
             "--commands".to_owned(),
@@ -470,7 +477,7 @@ impl Processes {
             fs::read_dir(".").map_err(SystemError::while_trying(|| "open the working directory".to_owned()))?;
             place.push("--in-project".to_owned());
         }
-        let mut signs = ReadinessSigns::default();
+        let signs = program.signs_of(name)?;
         if name.is_server() {
             words.extend(program.words.iter().map(fill_in));
             variables.extend(program.environment.iter().map(|(name, value)| (name.clone(), fill_in(value))));
@@ -482,10 +489,9 @@ impl Processes {
                 }
                 place.extend(["--folder".to_owned(), folder]);
             }
-            signs = program.signs.clone();
             let options = match &program.access {
                 Some(Access::Gateway(gateway, port)) => {
-                    vec![("--gateway", gateway.name.to_owned()), ("--port", port.to_string())]
+                    vec![("--gateway", gateway.name.to_owned()), ("--port", signs.port.unwrap_or(*port).to_string())]
                 }
                 Some(Access::Commands(ClientCommands { read, write })) => {
                     let text = |words: &[String]| {
@@ -514,7 +520,8 @@ impl Processes {
         self.refuses_folders = directories.is_none();
         self.renames_nodes |= directories.is_some();
         self.keep_directories(name, directories);
-        let readiness = ReadinessProbe::new(signs, Ports::Reported(Vec::new()), &launcher.log, log_start);
+        let ports = if self.hosts.is_localhost { Ports::Shared(Vec::new()) } else { Ports::Reported(Vec::new()) };
+        let readiness = ReadinessProbe::new(signs, ports, &launcher.log, log_start);
         let host = ProcessHost::of_network_supervisor(name, pipes, lines).with_disk(launcher.disk.is_some());
         Ok(Box::new(SteppedHost::new(host, readiness, commands)))
     }

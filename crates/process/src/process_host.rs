@@ -7,6 +7,7 @@ use splitbrain_core::wire::control::{Init, InitOk, Inspect, InspectOk, LOCKSTEP}
 use splitbrain_core::wire::disk::DISK;
 use splitbrain_core::wire::envelope::{FIRST_CLIENT, MASTER, StepHeader, add_date, write_line};
 use splitbrain_core::wire::json::write_json;
+use splitbrain_core::wire::ports::{LastPacket, PORTS, PortChange, PortOrder};
 use splitbrain_core::wire::program_disk::{DiskCall, DiskOrder};
 use splitbrain_core::wire::supervisor::SupervisorEvent;
 use splitbrain_protocols::Consistency;
@@ -124,6 +125,35 @@ impl ProcessHost {
     /// Returns the events that the supervisor has reported since the last call.
     pub fn take_events(&mut self) -> Vec<SupervisorEvent> {
         self.events.as_mut().map(std::mem::take).unwrap_or_default()
+    }
+
+    /// Tells the supervisor how the ports of other nodes have changed. A step must follow.
+    pub fn update_ports(&mut self, changes: Vec<PortChange>) -> Result<(), ProtocolError> {
+        if changes.is_empty() {
+            return Ok(());
+        }
+        let line = self.line_of(&PortOrder::Update(changes));
+        self.pipes.send_rest(&line)
+    }
+
+    /// See [`SteppedNetwork::close_sockets`](splitbrain_sim::cluster::SteppedNetwork::close_sockets).
+    pub fn close_sockets(&mut self) -> Result<Vec<LastPacket>, ProtocolError> {
+        let (line, mut packets) = (self.line_of(&PortOrder::CloseAll), Vec::new());
+        self.pipes.send(&line)?;
+        loop {
+            let line = self.pipes.receive()?;
+            match SupervisorEvent::parse_line(line) {
+                Some(SupervisorEvent::LastPacket(packet)) => packets.push(packet),
+                Some(SupervisorEvent::SocketsClosed) => return self.pipes.finish().map(|()| packets),
+                _ => return Err(malformed(line, "the supervisor did not close its sockets")),
+            }
+        }
+    }
+
+    fn line_of(&self, order: &PortOrder) -> Vec<u8> {
+        let mut line = Vec::new();
+        write_line(&mut line, PORTS, self.name, |out| write_json(out, order));
+        line
     }
 
     /// Returns whether a shim or a supervisor speaks for the program.

@@ -11,6 +11,7 @@ use splitbrain_container::die_of;
 use splitbrain_core::base::{Draw, NodeDate, NodeKind, NodeName, beginning, limits};
 use splitbrain_core::wire::disk::DISK;
 use splitbrain_core::wire::envelope::{CLOCK, GiveUp, MASTER};
+use splitbrain_core::wire::ports::PORTS;
 use splitbrain_core::wire::supervisor::SupervisorEvent;
 
 use crate::disk::{Disk, DiskConfig};
@@ -79,8 +80,10 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
                 .report_unsupported(&format!("the kernel does not let `master` control the program: {error}"));
         }
     };
-    // The program may work until it needs its first line.
-    supervisor.run_until_idle(now * MICROSECOND)?;
+    // The program may work until it needs its first line, unless it must know the ports of other nodes.
+    if !supervisor.is_on_localhost() {
+        supervisor.run_until_idle(now * MICROSECOND)?;
+    }
     let mut has_started = false;
     for line in io::stdin().lock().lines() {
         let line = line?;
@@ -89,6 +92,9 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
             match src {
                 DISK => {
                     supervisor.on_disk_order(serde_json::from_str(body.get())?).iter().for_each(|it| output.event(it));
+                }
+                PORTS => {
+                    supervisor.on_port_order(serde_json::from_str(body.get())?).iter().for_each(|it| output.event(it))
                 }
                 _ => output.reject_query(body)?,
             }
@@ -122,6 +128,7 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
         if !has_started && output.bytes.len() >= MAX_STARTUP_OUTPUT_BYTES {
             return output.report_unsupported("it writes without end, and virtual time never passes");
         }
+        supervisor.report_port_changes();
         output.report_events(&mut supervisor);
         let is_idle = supervisor.end.is_none() && !supervisor.run_queue.is_busy();
         if is_idle && !output.bytes.ends_with(b"\n") && !output.bytes.is_empty() {
@@ -172,7 +179,7 @@ fn start(node: &SupervisedNode, rng_seed: Draw) -> io::Result<Supervisor> {
     supervisor.adopt_files(&node.file_times);
     supervisor.disk = node.disk.clone().map(|config| Disk::open(config, rng_seed.named("disk"))).transpose()?;
     if let Some(config) = network {
-        supervisor.network = Some(Network::new(config.clone(), name.to_string(), rng_seed.named("network"))?);
+        supervisor.network = Some(Network::new(config.clone(), *name, rng_seed.named("network"))?);
         if !argv.is_empty() {
             supervisor.start_program(argv, [Stdio::null(), io::stderr().as_fd().try_clone_to_owned()?.into()])?;
         }

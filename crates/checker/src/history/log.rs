@@ -15,7 +15,7 @@ use splitbrain_core::base::{NodeKind, NodeName, SystemError};
 use splitbrain_core::store::Operation;
 use splitbrain_core::trace::{
     Event, EventHeader, JsonLine, MessageEnd, MessageName, NodeEvent, NodeProgram, Observer, OperationEvent, Requests,
-    Sink, WorkloadTag,
+    Sink, WorkloadTag, packet_in_body,
 };
 use splitbrain_core::wire::control::InvokeOk;
 use splitbrain_core::wire::{Completion, ErrorCode};
@@ -333,6 +333,12 @@ impl Observer for History {
                     self.add_late_answer(header, *client, (operation, completion))
                 }
             },
+            // The master closes the connections of a dead node under `network=localhost`.
+            Event::Outside { message, body, .. }
+                if str::from_utf8(body).is_ok_and(|body| packet_in_body(message.kind, body).is_some()) =>
+            {
+                Ok(())
+            }
             Event::Outside { message: MessageName { from, to, .. }, end, body, workload, .. } => {
                 // A body that cannot be parsed, such as one with a number out of range, becomes `null`, which answers
                 // no request.

@@ -1,4 +1,4 @@
-//! Builds the TCP packets that the network adds to those of programs: segments of a large packet, and resets.
+//! Builds the TCP packets that the network adds to those of programs: segments of a large packet, resets and ACKs.
 //!
 //! All packets built here have correct lengths and checksums, in IPv4 and IPv6.
 
@@ -60,7 +60,17 @@ pub fn split_into_segments(packet: &[u8]) -> Option<Vec<Vec<u8>>> {
 /// # Panics
 /// If the endpoints are of different families.
 #[must_use]
-pub fn reset_packet((from, to): (SocketAddr, SocketAddr), number: u32, acknowledged: u32) -> Vec<u8> {
+pub fn reset_packet(ends: (SocketAddr, SocketAddr), number: u32, acknowledged: u32) -> Vec<u8> {
+    empty_packet(ends, [number, acknowledged], Segment::RST | Segment::ACK)
+}
+
+/// Does the same as [`reset_packet`], with only the flag ACK.
+#[must_use]
+pub fn acknowledgment_packet(ends: (SocketAddr, SocketAddr), number: u32, acknowledged: u32) -> Vec<u8> {
+    empty_packet(ends, [number, acknowledged], Segment::ACK)
+}
+
+fn empty_packet((from, to): (SocketAddr, SocketAddr), numbers: [u32; 2], flags: u8) -> Vec<u8> {
     const DO_NOT_FRAGMENT: u8 = 0x40;
     let mut bytes = match (from.ip(), to.ip()) {
         (IpAddr::V4(from), IpAddr::V4(to)) => {
@@ -74,8 +84,8 @@ pub fn reset_packet((from, to): (SocketAddr, SocketAddr), number: u32, acknowled
     };
     let tcp_start = bytes.len();
     bytes.extend([from.port(), to.port()].map(u16::to_be_bytes).as_flattened());
-    bytes.extend([number, acknowledged].map(u32::to_be_bytes).as_flattened());
-    bytes.extend([((MIN_HEADER_BYTES / 4) << 4) as u8, Segment::RST | Segment::ACK, 0, 0, 0, 0, 0, 0]);
+    bytes.extend(numbers.map(u32::to_be_bytes).as_flattened());
+    bytes.extend([((MIN_HEADER_BYTES / 4) << 4) as u8, flags, 0, 0, 0, 0, 0, 0]);
     finish(bytes, tcp_start)
 }
 

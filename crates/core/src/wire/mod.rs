@@ -10,6 +10,7 @@ pub mod disk;
 pub mod envelope;
 pub mod error;
 pub mod json;
+pub mod ports;
 pub mod printed;
 pub mod program_disk;
 pub mod request;

@@ -11,6 +11,7 @@ use std::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 
 use crate::wire::json::write_json;
+use crate::wire::ports::{LastPacket, PortChange};
 use crate::wire::program_disk::{DiskCall, DiskLoss};
 
 /// The start of an event's line. A line of the node protocol starts with its envelope instead.
@@ -43,6 +44,12 @@ pub enum SupervisorEvent {
         /// All addresses on which the node now listens.
         addresses: Vec<SocketAddr>,
     },
+    /// Sockets have changed, under `network=localhost`.
+    PortsChanged(Vec<PortChange>),
+    /// A line of the answer to [`PortOrder::CloseAll`](crate::wire::ports::PortOrder::CloseAll).
+    LastPacket(LastPacket),
+    /// The last line of that answer.
+    SocketsClosed,
     /// The program has made a disk call.
     DiskCall(DiskCall),
     /// A power loss has undone a change.

@@ -5,7 +5,7 @@ use std::ops::Range;
 use crate::options::{CORK, NO_DELAY};
 use crate::packet::{ACK, FIN, PSH, RST, SYN, TcpSegment, URG, WINDOW_SHIFT};
 use crate::tcp::connection::{Probes, TcpConnection, TcpContext, TcpState};
-use crate::tcp::sender::Batching;
+use crate::tcp::sender::{Batching, Sender};
 use crate::time::{MICROSECOND, MILLISECOND, Nanoseconds, has_passed};
 
 /// What the timestamps option takes from each segment.
@@ -78,6 +78,21 @@ impl TcpConnection {
         if self.state.is_open() {
             self.send_data(Batching::Send, context);
         }
+    }
+
+    /// Sends all of a finished stream that is not acknowledged, and at least its FIN, whatever the windows allow.
+    pub fn send_all_again(&mut self, context: TcpContext<'_>) {
+        let Sender { acked, written, is_finished, .. } = self.sender;
+        if !is_finished || self.state == TcpState::TimeWait {
+            return;
+        }
+        let mss = self.sender.recovery.mss;
+        for start in (acked..written).step_by(mss as usize) {
+            let segment = self.segment_with(&(start..written.min(start + mss)), context);
+            self.outgoing.push(segment);
+        }
+        let fin = TcpSegment { flags: FIN | ACK, ..self.segment_at(written, context) };
+        self.outgoing.push(fin);
     }
 
     fn send_data(&mut self, batching: Batching, context: TcpContext<'_>) {

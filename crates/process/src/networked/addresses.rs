@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use splitbrain_container::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, RelayRoute};
 use splitbrain_core::addresses::{FIRST_RELAY, address_of, ipv6_of};
 use splitbrain_core::base::{NodeName, OutsideService, SystemError};
 use splitbrain_host::fixed_modes;
+use splitbrain_sim::cluster::{Servers, fill_in_with_network};
 
 /// The file `/etc/hosts` of the nodes, which all of them share.
 pub struct HostsFile {
@@ -19,12 +20,21 @@ pub struct HostsFile {
     pub outside: Vec<String>,
     /// Whether the names of nodes stand for addresses of IPv6, too. Programs that do not reach a node then try both.
     pub is_dual: bool,
+    /// Whether all names stand for `127.0.0.1`.
+    pub is_localhost: bool,
     pub path: PathBuf,
 }
 
 impl HostsFile {
     pub fn new(path: PathBuf) -> Self {
-        Self { names: Vec::new(), aliases: BTreeMap::new(), outside: Vec::new(), is_dual: false, path }
+        Self {
+            names: Vec::new(),
+            aliases: BTreeMap::new(),
+            outside: Vec::new(),
+            is_dual: false,
+            is_localhost: false,
+            path,
+        }
     }
 
     /// Adds nodes, and the hosts of services outside of the run. Nodes that run already find them too.
@@ -38,7 +48,7 @@ impl HostsFile {
         self.names.sort_unstable();
         self.names.dedup();
         let nodes = self.names.iter().map(|node| {
-            let address = address_of(*node);
+            let address = self.address_of()(*node);
             let of_user = self.aliases.get(node).into_iter().flatten().cloned();
             let lines = std::iter::once(node.to_string()).chain(of_user).map(|name| {
                 let v6 = if self.is_dual { format!("{} {name}\n", ipv6_of(address)) } else { String::new() };
@@ -48,7 +58,8 @@ impl HostsFile {
         });
         let outside =
             self.outside.iter().enumerate().map(|(number, name)| format!("{} {name}\n", relay_address(number)));
-        let text = "127.0.0.1 localhost\n".to_owned() + &nodes.chain(outside).collect::<String>();
+        let v6 = if self.is_localhost { "::1 ip6-localhost ip6-loopback\n" } else { "" };
+        let text = format!("127.0.0.1 localhost\n{v6}") + &nodes.chain(outside).collect::<String>();
         let attempt = || format!("write the file {}", self.path.display());
         if let Some(folder) = self.path.parent() {
             fixed_modes::create_dir_all(folder).map_err(SystemError::while_trying(attempt))?;
@@ -71,9 +82,15 @@ impl HostsFile {
         RelayRoute { from, to: (service.host.clone(), service.host_port) }
     }
 
-    /// Returns the servers among the nodes.
-    pub fn servers(&self) -> Vec<NodeName> {
-        self.names.iter().copied().filter(|name| name.is_server()).collect()
+    /// Replaces the placeholders in a word of a server, whose directory `{data}` is `data`.
+    pub fn fill_in(&self, word: &str, server: NodeName, data: &Path) -> String {
+        let names: Vec<_> = self.names.iter().copied().filter(|name| name.is_server()).collect();
+        fill_in_with_network(word, server, Servers { names: &names, address_of: self.address_of() }, data)
+    }
+
+    /// Returns the function that gives the address for the name of a node.
+    fn address_of(&self) -> fn(NodeName) -> Ipv4Addr {
+        if self.is_localhost { |_| Ipv4Addr::LOCALHOST } else { address_of }
     }
 }
 

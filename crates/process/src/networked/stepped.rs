@@ -6,11 +6,12 @@ use std::path::PathBuf;
 
 use splitbrain_core::base::SystemError;
 use splitbrain_core::wire::envelope::StepHeader;
+use splitbrain_core::wire::ports::{LastPacket, PortChange};
 use splitbrain_core::wire::program_disk::{DiskCall, DiskOrder};
 use splitbrain_core::wire::supervisor::SupervisorEvent;
 use splitbrain_protocols::node::{StepInput, StepOutput};
 use splitbrain_sim::cluster::{
-    DiskAnswer, ExitSlot, Host, HostedProcess, NodeCommand, Ports, ProgramEnd, ProtocolError, Quoted, ReadinessProbe,
+    DiskAnswer, ExitSlot, Host, HostedProcess, NodeCommand, ProgramEnd, ProtocolError, Quoted, ReadinessProbe,
     SteppedNetwork,
 };
 
@@ -26,11 +27,22 @@ pub struct SteppedHost {
     commands: BTreeMap<u64, ExitSlot>,
     /// The end of the program, until the cluster takes it.
     program_end: Option<ProgramEnd>,
+    /// The changes of other nodes' ports until the next step, and those of its own until the cluster takes them.
+    foreign_ports: Vec<PortChange>,
+    own_ports: Vec<PortChange>,
 }
 
 impl SteppedHost {
     pub(crate) fn new(host: ProcessHost, readiness: ReadinessProbe, output_directory: PathBuf) -> Self {
-        Self { host, readiness, output_directory, commands: BTreeMap::new(), program_end: None }
+        Self {
+            host,
+            readiness,
+            output_directory,
+            commands: BTreeMap::new(),
+            program_end: None,
+            foreign_ports: Vec::new(),
+            own_ports: Vec::new(),
+        }
     }
 
     fn handle_event(&mut self, event: SupervisorEvent) {
@@ -44,9 +56,14 @@ impl SteppedHost {
             SupervisorEvent::ProgramExited { wait_status, is_expected } => {
                 self.program_end = Some(ProgramEnd { is_expected, ..ProgramEnd::from_wait_status(wait_status) });
             }
-            SupervisorEvent::Listening { addresses } => self.readiness.ports = Ports::Reported(addresses),
+            SupervisorEvent::Listening { addresses } => self.readiness.ports.report(addresses),
+            SupervisorEvent::PortsChanged(changes) => self.own_ports.extend(changes),
             // The inner host takes these.
-            SupervisorEvent::DiskCall(_) | SupervisorEvent::DiskLoss(_) | SupervisorEvent::DiskOrderDone { .. } => {}
+            SupervisorEvent::DiskCall(_)
+            | SupervisorEvent::DiskLoss(_)
+            | SupervisorEvent::DiskOrderDone { .. }
+            | SupervisorEvent::LastPacket(_)
+            | SupervisorEvent::SocketsClosed => {}
         }
     }
 }
@@ -60,11 +77,24 @@ impl SteppedNetwork for SteppedHost {
         let exit = self.commands.entry(number).or_default().clone();
         NodeCommand::supervised(number, self.output_directory.clone(), exit)
     }
+
+    fn queue_port_changes(&mut self, changes: Vec<PortChange>) {
+        self.foreign_ports.extend(changes);
+    }
+
+    fn take_port_changes(&mut self) -> Vec<PortChange> {
+        std::mem::take(&mut self.own_ports)
+    }
+
+    fn close_sockets(&mut self) -> Result<Vec<LastPacket>, ProtocolError> {
+        self.host.close_sockets()
+    }
 }
 
 impl Host for SteppedHost {
     fn step(&mut self, header: StepHeader, input: StepInput<'_>, output: &mut StepOutput) -> Result<(), ProtocolError> {
-        let result = self.host.step(header, input, output);
+        let result = self.host.update_ports(std::mem::take(&mut self.foreign_ports));
+        let result = result.and_then(|()| self.host.step(header, input, output));
         // A command may have exited in the step in which its node died.
         self.host.take_events().into_iter().for_each(|event| self.handle_event(event));
         result.map_err(|error| match error {

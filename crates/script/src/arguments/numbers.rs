@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use splitbrain_core::base::offset::NotAnOffset;
-use splitbrain_core::base::{ClockRate, Date, Offset, Span, counted, decimal, limits, parse_decimal};
+use splitbrain_core::base::{ClockRate, Date, Offset, ServerPort, Span, counted, decimal, limits, parse_decimal};
 
 use crate::arguments::kind::{ReadValue, parameter_kinds, with_text};
 use crate::arguments::reader::ArgumentReader;
@@ -51,10 +51,9 @@ parameter_kinds! {
     };
     /// A whole number from 0 to [`limits::GREATEST_SEED`].
     Seed: u64, Word => |reader, _, word| reader.seed(word);
-    /// A port of TCP or UDP.
-    Port: u16, Word => |reader, _, word| {
-        let port = word.text.parse::<u16>().ok().filter(|port| *port > 0);
-        reader.scalar(word, port.ok_or("expected an integer from 1 to 65535"), "is not a port from 1 to 65535")
+    /// A port of TCP or UDP, which may differ between servers: `80`, `7000+{id}`.
+    Port: ServerPort, Word => |reader, _, word| {
+        reader.scalar(word, word.text.parse::<ServerPort>(), "is not a port from 1 to 65535")
     };
     Actions: Actions, Phrase, |name| format!("{name} outputs|calls") => |reader, _, word| reader.actions(word);
     CallNumber: CallNumber, Phrase, |name| format!("call {name} [torn]") => |reader, _, word| reader.call_number(word);

@@ -26,7 +26,7 @@ pub use disk::{DiskPlan, FaultSource, NodeFiles};
 pub use hosts::{
     Beginning, Cancellation, CommandResult, DiskAnswer, ErrorStream, ExitSlot, Host, HostedProcess, InMemory,
     Interruption, LineCapture, NetworkDevice, NetworkedProgram, NodeCommand, NodeStart, OngoingWait, Ports, ProgramEnd,
-    ProgramNetwork, ProgramOutput, ReadinessProbe, ReadinessSigns, ServerProgram, SignalEffect, Spawner,
+    ProgramNetwork, ProgramOutput, ReadinessProbe, ReadinessSigns, ServerProgram, Servers, SignalEffect, Spawner,
     SteppedNetwork, Waits, WallClock, WallClockProgram, fill_in, fill_in_with_network, how_it_died,
 };
 pub use protocol_error::{Activity, LineProblem, NodeFailure, ProtocolError, QUOTABLE_BYTES, Quoted, Transport};

@@ -156,6 +156,8 @@ pub enum QueuedEvent {
     /// A node receives a control message, after a pause. By the wall clock, clients receive all of theirs in this way.
     /// Ignored if the incarnation has ended.
     Control(NodeName, Incarnation, DeferredControl),
+    /// The last packets of a dead incarnation are sent again, under `network=localhost`.
+    Retransmission(NodeName, Incarnation),
 }
 
 impl QueuedEvent {
@@ -163,7 +165,7 @@ impl QueuedEvent {
     #[must_use]
     pub fn node(&self) -> NodeName {
         match self {
-            Self::Disk(node, _) | Self::Control(node, ..) => *node,
+            Self::Disk(node, _) | Self::Control(node, ..) | Self::Retransmission(node, _) => *node,
             Self::Message(message) => message.to,
             Self::Timer(timer) => timer.node,
         }
@@ -201,6 +203,11 @@ impl EventQueue {
     /// Adds the event that a disk is ready for the next effect that waits for it.
     pub fn add_disk(&mut self, at: Time, node: NodeName, incarnation: Incarnation) {
         self.add(at, Class::Disk, Span(0), QueuedEvent::Disk(node, incarnation));
+    }
+
+    /// Adds the event that the last packets of a dead incarnation are sent again.
+    pub fn add_retransmission(&mut self, at: Time, node: NodeName, incarnation: Incarnation) {
+        self.add(at, Class::Timer, Span(0), QueuedEvent::Retransmission(node, incarnation));
     }
 
     /// Adds a control message for a node. It comes before other messages at that time.
@@ -289,7 +296,10 @@ impl EventQueue {
         let deferred = self.deferred.remove(&node).unwrap_or_default();
         let messages = deferred.into_iter().filter_map(|event| match event {
             QueuedEvent::Message(message) => Some(message),
-            QueuedEvent::Disk(..) | QueuedEvent::Timer(_) | QueuedEvent::Control(..) => None,
+            QueuedEvent::Disk(..)
+            | QueuedEvent::Timer(_)
+            | QueuedEvent::Control(..)
+            | QueuedEvent::Retransmission(..) => None,
         });
         let messages: Vec<_> = messages.collect();
         self.messages -= messages.len() as u64;
@@ -400,7 +410,9 @@ mod tests {
             .map(|(_, due)| match due {
                 QueuedEvent::Message(message) => message.from.to_string(),
                 QueuedEvent::Timer(timer) => timer.id.into_owned(),
-                other @ (QueuedEvent::Disk(..) | QueuedEvent::Control(..)) => panic!("{other:?}"),
+                other @ (QueuedEvent::Disk(..) | QueuedEvent::Control(..) | QueuedEvent::Retransmission(..)) => {
+                    panic!("{other:?}")
+                }
             })
             .collect();
         assert_eq!(order, ["earlier", "s1", "s2", "first", "second"]);
@@ -441,7 +453,10 @@ mod tests {
         let order: Vec<_> = std::iter::from_fn(|| queue.pop_due(Time(100)))
             .map(|(_, due)| match due {
                 QueuedEvent::Timer(timer) => timer.id,
-                other @ (QueuedEvent::Message(_) | QueuedEvent::Disk(..) | QueuedEvent::Control(..)) => {
+                other @ (QueuedEvent::Message(_)
+                | QueuedEvent::Disk(..)
+                | QueuedEvent::Control(..)
+                | QueuedEvent::Retransmission(..)) => {
                     panic!("{other:?}")
                 }
             })

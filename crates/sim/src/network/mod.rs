@@ -6,6 +6,7 @@
 //! - Is a link cut one way? See [`Switch::is_cut_one_way`]. Every fault is set for one direction.
 //! - Which links does `partition` cut? `partition.rs` computes them.
 //! - Which packets does `reset` send? `open_connections.rs` builds them.
+//! - Who has a port under `network=localhost`? See `port_table.rs`. `orphans.rs` closes the connections of dead nodes.
 //! - Why is there a warning that a fault did nothing? `registry.rs` counts the effects of each command's faults.
 //!
 //! Deliberately missing: the queues of messages in flight and held, and which nodes are alive. They belong to the
@@ -15,13 +16,17 @@ mod faults;
 mod link;
 mod message;
 mod open_connections;
+mod orphans;
 mod partition;
+mod port_table;
 mod registry;
 mod switch;
 
 pub use link::{LinkEnds, both_ways, have_link};
 pub use message::{Arrival, ArrivalResult, HoldBypass, SendKind, SendResult, SentMessage, Transit};
 pub use open_connections::{InjectedReset, OpenConnections};
+pub use orphans::{MachineAnswer, OrphanedConnections};
 pub use partition::Partition;
+pub use port_table::PortTable;
 pub use registry::{FaultCommand, FaultId};
 pub use switch::{LinkCut, Switch};

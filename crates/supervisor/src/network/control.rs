@@ -8,14 +8,15 @@ use std::process::Stdio;
 use nix::sys::signal::{Signal::SIGKILL, kill};
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use splitbrain_core::addresses::message_type;
 use splitbrain_core::late_output::LateOutput;
+use splitbrain_core::trace::packet_body;
 use splitbrain_core::wire::envelope::MASTER;
 use splitbrain_core::wire::supervisor::{CommandExit, SupervisorEvent, output_files};
 
 use crate::ids::Pid;
 use crate::lockstep::Output;
 use crate::machine::inodes::InodeKey;
+use crate::network::kind_of;
 use crate::state::{ExitReason, Supervisor};
 use crate::tracing::Signal;
 
@@ -56,7 +57,8 @@ impl Supervisor {
     pub fn on_control_message(&mut self, sender: &str, body: &RawValue, output: &mut Output) -> io::Result<()> {
         if let Ok(PacketBody { packet }) = serde_json::from_str(body.get()) {
             let packet = const_hex::decode(packet).map_err(|error| io::Error::other(error.to_string()))?;
-            self.network_mut().arrived.push(packet);
+            let sender = sender.parse().map_err(|_| io::Error::other(format!("`{sender}` is not a node")))?;
+            self.network_mut().arrived.push((sender, packet));
             return Ok(());
         }
         match serde_json::from_str(body.get())? {
@@ -167,7 +169,7 @@ impl Output {
     pub fn send_packets(&mut self, supervisor: &mut Supervisor) {
         let Some(network) = &mut supervisor.network else { return };
         for packet in std::mem::take(&mut network.sent) {
-            let body = format!(r#"{{"type":"{}","packet":"{}"}}"#, message_type(&packet), const_hex::encode(&packet));
+            let body = packet_body(&kind_of(&packet), &packet.bytes);
             network.recipients_of(&packet).iter().for_each(|recipient| self.line(&recipient.to_string(), &body));
         }
         for (client, response) in network.take_responses() {

@@ -7,6 +7,7 @@
 
 mod control;
 pub mod interfaces;
+mod localhost;
 pub mod netlink;
 mod netlink_messages;
 mod requests;
@@ -14,18 +15,19 @@ mod socket_table;
 pub mod tokens;
 mod wakeups;
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::{fs, io};
 
 use splitbrain_container::{NodeUser, answer_packet};
-use splitbrain_core::addresses::{Recipients, node_at, recipients};
+use splitbrain_core::addresses::{Recipients, SHARED_ADDRESS, message_type, message_type_with, node_at, recipients};
 use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_core::gateway::Access;
 use splitbrain_core::late_output::LateOutput;
 use splitbrain_core::wire::supervisor::SupervisorEvent;
-use splitbrain_net::Stack;
+use splitbrain_net::{OutgoingPacket, Stack};
 
 use crate::epolls::Epolls;
 use crate::ids::Pid;
@@ -35,7 +37,7 @@ use crate::network::tokens::Tokens;
 /// The network settings of a node.
 #[derive(Clone, Debug)]
 pub struct NetworkConfig {
-    /// The node's IP address.
+    /// The node's IP address. The nodes of `network=localhost` all have [`SHARED_ADDRESS`].
     pub address: Ipv4Addr,
     /// The file with the names and addresses of all nodes, which programs see as `/etc/hosts`.
     pub hosts: PathBuf,
@@ -51,10 +53,18 @@ pub struct NetworkConfig {
     pub access: Option<Access>,
 }
 
+impl NetworkConfig {
+    /// Returns whether the node shares its hostname, addresses and ports with the others.
+    #[must_use]
+    pub fn is_on_localhost(&self) -> bool {
+        self.address == SHARED_ADDRESS
+    }
+}
+
 /// The network of a node.
 pub struct Network {
     pub config: NetworkConfig,
-    pub hostname: String,
+    pub node: String,
     pub stack: Stack,
     pub tokens: Tokens,
     pub epolls: Epolls,
@@ -62,8 +72,8 @@ pub struct Network {
     /// Until a program sets `SO_LINGER`, `close` need not find out what it closes.
     pub has_used_linger: bool,
     /// The packets that the stack has not seen yet, and those that the master has not.
-    arrived: Vec<Vec<u8>>,
-    sent: Vec<Vec<u8>>,
+    arrived: Vec<(NodeName, Vec<u8>)>,
+    sent: Vec<OutgoingPacket>,
     /// The ids of the running commands, by their first processes.
     commands: BTreeMap<Pid, u64>,
     /// The output of processes that commands have left in the background, by command.
@@ -75,11 +85,15 @@ pub struct Network {
 
 impl Network {
     /// `seed` determines sequence numbers and ephemeral ports.
-    pub fn new(config: NetworkConfig, hostname: String, seed: Draw) -> io::Result<Self> {
+    pub fn new(config: NetworkConfig, node: NodeName, seed: Draw) -> io::Result<Self> {
         Ok(Self {
-            stack: Stack::new(config.address, seed),
+            stack: if config.is_on_localhost() {
+                Stack::on_localhost(node, seed)
+            } else {
+                Stack::new(config.address, seed)
+            },
             config,
-            hostname,
+            node: node.to_string(),
             tokens: Tokens::new()?,
             epolls: Epolls::new()?,
             netlink: netlink::NetlinkSockets::default(),
@@ -106,14 +120,16 @@ impl Network {
 
     /// Passes the packets that have arrived to the stack, and serves the gateway.
     fn receive_packets(&mut self) {
-        std::mem::take(&mut self.arrived).iter().for_each(|packet| self.stack.receive_packet(packet));
+        std::mem::take(&mut self.arrived)
+            .iter()
+            .for_each(|(node, packet)| self.stack.receive_packet_from(*node, packet));
         self.exchange_requests();
     }
 
     /// Takes the packets of the stack. The name server answers its own at once.
     fn collect_packets(&mut self) {
         for packet in self.stack.take_packets() {
-            match answer_packet(&packet, &self.config.hosts) {
+            match answer_packet(&packet.bytes, &self.config.hosts) {
                 Some(answer) => self.stack.receive_packet(&answer),
                 None => self.sent.push(packet),
             }
@@ -121,8 +137,11 @@ impl Network {
     }
 
     /// Returns the nodes that get a packet. Each other node gets its own copy of a broadcast or multicast.
-    fn recipients_of(&self, packet: &[u8]) -> Vec<NodeName> {
-        match recipients(packet) {
+    fn recipients_of(&self, packet: &OutgoingPacket) -> Vec<NodeName> {
+        if self.config.is_on_localhost() {
+            return packet.hop.iter().map(|hop| hop.node).collect();
+        }
+        match recipients(&packet.bytes) {
             Recipients::Nobody => Vec::new(),
             Recipients::One(node) => vec![node],
             Recipients::All => {
@@ -133,5 +152,13 @@ impl Network {
                 nodes
             }
         }
+    }
+}
+
+/// Returns the message type of a packet, such as `tcp:80`.
+fn kind_of(packet: &OutgoingPacket) -> Cow<'static, str> {
+    match packet.hop {
+        Some(hop) => message_type_with(&packet.bytes, |_, _| hop.service_port),
+        None => message_type(&packet.bytes),
     }
 }

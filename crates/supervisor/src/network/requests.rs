@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::net::Ipv4Addr;
 
 use rustix::event::PollFlags;
 use rustix::io::Errno;
@@ -118,6 +119,7 @@ impl Network {
     /// Sends and receives on the gateway's connections, and collects complete responses.
     pub(super) fn exchange_requests(&mut self) {
         let Some(Access::Gateway(gateway, port)) = self.config.access else { return };
+        let address = if self.config.is_on_localhost() { Ipv4Addr::LOCALHOST } else { self.config.address };
         let (stack, Requests { open, idle, responses, .. }) = (&mut self.stack, &mut self.requests);
         // The program has closed these, or has sent something that answers no request.
         idle.retain(|_, socket| {
@@ -132,7 +134,7 @@ impl Network {
                 idle.remove(client).unwrap_or_else(|| {
                     let socket = stack.open(SocketProtocol::Tcp, Family::V4);
                     // The first write reports a failure.
-                    let _ = stack.connect(socket, &sockaddr_of((self.config.address, port).into()));
+                    let _ = stack.connect(socket, &sockaddr_of((address, port).into()));
                     socket
                 })
             });

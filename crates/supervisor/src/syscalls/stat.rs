@@ -307,7 +307,7 @@ impl Supervisor {
             _ => self.substitutes.find(&file).map(|substitute| substitute.file.path.clone()),
         };
         // The master has opened the log by a path that differs in each run.
-        let log = || Some(format!("{FOLDER_OF_NODES}/{}/log", self.hostname())).filter(is_this_file);
+        let log = || Some(format!("{FOLDER_OF_NODES}/{}/log", self.network.as_ref()?.node)).filter(is_this_file);
         Ok(shown.or_else(log).map_or_else(|| target.into_os_string().into_vec(), String::into_bytes))
     }
 

@@ -25,7 +25,7 @@ pub use networked::{
     CommandResult, ErrorStream, ExitSlot, NetworkDevice, NetworkedProgram, NodeCommand, Ports, ProgramEnd,
     ProgramNetwork, ReadinessProbe, ReadinessSigns, SteppedNetwork, how_it_died,
 };
-pub use placeholders::{fill_in, fill_in_with_network};
+pub use placeholders::{Servers, fill_in, fill_in_with_network};
 pub use waits::{OngoingWait, Waits};
 pub use wall_clock::WallClock;
 
@@ -304,6 +304,12 @@ impl ServerProgram {
     #[must_use]
     pub fn is_asked_by_commands(&self) -> bool {
         matches!(self, Self::Networked(NetworkedProgram { access: Some(Access::Commands(_)), .. }))
+    }
+
+    /// Returns whether its nodes share one machine: `network=localhost`.
+    #[must_use]
+    pub fn is_on_localhost(&self) -> bool {
+        matches!(self, Self::Networked(NetworkedProgram { network: ProgramNetwork::Localhost, .. }))
     }
 
     /// Returns what a node of this kind runs in a cluster whose servers run this.

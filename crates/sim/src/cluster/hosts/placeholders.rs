@@ -3,10 +3,19 @@
 //!
 //! Other text in braces stays as it is, because shells, awk and JSON use braces as well.
 
+use std::net::Ipv4Addr;
 use std::path::Path;
 
-use splitbrain_core::addresses::address_of;
 use splitbrain_core::base::NodeName;
+
+/// The servers of a run, and their addresses.
+#[derive(Clone, Copy)]
+pub struct Servers<'a> {
+    /// All servers.
+    pub names: &'a [NodeName],
+    /// Returns the address of a node.
+    pub address_of: fn(NodeName) -> Ipv4Addr,
+}
 
 /// Replaces `{id}` by the number of a server, and `{name}` by its name. `{{id}}` becomes the text `{id}`.
 #[must_use]
@@ -16,9 +25,12 @@ pub fn fill_in(word: &str, server: NodeName) -> String {
 
 /// Does the same as [`fill_in`] for a server with a network of its own. It also replaces `{address}` by the server's
 /// address, `{data}` by its folder, and `{servers:PATTERN}` by a list of all servers.
-pub fn fill_in_with_network(word: &str, server: NodeName, servers: &[NodeName], data: &Path) -> String {
+pub fn fill_in_with_network(word: &str, server: NodeName, servers: Servers<'_>, data: &Path) -> String {
     let word = fill_in_servers(&fill_in(word, server), servers);
-    fill_in_places(&word, &[("{address}", address_of(server).to_string()), ("{data}", data.display().to_string())])
+    fill_in_places(
+        &word,
+        &[("{address}", (servers.address_of)(server).to_string()), ("{data}", data.display().to_string())],
+    )
 }
 
 /// Replaces each placeholder by its value. A placeholder in doubled braces becomes one in single braces.
@@ -31,7 +43,7 @@ fn fill_in_places(word: &str, places: &[(&str, String)]) -> String {
 
 /// Replaces `{servers:PATTERN}` by the pattern for each server, with commas between them. In the pattern `NAME` stands
 /// for the name of the server, `ADDRESS` for its address, and `ID` for its number.
-fn fill_in_servers(word: &str, servers: &[NodeName]) -> String {
+fn fill_in_servers(word: &str, servers @ Servers { names, address_of }: Servers<'_>) -> String {
     const BEGIN: &str = "{servers:";
     let Some((before, rest)) = word.split_once(BEGIN) else { return word.to_owned() };
     let Some((pattern, behind)) = rest.split_once('}') else { return word.to_owned() };
@@ -39,12 +51,14 @@ fn fill_in_servers(word: &str, servers: &[NodeName]) -> String {
         let filled = pattern.replace("NAME", &name.to_string()).replace("ADDRESS", &address_of(name).to_string());
         filled.replace("ID", &name.number.to_string())
     };
-    let filled: Vec<_> = servers.iter().copied().map(of).collect();
+    let filled: Vec<_> = names.iter().copied().map(of).collect();
     format!("{before}{}{}", filled.join(","), fill_in_servers(behind, servers))
 }
 
 #[cfg(test)]
 mod tests {
+    use splitbrain_core::addresses::address_of;
+
     use super::*;
 
     #[test]
@@ -62,8 +76,8 @@ mod tests {
 
     #[test]
     fn a_pattern_is_repeated_for_each_server() {
-        let servers = [NodeName::server(1), NodeName::server(2)];
-        let filled = |word| fill_in_with_network(word, NodeName::server(2), &servers, Path::new("/d"));
+        let servers = Servers { names: &[NodeName::server(1), NodeName::server(2)], address_of };
+        let filled = |word| fill_in_with_network(word, NodeName::server(2), servers, Path::new("/d"));
         let peers = filled("--peers={servers:NAME=http://NAME:2380},{servers:ADDRESS/ID}! {address} {data}/x {print}");
         assert_eq!(peers, "--peers=s1=http://s1:2380,s2=http://s2:2380,10.0.0.1/1,10.0.0.2/2! 10.0.0.2 /d/x {print}");
         assert_eq!(filled("{servers:x"), "{servers:x");

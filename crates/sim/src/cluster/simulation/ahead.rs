@@ -50,6 +50,10 @@ impl SimulatedCluster {
         if !(goes_by_wall_clock || self.ahead.is_allowed) || !self.watches.is_empty() {
             return None;
         }
+        // A step may take a port that the next step of another node must find taken.
+        if self.ports.is_in_use() {
+            return None;
+        }
         if self.ahead.events_to_skip > 0 {
             self.ahead.events_to_skip -= 1;
             return None;
@@ -124,6 +128,7 @@ impl SimulatedCluster {
             }
             QueuedEvent::Control(_, _, DeferredControl::DiskSpace(_))
             | QueuedEvent::Disk(..)
+            | QueuedEvent::Retransmission(..)
             | QueuedEvent::Timer(_) => None,
         }
     }

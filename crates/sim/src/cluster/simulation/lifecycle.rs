@@ -4,7 +4,7 @@ use serde_json::json;
 use splitbrain_core::base::{Incarnation, NodeName, SystemError, Time};
 use splitbrain_core::fault::{CrashPoint, UnusedFault};
 use splitbrain_core::machine::{AnyInput, Payload};
-use splitbrain_core::trace::{Death, Event, Measure, NodeEvent};
+use splitbrain_core::trace::{Death, Event, LossReason, Measure, NodeEvent};
 use splitbrain_core::wire::control::{Init, LOCKSTEP, ProtocolOptions, Timeouts};
 use splitbrain_core::wording::NoEffect;
 use splitbrain_protocols::Consistency;
@@ -155,6 +155,9 @@ impl SimulatedCluster {
         let incarnation = node.incarnation;
         node.known_disk_space = node.disk.room();
         self.nodes.insert(name, node);
+        if program.is_on_localhost() {
+            self.ports.join(name);
+        }
         if name.is_server() && matches!(program, ServerProgram::Command(..)) {
             self.conduct.watch(name);
         }
@@ -363,6 +366,7 @@ impl SimulatedCluster {
     fn end_node(&mut self, name: NodeName, death: Death, disk_exit: Option<DiskExit>) -> Result<(), RunError> {
         let received = disk_exit.as_ref().and_then(|exit| exit.received);
         let now = self.now;
+        let last_packets = self.close_sockets(name, death)?;
         let of_program = self.has_program_disk(name).then(|| self.end_program_disk(name, death)).transpose()?;
         let node = self.node(name);
         let host = node.host.as_mut().expect("only nodes that are alive die");
@@ -393,11 +397,11 @@ impl SimulatedCluster {
         // The messages in the queue are lost when they would arrive. Those that waited for the pause to end are no
         // longer in the queue, so they are lost now.
         for message in self.queue.take_deferred_messages(name) {
-            let reason = self.loss_reason(&message).expect("the recipient is dead");
+            let reason = self.loss_reason(&message).unwrap_or(LossReason::Dead);
             self.lose(&message, reason)?;
         }
         self.exits.push(NodeExit { unused_faults, unreported_writes, disk_exit, ..NodeExit::of(name) });
-        Ok(())
+        self.send_last_packets(name, last_packets)
     }
 
     /// Returns the error for a node whose files are not as it reported.

@@ -30,6 +30,7 @@ impl SimulatedCluster {
     /// Sends a message from one node to another, or to a member that was never started.
     pub(super) fn send(&mut self, (from, to): LinkEnds, number: u64, payload: Payload) -> Result<(), RunError> {
         let message = self.new_message((from, to), number, payload);
+        message.ip_packet().into_iter().for_each(|packet| self.orphans.note_sent(packet));
         match self.segments_of(&message)? {
             Some(segments) => segments.into_iter().try_for_each(|segment| self.send_message(segment)),
             None => self.send_message(message),
@@ -69,8 +70,7 @@ impl SimulatedCluster {
         // A message to a dead node is lost at once. On a slow link it would otherwise delay messages to the next
         // incarnation of the recipient. A cut is the reason of the loss if there is one, so that the cut counts as
         // effective.
-        let is_alive = self.is_incarnation_alive(to, message.incarnation);
-        if !is_alive && (!is_started || !self.switch.is_cut_one_way((from, to))) {
+        if !self.has_recipient(&message) && (!is_started || !self.switch.is_cut_one_way((from, to))) {
             return self.lose(&message, LossReason::Dead);
         }
         self.transmit(message, SendKind::Sent)
@@ -194,6 +194,9 @@ impl SimulatedCluster {
             return self.arrive_at_endpoint(name, payload);
         }
         self.note_packet(&message, PacketFate::Arrived)?;
+        if self.answer_for_dead(&message)? {
+            return Ok(());
+        }
         self.conduct.note_received((speaker, to), payload.kind());
         self.step_at(to, Some(number), StepInput::Input(AnyInput::Message { from: speaker, payload }))?;
         self.operations.note_taken(from, to);
@@ -207,7 +210,7 @@ impl SimulatedCluster {
         // Each cut begins a new epoch of the link, so the message was sent before a cut.
         if is_from_node && self.switch.epoch(message.link()) != message.epoch {
             Some(LossReason::Cut)
-        } else if !self.is_incarnation_alive(message.to, message.incarnation) {
+        } else if !self.has_recipient(message) {
             Some(LossReason::Dead)
         } else if is_from_node && message.ip_packet().is_some_and(|packet| self.open_connections.is_stray(packet)) {
             Some(LossReason::Reset)
@@ -276,8 +279,7 @@ impl SimulatedCluster {
 
     /// Returns the messages that are held and can still arrive, link by link, and in the order in which they would.
     pub fn held_messages(&self) -> impl Iterator<Item = MessageName<'_>> {
-        let can_arrive = |message: &&MessageDue| self.is_incarnation_alive(message.to, message.incarnation);
-        self.held.all().filter(can_arrive).map(MessageDue::name)
+        self.held.all().filter(|message| self.has_recipient(message)).map(MessageDue::name)
     }
 
     /// Returns whether a message is in flight from one node to another. This is slow, because it reads the whole event

@@ -7,7 +7,8 @@
 //!   out the outputs of steps.
 //! - `ahead.rs` gives nodes inputs early, so that several nodes work at the same time.
 //! - `messages.rs` sends, loses and delivers messages, and `held.rs` has those that are held. `links.rs` sets the
-//!   faults of links. `tcp.rs` resets connections and splits packets.
+//!   faults of links. `tcp.rs` resets connections and splits packets. `localhost.rs` is the machine that the nodes of
+//!   `network=localhost` share.
 //! - `timers.rs` has timers, which follow the clocks of their nodes. `dates.rs` has the dates of supervised nodes.
 //! - `lifecycle.rs` starts and ends nodes, and `pauses.rs` pauses them. `watches.rs` triggers the commands of `when`.
 //! - `disk_faults.rs` sets the faults of disks, and `program_disks.rs` drives the disks of supervised programs.
@@ -40,6 +41,7 @@ mod leadership;
 mod lifecycle;
 mod links;
 mod listeners;
+mod localhost;
 mod messages;
 mod node;
 mod node_state;

@@ -88,7 +88,7 @@ impl SimulatedCluster {
             return Ok(Some(event));
         }
         let comes_anyway = match &event {
-            QueuedEvent::Disk(..) => true,
+            QueuedEvent::Disk(..) | QueuedEvent::Retransmission(..) => true,
             QueuedEvent::Message(message) => self.loss_reason(message).is_some(),
             QueuedEvent::Timer(_) | QueuedEvent::Control(..) => false,
         };
@@ -106,7 +106,7 @@ impl SimulatedCluster {
     /// Records that an event waits, and defers it.
     fn defer(&mut self, name: NodeName, event: QueuedEvent) -> Result<(), RunError> {
         let (from, kind) = match &event {
-            QueuedEvent::Disk(..) => unreachable!("a disk is never paused"),
+            QueuedEvent::Disk(..) | QueuedEvent::Retransmission(..) => unreachable!("a machine is never paused"),
             QueuedEvent::Message(message) => (message.from.to_string(), message.payload.kind()),
             QueuedEvent::Timer(timer) => (CLOCK.to_owned(), &*timer.id),
             QueuedEvent::Control(_, _, DeferredControl::Control(control)) => (MASTER.to_owned(), control.kind()),

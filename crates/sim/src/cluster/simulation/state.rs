@@ -22,7 +22,7 @@ use crate::cluster::simulation::node::{NodeExit, SimulatedNode};
 use crate::cluster::simulation::operations::Operations;
 use crate::cluster::simulation::wall_clock_run::WallClockRun;
 use crate::cluster::simulation::watches::Watches;
-use crate::network::{OpenConnections, Switch};
+use crate::network::{OpenConnections, OrphanedConnections, PortTable, Switch};
 
 /// How late events may be by the wall clock, so that operations that begin one after the other reach their clients
 /// together.
@@ -75,6 +75,9 @@ pub struct SimulatedCluster {
     pub(super) connections: Connections,
     /// The TCP connections that `reset` can end, in virtual and real time.
     pub(super) open_connections: OpenConnections,
+    /// The ports of `network=localhost`, and the connections of its dead nodes.
+    pub(super) ports: PortTable,
+    pub(super) orphans: OrphanedConnections,
     pub(super) operations: Operations,
     /// The watches for messages and deaths of nodes.
     pub watches: Watches,
@@ -156,6 +159,8 @@ impl SimulatedCluster {
             conduct: Conduct::default(),
             connections: Connections::default(),
             open_connections: OpenConnections::default(),
+            ports: PortTable::default(),
+            orphans: OrphanedConnections::default(),
             operations: Operations::default(),
             watches: Watches::default(),
             numbers: LastNumbers::default(),

@@ -61,6 +61,7 @@ impl SimulatedCluster {
         }
         match self.defer_if_paused(event)? {
             Some(QueuedEvent::Disk(name, incarnation)) => self.finish_delayed_effect(name, incarnation)?,
+            Some(QueuedEvent::Retransmission(name, incarnation)) => self.retransmit_last_packets(name, incarnation)?,
             Some(QueuedEvent::Message(message)) => self.arrive(message)?,
             Some(QueuedEvent::Timer(timer)) => self.fire_timer(&timer)?,
             Some(QueuedEvent::Control(name, incarnation, control)) if self.is_incarnation_alive(name, incarnation) => {
@@ -170,9 +171,11 @@ impl SimulatedCluster {
             StepHeader::new(node.clock.reading(now), node.steps)
         };
         let mut output = self.step_output.take().unwrap_or_default();
+        self.send_port_changes(name);
         let node = self.node(name);
         let host = node.host.as_mut().expect("only nodes that are alive take steps");
         let stepped = take_step(host, header, input, &mut output);
+        self.note_port_changes(name);
         if state == NodeState::Starting {
             self.begin_disk(name)?;
         }

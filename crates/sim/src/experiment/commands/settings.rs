@@ -1,6 +1,6 @@
 //! Commands for a whole run: `protocol`, `seed`, `run` and `exit`.
 
-use splitbrain_core::base::{NodeName, OutsideService};
+use splitbrain_core::base::{NodeName, OutsideService, ServerPort};
 use splitbrain_core::gateway::{Access, ClientCommands, GATEWAYS, Gateway};
 use splitbrain_core::wire::program_disk::DiskModel;
 use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
@@ -9,7 +9,7 @@ use splitbrain_script::{
     Variables, arguments,
 };
 
-use crate::cluster::{NetworkedProgram, ProgramNetwork, ReadinessSigns, RunError, ServerProgram};
+use crate::cluster::{NetworkedProgram, ProgramNetwork, RunError, ServerProgram};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::placeholders::misspelt;
 use crate::experiment::state::{Experiment, Settings};
@@ -152,8 +152,8 @@ impl Choices for ConsistencyChoice {
 
 impl RunProgram {
     /// Returns the port at which servers listen, as far as it is known.
-    fn listening_port(&self) -> Option<u16> {
-        self.port.or_else(|| self.gateway.map(|gateway| gateway.port))
+    fn listening_port(&self) -> Option<ServerPort> {
+        self.port.clone().or_else(|| self.gateway.map(|gateway| gateway.port.into()))
     }
 
     /// Returns the names by which other nodes find the servers, beside those of the nodes.
@@ -165,7 +165,7 @@ impl RunProgram {
     fn access(&self) -> Option<Access> {
         let commands = self.read.clone().zip(self.write.clone());
         let commands = commands.map(|(read, write)| Access::Commands(ClientCommands { read, write }));
-        self.gateway.zip(self.listening_port()).map(|(gateway, port)| Access::Gateway(gateway, port)).or(commands)
+        self.gateway.map(|gateway| Access::Gateway(gateway, gateway.port)).or(commands)
     }
 }
 
@@ -185,8 +185,11 @@ impl Command for RunProgram {
                       program can declare `\"agreement\":\"consensus\"` in its `init_ok` message. With `network=ip`, \
                       the program uses TCP or UDP instead of the node protocol. Each server and client then gets its \
                       own IP address and hostname (such as s1), and `exec` can run commands on these hosts. \
-                      `network=dual` adds IPv6 addresses. The `port` option makes the `cluster` command wait until the \
-                      servers listen on TCP port PORT. It also implies `network=ip`. The `ready` option makes \
+                      `network=dual` adds IPv6 addresses. With `network=localhost`, all nodes share one hostname and \
+                      its ports, like the processes of one machine, and traffic to a port goes to the node that has \
+                      bound it. The `port` option makes the `cluster` command wait until the \
+                      servers listen on TCP port PORT, which may depend on the server, as in `port=7000+{id}`. Without \
+                      `network`, it implies `network=ip`. The `ready` option makes \
                       `cluster` wait until the servers write TEXT to standard output or standard error. `folder` sets \
                       the working directory, and `env` sets environment variables. In `folder`, `env` and COMMAND, \
                       `{address}` expands to the server's address, and `{data}` expands to the server's persistent \
@@ -222,7 +225,8 @@ impl Command for RunProgram {
                 environment: self.environment.clone().unwrap_or_default(),
                 folder: self.folder.clone(),
                 user: self.user.clone(),
-                signs: ReadinessSigns { port: self.listening_port(), text: self.ready.clone() },
+                port: self.listening_port(),
+                ready: self.ready.clone(),
                 outside: self.outside.clone().unwrap_or_default(),
                 names: self.names(),
                 access: self.access(),
@@ -263,9 +267,13 @@ impl Command for RunProgram {
             ("write", self.write.is_some()),
         ];
         if self.chooses_network() {
-            if let Some(taken) =
-                self.outside.iter().flatten().find(|service| Some(service.port) == self.listening_port())
-            {
+            if self.network == Some(ProgramNetwork::Localhost) && self.outside.is_some() {
+                let text = "`outside` cannot be combined with `network=localhost`";
+                let label = "`outside` needs real time, and `network=localhost` needs virtual time";
+                return Some(Diagnostic::new(text, place).label(label));
+            }
+            let port = self.listening_port().and_then(|port| port.common());
+            if let Some(taken) = self.outside.iter().flatten().find(|service| Some(service.port) == port) {
                 let OutsideService { name, port, host, host_port } = taken;
                 let text = format!("the `outside` option uses port {port}, but the servers listen on that port");
                 // The help proposes any other port. The greatest one is 65,535.

@@ -14,10 +14,13 @@ pub use readiness::{Ports, ReadinessProbe, ReadinessSigns};
 
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
-use splitbrain_core::base::{OutsideService, SystemError};
+use splitbrain_core::base::{NodeName, OutsideService, ServerPort, SystemError};
 use splitbrain_core::gateway::Access;
 use splitbrain_core::late_output::LateOutput;
 use splitbrain_core::machine::Packet;
+use splitbrain_core::wire::ports::{LastPacket, PortChange};
+
+use crate::cluster::protocol_error::ProtocolError;
 
 /// A program with its own network, as a script describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,8 +33,10 @@ pub struct NetworkedProgram {
     pub folder: Option<String>,
     /// The name of the user that runs the program and commands. `None` is the master's.
     pub user: Option<String>,
-    /// The conditions under which the program counts as ready.
-    pub signs: ReadinessSigns,
+    /// The TCP port on which a server listens when it is ready, and at which a gateway reaches it.
+    pub port: Option<ServerPort>,
+    /// The text that a server prints when it is ready.
+    pub ready: Option<String>,
     /// The external services that the program may use.
     pub outside: Vec<OutsideService>,
     /// How requests of workloads reach the program, if they do.
@@ -42,12 +47,30 @@ pub struct NetworkedProgram {
     pub network: ProgramNetwork,
 }
 
+impl NetworkedProgram {
+    /// Returns the conditions under which a node counts as ready.
+    ///
+    /// # Errors
+    /// The option `port` gives no valid port for this server.
+    pub fn signs_of(&self, node: NodeName) -> Result<ReadinessSigns, SystemError> {
+        if !node.is_server() {
+            return Ok(ReadinessSigns::default());
+        }
+        let invalid = |port| SystemError {
+            attempt: format!("apply `port={port}` to {node}"),
+            source: std::io::Error::other("the result is not a port from 1 to 65535"),
+        };
+        let port = self.port.as_ref().map(|port| port.of(node).ok_or_else(|| invalid(port))).transpose()?;
+        Ok(ReadinessSigns { port, text: self.ready.clone() })
+    }
+}
+
 /// The network that a program uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProgramNetwork {
     /// Each node has an address and a hostname of its own.
     Ip,
-    /// The same, and the hostnames resolve to IPv6 addresses, too.
+    /// Each node has a hostname of its own, which resolves to an IPv4 and an IPv6 address.
     Dual,
     /// All nodes share one hostname, its addresses and its ports, like the processes of one machine.
     Localhost,
@@ -91,4 +114,16 @@ pub trait SteppedNetwork {
     /// Returns the handle of the command with this number. Call this before the supervisor is told to start the
     /// command, which may exit in that same step.
     fn expect_command(&mut self, number: u64) -> NodeCommand;
+
+    /// Gives the node, before its next step, the changes of other nodes' ports under `network=localhost`.
+    fn queue_port_changes(&mut self, changes: Vec<PortChange>);
+
+    /// Returns the changes of its own ports since the last call.
+    fn take_port_changes(&mut self) -> Vec<PortChange>;
+
+    /// Closes all its sockets before it is killed, and returns the packets that tell its peers.
+    ///
+    /// # Errors
+    /// The node broke the protocol, or died.
+    fn close_sockets(&mut self) -> Result<Vec<LastPacket>, ProtocolError>;
 }

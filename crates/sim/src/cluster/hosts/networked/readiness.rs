@@ -33,16 +33,27 @@ pub enum Ports {
     OfProcess(i32),
     /// The addresses that the node's supervisor reported last.
     Reported(Vec<SocketAddr>),
+    /// The reported addresses under `network=localhost`, where other nodes reach loopback addresses too.
+    Shared(Vec<SocketAddr>),
 }
 
 impl Ports {
+    /// Replaces the addresses with those that a supervisor has reported.
+    pub fn report(&mut self, addresses: Vec<SocketAddr>) {
+        *self = if self.are_shared() { Self::Shared(addresses) } else { Self::Reported(addresses) };
+    }
+
+    fn are_shared(&self) -> bool {
+        matches!(self, Self::Shared(_))
+    }
+
     /// Returns the addresses, without those of relays to external services.
     fn addresses(&self) -> Vec<SocketAddr> {
         let mut addresses = match self {
             Self::OfProcess(process) => addresses_of(*process),
-            Self::Reported(addresses) => addresses.clone(),
+            Self::Reported(addresses) | Self::Shared(addresses) => addresses.clone(),
         };
-        addresses.retain(|address| !is_relay(address.ip()));
+        addresses.retain(|address| self.are_shared() || !is_relay(address.ip()));
         addresses.sort_unstable();
         addresses
     }
@@ -82,7 +93,9 @@ impl ReadinessProbe {
     pub fn check(&mut self) {
         if let Some(port) = self.awaited.port {
             self.addresses = self.ports.addresses();
-            let is_reached = |address: &SocketAddr| address.port() == port && !address.ip().is_loopback();
+            let are_shared = self.ports.are_shared();
+            let is_reached =
+                |address: &SocketAddr| address.port() == port && (are_shared || !address.ip().is_loopback());
             self.awaited.port.take_if(|_| self.addresses.iter().any(is_reached));
         }
         if let Some(text) = self.awaited.text.take()
@@ -120,13 +133,16 @@ impl ReadinessProbe {
             let also = print.map_or_else(String::new, |print| format!(" (it also did not {print}{late})"));
             return format!(
                 "its TCP port {port} is bound to a loopback address, which other nodes cannot reach; bind to 0.0.0.0 \
-                 instead{also}"
+                 instead{also}, or add `network=localhost` to `run` if the servers call each other on localhost"
             );
         }
         let also = print.map_or_else(String::new, |print| format!(" or {print}"));
         let addresses: Vec<_> = self.addresses.iter().map(ToString::to_string).collect();
         let cause = if addresses.is_empty() {
             "if the program uses only UDP, remove `port=` from the `run` command".to_owned()
+        } else if self.ports.are_shared() {
+            let advice = "if each server has its own port, write a sum such as `port=7000+{id}`";
+            format!("it listens on {} instead; {advice}", addresses.join(", "))
         } else {
             format!("it listens on {} instead", addresses.join(", "))
         };

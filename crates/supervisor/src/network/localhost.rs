@@ -1,0 +1,42 @@
+//! Exchanges the ports of `network=localhost` with the master.
+
+use splitbrain_core::wire::ports::{LastPacket, PortOrder};
+use splitbrain_core::wire::supervisor::SupervisorEvent;
+
+use crate::network::kind_of;
+use crate::state::Supervisor;
+
+/// The most changes in one event, whose line must not exceed the master's limit.
+const MAX_CHANGES_IN_AN_EVENT: usize = 1_000;
+
+impl Supervisor {
+    /// Returns whether the node shares its hostname, addresses and ports with the others.
+    pub fn is_on_localhost(&self) -> bool {
+        self.network.as_ref().is_some_and(|network| network.config.is_on_localhost())
+    }
+
+    /// Returns the answer to an order.
+    pub fn on_port_order(&mut self, order: PortOrder) -> Vec<SupervisorEvent> {
+        let stack = &mut self.network_mut().stack;
+        match order {
+            PortOrder::Update(changes) => {
+                changes.iter().for_each(|change| stack.apply_port_change(change));
+                Vec::new()
+            }
+            PortOrder::CloseAll => {
+                let packets = stack.close_all().into_iter().filter_map(|packet| {
+                    Some(LastPacket { to: packet.hop?.node, kind: kind_of(&packet).into_owned(), bytes: packet.bytes })
+                });
+                packets.map(SupervisorEvent::LastPacket).chain([SupervisorEvent::SocketsClosed]).collect()
+            }
+        }
+    }
+
+    /// Reports how the sockets of this node have changed in a step.
+    pub fn report_port_changes(&mut self) {
+        let Some(network) = &mut self.network else { return };
+        for changes in network.stack.take_port_changes().chunks(MAX_CHANGES_IN_AN_EVENT) {
+            network.report(SupervisorEvent::PortsChanged(changes.to_vec()));
+        }
+    }
+}
