@@ -35,7 +35,7 @@ pub type Fault = fn(&mut Testbed<'_>) -> Result<(), RunEnd>;
 
 /// All faults, each with the feature that it needs, the kinds of which one must be switched on, and how often it is
 /// drawn compared with the others. A function that executes further kinds asks for these itself.
-pub const FAULTS: [(Feature, &[ScheduleFault], u64, Fault); 21] = [
+pub const FAULTS: [(Feature, &[ScheduleFault], u64, Fault); 22] = [
     (Feature::TypedMessages, &[Losses], 8, drop_messages),
     (Feature::TypedMessages, &[Delays], 12, hold_messages),
     (Feature::TypedMessages, &[Duplicates], 6, duplicate_message),
@@ -53,12 +53,16 @@ pub const FAULTS: [(Feature, &[ScheduleFault], u64, Fault); 21] = [
     (Feature::Links, &[Partitions], 12, depose),
     // Only programs have connections, and the feature alone switches this on.
     (Feature::Connections, &[], 16, reset_connections),
+    (Feature::ClientLinks, &[], 10, disturb_client),
     (Feature::Power, &[], 8, power::crash_server),
     (Feature::Power, &[], 8, power::crash_all_servers),
     (Feature::Power, &[], 6, power::crash_at_disk_call),
     (Feature::Power, &[], 6, power::crash_during_sync),
     (Feature::Power, &[], 2, power::slow_down_disk),
 ];
+
+/// The longest delay of a link between programs that talk TCP or UDP.
+const PACKET_DELAY: Span = Span::milliseconds(300);
 
 const SLOW_CLOCK: ClockFault = ClockFault::Rate { rate: ClockRate(ClockRate::TRUE.0 / 10) };
 pub const FAST_CLOCK: ClockFault = ClockFault::Rate { rate: ClockRate(ClockRate::TRUE.0 * 4) };
@@ -166,6 +170,14 @@ fn partition_around(testbed: &mut Testbed<'_>, first: NodeName) -> Result<(), Ru
     if testbed.dice.one_in(5) {
         rest = vec![testbed.dice.one_of(&rest)];
     }
+    // A client that stays with a deposed leader keeps giving it work.
+    for client in testbed.target.client_hosts.clone() {
+        match testbed.dice.below(4) {
+            0 => side.push(client),
+            1 => rest.push(client),
+            _ => {}
+        }
+    }
     let (from, to, is_one_way) =
         testbed.dice.weighted(&[(4, (&side, &rest, false)), (1, (&side, &rest, true)), (1, (&rest, &side, true))]);
     let links = SelectedLinks { from: from.clone().into(), to: to.clone().into(), is_one_way };
@@ -190,7 +202,7 @@ fn disturb_links(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
         0 => (Losses, LinkAction::Loss { percent: testbed.dice.one_of(&[5, 30]) }),
         1 => {
             // Programs that talk TCP are told of no timeouts.
-            let delay = if testbed.has(Feature::TypedMessages) { MAX_DELAY } else { Span::milliseconds(300) };
+            let delay = if testbed.has(Feature::TypedMessages) { MAX_DELAY } else { PACKET_DELAY };
             let delay = testbed.dice.one_of(&[Span::milliseconds(5), delay]);
             (Delays, LinkAction::Delay { nodes: server.into(), delay, jitter: None })
         }
@@ -204,6 +216,23 @@ fn disturb_links(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
         }
     };
     if testbed.draws(kind) { testbed.inject(fault) } else { Ok(()) }
+}
+
+/// Cuts a client off from one server or from all, or slows down its links. A cut towards the client loses only the
+/// responses, so that it repeats requests which have taken effect.
+fn disturb_client(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
+    let hosts = &testbed.target.client_hosts;
+    let busy = testbed.focus.and_then(|focus| [focus.from, focus.to].into_iter().find(|node| hosts.contains(node)));
+    let client = busy.unwrap_or_else(|| testbed.dice.one_of(hosts));
+    let servers =
+        if testbed.dice.one_in(2) { vec![testbed.draw_target_server()] } else { testbed.target.servers.clone() };
+    let fault = match testbed.dice.below(6) {
+        0 => LinkAction::Delay { nodes: client.into(), delay: PACKET_DELAY, jitter: None },
+        1 => LinkAction::Cut(SelectedLinks::one_way(client, servers)),
+        2 | 3 => LinkAction::Cut(SelectedLinks::one_way(servers, client)),
+        _ => LinkAction::Cut(SelectedLinks::both_ways(client, servers)),
+    };
+    testbed.inject(fault)
 }
 
 /// Resets the connections between two nodes. A packet in flight is mostly the target: its sender cannot tell whether it

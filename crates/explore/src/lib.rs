@@ -7,7 +7,8 @@
 //! A schedule is a list of values of the enum in `action`, and is generated while it runs (`live.rs`). `nemesis.rs`
 //! chooses its moments, `operations.rs` its operations and `faults.rs` and `power.rs` its faults, by what `testbed.rs` knows of the
 //! cluster and `traffic.rs` has learned of its messages. `schedule.rs` has the beginning and the end of a schedule for
-//! state machines, and `program.rs` those for a user's program or script. `plan.rs` says which faults and checks are
+//! state machines, and `program.rs` those for a user's program or script. `periods.rs` places faults
+//! between the lines of a script that marks periods for them. `plan.rs` says which faults and checks are
 //! on.
 //!
 //! `run.rs` executes one schedule or script, and `search.rs` many of them, on all CPUs, until one fails. `shrink.rs`
@@ -33,10 +34,12 @@ mod live;
 mod nemesis;
 mod operations;
 mod panics;
+mod periods;
 mod plan;
 pub mod planted;
 mod power;
 mod program;
+mod recovery;
 mod repeat;
 mod run;
 mod schedule;

@@ -95,9 +95,14 @@ impl<'r> Nemesis<'r> {
         Self { testbed, profile, operations, alive: Vec::new() }
     }
 
-    /// Goes on with another profile.
-    pub fn draw_profile(&mut self) {
-        self.profile = Profile::draw(&mut self.testbed);
+    /// Takes a turn against a program, and sometimes goes on with another profile: schedules of programs are few, so
+    /// each has several.
+    pub fn act_and_vary(&mut self) -> Result<(), RunEnd> {
+        self.act()?;
+        if self.testbed.dice.one_in(12) {
+            self.profile = Profile::draw(&mut self.testbed);
+        }
+        Ok(())
     }
 
     /// Executes the commands of a turn.

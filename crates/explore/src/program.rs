@@ -1,17 +1,17 @@
 //! Draws scripts of faults for a user's program: beside a workload, or within a script that the user has
 //! written.
 
-use std::collections::BTreeSet;
-
 use splitbrain_core::base::{Dice, Draw, NodeName, Span};
 use splitbrain_core::fault::DiskFault;
-use splitbrain_script::{Nested, Source};
-use splitbrain_sim::experiment::{Statement, joined_servers, networked_program};
+use splitbrain_script::{LineParser, Nested, Source};
+use splitbrain_sim::experiment::{Statement, TABLE, joined_servers, networked_program};
 
 use crate::action::{Action, ClusterSetup, SelectedServers, ServerAction, SetupAction, WorkloadSetup, script_of};
 use crate::live::{LiveRun, RunEnd, parse_source};
 use crate::nemesis::Nemesis;
+use crate::periods::{MarkedLines, PlacedFault};
 use crate::plan::SchedulePlan;
+use crate::recovery::recovery_actions;
 use crate::testbed::{ClusterShape, Feature, Testbed};
 use crate::traffic::TrafficObserver;
 
@@ -74,6 +74,10 @@ pub struct ProgramSchedule {
     time: Span,
     /// The lines after the last fault.
     after: Vec<Action>,
+    /// The lines from the first `nemesis` line on. A script that has any needs neither `time` nor `after`.
+    marked: Option<MarkedLines>,
+    /// The clients whose links have faults too.
+    client_hosts: Vec<NodeName>,
     servers: Vec<NodeName>,
     /// Whether the servers talk TCP, so that their messages are packets.
     has_packets: bool,
@@ -103,6 +107,8 @@ impl ProgramSchedule {
             workload: Some(workload.to_owned()),
             time: FAULTS_TIME,
             after: Vec::new(),
+            marked: None,
+            client_hosts: Vec::new(),
             servers,
             has_check: true,
             has_packets: has_gateway,
@@ -110,28 +116,36 @@ impl ProgramSchedule {
         }
     }
 
-    /// Returns the schedules that a script has with faults after its `workload`, or at its end if it has none.
+    /// Returns the schedules that a script has with faults in the periods that it marks, or else after its `workload`,
+    /// or else at its end.
     ///
     /// # Errors
-    /// The script has errors, or starts no servers.
+    /// The script has errors, or starts no servers before the faults.
     pub fn of_script(source: &Source) -> Result<Self, String> {
         let script = parse_source(source, None)?;
-        // Without a workload the faults follow the script, and only a command that still runs at a node can see them.
+        // Each schedule has a seed of its own.
+        let mut statements = script.statements;
+        statements.retain(|statement| statement.command.name != "seed");
+        let first_mark = statements.iter().position(|statement| statement.action.fault_mark().is_some());
+        let (statements, marked) = statements.split_at(first_mark.unwrap_or(statements.len()));
+        let marked = first_mark.map(|_| MarkedLines::of(marked));
+        // Without a workload or a mark the faults follow the script, and only a command that still runs at a node can
+        // see them.
         let is_check = |one: &Statement| {
             let is_async = one.command.nested == Some(Nested::Operation);
             one.action.begins_workload() || is_async && one.nested().action.operation().is_none()
         };
-        let servers = joined_servers(&script.statements);
-        // Each schedule has a seed of its own.
-        let statements = script.statements.iter().filter(|statement| statement.command.name != "seed");
-        let lines: Vec<_> = statements.clone().map(without_seed).collect();
-        let statements: Vec<_> = statements.collect();
-        let starts = |one: &&Statement| ["cluster", "nodes", "joinServer"].contains(&one.command.name);
+        let lines: Vec<_> = statements.iter().map(without_seed).collect();
+        let starts = |one: &Statement| ["cluster", "nodes", "joinServer"].contains(&one.command.name);
         let Some(started) = statements.iter().rposition(starts) else {
-            return Err("the script starts no servers; add a line such as `cluster servers=3`".to_owned());
+            let place = if marked.is_some() { " before its first `nemesis` line" } else { "" };
+            return Err(format!("the script starts no servers{place}; add a line such as `cluster servers=3`"));
         };
-        let faults =
-            statements.iter().rposition(|one| one.action.begins_workload()).map_or(lines.len(), |index| index + 1);
+        let workload = statements.iter().rposition(|one| one.action.begins_workload()).filter(|_| marked.is_none());
+        let faults = workload.map_or(lines.len(), |index| index + 1);
+        let has_packets = networked_program(statements).is_some();
+        // Other scripts keep the schedules that their seeds have always had.
+        let has_client_hosts = has_packets && (marked.is_some() || statements.iter().any(has_client_program));
         let (start, rest) = lines.split_at(started + 1);
         let (before, after) = rest.split_at(faults.saturating_sub(start.len()));
         // Without a time of its own, a workload lasts as long as a drawn one.
@@ -145,9 +159,12 @@ impl ProgramSchedule {
             workload: None,
             time: Span(time.0.saturating_sub(RECOVERY.0).max(time.0 / 4)),
             after: opaque(after),
-            servers,
-            has_check: script.statements.iter().flat_map(Statement::and_nested).any(is_check),
-            has_packets: networked_program(&script.statements).is_some(),
+            servers: joined_servers(statements),
+            client_hosts: if has_client_hosts { joined_clients(&lines) } else { Vec::new() },
+            has_check: statements.iter().flat_map(Statement::and_nested).any(is_check)
+                || marked.as_ref().is_some_and(MarkedLines::has_check),
+            marked,
+            has_packets,
             faults: ProgramFaults::DEFAULT,
         })
     }
@@ -170,7 +187,7 @@ impl ProgramSchedule {
     #[must_use]
     pub fn omitted_faults(&self) -> ProgramFaults {
         let ProgramFaults { network, processes, resets, power } = self.faults;
-        let has_links = self.servers.len() > 1;
+        let has_links = self.servers.len() + self.client_hosts.len() > 1;
         ProgramFaults {
             network: !network && has_links,
             processes: !processes,
@@ -214,6 +231,12 @@ impl ProgramSchedule {
         self.has_check
     }
 
+    /// Returns whether the script marks periods for the faults.
+    #[must_use]
+    pub fn has_periods(&self) -> bool {
+        self.marked.is_some()
+    }
+
     /// Executes the schedule of a seed.
     pub fn drive(&self, run: &mut LiveRun, seed: u64, traffic: TrafficObserver) -> Result<(), RunEnd> {
         let mut dice = Dice::new(Draw::of(seed).named("program"));
@@ -230,13 +253,18 @@ impl ProgramSchedule {
         let workload = self.workload.clone().map(|name| WorkloadSetup { name, rate, time, clients: Some(clients) });
         let mut head = [&[SetupAction::Seed(seed).into()], &self.start[..], &self.before].concat();
         head.extend(workload.map(|workload| SetupAction::Workload(workload).into()));
-        run.announce(head.iter().chain(&self.after))?;
+        let marked = self.marked.iter().flat_map(|marked| marked.with_faults(&[])).collect::<Vec<_>>();
+        run.announce(head.iter().chain(&self.after).chain(&marked))?;
         if self.faults.power {
             run.expect_power_loss();
         }
         run.perform_all(head)?;
         self.check_power_loss(run)?;
         run.begin_faults();
+        if let Some(marked) = &self.marked {
+            let target = self.target(&mut dice);
+            return marked.drive(Nemesis::new(Testbed::new(run, target, traffic, dice)));
+        }
         // The end of a workload takes most of the time, and adds little to the answers that it has judged already.
         let ends_early =
             self.after.is_empty() && run.runner().judges_workload_so_far() && !seed.is_multiple_of(WHOLE_EVERY);
@@ -276,11 +304,7 @@ impl ProgramSchedule {
                 judged = now(&nemesis);
                 nemesis.testbed.run.probe_workload()?;
             }
-            nemesis.act()?;
-            // Schedules of programs are few, so each has several profiles.
-            if nemesis.testbed.dice.one_in(12) {
-                nemesis.draw_profile();
-            }
+            nemesis.act_and_vary()?;
         }
         Ok(())
     }
@@ -290,6 +314,7 @@ impl ProgramSchedule {
         let features = [
             (Feature::Links, has_links),
             (Feature::TypedMessages, has_links && !self.has_packets),
+            (Feature::ClientLinks, self.faults.network && !self.client_hosts.is_empty()),
             (Feature::Processes, self.faults.processes),
             (Feature::Connections, self.faults.resets),
             (Feature::Power, self.faults.power),
@@ -297,6 +322,7 @@ impl ProgramSchedule {
         ClusterShape {
             servers: self.servers.clone(),
             clients: Vec::new(),
+            client_hosts: self.client_hosts.clone(),
             plan: SchedulePlan::whole(),
             features: features.into_iter().filter_map(|(feature, has)| has.then_some(feature)).collect(),
             // Nobody knows the timeouts of a program.
@@ -314,12 +340,30 @@ impl ProgramSchedule {
         };
         let faults = actions.iter().skip(first_fault).take_while(|action| **action != Action::RESET_NETWORK);
         let mut faults: Vec<_> = faults.cloned().collect();
-        // The schedule had simulated disks, which a script gets only from a line that uses them. Shrinking removes this
-        // line unless the failure depends on them.
-        if self.faults.power && !faults.iter().any(|fault| ["crash", "disk"].contains(&fault.command())) {
-            faults.push(ServerAction::Disk(SelectedServers::All, DiskFault::Heal).into());
-        }
+        faults.extend(self.line_for_disks(faults.iter()));
         [setup, faults]
+    }
+
+    /// Returns a line that gives a script simulated disks, if its schedule had them and none of these faults uses them.
+    /// Shrinking removes the line unless the failure depends on them.
+    fn line_for_disks<'a>(&self, mut faults: impl Iterator<Item = &'a Action>) -> Option<Action> {
+        let is_needed = self.faults.power && !faults.any(|fault| ["crash", "disk"].contains(&fault.command()));
+        is_needed.then(|| ServerAction::Disk(SelectedServers::All, DiskFault::Heal).into())
+    }
+
+    /// Returns the faults of a schedule, which may have ended early, if the script marks periods for them.
+    pub(super) fn placed_faults(&self, actions: &[Action]) -> Option<Vec<PlacedFault>> {
+        let first_mark = 1 + self.start.len() + self.before.len();
+        let mut faults = self.marked.as_ref()?.faults_in(actions.get(first_mark..).unwrap_or_default());
+        let for_disks = self.line_for_disks(faults.iter().map(|fault| &fault.action));
+        faults.splice(..0, for_disks.map(PlacedFault::first));
+        Some(faults)
+    }
+
+    /// Returns the script with these [placed](Self::placed_faults) faults.
+    pub(super) fn script_with_periods(&self, seed: &Action, faults: &[PlacedFault]) -> String {
+        let marked: Vec<_> = self.marked.iter().flat_map(|marked| marked.with_faults(faults)).collect();
+        script_of([seed].into_iter().chain(&self.start).chain(&self.before).chain(&marked))
     }
 
     /// Returns the script with these [changeable](Self::changeable) actions. Its end heals the faults, and its workload
@@ -354,6 +398,20 @@ impl ProgramSchedule {
     }
 }
 
+/// Returns whether a statement is a `run` that gives clients a program.
+fn has_client_program(statement: &Statement) -> bool {
+    let mut arguments = statement.command.parameters.iter().zip(statement.arguments.iter());
+    statement.action.chooses_own_program()
+        && arguments.any(|(parameter, argument)| parameter.key() == Some("client") && argument.is_some())
+}
+
+/// Returns the clients that these valid lines join.
+fn joined_clients(lines: &[String]) -> Vec<NodeName> {
+    let mut parser = LineParser::new(&TABLE);
+    (1..).zip(lines).for_each(|(number, line)| drop(parser.parse_line(number, line)));
+    parser.joined().filter(|node| !node.is_server()).collect()
+}
+
 fn may_change_network(action: &Action) -> bool {
     match action {
         Action::Link(_) | Action::Opaque(_) => true,
@@ -378,67 +436,6 @@ pub fn without_seed(statement: &Statement) -> String {
         return line;
     }
     line.split(' ').filter(|word| !word.starts_with("seed=")).collect::<Vec<_>>().join(" ")
-}
-
-/// Returns the actions that bring back the servers which these faults leave paused, slow or dead.
-fn recovery_actions(faults: &[Action]) -> Vec<Action> {
-    use ServerAction::{CancelCrash, Clock, Crash, CrashAt, Disk, Kill, Nominate, Pause, Restart, Resume};
-    let [mut paused, mut dead, mut slow, mut doomed]: [StoppedServers; 4] = Default::default();
-    for fault in faults {
-        let Action::Server(action) = fault else { continue };
-        match action {
-            Pause(servers) => paused.add(servers),
-            Resume(servers) => paused.remove(servers),
-            Kill(servers) | Crash(servers) => dead.add(servers),
-            Restart(servers) => dead.remove(servers),
-            // A script does not tell whether a scheduled crash has happened, so both cases are healed.
-            CrashAt(server, _) => doomed.add(&(*server).into()),
-            CancelCrash(servers) => {
-                doomed.remove(servers);
-                dead.add(servers);
-            }
-            Disk(servers, DiskFault::Slow { .. }) => slow.add(servers),
-            Disk(servers, DiskFault::Heal) => slow.remove(servers),
-            // `torn` needs no heal, and the others are drawn only for state machines.
-            Nominate(_) | Clock(..) | Disk(..) => {}
-        }
-    }
-    dead.named.extend(&doomed.named);
-    let heals = [
-        (doomed, CancelCrash(SelectedServers::All)),
-        (slow, Disk(SelectedServers::All, DiskFault::Heal)),
-        (paused, Resume(SelectedServers::All)),
-        (dead, Restart(SelectedServers::All)),
-    ];
-    heals.into_iter().filter(|(stopped, _)| !stopped.is_empty()).map(|(_, heal)| heal.into()).collect()
-}
-
-/// The servers that one kind of fault may have left stopped.
-#[derive(Default)]
-struct StoppedServers {
-    /// Whether a fault hit `all`. Only a heal of `all` clears this, because shrinking changes the number of servers.
-    has_all: bool,
-    named: BTreeSet<NodeName>,
-}
-
-impl StoppedServers {
-    fn add(&mut self, servers: &SelectedServers) {
-        match servers {
-            SelectedServers::All => self.has_all = true,
-            SelectedServers::Only(servers) => self.named.extend(servers),
-        }
-    }
-
-    fn remove(&mut self, servers: &SelectedServers) {
-        match servers {
-            SelectedServers::All => *self = Self::default(),
-            SelectedServers::Only(servers) => self.named.retain(|server| !servers.contains(server)),
-        }
-    }
-
-    fn is_empty(&self) -> bool {
-        !self.has_all && self.named.is_empty()
-    }
 }
 
 /// Executes a script up to the first answer that is impossible, and at most until `tail` after its last line. The
@@ -469,18 +466,6 @@ fn judge_tail(run: &mut LiveRun, tail: Span) -> Result<(), RunEnd> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn recovery(faults: &str) -> String {
-        script_of(&recovery_actions(&Action::parse_script(faults)))
-    }
-
-    #[test]
-    fn a_script_ends_with_running_servers_whichever_lines_shrinking_has_removed() {
-        assert_eq!(recovery("disk s1 torn\ncrash s1\nrestart s1\n"), "");
-        assert_eq!(recovery("disk s1 slow 20ms\ncrash all\nrestart s1\n"), "disk all heal\nrestart all\n");
-        assert_eq!(recovery("crash s1 after 2 calls\nrestart s1\n"), "crash all off\nrestart all\n");
-        assert_eq!(recovery("crash s1 after 2 calls\nwait 1s\ncrash s1 off\n"), "restart all\n");
-    }
 
     #[test]
     fn a_schedule_without_a_crash_keeps_its_simulated_disks() {

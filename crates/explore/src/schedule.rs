@@ -43,6 +43,7 @@ impl DrawnCluster {
         let target = ClusterShape {
             servers: (1..=servers).map(NodeName::server).collect(),
             clients: (1..=clients).map(NodeName::client).collect(),
+            client_hosts: Vec::new(),
             features,
             plan: SchedulePlan::whole(),
             timeout: limits::election_after(Span(0)),

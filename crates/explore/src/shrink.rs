@@ -12,6 +12,7 @@ use splitbrain_protocols::Protocol;
 use splitbrain_sim::cluster::Interruption;
 
 use crate::action::{Action, CheckAction, SetupAction, script_of};
+use crate::periods::PlacedFault;
 use crate::plan::ScheduleCheck;
 use crate::program::ProgramSchedule;
 use crate::run::{Flaw, KIND_LIMIT_REACHED, ServersUnderTest, run_schedule};
@@ -106,6 +107,13 @@ impl FailingSchedule {
             return self;
         }
         let actions = Action::parse_script(&self.script);
+        if let Some(faults) = schedule.placed_faults(&actions) {
+            let script = |faults: &[PlacedFault]| schedule.script_with_periods(&actions[0], faults);
+            return self.shrink_memoized(run, &|kind, run| {
+                let fails = |faults: &[PlacedFault]| run(&script(faults)).is_some_and(|failure| failure.kind == kind);
+                script(&Shrinker { fails: &fails, kept: 0, left: tries, lines: faults.clone() }.shrink_periods())
+            });
+        }
         let [setup, faults] = schedule.changeable(&actions);
         self.shrink_memoized(run, &|kind, run| {
             let script = |lines: &[Action]| schedule.script(&actions[0], lines);
@@ -175,33 +183,59 @@ fn shrink_across_seeds(mut lines: Vec<Action>, kind: &str, tries: usize, run: &R
     }
 }
 
+/// A line that shrinking may remove or simplify.
+trait ShrinkableLine: Clone + PartialEq {
+    fn action(&self) -> &Action;
+
+    /// Returns a line with another action in the same place.
+    fn with_action(&self, action: Action) -> Self;
+}
+
+impl ShrinkableLine for Action {
+    fn action(&self) -> &Action {
+        self
+    }
+
+    fn with_action(&self, action: Action) -> Self {
+        action
+    }
+}
+
+impl ShrinkableLine for PlacedFault {
+    fn action(&self) -> &Action {
+        &self.action
+    }
+
+    fn with_action(&self, action: Action) -> Self {
+        Self { action, ..*self }
+    }
+}
+
 /// Removes parts of a script while it still fails.
-struct Shrinker<'f> {
-    fails: &'f dyn Fn(&[Action]) -> bool,
+struct Shrinker<'f, L> {
+    fails: &'f dyn Fn(&[L]) -> bool,
     /// How many of the first lines are not removed.
     kept: usize,
     /// How many more scripts may be tried.
     left: usize,
-    lines: Vec<Action>,
+    lines: Vec<L>,
 }
 
-impl Shrinker<'_> {
+impl<L: ShrinkableLine> Shrinker<'_, L> {
     /// Takes a step only when those before it remove nothing more: the later ones try many more scripts.
-    fn shrink(mut self, steps: &[fn(&mut Self)]) -> Vec<Action> {
+    fn repeat_steps(&mut self, steps: &[fn(&mut Self)]) {
         let mut has_changed = true;
         while has_changed && self.left > 0 {
             has_changed = steps.iter().any(|step| {
                 let before = self.lines.clone();
-                step(&mut self);
+                step(self);
                 self.lines != before
             });
         }
-        self.take_if_failing(renumbered(&self.lines));
-        self.lines
     }
 
     /// Takes other lines in place of the present ones if they fail. Returns whether they were taken.
-    fn take_if_failing(&mut self, lines: Vec<Action>) -> bool {
+    fn take_if_failing(&mut self, lines: Vec<L>) -> bool {
         if self.left == 0 || lines == self.lines {
             return false;
         }
@@ -219,15 +253,16 @@ impl Shrinker<'_> {
         let mut size = (self.lines.len() - self.kept).div_ceil(2);
         while size > 0 {
             // A check at the end is needed as a rule, and would make every removal with it fail.
-            let ends_with_check = size > 1 && self.lines.last().is_some_and(Action::is_verify);
+            let ends_with_check = size > 1 && self.lines.last().is_some_and(|last| last.action().is_verify());
             let mut end = self.lines.len() - usize::from(ends_with_check);
             while end > self.kept {
                 let begin = end.saturating_sub(size).max(self.kept);
-                let time = self.lines[begin..end].iter().filter_map(Action::wait_time).reduce(|sum, time| sum + time);
+                let waits = self.lines[begin..end].iter().filter_map(|line| line.action().wait_time());
+                let time = waits.reduce(|sum, time| sum + time);
                 if !self.replace(begin..end, &[])
                     && let Some(time) = time.filter(|_| end - begin > 1)
                 {
-                    self.replace(begin..end, &[Action::Wait(time)]);
+                    self.replace(begin..end, &[self.lines[begin].with_action(Action::Wait(time))]);
                 }
                 end = begin;
             }
@@ -235,7 +270,7 @@ impl Shrinker<'_> {
         }
     }
 
-    fn take_first_failing(&mut self, candidates: impl IntoIterator<Item = Vec<Action>>) {
+    fn take_first_failing(&mut self, candidates: impl IntoIterator<Item = Vec<L>>) {
         for lines in candidates {
             if self.left == 0 || self.take_if_failing(lines) {
                 return;
@@ -243,16 +278,8 @@ impl Shrinker<'_> {
         }
     }
 
-    fn replace(&mut self, old: Range<usize>, new: &[Action]) -> bool {
+    fn replace(&mut self, old: Range<usize>, new: &[L]) -> bool {
         self.take_if_failing(spliced(&self.lines, old, new))
-    }
-
-    fn join_waits(&mut self) {
-        for at in (1..self.lines.len()).rev() {
-            if let Some((one, other)) = self.lines[at - 1].wait_time().zip(self.lines[at].wait_time()) {
-                self.replace(at - 1..at + 1, &[Action::Wait(one + other)]);
-            }
-        }
     }
 
     fn simplify_lines(&mut self) {
@@ -261,7 +288,44 @@ impl Shrinker<'_> {
 
     fn simplify_line(&mut self, at: usize) {
         let lines = self.lines.clone();
-        self.take_first_failing(simpler_actions(&lines[at]).iter().map(|new| spliced(&lines, at..at + 1, new)));
+        self.take_first_failing(simpler_actions(lines[at].action()).into_iter().map(|actions| {
+            let new: Vec<_> = actions.into_iter().map(|action| lines[at].with_action(action)).collect();
+            spliced(&lines, at..at + 1, &new)
+        }));
+    }
+}
+
+impl Shrinker<'_, PlacedFault> {
+    /// Shrinks the faults of a script with periods.
+    fn shrink_periods(mut self) -> Vec<PlacedFault> {
+        // The script may fail by itself.
+        self.take_if_failing(Vec::new());
+        self.repeat_steps(&[Self::drop_lines, Self::simplify_lines, Self::move_to_script_lines]);
+        self.lines
+    }
+
+    /// Moves faults to the beginning of their wait, which then needs one line less.
+    fn move_to_script_lines(&mut self) {
+        for at in 0..self.lines.len() {
+            let moved = self.lines[at].right_after(self.lines[..at].last());
+            self.replace(at..at + 1, &[moved]);
+        }
+    }
+}
+
+impl Shrinker<'_, Action> {
+    fn shrink(mut self, steps: &[fn(&mut Self)]) -> Vec<Action> {
+        self.repeat_steps(steps);
+        self.take_if_failing(renumbered(&self.lines));
+        self.lines
+    }
+
+    fn join_waits(&mut self) {
+        for at in (1..self.lines.len()).rev() {
+            if let Some((one, other)) = self.lines[at - 1].wait_time().zip(self.lines[at].wait_time()) {
+                self.replace(at - 1..at + 1, &[Action::Wait(one + other)]);
+            }
+        }
     }
 
     fn drop_commands(&mut self) {
@@ -300,7 +364,7 @@ impl Shrinker<'_> {
     }
 }
 
-fn spliced(lines: &[Action], old: Range<usize>, new: &[Action]) -> Vec<Action> {
+fn spliced<L: Clone>(lines: &[L], old: Range<usize>, new: &[L]) -> Vec<L> {
     [&lines[..old.start], new, &lines[old.end..]].concat()
 }
 

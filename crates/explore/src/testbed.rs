@@ -24,6 +24,8 @@ pub const MAX_DELAY: Span = Span::milliseconds(20);
 pub enum Feature {
     /// There are links between servers.
     Links,
+    /// Clients are hosts of their own, whose links may have faults.
+    ClientLinks,
     /// Messages have types, and are not the packets of TCP.
     TypedMessages,
     /// TCP connections may be reset.
@@ -44,6 +46,8 @@ pub struct ClusterShape {
     pub servers: Vec<NodeName>,
     /// The clients that get their operations from the nemesis. Empty beside a workload.
     pub clients: Vec<NodeName>,
+    /// The clients whose links have faults, although the nemesis gives them no operations.
+    pub client_hosts: Vec<NodeName>,
     pub features: Vec<Feature>,
     pub plan: SchedulePlan,
     /// About how long servers wait until they suspect a fault.
@@ -120,8 +124,8 @@ impl<'r> Testbed<'r> {
 
     /// Returns those of these messages that faults can aim at.
     pub fn targetable<'m>(&self, messages: impl Iterator<Item = MessageName<'m>>) -> Vec<MessageHeader> {
-        let ClusterShape { servers, clients, .. } = &self.target;
-        let is_named = |node: &NodeName| servers.contains(node) || clients.contains(node);
+        let ClusterShape { servers, clients, client_hosts, .. } = &self.target;
+        let is_named = |node: &NodeName| [servers, clients, client_hosts].iter().any(|nodes| nodes.contains(node));
         let messages = messages.filter(|message| is_named(&message.from) && is_named(&message.to));
         messages
             .filter(|message| message.from != message.to)

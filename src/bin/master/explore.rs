@@ -21,7 +21,7 @@ use tempfile::TempDir;
 
 use crate::arguments::{ExploreArguments, ExploreCommand, WallLimits, value_of_faults};
 use crate::common::{Extent, Failure, announce, processes, read_source, remove_at_exit, run_statement, tell};
-use crate::findings::{check_out, file_name, print_report, save_found, verdict_of};
+use crate::findings::{check_out, file_name, print_report, save_found, summary_of, verdict_of};
 use crate::merge::merge_results;
 use crate::search_progress::SearchProgress;
 
@@ -115,10 +115,14 @@ fn warn_of_useless(arguments: &ExploreArguments, explored: &Explored<'_>) {
             tell("notice: --faults has an effect only with --run or --script");
         }
         Explored::Program { schedule, .. } if !schedule.has_check() => {
-            tell(
-                "warning: the script checks nothing after the faults, so only server crashes can be found; faults are \
-                 inserted after the last `workload`, or else at the end, so add `workload` before the checks",
-            );
+            let remedy = if schedule.has_periods() {
+                "add `expect` or `exec` after the fault period (a search compares no snapshots)"
+            } else {
+                "put `nemesis for 10s` or a `workload` before the checks, or else the faults follow the last line"
+            };
+            tell(format_args!(
+                "warning: the script checks nothing after the faults, so only unexpected exits can be found; {remedy}"
+            ));
         }
         Explored::Protocol { .. } | Explored::Program { .. } => {}
     }
@@ -270,6 +274,8 @@ impl Explored<'_> {
             Self::Program { schedule, folder } => {
                 let runner = || program_runner(folder, interruption, &|new| new.with_time(arguments.time));
                 check_start(schedule, &found, &mut runner()?.0)?;
+                // Each shorter script starts the processes again, so shrinking may take minutes.
+                tell(format_args!("found: seed {seed}: {}; shrinking", summary_of(&found.flaw.text)));
                 shorten_for_program(found, (schedule, &runner), progress, interruption)?
             }
         };

@@ -110,14 +110,19 @@ pub fn check_out(folder: &Path) -> Result<(), Failure> {
 /// not always.
 pub fn save_found(folder: &Path, name: &Path, found: &ReportedSchedule) -> Result<PathBuf, Failure> {
     let ReportedSchedule { text: flaw, repeated, script, .. } = found;
-    // A text such as `broadcast is not valid:` has its reason in the second line.
-    let is_long = flaw.lines().next().is_some_and(|first| first.ends_with(':'));
-    let claim: Vec<_> = flaw.lines().take(if is_long { 2 } else { 1 }).map(str::trim).collect();
     let repeated = repeated.map(|count| format!(" Fails in {count}.")).unwrap_or_default();
     let is_planted = name.extension().is_some_and(|ending| ending == "planted");
     let repeated =
         if is_planted { repeated + " Fails only with the planted bug: see `master show --plant`." } else { repeated };
-    save_new(folder, name, &format!("# {}.{repeated}\n{script}", claim.join(" ").trim_end_matches(['.', ':'])))
+    save_new(folder, name, &format!("# {}.{repeated}\n{script}", summary_of(flaw)))
+}
+
+/// Returns the text of a flaw in one line, without its evidence.
+pub fn summary_of(flaw: &str) -> String {
+    // A text such as `broadcast is not valid:` has its reason in the second line.
+    let is_long = flaw.lines().next().is_some_and(|first| first.ends_with(':'));
+    let claim: Vec<_> = flaw.lines().take(if is_long { 2 } else { 1 }).map(str::trim).collect();
+    claim.join(" ").trim_end_matches(['.', ':']).to_owned()
 }
 
 /// Writes a text to a new file in a folder, and returns its path. If a file with the same text exists, that one is

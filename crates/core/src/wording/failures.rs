@@ -1,8 +1,12 @@
 //! The failures that commands report. Never change a `frozen` text: after `!` it goes into the transcript of a run that
 //! passes, and the identifier of a failure is derived from it.
 
-use crate::base::{NodeName, Span};
+use crate::base::traceback::exception_in;
+use crate::base::{NodeName, Span, beginning, is_printable};
 use crate::wording::listed;
+
+/// The most characters of a failed command's last line of output that a message quotes.
+const LAST_OUTPUT_CHARACTERS: usize = 200;
 
 two_texts! {
     /// A failure of a command, other than a violation that `verify` or a workload finds.
@@ -65,12 +69,12 @@ two_texts! {
         ExecAtDead(node: NodeName) =>
             frozen("{} is dead: nothing runs there", node.in_words())
             message("cannot run a command on {}: it is dead", node.in_words())
-        ExecFailed(command: String, node: NodeName, code: i32) =>
+        ExecFailed(command: String, node: NodeName, code: i32, output: String) =>
             frozen("`{command}` at {node} ended with the exit code {code}")
-            message("`{command}` on {node} exited with code {code}")
-        ExecTimedOut(command: String, node: NodeName, limit: Span) =>
+            message("`{command}` on {node} exited with code {code}{}", last_output(output))
+        ExecTimedOut(command: String, node: NodeName, limit: Span, output: String) =>
             frozen("`{command}` at {node} did not end within {limit}")
-            message("`{command}` on {node} did not finish within {limit}")
+            message("`{command}` on {node} did not finish within {limit}{}", last_output(output))
         ExecNodeDied(command: String, node: NodeName) =>
             frozen("`{command}` at {node} ended when {node} died")
             message("`{command}` on {node} was terminated because {node} died")
@@ -174,6 +178,22 @@ fn joined(components: &[DigestGroups], differs: &str, no_digest: &str) -> String
 /// Returns the script's own message in the `prefix` of [`CommandFailure::Unexpected`], in quotes and parentheses.
 fn script_message(prefix: &str) -> String {
     prefix.strip_suffix(": ").map_or_else(String::new, |message| format!(" (\"{message}\")"))
+}
+
+/// Returns the last line that a failed command has printed, as the end of a message. An exception is named with its
+/// place, also if other lines follow it: most runtimes end with a stack frame or their version.
+fn last_output(output: &str) -> String {
+    let Some(last) = output.lines().map(str::trim).rfind(|line| !line.is_empty()) else { return String::new() };
+    let last = beginning(last, LAST_OUTPUT_CHARACTERS);
+    let text = match exception_in(output) {
+        Some(exception) if exception.contains(&last) => format!("; last output: {exception}"),
+        Some(exception) => format!(" after {exception}; last output: {last}"),
+        None => format!("; last output: {last}"),
+    };
+    // The line must not move the cursor of a terminal.
+    text.chars()
+        .map(|letter| if is_printable(letter) { letter.to_string() } else { letter.escape_default().collect() })
+        .collect()
 }
 
 /// Returns the `output` of [`CommandFailure::DidNotFail`] with a label.

@@ -6,6 +6,14 @@ use crate::wording::listed;
 two_texts! {
     /// A warning of a run. A command that is not executed gives one too.
     RunWarning {
+        // Fault periods.
+        FaultPeriodOpen =>
+            frozen("a fault period is already open; close it with `nemesis end`")
+            message("a fault period is already open; close it with `nemesis end`")
+        NoFaultPeriod =>
+            frozen("no fault period is open; open one with `nemesis begin`")
+            message("no fault period is open; open one with `nemesis begin`")
+
         // Servers.
         Dead(node: NodeName) =>
             frozen("{} is dead", node.in_words())

@@ -10,6 +10,7 @@ use splitbrain_script::{Diagnostic, DiagnosticReport, Source, nearest_choice};
 
 use crate::experiment::command::{Script, Statement};
 use crate::experiment::commands::TABLE;
+use crate::experiment::commands::fault_periods::check_fault_periods;
 use crate::experiment::state::{DEFAULT_SEED, Settings};
 
 /// Parses a script, and gives its statements to `check`.
@@ -61,6 +62,7 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
             mistakes.extend(check_message_types(statement, protocol).filter(|_| !any_type));
         }
     }
+    mistakes.extend(check_fault_periods(statements));
     mistakes
 }
 

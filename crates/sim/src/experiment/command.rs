@@ -6,7 +6,7 @@
 use std::fmt;
 use std::rc::Rc;
 
-use splitbrain_core::base::NodeName;
+use splitbrain_core::base::{NodeName, Span};
 use splitbrain_core::store::Operation;
 use splitbrain_protocols::Protocol;
 use splitbrain_script as script;
@@ -51,6 +51,16 @@ pub trait Command: fmt::Debug {
     /// Returns whether the command begins a workload, which goes on beside the commands that follow.
     fn begins_workload(&self) -> bool {
         false
+    }
+
+    /// Returns the time that the command lets pass, if it does nothing else.
+    fn waits_for(&self) -> Option<Span> {
+        None
+    }
+
+    /// Returns the mark that the command sets for a search.
+    fn fault_mark(&self) -> Option<FaultMark> {
+        None
     }
 
     /// Returns whether this check can run without judging anything. It then counts its own
@@ -143,6 +153,17 @@ pub trait Command: fmt::Debug {
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {
         None
     }
+}
+
+/// A line that tells a search when to inject faults.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FaultMark {
+    /// A whole period, in which the script only waits.
+    For(Span),
+    /// The beginning of a period, in which the following lines run.
+    Begin,
+    /// The end of that period.
+    End,
 }
 
 /// A request that a line at a console makes to a server or client started by hand.

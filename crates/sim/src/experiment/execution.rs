@@ -4,7 +4,7 @@ use splitbrain_core::base::{Span, Time, limits};
 use splitbrain_core::trace::ScriptEvent;
 use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::Consistency;
-use splitbrain_script::WhenCondition;
+use splitbrain_script::{Topic, WhenCondition};
 
 use crate::cluster::{DiskExit, FaultSource, NodeExit, RunError, SimulatedCluster};
 use crate::experiment::command::Statement;
@@ -12,6 +12,10 @@ use crate::experiment::state::{Experiment, WorkloadRun};
 
 /// Executes a command, and warns of network faults that the command lifted before they had an effect.
 pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+    // `when` is listed with the faults of messages, but only its nested command can be one.
+    let is_fault = matches!(statement.command.topic, Topic::Servers | Topic::Network | Topic::Messages)
+        && statement.command.nested.is_none();
+    experiment.fault_periods.have_faults |= is_fault && experiment.fault_periods.is_open;
     statement.action.run(experiment, statement)?;
     let can_fail = statement.command.is_check || statement.command.must_succeed;
     experiment.reports.judgments += u64::from(can_fail && !statement.action.may_lack_evidence());

@@ -39,7 +39,7 @@ mod transcript;
 pub use check::{
     check, joined_servers, listed_protocols, networked_program, own_program, parse_checked, seed_of, snapshot_names,
 };
-pub use command::{Command, ConsoleRequest, Script, ShownState, Statement};
+pub use command::{Command, ConsoleRequest, FaultMark, Script, ShownState, Statement};
 pub use commands::TABLE;
 pub use comparison::{Comparison, ProtocolResult, check_comparable, protocols_to_compare};
 pub use execution::WaitEnd;

@@ -55,12 +55,23 @@ pub struct Experiment {
     pub conditions: BTreeMap<WatchId, (WhenCondition, Statement)>,
     /// The lines of the open `par` block.
     pub block: Option<Vec<Statement>>,
+    pub fault_periods: FaultPeriods,
     pub repetitions: Repetitions,
     /// The evidence of the run so far, if a command will judge it.
     pub evidence: Option<Evidence>,
     pub reports: Reports,
     pub hints: Hints,
     has_begun: bool,
+}
+
+/// What has happened between `nemesis begin` and `nemesis end`.
+#[derive(Debug, Default)]
+pub struct FaultPeriods {
+    /// Whether the current command is in a period.
+    pub is_open: bool,
+    /// Whether a command in any period so far has changed servers, links or messages. Until then, nothing excuses a
+    /// failure.
+    pub have_faults: bool,
 }
 
 /// Counters of commands that must behave differently each time, for example draw other random servers.
@@ -88,6 +99,7 @@ impl Experiment {
             workloads: Workloads::default(),
             conditions: BTreeMap::new(),
             block: None,
+            fault_periods: FaultPeriods::default(),
             repetitions: Repetitions::default(),
             evidence: None,
             reports: Reports::default(),

@@ -50,8 +50,9 @@ pub struct ExploreArguments {
     /// protocol.
     #[arg(long, value_name = "NAME", requires = "run", conflicts_with_all = ["protocol", "plant"], value_parser = PossibleValuesParser::new(GATEWAYS.iter().map(|gateway| gateway.name)))]
     pub gateway: Option<String>,
-    /// Your own test script, which starts the servers and checks their behaviour. The search inserts faults after the
-    /// script's `workload` command, or at the end of the script if there is no such command.
+    /// Your own test script, which starts the servers and checks their behaviour. The search inserts faults where the
+    /// script has `nemesis for TIME`, or between `nemesis begin` and `nemesis end`. Without such a line, it inserts them
+    /// after the script's `workload` command, or else at the end of the script.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["protocol", "plant", "run"])]
     pub script: Option<PathBuf>,
     /// Kinds of faults to inject when --run or --script is given. `network` injects only network faults. `all` also

@@ -259,7 +259,7 @@ fn end_unawaited(experiment: &mut Experiment, name: &str, started: &StartedComma
         if !ended.output.is_empty() {
             experiment.warn(&RunWarning::OutputNotAwaited(name.to_owned(), node))?;
         }
-        report_failure(experiment, (node, &started.command), &ended)?;
+        report_failure(experiment, (node, started), &ended)?;
     }
     Ok(())
 }

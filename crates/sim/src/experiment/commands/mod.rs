@@ -11,6 +11,7 @@ mod crashes;
 mod delays;
 mod disks;
 mod expectations;
+pub(super) mod fault_periods;
 mod links;
 mod messages;
 pub(super) mod networks;

@@ -73,7 +73,8 @@ impl Exec {
             tickets.extend(start_at(experiment, node, order)?.map(|ticket| (node, ticket)));
         }
         let source = (statement.place.line, statement.canonical());
-        Ok(StartedCommands { source, command: self.command.join(" "), tickets })
+        let is_load = experiment.fault_periods.is_open;
+        Ok(StartedCommands { source, command: self.command.join(" "), tickets, is_load })
     }
 }
 
@@ -85,7 +86,7 @@ pub fn report_commands(experiment: &mut Experiment, started: &StartedCommands) -
         let ended = await_end(experiment, ticket)?;
         let prefix = if are_several { format!("{node}: ") } else { String::new() };
         ended.output.lines().try_for_each(|line| experiment.print(&format!("{prefix}{line}")))?;
-        report_failure(experiment, (node, &started.command), &ended)?;
+        report_failure(experiment, (node, started), &ended)?;
     }
     Ok(())
 }
@@ -93,20 +94,21 @@ pub fn report_commands(experiment: &mut Experiment, started: &StartedCommands) -
 /// Reports a finding if a command at a node has failed.
 pub fn report_failure(
     experiment: &mut Experiment,
-    (node, command): (NodeName, &str),
+    (node, started): (NodeName, &StartedCommands),
     ended: &EndedCommand,
 ) -> Result<(), RunError> {
     // The command is judged at its end, which may be long after the line that has started it.
-    experiment.reports.judgments += 1;
-    let command = quoted(command);
+    experiment.reports.judgments += u64::from(!started.is_load);
+    let (command, output) = (quoted(&started.command), ended.output.clone());
     let failure = match ended.end {
         CommandEnd::Exited(0) => return Ok(()),
-        CommandEnd::Exited(code) => CommandFailure::ExecFailed(command, node, code),
-        CommandEnd::TimedOut(limit) => CommandFailure::ExecTimedOut(command, node, limit),
+        CommandEnd::Exited(code) => CommandFailure::ExecFailed(command, node, code, output),
+        CommandEnd::TimedOut(limit) => CommandFailure::ExecTimedOut(command, node, limit, output),
         CommandEnd::NodeDied => CommandFailure::ExecNodeDied(command, node),
     };
     experiment.note_failure();
-    if ended.is_excused { experiment.fail_as_expected(&failure.frozen()) } else { experiment.report_finding(&failure) }
+    let is_excused = ended.is_excused || started.is_load && experiment.fault_periods.have_faults;
+    if is_excused { experiment.fail_as_expected(&failure.frozen()) } else { experiment.report_finding(&failure) }
 }
 
 arguments! {
@@ -222,7 +224,12 @@ fn start_at(
 ) -> Result<Option<CommandTicket>, RunError> {
     if !experiment.cluster.is_alive(node) {
         experiment.note_failure();
-        experiment.report_finding(&CommandFailure::ExecAtDead(node))?;
+        let failure = CommandFailure::ExecAtDead(node);
+        if experiment.fault_periods.is_open && experiment.fault_periods.have_faults {
+            experiment.fail_as_expected(&failure.frozen())?;
+        } else {
+            experiment.report_finding(&failure)?;
+        }
         return Ok(None);
     }
     let started = experiment.node_commands.start(&mut experiment.cluster, node, order)?;

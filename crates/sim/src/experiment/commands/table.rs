@@ -6,9 +6,9 @@ use std::sync::LazyLock;
 use splitbrain_script::{Arguments, CommandInfo, Entry, Table, Topic};
 
 use super::{
-    clients, clusters, concurrency, connections, consensus, crashes, delays, disks, expectations, links, messages,
-    networks, operations, partitions, pauses, programs, resets, servers, services, settings, snapshots, stabilization,
-    stops, time, verification, workloads,
+    clients, clusters, concurrency, connections, consensus, crashes, delays, disks, expectations, fault_periods, links,
+    messages, networks, operations, partitions, pauses, programs, resets, servers, services, settings, snapshots,
+    stabilization, stops, time, verification, workloads,
 };
 use crate::experiment::command::Command;
 
@@ -83,6 +83,7 @@ pub static TABLE: LazyLock<Table<Rc<dyn Command>>> = LazyLock::new(|| {
         entry::<disks::Disk>(Topic::Servers),
         entry::<stabilization::Stabilize>(Topic::Checks),
         entry::<time::Wait>(Topic::Checks),
+        entry::<fault_periods::MarkFaults>(Topic::Checks),
         entry::<settings::Exit>(Topic::Start),
     ])
 });

@@ -1,5 +1,6 @@
 //! `wait`, which lets virtual time pass, `clock`, which changes the clock of a node, and `date`.
 
+use splitbrain_core::base::Span;
 use splitbrain_core::fault::ClockFault;
 use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{CalendarDate, Choice, Choices, CommandInfo, Duration, Factor, Jump, Nodes, Phase, arguments};
@@ -114,5 +115,9 @@ impl Command for Wait {
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         wait(experiment, self.time)
+    }
+
+    fn waits_for(&self) -> Option<Span> {
+        Some(self.time)
     }
 }

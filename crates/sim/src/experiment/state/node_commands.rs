@@ -22,6 +22,8 @@ pub struct StartedCommands {
     /// The command as the script has it.
     pub command: String,
     pub tickets: Vec<(NodeName, CommandTicket)>,
+    /// Whether the line is in a fault period, where commands are load and not checks.
+    pub is_load: bool,
 }
 
 /// How a command at a node has ended.

@@ -1,0 +1,104 @@
+//! Tests `nemesis`: searches in scripts that mark periods for faults, and the meaning of the marks in other runs.
+
+use std::fs;
+
+use tempfile::TempDir;
+use test_needs::needs;
+
+use crate::support::binary::{Run, golden, python_interpreter};
+
+/// Runs `master` with a script in `s.txt`, in which `PYTHON` stands for the interpreter.
+fn master(directory: &TempDir, script: &str, arguments: &str) -> String {
+    let python = format!("{} -S", python_interpreter());
+    fs::write(directory.path().join("s.txt"), script.replace("PYTHON", &python)).unwrap();
+    fs::write(directory.path().join("udp_counter.py"), include_str!("udp_counter.py")).unwrap();
+    let output = Run::start_in(directory.path(), &arguments.split(' ').collect::<Vec<_>>(), "").end();
+    golden(&output).replace(&python, "PYTHON")
+}
+
+fn in_new_directory(script: &str, arguments: &str) -> String {
+    master(&tempfile::tempdir().unwrap(), script, arguments)
+}
+
+const COUNTER: &str = r#"run "PYTHON udp_counter.py serve forgets" network=ip
+cluster servers=1 clients=1
+nemesis begin
+async a = exec c1 "PYTHON udp_counter.py add a"
+wait 2s
+exec c1 "PYTHON udp_counter.py add b"
+nemesis end
+exec c1 "PYTHON udp_counter.py check 2"
+"#;
+
+/// With one server, only a fault of the client's link can make the client repeat a request.
+#[needs(python3, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_repeated_request_is_found_and_the_saved_script_passes_after_the_fix() {
+    let directory = tempfile::tempdir().unwrap();
+    let search = "explore --script s.txt --out found --jobs 1 --faults network --seeds 1..10";
+    let report = master(&directory, COUNTER, search);
+    let without_digest: Vec<_> = report.lines().filter(|line| !line.starts_with("digest")).collect();
+    insta::assert_snapshot!(without_digest.join("\n"));
+    let saved = fs::read_dir(directory.path().join("found")).unwrap().next().unwrap().unwrap().path();
+    let saved = fs::read_to_string(saved).unwrap();
+    let repeated = master(&directory, &saved, "s.txt");
+    assert!(repeated.starts_with("exit code: 1\n") && repeated.contains("last output: the counter is"), "{repeated}");
+    let fixed = master(&directory, &saved.replace("forgets", "remembers"), "s.txt");
+    assert!(fixed.starts_with("exit code: 0\n"), "{fixed}");
+}
+
+/// Clients give up under these faults, which is no finding.
+#[needs(python3, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_correct_counter_passes_under_all_faults() {
+    let report = in_new_directory(&COUNTER.replace("forgets", "remembers"), "explore --script s.txt --seeds 1..8");
+    assert!(report.starts_with("exit code: 0\n") && !report.contains("warning"), "{report}");
+}
+
+#[needs(ptrace)]
+#[test]
+fn only_load_may_fail_and_only_after_a_fault() {
+    for (lines, code) in [
+        ("nemesis begin\nexec c1 \"false\"\nnemesis end", 1),
+        ("cut c1 s1\nnemesis begin\nexec c1 \"false\"\nnemesis end", 1),
+        ("nemesis begin\ncut c1 s1\nexec c1 \"false\"\nnemesis end", 0),
+        ("nemesis begin\nkill s1\nexec s1 \"true\"\nnemesis end", 0),
+        ("nemesis begin\nasync a = exec c1 \"sleep 5\" within 2s\nwait 1s\ncut c1 s1\nnemesis end", 0),
+        ("async a = exec c1 \"sleep 5\" within 2s\nnemesis begin\ncut c1 s1\nwait 3s\nnemesis end", 1),
+        ("nemesis begin\ncut c1 s1\nmust exec c1 \"false\"\nnemesis end", 1),
+        ("nemesis begin\ncut c1 s1\nwait 1s\nnemesis end\nexec c1 \"false\"", 1),
+    ] {
+        let script = format!("run \"sleep 1000\" network=ip\ncluster servers=1 clients=1\n{lines}\n");
+        let output = in_new_directory(&script, "s.txt");
+        assert!(output.starts_with(&format!("exit code: {code}\n")), "{lines}\n{output}");
+    }
+}
+
+#[test]
+fn marks_in_the_wrong_order_are_errors() {
+    let script =
+        "cluster servers=1\nnemesis end\nnemesis begin\nnemesis for 1s\nnemesis end\n! nemesis for 1s\nnemesis begin\n";
+    let too_early = in_new_directory("nemesis for 1s\njoinServer 0\n", "explore --script s.txt");
+    insta::assert_snapshot!(in_new_directory(script, "s.txt") + &too_early);
+}
+
+#[test]
+fn a_search_warns_unless_a_check_follows_a_mark() {
+    let search = |lines: &str| {
+        in_new_directory(&format!("cluster servers=2\n{lines}\n"), "explore --script s.txt --seeds 1 --jobs 1")
+    };
+    for lines in ["expect alive s1", "expect alive s1\nnemesis for 100ms", "nemesis for 100ms\nsnapshot state"] {
+        assert!(search(lines).contains("only unexpected exits can be found"), "{lines}");
+    }
+    let checked = search("nemesis for 1s\nexpect alive s1");
+    assert!(checked.starts_with("exit code: 0\n") && !checked.contains("warning"), "{checked}");
+}
+
+#[test]
+fn marks_have_a_yaml_form() {
+    let script = "cluster servers=1\nnemesis for 1s\nnemesis begin\nwait 1s\nnemesis end\n";
+    let yaml = in_new_directory(script, "fmt --to yaml s.txt");
+    assert!(yaml.contains("- nemesis: [for, 1s]\n") && yaml.contains("- nemesis: begin\n"), "{yaml}");
+}
