@@ -90,7 +90,7 @@ cases! {
     a_key_that_is_no_parameter: refused_steps("  - put: {client: c1, kye: color, value: blue}\n");
     a_parameter_that_is_left_out: refused_steps("  - put: {client: c1, value: blue}\n");
     a_line_in_place_of_a_step: refused_steps("  - put c1 x 1\n  - put(c1, x, 1)\n");
-    a_line_of_a_console_in_place_of_a_step: refused_steps("  - s1: printBlockchain\n");
+    a_line_of_a_console_in_place_of_a_step: refused_steps("  - s1: [printBlockchain]\n");
     nothing_behind_a_name: refused_steps("  - heal:\n  - put:\n");
     a_list_in_place_of_a_step: refused_steps("  - [heal]\n");
     two_commands_in_a_step: refused_steps("  - put: [c1, x, 1]\n    get: [c1, x]\n");

@@ -8,6 +8,8 @@ mod clusters;
 #[cfg(target_arch = "x86_64")]
 mod compiled_programs;
 #[cfg(target_arch = "x86_64")]
+mod consoles;
+#[cfg(target_arch = "x86_64")]
 mod disk_examples;
 #[cfg(target_arch = "x86_64")]
 mod disks;

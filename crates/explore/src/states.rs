@@ -160,6 +160,7 @@ impl Servers {
             NodeEvent::Resumed => server.life = Life::Runs,
             NodeEvent::DiskFault { .. }
             | NodeEvent::DiskCall(_)
+            | NodeEvent::Printed { .. }
             | NodeEvent::DiskOrdered(_)
             | NodeEvent::ClockFault(_)
             | NodeEvent::TimerShifted { .. }

@@ -20,7 +20,7 @@
 //!   signal. To explain a silent program, `activity.rs` detects whether it uses the CPU, `listener.rs` whether it listens
 //!   on a socket, and `stalled.rs` whether it can continue without input.
 //! - `removal.rs` removes the temporary directory even if the master is killed. `moved_files.rs` saves files that a node
-//!   has moved into its temporary directories.
+//!   has moved into its temporary directories. `project_copy.rs` gives a node its own copy of the working directory.
 
 mod activity;
 mod file_times;
@@ -36,6 +36,7 @@ mod pipes;
 mod process;
 mod process_host;
 mod processors;
+mod project_copy;
 mod removal;
 mod shims;
 mod signals;

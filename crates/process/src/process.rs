@@ -14,7 +14,7 @@ use std::process::Output;
 use std::rc::Rc;
 use std::time::Duration;
 
-use splitbrain_container::{FOLDER_OF_NODES, NodeUser, node_command};
+use splitbrain_container::{FOLDER_OF_NODES, NodeUser, PROJECT_FOLDER, node_command};
 use splitbrain_core::addresses::{SHARED_ADDRESS, address_of};
 use splitbrain_core::base::{NodeKind, NodeName, SystemError};
 use splitbrain_core::gateway::{Access, ClientCommands};
@@ -22,8 +22,8 @@ use splitbrain_core::wire::program_disk::DiskSetup;
 use splitbrain_host::{fixed_modes, open_files};
 use splitbrain_protocols::node::DATA_FOLDER;
 use splitbrain_sim::cluster::{
-    Beginning, Host, Interruption, LineCapture, NetworkedProgram, NodeFiles, NodeStart, Ports, ProgramNetwork,
-    ReadinessProbe, ServerProgram, Spawner, Transport,
+    Beginning, ConsoleKind, Host, Interruption, LineCapture, NetworkedProgram, NodeFiles, NodeStart, Ports,
+    ProgramNetwork, ReadinessProbe, ServerProgram, Spawner, Transport, WorkingDirectory,
 };
 
 use crate::file_times::FileTimesJournal;
@@ -36,14 +36,13 @@ use crate::node_process::NodeProcess;
 use crate::pipes::NodePipes;
 use crate::process_host::ProcessHost;
 use crate::processors::{leave_this_processor, on_all_processors, stay_on_processor, stay_on_this_processor};
+use crate::project_copy::copy_working_directory;
 use crate::shims::ShimFiles;
 use crate::starting;
 use crate::timekeeping::{ProgramTimekeeping, TimeMode, Timekeeping};
 use crate::undo_logs::UndoLogs;
 use crate::watchdog::Watchdog;
 
-/// As the `folder` of a program: the master's working directory, under a path that is the same everywhere.
-const PROJECT: &str = "{project}";
 const LOCALHOST: &str = "network=localhost";
 
 /// Starts nodes as processes.
@@ -416,8 +415,7 @@ impl Processes {
         if let Some(option) = option.filter(|_| self.confinement.is_some()) {
             return Err(unusable_option(option, "`master grade` chooses the user and the directory of its sandboxes"));
         }
-        let option = option.or((program.network == ProgramNetwork::Localhost).then_some(LOCALHOST));
-        let in_real_time = |why: &str| match option {
+        let in_real_time = |why: &str| match option.or_else(|| option_for_supervisor(program)) {
             Some(option) => Err(unusable_option(option, &format!("it needs virtual time, but {why}"))),
             None => Ok(false),
         };
@@ -455,7 +453,7 @@ impl Processes {
         let name = launcher.name;
         let data = self.data_of(name);
         make_folder(&data)?;
-        self.before_command(&program.words);
+        self.before_command(program.words_of(name.kind));
         let commands = self.folder_of(name).join("commands");
         // Those of the last life are over.
         let _ = fs::remove_dir_all(&commands);
@@ -473,15 +471,15 @@ impl Processes {
             commands.display().to_string(),
         ];
         place.extend(program.user.iter().flat_map(|user| ["--user".to_owned(), user.clone()]));
-        if program.folder.as_deref() == Some(PROJECT) {
-            fs::read_dir(".").map_err(SystemError::while_trying(|| "open the working directory".to_owned()))?;
-            place.push("--in-project".to_owned());
-        }
+        place.extend(self.prepare_project(name, program)?.into_iter().flat_map(|it| ["--project".to_owned(), it]));
         let signs = program.signs_of(name)?;
-        if name.is_server() {
-            words.extend(program.words.iter().map(fill_in));
+        words.extend(program.words_of(name.kind).iter().map(fill_in));
+        let has_terminal = program.has_terminal(name.kind);
+        // Programs then neither move the cursor nor choose colors.
+        variables.extend(has_terminal.then(|| ("TERM".to_owned(), "dumb".to_owned())));
+        if !words.is_empty() {
             variables.extend(program.environment.iter().map(|(name, value)| (name.clone(), fill_in(value))));
-            if let Some(folder) = program.folder.as_ref().filter(|folder| *folder != PROJECT).map(fill_in) {
+            if let Some(folder) = program.folder.path().map(fill_in) {
                 // The folder of a confined program is none of this machine.
                 if self.confinement.is_none() {
                     let attempt = || format!("open `{folder}`, the working directory of {name}");
@@ -489,6 +487,8 @@ impl Processes {
                 }
                 place.extend(["--folder".to_owned(), folder]);
             }
+        }
+        if name.is_server() {
             let options = match &program.access {
                 Some(Access::Gateway(gateway, port)) => {
                     vec![("--gateway", gateway.name.to_owned()), ("--port", signs.port.unwrap_or(*port).to_string())]
@@ -504,8 +504,9 @@ impl Processes {
             };
             place.extend(options.into_iter().flat_map(|(option, value)| [option.to_owned(), value]));
         }
+        place.extend(has_terminal.then(|| "--terminal".to_owned()));
         let log_start = launcher.log_length();
-        let folder = program.folder.as_ref().filter(|_| name.is_server()).map(fill_in);
+        let folder = program.folder.path().filter(|_| !words.is_empty()).map(fill_in);
         let (shared, kept_tmp) =
             (self.shared_folders(folder.as_deref()), self.directories.get(&name).and_then(NodeDirectories::tmp));
         let (user, needed_by) = (program.user.clone().map(|name| NodeUser { name }), option_that_hides_host(program));
@@ -524,6 +525,23 @@ impl Processes {
         let readiness = ReadinessProbe::new(signs, ports, &launcher.log, log_start);
         let host = ProcessHost::of_network_supervisor(name, pipes, lines).with_disk(launcher.disk.is_some());
         Ok(Box::new(SteppedHost::new(host, readiness, commands)))
+    }
+
+    /// Returns the directory in which a node's program and commands start, unless they inherit the master's.
+    fn prepare_project(&self, name: NodeName, program: &NetworkedProgram) -> Result<Option<String>, SystemError> {
+        match program.folder {
+            WorkingDirectory::Project => {
+                fs::read_dir(".").map_err(SystemError::while_trying(|| "open the working directory".to_owned()))?;
+                Ok(Some(PROJECT_FOLDER.to_owned()))
+            }
+            // A sandbox already starts in a copy of the submission.
+            WorkingDirectory::Copy if self.confinement.is_none() => {
+                let (data, attempt) = (self.data_of(name), || format!("copy the working directory for {name}"));
+                copy_working_directory(&data, &self.nodes).map_err(SystemError::while_trying(attempt))?;
+                Ok(Some(data.display().to_string()))
+            }
+            WorkingDirectory::Copy | WorkingDirectory::Inherited | WorkingDirectory::Path(_) => Ok(None),
+        }
     }
 
     fn keep_directories(&mut self, node: NodeName, private: Option<[OwnedFd; 3]>) {
@@ -566,7 +584,7 @@ impl Processes {
         command.env(DATA_FOLDER, &data).arg0(name.to_string()).arg("guard-with-network");
         command.arg("--name").arg(name.to_string()).arg("--address").arg(address_of(name).to_string());
         command.arg("--hosts").arg(&self.hosts.path);
-        let folder = program.folder.as_ref().filter(|_| name.is_server());
+        let folder = program.folder.path().filter(|_| name.is_server());
         let folder = folder.map(|folder| Spawner::fill_in(self, folder, name));
         if let Some(folder) = &folder {
             let attempt = || format!("open `{folder}`, the working directory of {name}");
@@ -591,8 +609,16 @@ impl Processes {
 
 /// Returns an option of the program that needs a supervisor and private folders.
 fn option_that_hides_host(program: &NetworkedProgram) -> Option<&'static str> {
-    let project = (program.folder.as_deref() == Some(PROJECT)).then_some("folder={project}");
+    let project = (program.folder == WorkingDirectory::Project).then_some("folder={project}");
     program.user.as_ref().map(|_| "user").or(project)
+}
+
+/// Returns an option of the program that needs a supervisor, but no private directories.
+fn option_for_supervisor(program: &NetworkedProgram) -> Option<&'static str> {
+    let copy = (program.folder == WorkingDirectory::Copy).then_some("folder={copy}");
+    let terminal = (program.console == ConsoleKind::Terminal).then_some("console=terminal");
+    let localhost = (program.network == ProgramNetwork::Localhost).then_some(LOCALHOST);
+    localhost.or((!program.client.is_empty()).then_some("client")).or(terminal).or(copy)
 }
 
 fn make_folder(path: &Path) -> Result<(), SystemError> {

@@ -29,8 +29,8 @@ pub use links::{AllMessages, BothWays, Grouping, Groups, LinkEnd, LinkSelector, 
 pub use names::{BegunOperation, NewOperation, NewSnapshot};
 pub(super) use nodes::spelled_out;
 pub use nodes::{
-    Client, ConnectionEnd, NewClient, NewClients, NewNodes, NewServer, NewServers, Node, Nodes, Server, ServerList,
-    Servers,
+    Client, ConnectionEnd, NewClient, NewClients, NewNodes, NewServer, NewServers, Node, Nodes, Programs, Server,
+    ServerList, Servers,
 };
 pub use numbers::{
     Actions, CalendarDate, CallNumber, Count, Decimal, Duration, Factor, Jump, Number, Percent, Port, Rate, Seed,

@@ -19,6 +19,7 @@
 mod arguments;
 mod command;
 mod completion;
+mod consoles;
 mod diagnostic;
 mod doubtful_words;
 mod excerpt;
@@ -43,6 +44,7 @@ mod tests;
 pub use arguments::*;
 pub use command::{CommandInfo, ConsoleForm, ConsoleShape, Nested, Phase, Topic};
 pub use completion::{LineCompletion, UsedKeys};
+pub use consoles::{Consoles, LineReader};
 pub use diagnostic::{Diagnostic, DiagnosticReport};
 pub use doubtful_words::DoubtfulWords;
 pub use nearest::{nearest, nearest_choice};
@@ -52,7 +54,7 @@ pub use parser::{ConsoleParser, LineParser, parse};
 pub use reference::{NodeReference, Numbering, Role, SourceSpan, Target};
 pub use remarks::Remarks;
 pub use source::Source;
-pub use table::{Entry, ParsedCommand, Script, Statement, Table};
+pub use table::{Entry, LineTyping, ParsedCommand, Script, Statement, Table};
 pub use usage::hint_in_yaml;
 
 /// Writes a script in lines or in YAML. Parsing the result gives the same commands and the same comments.

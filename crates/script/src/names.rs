@@ -13,8 +13,9 @@ use std::ops::Range;
 use splitbrain_core::base::identity::parse_number;
 use splitbrain_core::base::{NodeKind, NodeName};
 
+use crate::consoles::Consoles;
 use crate::nearest::nearest;
-use crate::reference::{NodeReference, Numbering, SourceSpan};
+use crate::reference::{NodeReference, Numbering, Role, SourceSpan};
 
 /// The most nodes that a help lists.
 const IDS_LISTED: usize = 10;
@@ -28,6 +29,7 @@ const PORTS_APART: u32 = 1000;
 #[derive(Clone, Debug, Default)]
 pub(super) struct KnownNames {
     pub(super) nodes: JoinedNodes,
+    pub(super) consoles: Consoles,
     /// The place of the first use of each name, for each kind of use.
     named: BTreeMap<(NameUse, String), SourceSpan>,
 }
@@ -52,6 +54,11 @@ pub(super) struct NewNames {
     pub(super) numbers: BTreeMap<NodeKind, Range<u32>>,
     /// The names of operations and snapshots.
     pub(super) others: Vec<(NameUse, String)>,
+}
+
+/// Returns whether a text is a list of nodes and roles, separated by commas.
+pub(super) fn names_nodes(text: &str) -> bool {
+    text.split(',').all(|word| NodeId::of(word).is_some() || Role::of(word).is_some())
 }
 
 impl KnownNames {

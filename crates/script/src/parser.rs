@@ -9,6 +9,7 @@
 mod console;
 mod order;
 mod parsed_lines;
+mod typed_lines;
 
 pub use console::ConsoleParser;
 
@@ -28,7 +29,7 @@ use crate::excerpt::{boundary_before, in_backquotes};
 use crate::names::{KnownNames, NewNames, NodeId, SoughtId};
 use crate::nearest::nearest;
 use crate::notation::Notation;
-use crate::parser::console::{meant_console, no_command, take_console, written_apart};
+use crate::parser::console::{meant_console, no_command, written_apart};
 use crate::parser::order::{OuterCommand, ScriptOrder};
 use crate::parser::parsed_lines::ParsedLines;
 use crate::quoting::begins_comment;
@@ -278,8 +279,7 @@ impl<A> LineParser<A> {
             return None;
         }
         let before = self.diagnostics.count();
-        let typed = take_console(line, command_name(line.text, 0)?, &mut self.diagnostics);
-        let statement = typed.and_then(|typed| self.read_command(&typed, None));
+        let statement = self.read_from(line, command_name(line.text, 0)?, None);
         self.explain_second_command(line, before);
         statement
     }
@@ -344,6 +344,7 @@ impl<A> LineParser<A> {
         let action = (found.entry.read)(&mut reader);
         let ParsedLine { arguments, keys, roles, message_types, new_names, nested_at, comment_at } = reader.parsed;
         self.comment = comment_at;
+        self.note_consoles(command, action.as_ref());
         self.note_settings(command, *line, &keys);
         match outer {
             None => {
@@ -362,7 +363,16 @@ impl<A> LineParser<A> {
         let action = action.filter(|_| self.diagnostics.count() == before)?;
         let typed_name = found.typed_name;
         let (arguments, roles, message_types) = (arguments.into(), roles.into(), message_types.into());
-        let parsed = ParsedCommand { command, action, typed_name, console, arguments, roles, message_types };
+        let parsed = ParsedCommand {
+            command,
+            action,
+            typed_name,
+            console,
+            is_typed_line: false,
+            arguments,
+            roles,
+            message_types,
+        };
         Some(Statement { parsed: Rc::new(parsed), nested, place })
     }
 
@@ -401,8 +411,7 @@ impl<A> LineParser<A> {
             return None;
         }
         let outer = OuterCommand { name: command.name, takes: command.nested?, depth };
-        let typed = take_console(line, name, &mut self.diagnostics)?;
-        self.read_command(&typed, Some(outer))
+        self.read_from(line, name, Some(outer))
     }
 
     /// Returns the command that a line names. If there is none, that is reported.
@@ -412,6 +421,12 @@ impl<A> LineParser<A> {
             self.report_unknown_command(typed);
         }
         found
+    }
+
+    fn note_consoles(&mut self, command: &CommandInfo, action: Option<&A>) {
+        if let Some(consoles) = self.table.typing.as_ref().and_then(|it| (it.consoles_after)(command, action)) {
+            (self.known.consoles, self.has_defined) = (consoles, true);
+        }
     }
 
     /// Records the settings among the arguments of a command, such as `cluster protocol=raft`, as if each had a line of

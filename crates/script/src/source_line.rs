@@ -89,6 +89,7 @@ impl<'t> SourceLine<'t> {
     /// where this line comes from.
     pub(super) fn hint(&self, command: &CommandInfo, console: Option<ConsoleForm>) -> String {
         let (usage, example) = match (console, self.origin) {
+            (None, LineOrigin::Mapped(mapped)) if mapped.is_typed_line => ("NODES: TEXT".to_owned(), "s1: put a 1"),
             (None, LineOrigin::Mapped(_)) => return hint_in_yaml(command),
             (None, LineOrigin::Script | LineOrigin::Prompt | LineOrigin::ByHand) => (command.usage(), command.example),
             (Some(console), LineOrigin::ByHand) => (command.usage_by_hand(console), console.example_by_hand()),
@@ -114,6 +115,8 @@ pub(super) struct MappedLine {
     data: Vec<(usize, String)>,
     /// Whether a part of the line was refused and is missing. That was reported, so the line must not be executed.
     pub(super) is_refused: bool,
+    /// Whether the line is the long form of `NODES: TEXT`, in either notation.
+    pub(super) is_typed_line: bool,
 }
 
 impl MappedLine {

@@ -12,6 +12,7 @@ use splitbrain_core::base::input_text::typed;
 
 use crate::arguments::{ArgumentReader, Arguments};
 use crate::command::{CommandInfo, ConsoleForm, Phase};
+use crate::consoles::Consoles;
 use crate::doubtful_words::DoubtfulWords;
 use crate::parameter::{ArgumentPosition, Parameter, Syntax};
 use crate::quoting::quote_all;
@@ -29,6 +30,16 @@ pub struct Table<A> {
     names: BTreeMap<&'static str, usize>,
     /// The names of commands at consoles, ordered by the kind of the console's node, then by name.
     pub(super) console_names: Vec<ConsoleName>,
+    pub(super) typing: Option<LineTyping<A>>,
+}
+
+/// How lines are typed at the consoles of programs.
+pub struct LineTyping<A> {
+    /// The name of the command for which `NODES: TEXT` is short. Its parameters are the nodes and the text.
+    pub command: &'static str,
+    /// Returns who reads such lines after a command, if the command changes that. The action is absent if the
+    /// command has errors.
+    pub consoles_after: fn(&CommandInfo, Option<&A>) -> Option<Consoles>,
 }
 
 /// The name of a command at a console.
@@ -89,7 +100,13 @@ impl<A> Table<A> {
             }
         }
         console_names.sort_by_key(|known| (known.form.of, known.name));
-        Self { entries, names, console_names }
+        Self { entries, names, console_names, typing: None }
+    }
+
+    /// Lets scripts type lines at the consoles of programs.
+    #[must_use]
+    pub fn with_typing(self, typing: LineTyping<A>) -> Self {
+        Self { typing: Some(typing), ..self }
     }
 
     /// Returns the command with this name or alias. `end` is the byte after the name in its line.
@@ -174,6 +191,8 @@ pub struct ParsedCommand<A> {
     /// The node of the console, if the command was typed at one. It is also the first argument, unless the line named
     /// other nodes.
     pub console: Option<NodeReference>,
+    /// Whether the command is written in the short form `NODES: TEXT` of [`LineTyping`].
+    pub is_typed_line: bool,
     /// The canonical text for each parameter except a nested command. `None` if the argument was absent.
     pub arguments: Box<[Option<String>]>,
     /// The roles that the arguments name, without those of a nested command.
@@ -239,7 +258,16 @@ impl<A> Statement<A> {
         line
     }
 
+    /// Returns the nodes and the text of a command in the short form `NODES: TEXT`.
+    pub(super) fn typed_line(&self) -> Option<[&str; 2]> {
+        let [Some(nodes), Some(text)] = &*self.arguments else { return None };
+        self.is_typed_line.then_some([nodes, text])
+    }
+
     fn write(&self, line: &mut String) {
+        if let Some([nodes, text]) = self.typed_line() {
+            return line.extend([nodes, ": ", text]);
+        }
         let Some(console) = self.console.map(|console| console.to_string()) else {
             line.push_str(self.typed_name);
             return self.write_arguments(line);

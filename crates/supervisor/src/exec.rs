@@ -40,7 +40,8 @@ impl Supervisor {
         if self.program.pid == Some(pid) {
             self.clock.reset_counts();
         }
-        if fs::metadata(format!("/proc/{pid}/fd/0")).is_ok_and(|stdin| self.streams.is_stdin(&stdin)) {
+        let has_stdin = || fs::metadata(format!("/proc/{pid}/fd/0")).is_ok_and(|stdin| self.streams.is_stdin(&stdin));
+        if self.network.is_none() && has_stdin() {
             // Go waits for a nonblocking stdin with epoll, so its reads need no ptrace stop.
             self.streams.set_stdin_blocking(!is_go)?;
         }

@@ -31,7 +31,7 @@
 //! | `vdso.rs`, `instructions.rs`, `random_device.rs` | what needs no syscall: the vDSO, `rdtsc`, `cpuid`, `rdrand` in C++ |
 //! | `spawn.rs`, `lifecycle.rs`, `exec.rs`, `program_end.rs` | start, `clone`, exit and `execve` |
 //! | `memory.rs`, `abi.rs`, `registers.rs`, `tracing.rs` | typed access to a tracee |
-//! | `streams.rs` | the pipes for stdin and stdout |
+//! | `streams.rs`, `terminal.rs` | the pipes for stdin and stdout, and the terminal of a console |
 //! | `network/` | the link to the IP stack (`splitbrain-net`), interfaces, netlink, and the commands that run alongside the program |
 //! | `watchdog.rs`, `spin_backtrace.rs`, `symbols.rs` | find a thread that never stops, and say where it is |
 
@@ -73,6 +73,7 @@ mod streams;
 mod symbols;
 mod syscalls;
 mod tasks;
+mod terminal;
 mod thread;
 mod time;
 mod timers;
@@ -85,4 +86,4 @@ pub use disk::DiskConfig;
 pub use lockstep::{SupervisedNode, supervise, test_supervisor};
 pub use network::NetworkConfig;
 pub use spawn::exec_traced;
-pub use syscalls::DiskStops;
+pub use syscalls::{DiskStops, Profile as SyscallProfile};

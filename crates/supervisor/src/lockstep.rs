@@ -3,7 +3,7 @@
 use std::io::{self, BufRead as _, Write as _};
 use std::os::fd::AsFd as _;
 use std::path::PathBuf;
-use std::process::{ExitCode, Stdio};
+use std::process::ExitCode;
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -19,6 +19,7 @@ use crate::ids::Fd;
 use crate::network::{Network, NetworkConfig};
 use crate::state::{ExitReason, Supervisor};
 use crate::streams::MAX_STARTUP_OUTPUT_BYTES;
+use crate::terminal::EmulatedTerminal;
 use crate::time::MICROSECOND;
 use crate::watchdog::cpu_limit_ms;
 
@@ -57,6 +58,8 @@ pub struct SupervisedNode {
     pub argv: Vec<String>,
     /// Its network, if it uses sockets and not Maelstrom's protocol on stdin and stdout.
     pub network: Option<NetworkConfig>,
+    /// Whether its standard streams look like a terminal. That needs a network.
+    pub has_terminal: bool,
     /// Its disk, if the script can crash it or give the disk a fault.
     pub disk: Option<DiskConfig>,
 }
@@ -170,7 +173,7 @@ pub fn test_supervisor() -> io::Result<()> {
     })
 }
 
-/// Starts the program of a node. A client with a network has none, and only runs commands.
+/// Starts the program of a node. A client with a network may have none, and only run commands.
 fn start(node: &SupervisedNode, rng_seed: Draw) -> io::Result<Supervisor> {
     let SupervisedNode { name, incarnation, step_limit, argv, network, .. } = node;
     let (mut supervisor, [input, output]) = Supervisor::new(*name, *incarnation, rng_seed, *step_limit)?;
@@ -180,8 +183,10 @@ fn start(node: &SupervisedNode, rng_seed: Draw) -> io::Result<Supervisor> {
     supervisor.disk = node.disk.clone().map(|config| Disk::open(config, rng_seed.named("disk"))).transpose()?;
     if let Some(config) = network {
         supervisor.network = Some(Network::new(config.clone(), *name, rng_seed.named("network"))?);
+        supervisor.terminal =
+            node.has_terminal.then(|| EmulatedTerminal::new(supervisor.streams.stdin_inode())).transpose()?;
         if !argv.is_empty() {
-            supervisor.start_program(argv, [Stdio::null(), io::stderr().as_fd().try_clone_to_owned()?.into()])?;
+            supervisor.start_program(argv, [input.into(), io::stderr().as_fd().try_clone_to_owned()?.into()])?;
         }
     } else {
         supervisor.start_program(argv, [input.into(), output.into()])?;

@@ -99,8 +99,10 @@ mod tests {
     use crate::registers::TRAP_MARK;
     use crate::syscalls::DiskStops;
 
-    const WITH_NETWORK: Profile = Profile { is_go: false, has_network: true, disk: DiskStops::None };
-    const WITHOUT_NETWORK: Profile = Profile { is_go: false, has_network: false, disk: DiskStops::None };
+    const WITH_NETWORK: Profile =
+        Profile { is_go: false, has_network: true, has_terminal: false, disk: DiskStops::None };
+    const WITHOUT_NETWORK: Profile =
+        Profile { is_go: false, has_network: false, has_terminal: false, disk: DiskStops::None };
 
     /// Interprets the instructions that `compile` uses.
     fn run(filter: &[sock_filter], number: i64, args: [u64; 6]) -> u32 {

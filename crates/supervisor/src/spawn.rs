@@ -19,6 +19,7 @@ use splitbrain_container::{
 };
 use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_core::wire::DATA_FOLDER;
+use splitbrain_core::wire::supervisor::ConsoleStatus;
 use splitbrain_sys::TscTrap;
 
 use crate::clock::Clock;
@@ -35,7 +36,7 @@ use crate::run_queue::RunQueue;
 use crate::seccomp::install_filter;
 use crate::state::{KernelSignals, Program, Supervisor};
 use crate::streams::Streams;
-use crate::syscalls::{DiskStops, Profile};
+use crate::syscalls::Profile;
 use crate::tasks::Tasks;
 use crate::thread::Thread;
 use crate::timers::Timers;
@@ -76,6 +77,8 @@ impl Supervisor {
             ipc_ids: IpcIds::default(),
             unknown_syscalls: BTreeSet::new(),
             streams,
+            terminal: None,
+            console_status: ConsoleStatus::default(),
             network: None,
             disk: None,
             watchdog: Watchdog::start(step_limit_ms),
@@ -120,6 +123,7 @@ impl Supervisor {
     ) -> io::Result<Pid> {
         let mut command = node_command("/proc/self/exe", 0);
         command.arg("traced").args(self.network.is_some().then_some("--with-network"));
+        command.args(self.terminal.is_some().then_some("--with-terminal"));
         command
             .args(self.disk.as_ref().map(|disk| if disk.may_fail_reads { "--with-disk-reads" } else { "--with-disk" }));
         command.arg("--").args(argv);
@@ -146,10 +150,10 @@ impl Supervisor {
 }
 
 /// The launcher: lets the parent trace this process, and executes `argv`. Returns only on failure.
-pub fn exec_traced(argv: &[String], has_network: bool, disk: DiskStops) -> io::Error {
+pub fn exec_traced(argv: &[String], profile: Profile) -> io::Error {
     // The filter is fixed here, also if the program is a wrapper that later executes a Go program.
     let is_go = argv.first().and_then(|name| find_executable(name)).is_some_and(|executable| is_go(&executable));
-    if let Err(error) = become_tracee(Profile { is_go, has_network, disk }) {
+    if let Err(error) = become_tracee(Profile { is_go, ..profile }) {
         return error;
     }
     let Some((name, args)) = argv.split_first() else {

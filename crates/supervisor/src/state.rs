@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use splitbrain_core::wire::supervisor::ConsoleStatus;
 use splitbrain_sys::TscTrap;
 
 use crate::abi::{Address, Plain, Timespec};
@@ -20,6 +21,7 @@ use crate::random::Random;
 use crate::run_queue::RunQueue;
 use crate::streams::Streams;
 use crate::tasks::Tasks;
+use crate::terminal::EmulatedTerminal;
 use crate::time::{Nanoseconds, SECOND, UPTIME_SECONDS};
 use crate::timers::{CpuTimer, Timers};
 use crate::tracing::{Signal, WaitStatus};
@@ -47,6 +49,10 @@ pub struct Supervisor {
     /// The unknown syscalls about which the log has a warning.
     pub unknown_syscalls: BTreeSet<i64>,
     pub streams: Streams,
+    /// `None` unless the script has asked for a terminal.
+    pub terminal: Option<EmulatedTerminal>,
+    /// What the master knows about the console.
+    pub console_status: ConsoleStatus,
     /// `None` for a program that speaks the node protocol on stdin and stdout.
     pub network: Option<Network>,
     /// `None` unless the script can crash the node, or give its disk a fault.

@@ -4,10 +4,12 @@ use std::collections::VecDeque;
 use std::fs::{File, Metadata};
 use std::io::{self, Read as _, Write as _};
 use std::os::fd::{AsFd as _, OwnedFd};
-use std::os::unix::fs::MetadataExt as _;
 
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::unistd::pipe2;
+use rustix::io::ioctl_fionread;
+
+use crate::machine::inodes::InodeKey;
 
 /// How much a program may write before its first step ends. One that writes more is taken to write
 /// forever.
@@ -23,9 +25,13 @@ pub struct Streams {
     /// A duplicate of the program's stdin, to poll it.
     stdin_reader: OwnedFd,
     stdin_writer: File,
-    stdin_inode: u64,
+    stdin_inode: InodeKey,
     /// The input that did not fit into the pipe.
     backlog: VecDeque<u8>,
+    /// The typed lines that wait until the program has read the one before. So each read returns one line, as from a
+    /// terminal, and a program that polls stdin does not miss a line in its own buffer.
+    lines: VecDeque<Vec<u8>>,
+    has_unread_line: bool,
     /// This saves syscalls while the pipe is known to be empty.
     may_have_output: bool,
     stdout_reader: File,
@@ -49,10 +55,12 @@ impl Streams {
         let stdin_reader = File::from(stdin_reader);
         let program_ends = [stdin_reader.try_clone()?.into(), stdout_writer];
         let streams = Self {
-            stdin_inode: stdin_reader.metadata()?.ino(),
+            stdin_inode: InodeKey::of(&stdin_reader.metadata()?),
             stdin_reader: stdin_reader.into(),
             stdin_writer: File::from(stdin_writer),
             backlog: VecDeque::new(),
+            lines: VecDeque::new(),
+            has_unread_line: false,
             may_have_output: false,
             stdout_reader: File::from(stdout_reader),
             output: Vec::new(),
@@ -62,9 +70,12 @@ impl Streams {
         Ok((streams, program_ends))
     }
 
-    /// Returns whether a file is the stdin pipe. A regular file may have the same inode number.
+    pub fn stdin_inode(&self) -> InodeKey {
+        self.stdin_inode
+    }
+
     pub fn is_stdin(&self, file: &Metadata) -> bool {
-        !file.is_file() && file.ino() == self.stdin_inode
+        InodeKey::of(file) == self.stdin_inode
     }
 
     /// Returns a duplicate of the stdin pipe, if a file is that. This needs no `pidfd_getfd`.
@@ -84,8 +95,21 @@ impl Streams {
         self.feed_backlog();
     }
 
+    pub fn queue_line(&mut self, line: Vec<u8>) {
+        self.lines.push_back(line);
+        self.has_unread_line = true;
+    }
+
+    pub fn has_unread_line(&self) -> bool {
+        self.has_unread_line
+    }
+
     /// Writes as much of the backlog as the pipe has room for.
     pub fn feed_backlog(&mut self) {
+        if self.has_unread_line && self.backlog.is_empty() && ioctl_fionread(&self.stdin_reader) == Ok(0) {
+            self.has_unread_line = !self.lines.is_empty();
+            self.backlog.extend(self.lines.pop_front().unwrap_or_default());
+        }
         while !self.backlog.is_empty() {
             let Ok(written) = self.stdin_writer.write(self.backlog.as_slices().0) else { return };
             self.backlog.drain(..written);

@@ -20,6 +20,8 @@ const PAGES: &[(&str, &str)] = pages![
     "checking",
     "ci",
     "comparing",
+    "consoles",
+    "course-projects",
     "courses",
     "crash-points",
     "disks",

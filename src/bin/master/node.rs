@@ -111,12 +111,13 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
                     hosts: words.value_of("--hosts")?.into(),
                     output_directory: words.value_of("--commands")?.into(),
                     user: words.user()?,
-                    project_directory: words.flag("--in-project").then(|| container::PROJECT_FOLDER.into()),
+                    project_directory: words.optional("--project")?.map(Into::into),
                     working_directory: words.optional("--folder")?.map(Into::into),
                     access: access(&mut words)?,
                 }),
                 None => None,
             };
+            let has_terminal = words.flag("--terminal");
             let argv = words.command()?;
             return supervisor::supervise(&SupervisedNode {
                 name,
@@ -128,6 +129,7 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
                 file_times,
                 argv,
                 network,
+                has_terminal,
                 disk,
             });
         }
@@ -135,13 +137,14 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
         "test-supervisor" => supervisor::test_supervisor()?,
         #[cfg(target_arch = "x86_64")]
         "traced" => {
-            let has_network = words.flag("--with-network");
+            let (has_network, has_terminal) = (words.flag("--with-network"), words.flag("--with-terminal"));
             let disk = match (words.flag("--with-disk"), words.flag("--with-disk-reads")) {
                 (_, true) => supervisor::DiskStops::Reads,
                 (true, false) => supervisor::DiskStops::Changes,
                 (false, false) => supervisor::DiskStops::None,
             };
-            return Err(supervisor::exec_traced(&words.command()?, has_network, disk));
+            let profile = supervisor::SyscallProfile { is_go: false, has_network, has_terminal, disk };
+            return Err(supervisor::exec_traced(&words.command()?, profile));
         }
         "within" => {
             let (first, folder) = (read(&words.value_of("--first")?)?, words.value_of("--folder")?);

@@ -117,6 +117,16 @@ pub const QUOTED_BYTES: usize = 200;
 pub const DEFAULT_DELAY: Span = Span::milliseconds(1);
 /// The greatest Lamport clock that a node may send. No run has so many writes.
 pub const GREATEST_CLOCK: u64 = (1 << 53) - 1;
+/// How long a script waits for a program to read a typed line.
+pub const CONSOLE_READ: Span = Span::seconds(10);
+/// The silence after which a program's response to a typed line, or its start, counts as complete. CPython passes its
+/// interpreter lock between busy threads every 5 ms.
+pub const CONSOLE_SILENCE: Span = Span::milliseconds(50);
+/// How long a script waits for that silence.
+pub const CONSOLE_RESPONSE: Span = Span::seconds(1);
+/// How much of a program's latest output `expect output` and `snapshot` can see.
+pub const CONSOLE_BYTES: usize = 1 << 20;
+
 /// The greatest term, or number of a ballot, that a server may send. No run has so many elections, and the integer type
 /// has room for terms after this one.
 pub const GREATEST_TERM: u64 = (1 << 53) - 1;

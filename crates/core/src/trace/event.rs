@@ -6,7 +6,7 @@
 //! observers match on groups, or on the few events that they need.
 //!
 //! The saved trace and the trace hash consist of these fields, and both are released formats. So numbers, names and the
-//! order of fields never change, and a new event takes the next number: 44.
+//! order of fields never change, and a new event takes the next number: 45.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
@@ -319,6 +319,11 @@ pub enum NodeEvent<'a> {
         /// What it has written.
         output: &'a str,
     },
+    /// The node's program has printed a line on its terminal, or a prompt.
+    Printed {
+        /// The line, without control characters other than tabs.
+        text: &'a str,
+    },
     /// The node takes a step.
     Step {
         /// The time by the node's own clock.
@@ -384,6 +389,7 @@ impl NodeEvent<'_> {
                 let visitor = visitor.kind(38, "exited").text("node", node).number("number", *number);
                 visitor.saved_if_any("code", *code).text("output", output)
             }
+            Self::Printed { text } => visitor.kind(44, "output").text("node", node).text("text", text),
             // `now` is a field of `line`, and `changes` are in the last of the outputs, so neither is saved again.
             Self::Step { now: _, messages, line, outputs, changes: _, log, log_bytes } => {
                 let StepMessages { received, first_sent, leave_at, form } = messages;

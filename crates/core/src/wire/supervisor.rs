@@ -50,6 +50,8 @@ pub enum SupervisorEvent {
     LastPacket(LastPacket),
     /// The last line of that answer.
     SocketsClosed,
+    /// The state of the program's console has changed.
+    Console(ConsoleStatus),
     /// The program has made a disk call.
     DiskCall(DiskCall),
     /// A power loss has undone a change.
@@ -61,6 +63,15 @@ pub enum SupervisorEvent {
         /// Why the order has failed.
         error: Option<String>,
     },
+}
+
+/// What tells the master whether a program has finished its response to a typed line.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConsoleStatus {
+    /// Whether the program has not read all typed lines.
+    pub has_unread_input: bool,
+    /// Whether its last step ended while a thread was runnable.
+    pub is_busy: bool,
 }
 
 /// How a command has ended. Its output is in the files of [`output_files`].

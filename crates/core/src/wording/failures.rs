@@ -63,6 +63,21 @@ two_texts! {
         UnexpectedExit(server: NodeName, how: String, log: Vec<String>) =>
             frozen("{server} ended by itself: {how}{}", frozen_log(log))
             message("{server} exited unexpectedly: {how}{}", log_in_words(log))
+        ExitAfterInput(node: NodeName, how: String, log: Vec<String>) =>
+            frozen("{node} exited after a typed line: {how}{}", frozen_log(log))
+            message(
+                "{node} exited after this line: {how}{}\n  if that is intended, add `expect exit {node}` after the line",
+                log_in_words(log)
+            )
+        NoConsole(node: NodeName) =>
+            frozen("{node} has no console")
+            message(
+                "cannot type at {node}: that needs a program with `network=`, in virtual time; a client needs \
+                 `client=\"COMMAND\"` on the `run` line"
+            )
+        OutputTooLong(node: NodeName) =>
+            frozen("the output of {node} is too long for a snapshot")
+            message("{node} has printed more than 1 MiB since the last typed line, which is too much for a snapshot")
         StopTimedOut(server: NodeName, limit: Span, signal: String) =>
             frozen("{server} did not end within {limit} of {signal}, and was killed")
             message("{server} did not exit within {limit} of {signal}, and was killed")

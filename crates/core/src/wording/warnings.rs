@@ -1,6 +1,6 @@
 //! The warnings of a run. Never change a `frozen` text: the golden files of users contain it.
 
-use crate::base::{NodeName, Time};
+use crate::base::{NodeName, Span, Time};
 use crate::wording::listed;
 
 two_texts! {
@@ -54,6 +54,15 @@ two_texts! {
         ExecWithoutNetwork(node: NodeName) =>
             frozen("{} has no network of its own; write `run \"…\" network=ip` before it starts", node.in_words())
             message("{} has no IP network; add `run \"…\" network=ip` before it starts", node.in_words())
+        InputUnread(node: NodeName, limit: Span) =>
+            frozen("{node} did not read the line within {limit}; the line stays queued")
+            message("{node} did not read the line within {limit}; the line stays queued")
+        InputForPaused(node: NodeName) =>
+            frozen("cannot type at {node}: it is paused")
+            message("cannot type at {node}: it is paused; `resume` it first")
+        InputForExited(node: NodeName) =>
+            frozen("cannot type at {node}: its program is not running")
+            message("cannot type at {node}: its program is not running")
         SwitchToRealTime(node: NodeName) =>
             frozen("the program of {node} does not accept `lockstep`: from here on the run goes by the wall clock")
             message("the program of {node} does not support `lockstep`; the run continues in real time")

@@ -8,7 +8,7 @@ use splitbrain_core::base::SystemError;
 use splitbrain_core::wire::envelope::StepHeader;
 use splitbrain_core::wire::ports::{LastPacket, PortChange};
 use splitbrain_core::wire::program_disk::{DiskCall, DiskOrder};
-use splitbrain_core::wire::supervisor::SupervisorEvent;
+use splitbrain_core::wire::supervisor::{ConsoleStatus, SupervisorEvent};
 use splitbrain_protocols::node::{StepInput, StepOutput};
 use splitbrain_sim::cluster::{
     DiskAnswer, ExitSlot, Host, HostedProcess, NodeCommand, ProgramEnd, ProtocolError, Quoted, ReadinessProbe,
@@ -30,6 +30,7 @@ pub struct SteppedHost {
     /// The changes of other nodes' ports until the next step, and those of its own until the cluster takes them.
     foreign_ports: Vec<PortChange>,
     own_ports: Vec<PortChange>,
+    console_status: ConsoleStatus,
 }
 
 impl SteppedHost {
@@ -42,6 +43,7 @@ impl SteppedHost {
             program_end: None,
             foreign_ports: Vec::new(),
             own_ports: Vec::new(),
+            console_status: ConsoleStatus::default(),
         }
     }
 
@@ -58,6 +60,7 @@ impl SteppedHost {
             }
             SupervisorEvent::Listening { addresses } => self.readiness.ports.report(addresses),
             SupervisorEvent::PortsChanged(changes) => self.own_ports.extend(changes),
+            SupervisorEvent::Console(status) => self.console_status = status,
             // The inner host takes these.
             SupervisorEvent::DiskCall(_)
             | SupervisorEvent::DiskLoss(_)
@@ -71,6 +74,10 @@ impl SteppedHost {
 impl SteppedNetwork for SteppedHost {
     fn take_program_end(&mut self) -> Option<ProgramEnd> {
         self.program_end.take()
+    }
+
+    fn console_status(&self) -> ConsoleStatus {
+        self.console_status
     }
 
     fn expect_command(&mut self, number: u64) -> NodeCommand {

@@ -11,6 +11,8 @@
 //! answered NAME              an operation that `async` began
 //! exec NODES "COMMAND" == X  the output of a command at each of these nodes, which have a network of their own; or
 //!                            `contains X`, `matches REGEX`
+//! output NODES == X          what the programs of these nodes have printed; or `contains X`, `matches REGEX`
+//! exit NODES                 the programs of these nodes have exited
 //! ```
 //!
 //! Deliberately missing: the check whether an expectation holds.
@@ -89,6 +91,10 @@ pub enum Claim {
         /// The expected output.
         wanted: WantedOutput,
     },
+    /// The program of each of these nodes has printed this.
+    Output(Vec<Target>, WantedOutput),
+    /// The program of each of these nodes has exited.
+    Exit(Vec<Target>),
 }
 
 /// A condition for the output of a command.
@@ -116,7 +122,8 @@ impl WantedOutput {
 }
 
 /// The words with which a claim begins.
-const SUBJECTS: [&str; 8] = ["get", "leader", "stores", "chains", "chain", "alive", "answered", "exec"];
+const SUBJECTS: [&str; 10] =
+    ["get", "leader", "stores", "chains", "chain", "alive", "answered", "exec", "output", "exit"];
 
 impl Claim {
     /// Returns the servers of a claim that can be about several.
@@ -162,15 +169,23 @@ impl fmt::Display for Claim {
             Self::Alive(server) => write!(formatter, "alive {server}"),
             Self::Answered(name) => write!(formatter, "answered {name}"),
             Self::Exec { nodes, command: (command, _), wanted } => {
-                let (relation, text) = match wanted {
-                    WantedOutput::Equal(text) => ("==", text.as_str()),
-                    WantedOutput::Containing(text) => ("contains", text.as_str()),
-                    WantedOutput::Matching(pattern) => ("matches", pattern.as_str()),
-                };
-                let nodes = in_a_list(nodes, ",");
-                write!(formatter, "exec {nodes} {} {relation} {}", in_quotes(command), in_quotes(text))
+                write!(formatter, "exec {} {} {wanted}", in_a_list(nodes, ","), in_quotes(command))
             }
+            Self::Output(nodes, wanted) => write!(formatter, "output{} {wanted}", of(nodes)),
+            Self::Exit(nodes) => write!(formatter, "exit{}", of(nodes)),
         }
+    }
+}
+
+/// Writes the condition as scripts do.
+impl fmt::Display for WantedOutput {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (relation, text) = match self {
+            Self::Equal(text) => ("==", text.as_str()),
+            Self::Containing(text) => ("contains", text.as_str()),
+            Self::Matching(pattern) => ("matches", pattern.as_str()),
+        };
+        write!(formatter, "{relation} {}", in_quotes(text))
     }
 }
 
@@ -211,6 +226,16 @@ impl<'r> ArgumentReader<'r> {
                 self.has_begun(&name).then(|| Claim::Answered(name.text.to_owned()))
             }
             "exec" => self.exec_claim(subject),
+            "output" => {
+                let word = self.word_behind(subject, "NODES contains TEXT")?;
+                let nodes = self.listed_targets(None, &word);
+                let wanted = self.wanted_output(&word)?;
+                Some(Claim::Output(nodes?, wanted))
+            }
+            "exit" => {
+                let word = self.word_behind(subject, "NODES")?;
+                self.listed_targets(None, &word).map(Claim::Exit)
+            }
             _ if self.lacks_blanks(subject) => None,
             _ => {
                 self.report(subject.range.clone(), |_, place| {
@@ -253,7 +278,13 @@ impl<'r> ArgumentReader<'r> {
             return None;
         };
         let (words, text) = self.command_line("COMMAND", &command)?;
-        let relation = self.word_behind(&command, "== TEXT")?;
+        let wanted = self.wanted_output(&command)?;
+        Some(Claim::Exec { nodes: nodes?, command: (text, words), wanted })
+    }
+
+    /// Parses `== TEXT`, `contains TEXT` or `matches REGEX` after the word `before`.
+    fn wanted_output(&mut self, before: &Word<'_>) -> Option<WantedOutput> {
+        let relation = self.word_behind(before, "== TEXT")?;
         if !["==", "contains", "matches"].contains(&relation.text) {
             return self.refuse_in_place_of("==`, `contains` or `matches", &relation);
         }
@@ -263,12 +294,11 @@ impl<'r> ArgumentReader<'r> {
             return None;
         };
         let wanted = if is_quoted { self.text("TEXT", &word)?.0 } else { word.text.to_owned() };
-        let wanted = match relation.text {
+        Some(match relation.text {
             "==" => WantedOutput::Equal(wanted),
             "contains" => WantedOutput::Containing(wanted),
             _ => WantedOutput::Matching(self.output_pattern(&word, &wanted)?),
-        };
-        Some(Claim::Exec { nodes: nodes?, command: (text, words), wanted })
+        })
     }
 
     fn output_pattern(&mut self, word: &Word<'_>, text: &str) -> Option<OutputPattern> {

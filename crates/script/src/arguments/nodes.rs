@@ -8,6 +8,7 @@ use splitbrain_core::base::{NodeKind, NodeName, limits};
 use crate::arguments::kind::{ReadValue, parameter_kinds};
 use crate::arguments::reader::ArgumentReader;
 use crate::command::ConsoleShape;
+use crate::consoles::LineReader;
 use crate::diagnostic::Diagnostic;
 use crate::excerpt::in_backquotes;
 use crate::names::{JoinedNode, NodeId};
@@ -50,6 +51,11 @@ parameter_kinds! {
     /// Servers separated by commas, by name or by role.
     Servers: Vec<Target>, Nodes => |reader, _, word| {
         reader.listed_targets(Some(NodeKind::Server), word).map(|targets| several(targets, ","))
+    };
+    /// Servers separated by commas, by name or by role, and also clients if these run a program of the user's.
+    Programs: Vec<Target>, Nodes => |reader, _, word| {
+        let kind = (reader.known.consoles.clients == LineReader::BuiltIn).then_some(NodeKind::Server);
+        reader.listed_targets(kind, word).map(|targets| several(targets, ","))
     };
     /// Nodes separated by commas, by name or by role.
     Nodes: Vec<Target>, Nodes => |reader, _, word| {

@@ -77,6 +77,9 @@ impl Printer {
 
 /// Returns a step without the `- ` of a list.
 fn step<A>(statement: &Statement<A>) -> String {
+    if let Some([nodes, text]) = statement.typed_line() {
+        return format!("{}: {}", flow_scalar(nodes), flow_scalar(text));
+    }
     if let Some(console) = &statement.console {
         let line = statement.canonical();
         let (node, typed) = line.split_once(": ").unwrap_or((&line, ""));

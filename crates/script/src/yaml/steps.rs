@@ -2,7 +2,8 @@
 //!
 //! A step is the name of a command, or a mapping from that name to its arguments: a text with the words of a line, a
 //! list of words, or a mapping from the names of the parameters to the arguments. Two steps are no commands of the
-//! table: `par` has a list of steps, and `at` has a line at the console of a node.
+//! table: `par` has a list of steps, and `at` has a line at the console of a node. `NODE: LINE`
+//! is short for the latter.
 //!
 //! Deliberately missing: the meaning of the words, which is determined when the line is parsed.
 
@@ -15,6 +16,7 @@ use splitbrain_core::base::identity::parse_number;
 use crate::command::{CommandInfo, Phase};
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::excerpt::in_backquotes;
+use crate::names::names_nodes;
 use crate::nearest::nearest;
 use crate::notation::{SECTIONS, SKELETON};
 use crate::parameter::{ArgumentPosition, Parameter, Syntax};
@@ -22,7 +24,7 @@ use crate::quoting::begins_comment;
 use crate::reference::{Role, SourceSpan};
 use crate::source_line::MappedLine;
 use crate::table::{Table, in_quotes};
-use crate::usage::{FAILS, MUST_FAIL, NESTED_KEY, PAR_EXAMPLE, hint_in_yaml, key_in_yaml};
+use crate::usage::{FAILS, MUST_FAIL, NESTED_KEY, PAR_EXAMPLE, flow_scalar, hint_in_yaml, key_in_yaml};
 use crate::yaml::document::{Content, Entry, Node, Text};
 
 /// The name of the step with a line at a console.
@@ -177,6 +179,9 @@ impl<A> StepWriter<'_, A> {
         if name.text == AT {
             return self.at_console(name, value);
         }
+        if let Some(Node { content: Content::Text(typed), .. }) = value.filter(|_| names_nodes(&name.text)) {
+            return self.console_line(name, typed);
+        }
         let known = if name.text == FAILS { MUST_FAIL } else { &name.text };
         let found = self.table.find(known);
         if name.text == FAILS {
@@ -250,7 +255,7 @@ impl<A> StepWriter<'_, A> {
             (None, Some(command)) => format!("write `- {first}: {rest}`\n{}", self.hint(command)),
             (None, None) if first.parse::<NodeName>().is_ok() => {
                 let rest = if rest.is_empty() { "..." } else { &rest };
-                format!("write a console command as `- {AT}: {{console: {first}, line: {rest}}}`")
+                format!("write a console command as `- {first}: {}`", flow_scalar(rest))
             }
             (None, None) => STEP_HELP.to_owned(),
         };
@@ -281,6 +286,10 @@ impl<A> StepWriter<'_, A> {
             let what = "`at` requires the keys `console` and `line`, each with a string value";
             return self.refuse(name.place, what, "a required key is missing", HELP);
         };
+        self.console_line(console, typed);
+    }
+
+    fn console_line(&mut self, console: &Text, typed: &Text) {
         if self.word(console) {
             self.line.mark(":");
             self.whole(typed);

@@ -12,6 +12,7 @@
 //! Deliberately missing: the commands of scripts, which are in [`experiment`](crate::experiment).
 
 mod clock;
+mod console;
 mod crash;
 mod disk;
 mod hosts;
@@ -21,13 +22,15 @@ mod replay;
 mod run_error;
 mod simulation;
 
+pub use console::ConsoleOutput;
 pub use crash::CrashAtCall;
 pub use disk::{DiskPlan, FaultSource, NodeFiles};
 pub use hosts::{
-    Beginning, Cancellation, CommandResult, DiskAnswer, ErrorStream, ExitSlot, Host, HostedProcess, InMemory,
-    Interruption, LineCapture, NetworkDevice, NetworkedProgram, NodeCommand, NodeStart, OngoingWait, Ports, ProgramEnd,
-    ProgramNetwork, ProgramOutput, ReadinessProbe, ReadinessSigns, ServerProgram, Servers, SignalEffect, Spawner,
-    SteppedNetwork, Waits, WallClock, WallClockProgram, fill_in, fill_in_with_network, how_it_died,
+    Beginning, Cancellation, CommandResult, ConsoleKind, DiskAnswer, ErrorStream, ExitSlot, Host, HostedProcess,
+    InMemory, Interruption, LineCapture, NetworkDevice, NetworkedProgram, NodeCommand, NodeStart, OngoingWait, Ports,
+    ProgramEnd, ProgramNetwork, ProgramOutput, ReadinessProbe, ReadinessSigns, ServerProgram, Servers, SignalEffect,
+    Spawner, SteppedNetwork, Waits, WallClock, WallClockProgram, WorkingDirectory, fill_in, fill_in_with_network,
+    how_it_died,
 };
 pub use protocol_error::{Activity, LineProblem, NodeFailure, ProtocolError, QUOTABLE_BYTES, Quoted, Transport};
 pub use replay::{
@@ -35,6 +38,6 @@ pub use replay::{
 };
 pub use run_error::{LimitReached, RunError};
 pub use simulation::{
-    ClusterSettings, Conduct, DiskExit, DurableLog, LinkState, MessageStorm, NodeExit, OperationId, SimulatedCluster,
-    StartConfig, WatchId,
+    ClusterSettings, Conduct, ConsoleWait, DiskExit, DurableLog, LinkState, MessageStorm, NodeExit, OperationId,
+    SimulatedCluster, StartConfig, WatchId,
 };

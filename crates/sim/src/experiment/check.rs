@@ -154,7 +154,7 @@ fn check_session(statement: &Statement, takes_requests: bool) -> Option<Diagnost
          exec c1 \"COMMAND\""
     } else {
         "run your program's own client instead, with `exec c1 \"COMMAND\"`; `master help manual any-program` explains \
-         how to check the client's output"
+         how to check the client's output\nif the client reads commands, add `client=\"COMMAND\"` to the `run` line"
     };
     Some(mistake.help(help))
 }

@@ -60,7 +60,7 @@ pub fn check_claim(
 ) -> Result<CheckResult, RunError> {
     match claim {
         // `expectations.rs` checks these claims itself, because they take time.
-        Claim::Get { .. } | Claim::Exec { .. } => unreachable!("it takes time"),
+        Claim::Get { .. } | Claim::Exec { .. } | Claim::Output(..) | Claim::Exit(_) => unreachable!("it takes time"),
         Claim::LeaderCount(_) | Claim::Leader(_) if !can_see_roles(experiment) => {
             Ok(CheckResult::unknown("no server that reports its role (this requires the node protocol)"))
         }
@@ -160,7 +160,7 @@ fn reported_roles(experiment: &Experiment) -> Vec<String> {
 }
 
 /// Returns how and when a dead server died, in words.
-fn describe_death(experiment: &Experiment, server: NodeName) -> String {
+pub fn describe_death(experiment: &Experiment, server: NodeName) -> String {
     let Some((death, at)) = experiment.cluster.last_death(server) else { return "dead".to_owned() };
     let how = match death {
         Death::Killed => "was killed",

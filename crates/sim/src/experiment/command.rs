@@ -10,7 +10,7 @@ use splitbrain_core::base::{NodeName, Span};
 use splitbrain_core::store::Operation;
 use splitbrain_protocols::Protocol;
 use splitbrain_script as script;
-use splitbrain_script::{CommandInfo, Diagnostic, LinkSelector, SourceSpan, Target};
+use splitbrain_script::{CommandInfo, Consoles, Diagnostic, LinkSelector, SourceSpan, Target};
 
 use crate::cluster::RunError;
 use crate::experiment::state::{Experiment, Settings, StartedCommands};
@@ -103,6 +103,16 @@ pub trait Command: fmt::Debug {
 
     /// Returns whether servers that start after this command run a program that talks TCP or UDP.
     fn chooses_network(&self) -> bool {
+        false
+    }
+
+    /// Returns who reads lines such as `s1: TEXT` after this command, if it changes that.
+    fn consoles(&self) -> Option<Consoles> {
+        None
+    }
+
+    /// Returns whether the command may stand between a typed line that ends a program, and its `expect exit`.
+    fn may_precede_expected_exit(&self) -> bool {
         false
     }
 

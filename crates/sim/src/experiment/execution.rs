@@ -2,13 +2,13 @@
 
 use splitbrain_core::base::{Span, Time, limits};
 use splitbrain_core::trace::ScriptEvent;
-use splitbrain_core::wording::RunWarning;
+use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{Topic, WhenCondition};
 
-use crate::cluster::{DiskExit, FaultSource, NodeExit, RunError, SimulatedCluster};
+use crate::cluster::{ConsoleWait, DiskExit, FaultSource, NodeExit, RunError, SimulatedCluster};
 use crate::experiment::command::Statement;
-use crate::experiment::state::{Experiment, WorkloadRun};
+use crate::experiment::state::{Experiment, HeldExit, WorkloadRun};
 
 /// Executes a command, and warns of network faults that the command lifted before they had an effect.
 pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
@@ -183,9 +183,16 @@ pub fn handle_node_exits(experiment: &mut Experiment) -> Result<(), RunError> {
                 experiment.warn_with_details(&warning, &format!("caused by line {line}{colon}{stderr_line}"))?;
             }
         }
-        if let Some(surprise) = surprise {
-            experiment.note_failure();
-            experiment.report_finding(&surprise)?;
+        match surprise {
+            Some(failure @ CommandFailure::ExitAfterInput(..)) if !experiment.expects_failure() => {
+                experiment.note_failure();
+                experiment.held_exits.push(HeldExit { node, command: experiment.current().cloned(), failure });
+            }
+            Some(failure) => {
+                experiment.note_failure();
+                experiment.report_finding(&failure)?;
+            }
+            None => {}
         }
         for what in unreported_writes {
             experiment.warn(&RunWarning::WriteLost(node, what))?;
@@ -193,6 +200,28 @@ pub fn handle_node_exits(experiment: &mut Experiment) -> Result<(), RunError> {
         experiment.warn_of_unused(unused_faults)?;
     }
     send_disconnects(experiment)
+}
+
+/// Reports the exits after typed lines that no `expect exit` has claimed.
+pub fn report_held_exits(experiment: &mut Experiment) -> Result<(), RunError> {
+    std::mem::take(&mut experiment.held_exits).into_iter().try_for_each(|HeldExit { command, failure, .. }| {
+        experiment.on_behalf_of(command, |experiment| experiment.report_finding(&failure))
+    })
+}
+
+/// Lets time pass until programs have responded to the lines that were typed, and those on terminals have started.
+pub fn await_consoles(experiment: &mut Experiment) -> Result<(), RunError> {
+    loop {
+        match experiment.cluster.console_wait() {
+            ConsoleWait::Over => return Ok(()),
+            ConsoleWait::Unread(node) => experiment.warn(&RunWarning::InputUnread(node, limits::CONSOLE_READ))?,
+            ConsoleWait::Until(until) => {
+                if !advance(experiment, until)? {
+                    experiment.cluster.advance_time(until)?;
+                }
+            }
+        }
+    }
 }
 
 /// Tells clients that their server is dead, once all messages from that server to them have arrived. A real connection,

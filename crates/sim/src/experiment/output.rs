@@ -1,7 +1,7 @@
 //! Observers that write plain standard output, and warnings on standard error.
 
-use splitbrain_core::base::SystemError;
-use splitbrain_core::trace::{Event, EventHeader, Observer, ScriptEvent, Sink};
+use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer, ScriptEvent, Sink};
 
 /// Where snapshots are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,6 +30,7 @@ impl Observer for PlainOutput {
     fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         match event {
             Event::Script(ScriptEvent::Printed { text }) => self.sink.line(text),
+            Event::Node(node, NodeEvent::Printed { text }) => self.sink.line(console_line(*node, text)),
             Event::Script(ScriptEvent::Snapshot { text, .. }) => match self.snapshots {
                 SnapshotOutput::Printed => self.sink.bytes(text.as_bytes()),
                 SnapshotOutput::Separate => Ok(()),
@@ -39,6 +40,11 @@ impl Observer for PlainOutput {
             _ => Ok(()),
         }
     }
+}
+
+/// Returns a line that a program has printed on its terminal, after the name of its node.
+pub fn console_line(node: NodeName, text: &str) -> String {
+    format!("{node}:{}{text}", if text.is_empty() { "" } else { " " })
 }
 
 /// Returns whether a user would see warnings and findings twice: in a transcript on `out`, and again on `err`. This is

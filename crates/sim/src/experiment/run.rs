@@ -21,7 +21,7 @@ use crate::experiment::commands::concurrency::{end_operations, run_block};
 use crate::experiment::commands::networks::faults_in_words;
 use crate::experiment::commands::programs::ask_who_leads;
 use crate::experiment::commands::workloads::{finish_workload, judge_so_far};
-use crate::experiment::execution::{WaitEnd, execute, settle, wait_until};
+use crate::experiment::execution::{WaitEnd, await_consoles, execute, report_held_exits, settle, wait_until};
 use crate::experiment::inspection::names;
 use crate::experiment::output::{PlainOutput, SnapshotOutput, Warnings, shows_warnings_twice};
 use crate::experiment::state::{
@@ -280,6 +280,9 @@ impl Runner {
         if phase == Phase::End {
             return Ok(());
         }
+        if !statement.action.may_precede_expected_exit() {
+            report_held_exits(&mut self.experiment)?;
+        }
         // `cluster` may still choose the seed, so it records the beginning itself.
         if phase.is_step() {
             self.experiment.begin()?;
@@ -308,6 +311,7 @@ impl Runner {
             ask_who_leads(&mut self.experiment)?;
         }
         execute(&mut self.experiment, statement)?;
+        await_consoles(&mut self.experiment)?;
         // In a run by the wall clock, consecutive `async` commands are settled together, so that their clients work at
         // the same time. Every other command finds all earlier operations begun.
         let begins_operation = |statement: &Statement| statement.command.nested == Some(Nested::Operation);
@@ -403,8 +407,10 @@ impl Runner {
         if experiment.block.is_some() {
             run_block(experiment)?;
         }
+        await_consoles(experiment)?;
         end_operations(experiment)?;
         finish_workload(experiment)?;
+        report_held_exits(experiment)?;
         // Faults may have an effect until the last operation ends, so they are checked after it.
         let mut unused = unused_conditions(experiment);
         unused.extend(experiment.cluster.unused_faults());

@@ -32,7 +32,7 @@ pub use workload::{FinishedWorkload, Pace, WorkloadClient, WorkloadRun, Workload
 use splitbrain_core::base::{NodeName, Span, limits};
 use splitbrain_core::trace::{Event, ScriptEvent};
 use splitbrain_core::wire::control::{Control, Timeouts};
-use splitbrain_core::wording::RunWarning;
+use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_protocols::{Consistency, Protocol};
 use splitbrain_script::WhenCondition;
 
@@ -53,6 +53,8 @@ pub struct Experiment {
     pub workloads: Workloads,
     /// The `when` commands whose condition has not been true yet.
     pub conditions: BTreeMap<WatchId, (WhenCondition, Statement)>,
+    /// The exits after typed lines that an `expect exit` may still claim.
+    pub held_exits: Vec<HeldExit>,
     /// The lines of the open `par` block.
     pub block: Option<Vec<Statement>>,
     pub fault_periods: FaultPeriods,
@@ -72,6 +74,14 @@ pub struct FaultPeriods {
     /// Whether a command in any period so far has changed servers, links or messages. Until then, nothing excuses a
     /// failure.
     pub have_faults: bool,
+}
+
+/// A program has exited while it responded to a typed line.
+pub struct HeldExit {
+    pub node: NodeName,
+    /// The line number and text of the command that was running.
+    pub command: Option<(usize, String)>,
+    pub failure: CommandFailure,
 }
 
 /// Counters of commands that must behave differently each time, for example draw other random servers.
@@ -98,6 +108,7 @@ impl Experiment {
             node_commands: NodeCommands::default(),
             workloads: Workloads::default(),
             conditions: BTreeMap::new(),
+            held_exits: Vec::new(),
             block: None,
             fault_periods: FaultPeriods::default(),
             repetitions: Repetitions::default(),
@@ -263,7 +274,8 @@ impl Experiment {
     /// Tells a client which servers it may use.
     pub fn send_servers(&mut self, client: NodeName) -> Result<(), RunError> {
         let servers = self.servers_of(client);
-        self.cluster.control(client, &Control::Attach { servers })
+        // A client with a program of the user's may have been killed.
+        if self.cluster.is_alive(client) { self.cluster.control(client, &Control::Attach { servers }) } else { Ok(()) }
     }
 
     /// Registers a command as the cause of network faults, and returns the id that these faults carry.

@@ -102,6 +102,7 @@ impl Observer for CommandSummary {
                 | ScriptEvent::Warning { .. }
                 | ScriptEvent::Finding { .. },
             ) => events.was_told = true,
+            Event::Node(_, NodeEvent::Printed { .. }) => events.was_told = true,
             Event::Partitioned { .. } => events.is_partitioned = true,
             Event::Node(node, event) => events.note_fate(*node, event),
             _ => {}
@@ -128,6 +129,7 @@ impl Events {
             | NodeEvent::InputDeferred { .. }
             | NodeEvent::CommandStarted { .. }
             | NodeEvent::CommandEnded { .. }
+            | NodeEvent::Printed { .. }
             | NodeEvent::DiskCall(_)
             | NodeEvent::DiskOrdered(_)
             | NodeEvent::DiskLost(_)

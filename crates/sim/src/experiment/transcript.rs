@@ -3,6 +3,7 @@
 //! ```text
 //! 0.000000 put 2 a 1
 //!          | success                              what the command printed, or its answer
+//!          > 0.002000 s0: text                    what a program printed on its terminal, and when
 //!          ! text                                 a warning, or a finding with the state that decided it
 //!          ~ s0 -> s1 write lost (cut) x2         what the network and faults did since; equal lines are counted
 //!          ~ c1 -> s1:80 closed x2, 30 B there, 10 B back                  what became of TCP connections, in virtual time
@@ -22,10 +23,10 @@
 use std::fmt;
 
 use splitbrain_core::base::{SystemError, Time, counted};
-use splitbrain_core::trace::{Event, EventHeader, Observer, ScriptEvent, Sink};
+use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer, ScriptEvent, Sink};
 
 use crate::experiment::changes::{ChangeCollector, Changes};
-use crate::experiment::output::SnapshotOutput;
+use crate::experiment::output::{SnapshotOutput, console_line};
 
 /// Writes a transcript.
 pub struct Transcript {
@@ -89,6 +90,9 @@ impl Observer for Transcript {
         self.changes.observe(at, event);
         match event {
             Event::Script(event) => self.write_script(at, event),
+            Event::Node(node, NodeEvent::Printed { text }) => {
+                self.detail('>', format_args!("{at} {}", console_line(*node, text)))
+            }
             Event::Stopped { text, .. } => {
                 self.detail('!', format_args!("stopped: {text}"))?;
                 self.conclude()

@@ -42,6 +42,10 @@ enum ControlMessage {
     Signal {
         number: i32,
     },
+    /// Type this line at the program's stdin.
+    Input {
+        text: String,
+    },
     /// A client's request, or a message to ignore.
     #[serde(other)]
     Other,
@@ -70,6 +74,7 @@ impl Supervisor {
             ControlMessage::Execute { number, words, errors_apart } => self.execute((number, errors_apart), &words)?,
             ControlMessage::End { number } => self.kill_command(number)?,
             ControlMessage::Signal { number } => self.signal_program(Signal(number))?,
+            ControlMessage::Input { text } => self.type_line(&text),
             ControlMessage::Other => self.on_request(sender, body.get())?,
         }
         Ok(())
@@ -160,7 +165,9 @@ impl Supervisor {
 impl Output {
     /// Sends the master the events of this step.
     pub fn report_events(&mut self, supervisor: &mut Supervisor) {
+        let console_status = supervisor.take_console_status();
         let Some(network) = &mut supervisor.network else { return };
+        network.events.extend(console_status);
         network.report_listeners();
         network.events.drain(..).for_each(|event| self.event(&event));
     }

@@ -45,7 +45,7 @@ pub struct NetworkConfig {
     pub output_directory: PathBuf,
     /// The user that the script has named. The supervisor already runs as that user.
     pub user: Option<NodeUser>,
-    /// Another path of the master's working directory, under which the program and commands start there.
+    /// Where the program and commands start: another path of the master's working directory, or a copy of it.
     pub project_directory: Option<PathBuf>,
     /// The program's working directory, if that is not the master's.
     pub working_directory: Option<PathBuf>,

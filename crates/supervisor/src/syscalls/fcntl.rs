@@ -4,7 +4,7 @@ use nix::libc;
 use rustix::io::Errno;
 
 use crate::abi::{Address, Flock, Plain as _, field_address};
-use crate::action::SyscallAction::PassThrough;
+use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, on_success, rewrite};
 use crate::descriptors::FileKind;
 use crate::ids::{Fd, Pid, Tid, VirtualPid};
@@ -13,6 +13,7 @@ use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::blocking::attempt;
 use crate::syscalls::ip_sockets::{self, SIOCATMARK};
+use crate::terminal::TerminalRequest;
 use crate::wait::Channel;
 
 pub const F_SETOWN_EX: i32 = 15;
@@ -100,7 +101,16 @@ pub fn ioctl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
     let with_id = |supervisor: &Supervisor, id: Pid| {
         rewrite(syscall.with_arg(2, supervisor.write_scratch(tid, &id.as_raw().to_bytes())))
     };
-    match (u64::from(request as u32), &supervisor.descriptor(tid, syscall.fd())?.kind) {
+    let (request, file) = (u64::from(request as u32), supervisor.descriptor(tid, syscall.fd())?);
+    if let Some(request) = TerminalRequest::of(request) {
+        let is_emulated = supervisor.is_terminal(file.inode);
+        return if is_emulated {
+            supervisor.control_terminal(tid, request, arg).map(|()| Return(0))
+        } else {
+            Ok(PassThrough)
+        };
+    }
+    match (request, &file.kind) {
         (libc::TIOCSCTTY | libc::FIOASYNC, _) => {
             supervisor.expect_sigio(tid, syscall.fd());
             Ok(PassThrough)

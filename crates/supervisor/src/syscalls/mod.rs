@@ -82,8 +82,13 @@ pub struct Test {
 /// What the filter of a program may depend on.
 #[derive(Clone, Copy)]
 pub struct Profile {
+    /// Whether the program is written in Go. The launcher finds that out.
     pub is_go: bool,
+    /// Whether the node has a network.
     pub has_network: bool,
+    /// Whether the node has a terminal, which implies a network.
+    pub has_terminal: bool,
+    /// What the node's disk needs.
     pub disk: DiskStops,
 }
 

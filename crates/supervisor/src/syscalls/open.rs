@@ -21,12 +21,11 @@ use crate::readiness::is_readable;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::directories::BYTECODE_CACHE;
+use crate::terminal::CONTROLLING_TERMINAL;
 use crate::wait::{Channel, EventWait, Wait, WaitReason};
 
 /// The JVM names a file here after its pid, which JVMs of concurrent runs would share.
 const JVM_PERF_DATA: &[u8] = b"/tmp/hsperfdata_";
-/// The device number of `/dev/tty`.
-const CONTROLLING_TERMINAL: u64 = libc::makedev(5, 0);
 
 /// `open`, `openat` and `creat`.
 pub fn open(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
@@ -97,6 +96,12 @@ fn open_host_file(
     }
     if is_users_terminal(supervisor, tid, &file) {
         return Some(Err(Errno::NXIO));
+    }
+    if supervisor.is_terminal(InodeKey::of(&file)) {
+        // `echo > /dev/stderr` must not overwrite the log.
+        let appending = (flags - OFlags::TRUNC - OFlags::DIRECT) | OFlags::APPEND;
+        let position = if open.number() == libc::SYS_open { 1 } else { 2 };
+        return Some(rewrite(open.with_arg(position, appending.bits().into())));
     }
     let is_cache =
         || path.for_supervisor.parent().is_some_and(|it| it.ends_with(BYTECODE_CACHE) && supervisor.hides_cache(it));

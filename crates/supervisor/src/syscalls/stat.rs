@@ -21,6 +21,7 @@ use crate::machine::sparse_files::{BLOCK_BYTES, sparse_bytes};
 use crate::machine::virtual_files::{Content, VirtualFile};
 use crate::registers::Registers;
 use crate::state::Supervisor;
+use crate::terminal::{CONTROLLING_TERMINAL, TERMINAL_PATH};
 use crate::time::SECOND;
 
 /// The only namespace of extended attributes. The others belong to the host's security modules.
@@ -124,6 +125,12 @@ pub fn stat(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
     };
     let sees_alike = path.given.is_empty() || !supervisor.tasks.process_of(tid).has_own_view;
     match path.metadata() {
+        _ if supervisor.terminal.is_some() && path.given == TERMINAL_PATH.as_bytes() => {
+            report(supervisor, supervisor.status_of_terminal()).map(Return)
+        }
+        Ok(file) if path.given.is_empty() && supervisor.is_terminal(InodeKey::of(&file)) => {
+            report(supervisor, supervisor.status_of_terminal()).map(Return)
+        }
         Ok(file) if sees_alike => {
             let status = supervisor.status_at(&path, &file);
             report(supervisor, status).map(Return)
@@ -288,6 +295,11 @@ impl Supervisor {
         FileStatus { mount, number, mode, links: 1, owner, rdev, size: size as u64, sparse_bytes: None, times }
     }
 
+    fn status_of_terminal(&self) -> FileStatus {
+        let device = self.status_of_virtual(&VirtualFile { path: TERMINAL_PATH.to_owned(), content: Content::Random });
+        FileStatus { rdev: CONTROLLING_TERMINAL, ..device }
+    }
+
     /// Tools such as `ps` take the owner of `/proc/PID` for the user of the process.
     fn owner_of_virtual(&self, path: &str) -> [u32; 2] {
         let id = path.strip_prefix("/proc/").and_then(|rest| rest.split('/').next()?.parse().ok());
@@ -303,6 +315,7 @@ impl Supervisor {
         let is_this_file =
             |path: &String| fs::metadata(path).is_ok_and(|other| InodeKey::of(&other) == InodeKey::of(&file));
         let shown = match target.to_str().and_then(|target| target.split_once(":[")) {
+            _ if self.is_terminal(InodeKey::of(&file)) => Some(TERMINAL_PATH.to_owned()),
             Some((kind @ ("pipe" | "socket"), _)) => Some(format!("{kind}:[{}]", self.number_of(&file, String::new))),
             _ => self.substitutes.find(&file).map(|substitute| substitute.file.path.clone()),
         };

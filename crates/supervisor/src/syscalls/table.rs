@@ -79,9 +79,12 @@ const MPROTECT_TRAP: Trap = Trap::Depending(|it| {
 });
 const EPOLL_CTL_TRAP: Trap =
     Trap::Depending(|it| if it.has_network { Trap::Always } else { Trap::If(const { &[&[is(1, EPOLL_CTL_ADD)]] }) });
-/// The last two rules are for IP sockets.
-const IOCTL_TRAP: Trap =
-    Trap::Depending(|it| Trap::If(&IOCTL_RULES[..IOCTL_RULES.len() - if it.has_network { 0 } else { 2 }]));
+/// The last rules are for a terminal, and the two before them for IP sockets.
+const IOCTL_TRAP: Trap = Trap::Depending(|it| {
+    let unused = usize::from(!it.has_network) * 2 + usize::from(!it.has_terminal) * TERMINAL_RULES;
+    Trap::If(&IOCTL_RULES[..IOCTL_RULES.len() - unused])
+});
+const TERMINAL_RULES: usize = 13;
 
 #[rustfmt::skip]
 const FCNTL_RULES: &[&[Test]] = &[
@@ -99,6 +102,10 @@ const IOCTL_RULES: &[&[Test]] = &[
     &[is(1, TIOCGPGRP as i32)], &[is(1, TIOCSPGRP as i32)], &[is(1, TIOCGSID as i32)], &[is(1, TIOCSCTTY as i32)],
     &[is(1, FIOASYNC as i32)],
     &[is(1, FIONREAD as i32)], &[is(1, TIOCOUTQ as i32)],
+    &[is(1, TCGETS as i32)], &[is(1, TCSETS as i32)], &[is(1, TCSETSW as i32)], &[is(1, TCSETSF as i32)],
+    &[is(1, TCGETS2 as i32)], &[is(1, TCSETS2 as i32)], &[is(1, TCSETSW2 as i32)], &[is(1, TCSETSF2 as i32)],
+    &[is(1, TIOCGWINSZ as i32)], &[is(1, TIOCSWINSZ as i32)],
+    &[is(1, TCSBRK as i32)], &[is(1, TCXONC as i32)], &[is(1, TCFLSH as i32)],
 ];
 
 #[rustfmt::skip]

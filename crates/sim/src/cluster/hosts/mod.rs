@@ -22,8 +22,8 @@ pub use memory::InMemory;
 #[cfg(test)]
 pub use memory::MemoryHost;
 pub use networked::{
-    CommandResult, ErrorStream, ExitSlot, NetworkDevice, NetworkedProgram, NodeCommand, Ports, ProgramEnd,
-    ProgramNetwork, ReadinessProbe, ReadinessSigns, SteppedNetwork, how_it_died,
+    CommandResult, ConsoleKind, ErrorStream, ExitSlot, NetworkDevice, NetworkedProgram, NodeCommand, Ports, ProgramEnd,
+    ProgramNetwork, ReadinessProbe, ReadinessSigns, SteppedNetwork, WorkingDirectory, how_it_died,
 };
 pub use placeholders::{Servers, fill_in, fill_in_with_network};
 pub use waits::{OngoingWait, Waits};
@@ -315,6 +315,9 @@ impl ServerProgram {
     /// Returns what a node of this kind runs in a cluster whose servers run this.
     pub(super) fn as_run_by(&self, kind: NodeKind) -> NodeProgram<'_> {
         match self {
+            Self::Networked(program) if !program.words_of(kind).is_empty() => {
+                NodeProgram::Command(program.words_of(kind))
+            }
             _ if !kind.is_server() => NodeProgram::Session(self.protocol_of_clients()),
             Self::Protocol(protocol) => NodeProgram::Protocol(protocol.name),
             Self::Command(words, _) | Self::Networked(NetworkedProgram { words, .. }) => NodeProgram::Command(words),

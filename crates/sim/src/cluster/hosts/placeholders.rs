@@ -3,6 +3,7 @@
 //!
 //! Other text in braces stays as it is, because shells, awk and JSON use braces as well.
 
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::Path;
 
@@ -26,11 +27,23 @@ pub fn fill_in(word: &str, server: NodeName) -> String {
 /// Does the same as [`fill_in`] for a server with a network of its own. It also replaces `{address}` by the server's
 /// address, `{data}` by its folder, and `{servers:PATTERN}` by a list of all servers.
 pub fn fill_in_with_network(word: &str, server: NodeName, servers: Servers<'_>, data: &Path) -> String {
-    let word = fill_in_servers(&fill_in(word, server), servers);
+    let word = fill_in_servers(&fill_in(&fill_in_sums(word, server), server), servers);
     fill_in_places(
         &word,
         &[("{address}", (servers.address_of)(server).to_string()), ("{data}", data.display().to_string())],
     )
+}
+
+/// Replaces `{id+N}` and `{id-N}`. `${id-1}` belongs to a shell.
+fn fill_in_sums(word: &str, server: NodeName) -> String {
+    let sum_at = |(at, start): (usize, &str)| {
+        let (offset, _) = word[at + start.len()..].split_once('}')?;
+        let is_sum = offset.starts_with(['+', '-']) && !word[..at].ends_with('$');
+        let sum = i64::from(server.number) + i64::from(offset.parse::<i32>().ok().filter(|_| is_sum)?);
+        Some((format!("{start}{offset}}}"), sum.to_string()))
+    };
+    let sums: BTreeMap<_, _> = word.match_indices("{id").filter_map(sum_at).collect();
+    fill_in_places(word, &sums.iter().map(|(place, sum)| (place.as_str(), sum.clone())).collect::<Vec<_>>())
 }
 
 /// Replaces each placeholder by its value. A placeholder in doubled braces becomes one in single braces.
@@ -80,6 +93,10 @@ mod tests {
         let filled = |word| fill_in_with_network(word, NodeName::server(2), servers, Path::new("/d"));
         let peers = filled("--peers={servers:NAME=http://NAME:2380},{servers:ADDRESS/ID}! {address} {data}/x {print}");
         assert_eq!(peers, "--peers=s1=http://s1:2380,s2=http://s2:2380,10.0.0.1/1,10.0.0.2/2! 10.0.0.2 /d/x {print}");
+        assert_eq!(
+            filled("{id-1} :{id+5000} {id-3} {{id-1}} {id+x} {id1} ${id-9}"),
+            "1 :5002 -1 {id-1} {id+x} {id1} ${id-9}"
+        );
         assert_eq!(filled("{servers:x"), "{servers:x");
         assert_eq!(filled("{{data}} {{end}} {{\"a\":{{id}}}} {id}"), "{data} {{end}} {{\"a\":{id}}} 2");
     }

@@ -158,6 +158,7 @@ impl SimulatedCluster {
         if program.is_on_localhost() {
             self.ports.join(name);
         }
+        self.open_console(name);
         if name.is_server() && matches!(program, ServerProgram::Command(..)) {
             self.conduct.watch(name);
         }

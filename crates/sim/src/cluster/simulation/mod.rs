@@ -14,6 +14,7 @@
 //! - `disk_faults.rs` sets the faults of disks, and `program_disks.rs` drives the disks of supervised programs.
 //! - `operations.rs` has the operations of clients. `endpoints.rs` has the clients and services that the master is
 //!   itself.
+//! - `consoles.rs` types lines at programs, and follows their output.
 //! - `conduct.rs` watches programs of the user's for common mistakes.
 //! - `inspection.rs` reads the state of a node, `recovery.rs` what would be left of it after a crash, and
 //!   `leadership.rs` finds the leader.
@@ -32,6 +33,7 @@
 
 mod ahead;
 mod conduct;
+mod consoles;
 mod dates;
 mod disk_faults;
 mod endpoints;
@@ -59,6 +61,7 @@ mod wall_programs;
 mod watches;
 
 pub use conduct::{Conduct, MessageStorm};
+pub use consoles::ConsoleWait;
 pub use lifecycle::StartConfig;
 pub use links::LinkState;
 pub use node::{DiskExit, NodeExit};

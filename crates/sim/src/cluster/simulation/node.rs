@@ -13,6 +13,7 @@ use splitbrain_protocols::node::NodeOutput;
 use splitbrain_protocols::replicated::ReportedStatus;
 
 use crate::cluster::clock::NodeClock;
+use crate::cluster::console::NodeConsole;
 use crate::cluster::crash::PendingCrash;
 use crate::cluster::disk::{FaultSource, NodeDisk};
 use crate::cluster::hosts::{Host, NetworkDevice, ReadinessProbe, ServerProgram, SteppedNetwork, WallClockProgram};
@@ -49,6 +50,8 @@ pub(super) struct SimulatedNode {
     /// Whether the program has ended, while its machine lives on, and whether the script has asked for that.
     pub program_has_ended: bool,
     pub end_is_expected: bool,
+    /// The console of the last program, which outlives it. `None` unless that program had a network.
+    pub console: Option<NodeConsole>,
     /// The kind and the time of the last death.
     pub last_death: Option<(Death, Time)>,
 }
@@ -108,6 +111,7 @@ impl SimulatedNode {
             pause: None,
             program_has_ended: false,
             end_is_expected: false,
+            console: None,
             last_death: None,
         }
     }

@@ -36,6 +36,11 @@ impl SimulatedCluster {
         Ok(node.as_networked().map(|program| program.signal_program(signal)).is_some())
     }
 
+    /// Sets whether the end of a node's program would be no surprise. Returns what was set before.
+    pub fn expect_program_end(&mut self, name: NodeName, is_expected: bool) -> bool {
+        self.nodes.get_mut(name).is_some_and(|node| std::mem::replace(&mut node.end_is_expected, is_expected))
+    }
+
     /// Returns whether no process of a program is left that was asked to end.
     pub fn has_stopped(&mut self, name: NodeName) -> bool {
         // In virtual time the supervisor reports the end of the program only then.
@@ -66,7 +71,8 @@ impl SimulatedCluster {
         node.program_has_ended = true;
         node.status = ReportedStatus::default();
         node.last_death = Some((Death::Ended, now));
-        let is_expected = end.is_expected || node.end_is_expected;
+        // A client may just have done its job.
+        let is_expected = end.is_expected || node.end_is_expected || end.is_success && !name.is_server();
         let log = self.log_since_start(name);
         let event = NodeEvent::Died { death: Death::Ended, losses: &[], files: &[], received: None, unsent: &[] };
         self.record(Event::Node(name, event))?;
@@ -76,8 +82,9 @@ impl SimulatedCluster {
         let cause = (is_surprise && has_disk).then(|| self.node(name).disk.exit_cause(NodeState::Running)).flatten();
         let stderr_line = log.last().cloned().unwrap_or_default();
         let disk_exit = cause.map(|cause| DiskExit { cause, stderr_line, received: None });
-        let surprise =
-            (is_surprise && disk_exit.is_none()).then(|| CommandFailure::UnexpectedExit(name, end.how.clone(), log));
+        let failure =
+            if self.responds_to_line(name) { CommandFailure::ExitAfterInput } else { CommandFailure::UnexpectedExit };
+        let surprise = (is_surprise && disk_exit.is_none()).then(|| failure(name, end.how.clone(), log));
         self.exits.push(NodeExit { disk_exit, surprise, ..NodeExit::of(name) });
         Ok(())
     }

@@ -86,6 +86,8 @@ pub struct SimulatedCluster {
     pub(super) ahead: AheadState,
     /// The nodes that have died since the last call of [`SimulatedCluster::take_exits`].
     pub(super) exits: Vec<NodeExit>,
+    /// The nodes for whose response to a typed line, or for whose start on a terminal, the script waits.
+    pub(super) awaited_consoles: BTreeSet<NodeName>,
     /// The leader at the last measurement.
     pub(super) measured_leader: Option<Leader>,
     /// The output of the last step, whose buffers the next step uses again. `None` while a node takes a step.
@@ -167,6 +169,7 @@ impl SimulatedCluster {
             steps: StepCounts::default(),
             ahead: AheadState::default(),
             exits: Vec::new(),
+            awaited_consoles: BTreeSet::new(),
             measured_leader: None,
             step_output: None,
         }

@@ -203,6 +203,7 @@ impl SimulatedCluster {
         self.step_output = Some(output);
         self.assert_invariants();
         result?;
+        self.follow_console(name)?;
         if self.note_disk_calls(name)? { self.crash_at_call(name) } else { self.find_program_end(name) }
     }
 

@@ -42,7 +42,7 @@ impl Command for JoinClient {
         if experiment.cluster.is_caller(client) {
             return experiment.refuse(&RunWarning::ClientIdInUse(client));
         }
-        if !experiment.cluster.is_alive(client) {
+        if !experiment.cluster.runs_program(client) {
             experiment.start(client)?;
         }
         // The cut is lifted even if the server is dead, so that the link is open when the server restarts.

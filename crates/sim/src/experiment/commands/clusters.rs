@@ -11,6 +11,7 @@ use crate::cluster::RunError;
 use crate::experiment::beginnings::await_beginnings;
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::commands::settings::ProtocolChoice;
+use crate::experiment::execution::await_consoles;
 use crate::experiment::state::{Experiment, Settings};
 
 arguments! {
@@ -91,6 +92,8 @@ impl Command for Cluster {
         }
         for &server in &servers {
             experiment.start(server)?;
+            // A person starts one terminal after the other, and programs rely on that when they connect at once.
+            await_consoles(experiment)?;
         }
         // Clients start after the servers have answered `init`: the answer may contain the consistency model, which
         // decides how clients use servers.
@@ -98,6 +101,7 @@ impl Command for Cluster {
         for (client, &server) in clients.into_iter().zip(servers.iter().cycle()) {
             experiment.start(client)?;
             experiment.join(client, server)?;
+            await_consoles(experiment)?;
         }
         Ok(())
     }
@@ -145,7 +149,9 @@ impl Command for StartNodes {
         let servers: Vec<_> = self.count.clone().map(NodeName::node).collect();
         experiment.servers.extend(&servers);
         experiment.cluster.prepare(&servers, &experiment.settings.server_program)?;
-        servers.into_iter().try_for_each(|server| experiment.start(server))?;
+        servers
+            .into_iter()
+            .try_for_each(|server| experiment.start(server).and_then(|()| await_consoles(experiment)))?;
         await_beginnings(experiment, None)
     }
 

@@ -16,9 +16,10 @@ use splitbrain_script::{
 use crate::cluster::{ErrorStream, RunError, SimulatedCluster};
 use crate::experiment::claims::{CheckResult, check_claim, claim_holds, visible_state};
 use crate::experiment::command::{Command, Statement};
+use crate::experiment::commands::consoles::{check_exit, check_output};
 use crate::experiment::commands::operations::{await_answer, await_answer_until, submit, value_in_words};
 use crate::experiment::commands::programs::{ask_who_leads, run_at};
-use crate::experiment::execution::{advance, execute, handle_node_exits, settle, wait};
+use crate::experiment::execution::{advance, execute, handle_node_exits, report_held_exits, settle, wait};
 use crate::experiment::inspection::{first_lines, quoted};
 use crate::experiment::placeholders::misspelt;
 use crate::experiment::roles::{resolve_roles, resolve_targets};
@@ -37,14 +38,17 @@ impl Command for Expect {
     fn asks_servers(&self) -> bool {
         match self.that.claim {
             Claim::Get { .. } | Claim::StoresEqual(_) | Claim::ChainsEqual(_) | Claim::Prefix { .. } => true,
-            Claim::LeaderCount(_) | Claim::Leader(_) | Claim::Alive(_) | Claim::Answered(_) | Claim::Exec { .. } => {
-                false
-            }
+            Claim::LeaderCount(_) | Claim::Leader(_) | Claim::Alive(_) | Claim::Answered(_) => false,
+            Claim::Exec { .. } | Claim::Output(..) | Claim::Exit(_) => false,
         }
     }
 
     fn needs_network(&self) -> bool {
-        matches!(self.that.claim, Claim::Exec { .. })
+        matches!(self.that.claim, Claim::Exec { .. } | Claim::Output(..) | Claim::Exit(_))
+    }
+
+    fn may_precede_expected_exit(&self) -> bool {
+        true
     }
 
     fn info() -> CommandInfo {
@@ -60,7 +64,10 @@ impl Command for Expect {
                       server A is a prefix of the blockchain of server B. `alive S`: S is alive. `answered NAME`: the \
                       `async` operation NAME has completed, either successfully or with an error. `exec NODES \
                       \"COMMAND\" == TEXT`: on each of the nodes, the command's standard output equals TEXT. In place \
-                      of `== TEXT`, you can write `contains TEXT` or `matches REGEX`. `not` negates the condition. By \
+                      of `== TEXT`, you can write `contains TEXT` or `matches REGEX`. `output NODES contains TEXT` (or `==`, \
+                      `matches`): the program of each node has printed TEXT since the last line that was typed at it. \
+                      `exit NODES`: the programs have exited. `not` negates the condition; `not output` and `not exit` \
+                      must hold for the whole TIME. By \
                       default, the condition must hold immediately. With `within TIME`, the condition must become true \
                       before TIME has passed. During that time, a get that returns an unexpected value is retried \
                       every 100 ms, and one last time just before the deadline. On failure, the actual value and your \
@@ -171,6 +178,14 @@ pub fn expect(
             let nodes = resolve_targets(experiment, statement, nodes, SimulatedCluster::is_alive)?;
             await_outputs(experiment, (&nodes, words, output), wanted, deadline)?
         }
+        Claim::Output(nodes, output) => {
+            let nodes = resolve_targets(experiment, statement, nodes, SimulatedCluster::runs_program)?;
+            check_output(experiment, (&nodes, output), (*sense, deadline))?
+        }
+        Claim::Exit(nodes) => {
+            let nodes = resolve_targets(experiment, statement, nodes, |_, _| true)?;
+            check_exit(experiment, &nodes, (*sense, deadline))?
+        }
         claim => {
             let servers = servers_of_claim(experiment, statement, claim)?;
             if await_claim(experiment, (claim, servers.as_deref()), wanted, deadline)? {
@@ -187,6 +202,8 @@ pub fn expect(
     if result.holds == Some(wanted) {
         return Ok(());
     }
+    // An exit is the more likely cause, so it comes first.
+    report_held_exits(experiment)?;
     let prefix = message.map_or_else(String::new, |message| format!("{message}: "));
     let within = within.map_or_else(String::new, |within| format!(" within {within}"));
     let state: String = result.state.iter().map(|line| format!("\n  {line}")).collect();

@@ -7,6 +7,7 @@ mod clusters;
 pub(super) mod concurrency;
 mod connections;
 mod consensus;
+mod consoles;
 mod crashes;
 mod delays;
 mod disks;

@@ -5,7 +5,7 @@ use splitbrain_core::trace::Death;
 use splitbrain_core::wire::control::{Control, Part};
 use splitbrain_core::wire::printed;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
-use splitbrain_script::{CommandInfo, ConsoleForm, ConsoleShape, Duration, NewServer, Servers, arguments};
+use splitbrain_script::{CommandInfo, ConsoleForm, ConsoleShape, Duration, NewServer, Programs, Servers, arguments};
 
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::beginnings::await_signs;
@@ -85,7 +85,7 @@ const LEAVES: &[&str] = &["exit", "quit", "e"];
 
 arguments! {
     /// `killServer SERVERS`
-    pub struct Kill { servers: Servers }
+    pub struct Kill { servers: Programs }
 }
 
 impl Command for Kill {
@@ -139,7 +139,7 @@ impl Command for Kill {
 
 arguments! {
     /// `restart SERVERS [within TIME]`
-    pub struct Restart { servers: Servers, time: Option<Duration> => behind("within") }
+    pub struct Restart { servers: Programs, time: Option<Duration> => behind("within") }
 }
 
 impl Command for Restart {

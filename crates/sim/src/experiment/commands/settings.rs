@@ -5,11 +5,11 @@ use splitbrain_core::gateway::{Access, ClientCommands, GATEWAYS, Gateway};
 use splitbrain_core::wire::program_disk::DiskModel;
 use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 use splitbrain_script::{
-    Choice, Choices, CommandInfo, CommandLine, Diagnostic, List, OutsideServices, Phase, Port, Seed, SourceSpan, Text,
-    Variables, arguments,
+    Choice, Choices, CommandInfo, CommandLine, Consoles, Diagnostic, LineReader, List, OutsideServices, Phase, Port,
+    Seed, SourceSpan, Text, Variables, arguments,
 };
 
-use crate::cluster::{NetworkedProgram, ProgramNetwork, RunError, ServerProgram};
+use crate::cluster::{ConsoleKind, NetworkedProgram, ProgramNetwork, RunError, ServerProgram, WorkingDirectory};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::placeholders::misspelt;
 use crate::experiment::state::{Experiment, Settings};
@@ -87,10 +87,14 @@ impl Command for SetSeed {
     }
 }
 
+/// The name of the command.
+pub const RUN: &str = "run";
+
 arguments! {
     /// `run "COMMAND" [agreement AGREEMENT] [network=NETWORK] [port=PORT] [ready="TEXT"] [folder="PATH"]
     /// [user="NAME"] [env="NAME=VALUE"] [outside="[NAME=]HOST:PORT"]
-    /// [names="NAME..."] [gateway=GATEWAY] [read="COMMAND"] [write="COMMAND"] [disk=MODEL]`
+    /// [names="NAME..."] [gateway=GATEWAY] [read="COMMAND"] [write="COMMAND"] [disk=MODEL]
+    /// [client="COMMAND"] [console=CONSOLE]`
     pub struct RunProgram {
         command: CommandLine,
         agreement: Option<ConsistencyChoice> => behind("agreement"),
@@ -106,6 +110,8 @@ arguments! {
         read: Option<CommandLine> => key_and_name("read", "COMMAND"),
         write: Option<CommandLine> => key_and_name("write", "COMMAND"),
         disk: Option<DiskModelChoice> => key_and_name("disk", "MODEL"),
+        client: Option<CommandLine> => key_and_name("client", "COMMAND"),
+        console: Option<ConsoleKind> => key_and_name("console", "CONSOLE"),
     }
 }
 
@@ -114,6 +120,14 @@ impl Choices for ProgramNetwork {
 
     fn choices() -> Vec<Choice<Self>> {
         vec![Choice::word("ip", Self::Ip), Choice::word("dual", Self::Dual), Choice::word("localhost", Self::Localhost)]
+    }
+}
+
+impl Choices for ConsoleKind {
+    type Chosen = Self;
+
+    fn choices() -> Vec<Choice<Self>> {
+        vec![Choice::word("terminal", Self::Terminal), Choice::word("log", Self::Log)]
     }
 }
 
@@ -151,6 +165,23 @@ impl Choices for ConsistencyChoice {
 }
 
 impl RunProgram {
+    /// Programs for one machine, and those with a client program, are usually written for terminals.
+    fn console(&self) -> ConsoleKind {
+        let is_interactive = self.network == Some(ProgramNetwork::Localhost) || self.client.is_some();
+        self.console.unwrap_or(if is_interactive { ConsoleKind::Terminal } else { ConsoleKind::Log })
+    }
+
+    /// Programs for one machine keep their state in the working directory, where it would reach the next run.
+    fn working_directory(&self) -> WorkingDirectory {
+        match self.folder.as_deref() {
+            None if self.network == Some(ProgramNetwork::Localhost) => WorkingDirectory::Copy,
+            None => WorkingDirectory::Inherited,
+            Some("{project}") => WorkingDirectory::Project,
+            Some("{copy}") => WorkingDirectory::Copy,
+            Some(path) => WorkingDirectory::Path(path.to_owned()),
+        }
+    }
+
     /// Returns the port at which servers listen, as far as it is known.
     fn listening_port(&self) -> Option<ServerPort> {
         self.port.clone().or_else(|| self.gateway.map(|gateway| gateway.port.into()))
@@ -172,7 +203,7 @@ impl RunProgram {
 impl Command for RunProgram {
     fn info() -> CommandInfo {
         CommandInfo {
-            name: "run",
+            name: RUN,
             summary: "Run your own program on all servers started after this command.",
             details: "By default, the program exchanges JSON messages on standard input and output; this is called the \
                       node protocol. The program must support lockstep mode, in which splitbrain controls the \
@@ -208,7 +239,12 @@ impl Command for RunProgram {
                       Instead of using a gateway, you can supply two commands: one that reads a key (the `read` \
                       option) and one that writes a key (the `write` option). In those commands, `{key}` and `{value}` \
                       expand to the request's key and value. `disk=posix` lets `crash` take everything that POSIX does not \
-                      protect, instead of what ext4 and XFS can lose; see `master help manual disks`. The `gateway` option accepts these values:",
+                      protect, instead of what ext4 and XFS can lose; see `master help manual disks`. \
+                      With `folder={copy}`, the default for `network=localhost`, each node works in its own copy of your \
+                      working directory. `{id-1}` and `{id+5000}` expand to sums. \
+                      `client` gives each client a program, too. With `console=terminal`, which `client` and \
+                      `network=localhost` imply, programs run on a terminal, and `master` prints their output; see \
+                      `master help manual consoles`. The `gateway` option accepts these values:",
             glossary: GATEWAYS.iter().map(|gateway| (gateway.name, gateway.summary)).collect(),
             example: "run \"python3 server.py\"",
             ..CommandInfo::default()
@@ -222,8 +258,10 @@ impl Command for RunProgram {
         experiment.settings.server_program = if self.chooses_network() {
             ServerProgram::Networked(NetworkedProgram {
                 words,
+                client: self.client.clone().unwrap_or_default(),
+                console: self.console(),
                 environment: self.environment.clone().unwrap_or_default(),
-                folder: self.folder.clone(),
+                folder: self.working_directory(),
                 user: self.user.clone(),
                 port: self.listening_port(),
                 ready: self.ready.clone(),
@@ -251,6 +289,17 @@ impl Command for RunProgram {
         self.network.is_some() || self.listening_port().is_some()
     }
 
+    fn consoles(&self) -> Option<Consoles> {
+        let servers = match self.console() {
+            _ if !self.chooses_network() => LineReader::BuiltIn,
+            // Released scripts use `s1: failProcess` and `s1: failLink 2` with `network=ip`.
+            ConsoleKind::Log => LineReader::Both,
+            ConsoleKind::Terminal => LineReader::Program,
+        };
+        let clients = if self.client.is_some() { LineReader::Program } else { LineReader::BuiltIn };
+        Some(Consoles { servers, clients })
+    }
+
     fn takes_requests(&self) -> bool {
         self.access().is_some()
     }
@@ -265,6 +314,8 @@ impl Command for RunProgram {
             ("names", self.names.is_some()),
             ("read", self.read.is_some()),
             ("write", self.write.is_some()),
+            ("client", self.client.is_some()),
+            ("console", self.console.is_some()),
         ];
         if self.chooses_network() {
             if self.network == Some(ProgramNetwork::Localhost) && self.outside.is_some() {
@@ -313,7 +364,7 @@ impl Command for RunProgram {
                 let text = "`read` must contain `{key}`, and `write` must contain both `{key}` and `{value}`";
                 return Some(Diagnostic::new(text, place).label("a placeholder is missing"));
             }
-            let clients = self.read.iter().chain(&self.write).flatten();
+            let clients = self.read.iter().chain(&self.write).chain(&self.client).flatten();
             return misspelt(self.command.iter().chain(&self.folder).chain(values).chain(clients), place);
         }
         let (key, _) = given.into_iter().find(|(_, is_given)| *is_given)?;

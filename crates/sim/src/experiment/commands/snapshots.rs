@@ -21,7 +21,7 @@ use splitbrain_core::base::{NodeName, counted};
 use splitbrain_core::ledger::BlockRecord;
 use splitbrain_core::wire::printed;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
-use splitbrain_script::{Choice, Choices, CommandInfo, NewSnapshot, Servers, arguments};
+use splitbrain_script::{Choice, Choices, CommandInfo, NewSnapshot, Programs, arguments};
 
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::{Command, Statement};
@@ -35,7 +35,7 @@ arguments! {
     /// `snapshot NAME [of=SERVERS] [parts=PARTS]`
     pub struct Snapshot {
         name: NewSnapshot,
-        servers: Option<Servers> => key_and_name("of", "SERVERS"),
+        servers: Option<Programs> => key_and_name("of", "SERVERS"),
         parts: Option<BTreeSet<SnapshotPart>> => key_and_name("parts", "PARTS"),
     }
 }
@@ -57,7 +57,9 @@ impl Command for Snapshot {
                       to the listed servers. Servers with identical state are listed together. PARTS selects what to \
                       capture, as a comma-separated list of `chain` (the blockchain), `store` (the keys and values) \
                       and `hashes`. `hashes` is like `chain`, but also shows each block's nonce, hash and previous \
-                      hash. PARTS defaults to `chain,store`. By default, the snapshot is printed. With --snapshots \
+                      hash. `output` is what each program with a `network` has printed since the last line that was \
+                      typed at it. PARTS defaults to `output` for programs on terminals, and otherwise to \
+                      `chain,store`. By default, the snapshot is printed. With --snapshots \
                       DIR, the snapshot is compared with DIR/NAME.txt instead. If --accept is also given, the snapshot \
                       is written to that file. NAME must be unique within the script.",
             example: "snapshot healed of=0,1 parts=store",
@@ -81,7 +83,10 @@ impl Command for Snapshot {
             None => experiment.servers(),
         };
         servers.sort_unstable();
-        let mut parts = self.parts.clone().unwrap_or_else(|| [SnapshotPart::Chain, SnapshotPart::Store].into());
+        let has_terminal = servers.iter().any(|server| experiment.cluster.has_terminal(*server));
+        let usual: &[_] =
+            if has_terminal { &[SnapshotPart::Output] } else { &[SnapshotPart::Chain, SnapshotPart::Store] };
+        let mut parts = self.parts.clone().unwrap_or_else(|| usual.iter().copied().collect());
         if parts.contains(&SnapshotPart::Hashes) {
             parts.remove(&SnapshotPart::Chain);
         }
@@ -103,11 +108,13 @@ pub enum SnapshotPart {
     Hashes,
     /// The store.
     Store,
+    /// What the program has printed since the last typed line.
+    Output,
 }
 
 impl SnapshotPart {
     /// All parts, in the order in which a snapshot shows them.
-    const EVERY: [Self; 3] = [Self::Chain, Self::Hashes, Self::Store];
+    const EVERY: [Self; 4] = [Self::Chain, Self::Hashes, Self::Store, Self::Output];
 
     /// Returns the name of the part in scripts.
     pub fn word(self) -> &'static str {
@@ -115,6 +122,7 @@ impl SnapshotPart {
             Self::Chain => "chain",
             Self::Hashes => "hashes",
             Self::Store => "store",
+            Self::Output => "output",
         }
     }
 }
@@ -151,9 +159,27 @@ pub fn snapshot_of(
                 let stores = inspect_all(experiment, servers, store_entries)?;
                 text.add((part, "key"), stores, keys_in_words);
             }
+            SnapshotPart::Output => {
+                let outputs = servers.iter().map(|server| Ok((*server, output_lines(experiment, *server)?)));
+                text.add((part, "line"), outputs.collect::<Result<_, RunError>>()?, Vec::clone);
+            }
         }
     }
     Ok(text.into_text())
+}
+
+/// Returns the lines that a node's program has printed lately. Tabs become spaces, because a snapshot would escape them.
+fn output_lines(experiment: &mut Experiment, node: NodeName) -> Result<Inspected<Vec<String>>, RunError> {
+    if !experiment.cluster.runs_program(node) {
+        return Ok(Inspected::Dead);
+    }
+    let Some(output) = experiment.cluster.console_output(node)? else { return Ok(Inspected::NotShown) };
+    output.note_check();
+    if output.is_truncated() {
+        experiment.report_finding(&CommandFailure::OutputTooLong(node))?;
+        return Ok(Inspected::NotShown);
+    }
+    Ok(Inspected::Shown(output.text().trim_end().lines().map(|line| line.trim_end().replace('\t', "    ")).collect()))
 }
 
 fn block_with_hashes(block: &BlockRecord) -> String {
@@ -192,7 +218,8 @@ impl SnapshotText {
                         count => format!("{} of {}", part.word(), counted(count as u64, unit)),
                     };
                     self.lines.push(format!("{}: {what}", names(&servers)));
-                    self.lines.extend(lines.into_iter().map(|line| format!("  {line}")));
+                    self.lines
+                        .extend(lines.into_iter().map(|line| if line.is_empty() { line } else { format!("  {line}") }));
                     shown.push((servers, held));
                 }
                 Inspected::NotShown => self.lines.push(format!("{}: no {} is shown", names(&servers), part.word())),

@@ -3,7 +3,7 @@
 use nix::sys::signal::Signal;
 use splitbrain_core::base::{NodeName, Span, Time, limits};
 use splitbrain_core::wording::{CommandFailure, RunWarning};
-use splitbrain_script::{Choice, Choices, CommandInfo, Duration, Phase, Servers, arguments};
+use splitbrain_script::{Choice, Choices, CommandInfo, Duration, Phase, Programs, arguments};
 
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::command::{Command, Statement};
@@ -14,7 +14,7 @@ use crate::experiment::state::Experiment;
 arguments! {
     /// `stop SERVERS [within TIME] [signal=SIGNAL]`
     pub struct Stop {
-        servers: Servers,
+        servers: Programs,
         time: Option<Duration> => behind("within"),
         signal: Option<EndingSignal> => key_and_name("signal", "SIGNAL"),
     }

@@ -3,12 +3,12 @@
 use std::rc::Rc;
 use std::sync::LazyLock;
 
-use splitbrain_script::{Arguments, CommandInfo, Entry, Table, Topic};
+use splitbrain_script::{Arguments, CommandInfo, Consoles, Entry, LineReader, LineTyping, Table, Topic};
 
 use super::{
-    clients, clusters, concurrency, connections, consensus, crashes, delays, disks, expectations, fault_periods, links,
-    messages, networks, operations, partitions, pauses, programs, resets, servers, services, settings, snapshots,
-    stabilization, stops, time, verification, workloads,
+    clients, clusters, concurrency, connections, consensus, consoles, crashes, delays, disks, expectations,
+    fault_periods, links, messages, networks, operations, partitions, pauses, programs, resets, servers, services,
+    settings, snapshots, stabilization, stops, time, verification, workloads,
 };
 use crate::experiment::command::Command;
 
@@ -27,6 +27,7 @@ pub static TABLE: LazyLock<Table<Rc<dyn Command>>> = LazyLock::new(|| {
         entry::<crashes::Crash>(Topic::Servers),
         entry::<stops::Stop>(Topic::Servers),
         entry::<servers::Restart>(Topic::Servers),
+        entry::<consoles::TypeLine>(Topic::Clients),
         entry::<programs::Exec>(Topic::Clients),
         entry::<programs::PrintLog>(Topic::State),
         entry::<programs::FindLeader>(Topic::Start),
@@ -86,7 +87,14 @@ pub static TABLE: LazyLock<Table<Rc<dyn Command>>> = LazyLock::new(|| {
         entry::<fault_periods::MarkFaults>(Topic::Checks),
         entry::<settings::Exit>(Topic::Start),
     ])
+    .with_typing(LineTyping { command: consoles::TYPE, consoles_after })
 });
+
+/// After a `run` with errors, any line for a console is accepted, so that one error does not cause many.
+fn consoles_after(command: &CommandInfo, action: Option<&Rc<dyn Command>>) -> Option<Consoles> {
+    let any_line = Consoles { servers: LineReader::Program, clients: LineReader::Program };
+    action.map_or_else(|| (command.name == settings::RUN).then_some(any_line), |action| action.consoles())
+}
 
 /// Returns the table entry of a command that belongs to `topic`.
 fn entry<C: Command + Arguments>(topic: Topic) -> Entry<Rc<dyn Command>> {

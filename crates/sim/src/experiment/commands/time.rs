@@ -101,6 +101,10 @@ arguments! {
 }
 
 impl Command for Wait {
+    fn may_precede_expected_exit(&self) -> bool {
+        true
+    }
+
     fn info() -> CommandInfo {
         CommandInfo {
             name: "wait",

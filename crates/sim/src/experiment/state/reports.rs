@@ -312,6 +312,7 @@ impl Experiment {
         let is_never_excused = matches!(
             failure,
             CommandFailure::UnexpectedExit(..)
+                | CommandFailure::ExitAfterInput(..)
                 | CommandFailure::WritesNotReported(_)
                 | CommandFailure::OnlyForSupervised(..)
                 | CommandFailure::OutputsNotKnown(_)

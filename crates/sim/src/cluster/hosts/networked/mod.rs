@@ -14,11 +14,12 @@ pub use readiness::{Ports, ReadinessProbe, ReadinessSigns};
 
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
-use splitbrain_core::base::{NodeName, OutsideService, ServerPort, SystemError};
+use splitbrain_core::base::{NodeKind, NodeName, OutsideService, ServerPort, SystemError};
 use splitbrain_core::gateway::Access;
 use splitbrain_core::late_output::LateOutput;
 use splitbrain_core::machine::Packet;
 use splitbrain_core::wire::ports::{LastPacket, PortChange};
+use splitbrain_core::wire::supervisor::ConsoleStatus;
 
 use crate::cluster::protocol_error::ProtocolError;
 
@@ -27,10 +28,14 @@ use crate::cluster::protocol_error::ProtocolError;
 pub struct NetworkedProgram {
     /// The program and its arguments.
     pub words: Vec<String>,
+    /// The program of clients and its arguments. Empty if clients only run commands.
+    pub client: Vec<String>,
+    /// What the programs' standard streams are.
+    pub console: ConsoleKind,
     /// Names and values of environment variables that are set in addition to those of all programs.
     pub environment: Vec<(String, String)>,
-    /// The working directory at the start. `None` is that of the master.
-    pub folder: Option<String>,
+    /// The working directory at the start.
+    pub folder: WorkingDirectory,
     /// The name of the user that runs the program and commands. `None` is the master's.
     pub user: Option<String>,
     /// The TCP port on which a server listens when it is ready, and at which a gateway reaches it.
@@ -63,6 +68,48 @@ impl NetworkedProgram {
         let port = self.port.as_ref().map(|port| port.of(node).ok_or_else(|| invalid(port))).transpose()?;
         Ok(ReadinessSigns { port, text: self.ready.clone() })
     }
+
+    /// Returns the command line of a node of this kind, which is empty if it runs no program.
+    #[must_use]
+    pub fn words_of(&self, kind: NodeKind) -> &[String] {
+        if kind.is_server() { &self.words } else { &self.client }
+    }
+
+    /// Returns whether a node of this kind runs a program on a terminal.
+    #[must_use]
+    pub fn has_terminal(&self, kind: NodeKind) -> bool {
+        self.console == ConsoleKind::Terminal && !self.words_of(kind).is_empty()
+    }
+}
+
+/// Where a program starts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum WorkingDirectory {
+    /// In the master's working directory.
+    Inherited,
+    /// There too, but under a path that is the same on every host.
+    Project,
+    /// In the node's data directory, which starts as a copy of the master's working directory.
+    Copy,
+    /// At this path, which may have placeholders. Commands still start in the master's working directory.
+    Path(String),
+}
+
+impl WorkingDirectory {
+    /// Returns the path that the script has given.
+    #[must_use]
+    pub fn path(&self) -> Option<&String> {
+        if let Self::Path(path) = self { Some(path) } else { None }
+    }
+}
+
+/// What the standard streams of a program are. Either way, its output is in its log, and a script can type lines.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ConsoleKind {
+    /// A pipe, and the log file.
+    Log,
+    /// A terminal, whose lines are also in the trace.
+    Terminal,
 }
 
 /// The network that a program uses.
@@ -110,6 +157,9 @@ pub trait NetworkDevice {
 pub trait SteppedNetwork {
     /// Returns how the program has ended, if its supervisor has reported that since the last call.
     fn take_program_end(&mut self) -> Option<ProgramEnd>;
+
+    /// Returns the status of the console after the last step.
+    fn console_status(&self) -> ConsoleStatus;
 
     /// Returns the handle of the command with this number. Call this before the supervisor is told to start the
     /// command, which may exit in that same step.

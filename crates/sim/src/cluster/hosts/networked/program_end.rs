@@ -10,6 +10,8 @@ use nix::sys::signal::Signal;
 pub struct ProgramEnd {
     /// Its exit status or its signal, in words.
     pub how: String,
+    /// Whether its exit status is 0.
+    pub is_success: bool,
     /// Whether the script has asked for it.
     pub is_expected: bool,
 }
@@ -18,7 +20,7 @@ impl ProgramEnd {
     /// Returns an unexpected end with this status, as `wait` returns it.
     #[must_use]
     pub fn from_wait_status(status: i32) -> Self {
-        Self { how: how_it_died(ExitStatus::from_raw(status)), is_expected: false }
+        Self { how: how_it_died(ExitStatus::from_raw(status)), is_success: status == 0, is_expected: false }
     }
 }
 

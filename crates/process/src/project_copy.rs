@@ -1,0 +1,112 @@
+//! Copies the master's working directory for a node, so that the files that its program writes reach neither the
+//! user's directory nor the next run.
+//!
+//! What is large and only read is linked instead: see [`is_linked`].
+
+use std::fs::{self, File, Metadata, Permissions};
+use std::io;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::path::{Path, PathBuf};
+
+use splitbrain_host::fixed_modes;
+
+/// The limits of a copy. Each node of each run gets one.
+const MAX_ENTRIES: u64 = 10_000;
+const MAX_BYTES: u64 = 100 << 20;
+/// A larger executable file is linked.
+const MAX_EXECUTABLE_BYTES: u64 = 1 << 20;
+/// The files that mark a Python environment, a cache such as Cargo's `target`, and the record of a run.
+const MARKERS: [&str; 3] = ["pyvenv.cfg", "CACHEDIR.TAG", "trace.jsonl"];
+
+/// Fills the directory `to`, unless it has files from an earlier start. `nodes` is the directory of all nodes.
+///
+/// # Errors
+/// The working directory exceeds a limit, or a file cannot be copied.
+pub fn copy_working_directory(to: &Path, nodes: &Path) -> io::Result<()> {
+    if fs::read_dir(to)?.next().is_some() {
+        return Ok(());
+    }
+    let root = Path::new(".").canonicalize()?;
+    ProjectCopy { root: root.clone(), nodes: nodes.canonicalize()?, entries: 0, bytes: 0 }.directory(&root, to)
+}
+
+struct ProjectCopy {
+    root: PathBuf,
+    nodes: PathBuf,
+    entries: u64,
+    bytes: u64,
+}
+
+impl ProjectCopy {
+    fn directory(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+        for entry in fs::read_dir(from)? {
+            let entry = entry?;
+            let (from, to) = (entry.path(), to.join(entry.file_name()));
+            // Python would write its cache through a link, and the run's own files are no part of the project.
+            if entry.file_name() == "__pycache__" || self.nodes.starts_with(&from) {
+                continue;
+            }
+            match entry.metadata().and_then(|file| self.entry(&from, &file, &to)) {
+                // An editor or another run has removed it meanwhile.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                result => result?,
+            }
+        }
+        Ok(())
+    }
+
+    fn entry(&mut self, from: &Path, file: &Metadata, to: &Path) -> io::Result<()> {
+        self.entries += 1;
+        if self.entries > MAX_ENTRIES {
+            return Err(too_large(&format!("{MAX_ENTRIES} files")));
+        }
+        if file.is_symlink() {
+            let (target, resolved) = (fs::read_link(from)?, from.canonicalize());
+            symlink(resolved.ok().filter(|it| !it.starts_with(&self.root)).unwrap_or(target), to)
+        } else if is_linked(from, file) {
+            symlink(from, to)
+        } else if file.is_dir() {
+            fixed_modes::create_dir_all(to)?;
+            self.directory(from, to)
+        } else {
+            self.bytes += file.len();
+            if self.bytes > MAX_BYTES {
+                return Err(too_large(&format!("{} MiB", MAX_BYTES >> 20)));
+            }
+            copy_file(from, file, to)
+        }
+    }
+}
+
+/// Returns whether a file is linked and not copied: a hidden directory such as `.git`, installed packages, a directory
+/// with a marker, a large program, or what cannot be read.
+fn is_linked(path: &Path, file: &Metadata) -> bool {
+    let name = path.file_name().unwrap_or_default();
+    if file.is_dir() {
+        name.as_encoded_bytes().starts_with(b".")
+            || name == "node_modules"
+            || MARKERS.iter().any(|marker| path.join(marker).exists())
+            || fs::read_dir(path).is_err()
+    } else {
+        !file.is_file() || is_executable(file) && file.len() > MAX_EXECUTABLE_BYTES || File::open(path).is_err()
+    }
+}
+
+fn is_executable(file: &Metadata) -> bool {
+    file.permissions().mode() & 0o100 != 0
+}
+
+/// The mode does not depend on the umask of the checkout. The time stays, because `make` compares it.
+fn copy_file(from: &Path, file: &Metadata, to: &Path) -> io::Result<()> {
+    let (mut source, mut copy) = (File::open(from)?, File::create_new(to)?);
+    io::copy(&mut source, &mut copy)?;
+    copy.set_permissions(Permissions::from_mode(if is_executable(file) { 0o755 } else { 0o644 }))?;
+    copy.set_modified(file.modified()?)
+}
+
+fn too_large(limit: &str) -> io::Error {
+    io::Error::other(format!(
+        "it has more than {limit}; start `master` in your project's directory, or add `folder=.` to the `run` line to \
+         run without a copy"
+    ))
+}

@@ -1,0 +1,118 @@
+//! Parses `NODES: TEXT` for nodes whose own programs read the text. It is short for `type NODES "TEXT"`.
+
+use std::rc::Rc;
+
+use splitbrain_core::base::NodeKind;
+
+use crate::consoles::LineReader;
+use crate::names::{NodeId, names_nodes};
+use crate::parser::LineParser;
+use crate::parser::console::take_console;
+use crate::parser::order::OuterCommand;
+use crate::source_line::{MappedLine, SourceLine};
+use crate::table::{Statement, in_quotes};
+use crate::words::{SPACES, TypedCommand, Word, command_name};
+
+impl<A> LineParser<A> {
+    /// Parses the command that begins with the word `name`, which may be the name of a console.
+    pub(super) fn read_from(
+        &mut self,
+        line: SourceLine<'_>,
+        name: Word<'_>,
+        outer: Option<OuterCommand>,
+    ) -> Option<Statement<A>> {
+        match self.table.typing.as_ref().zip(self.nodes_that_read(line, &name)) {
+            Some((typing, nodes)) => self.read_typed_line(typing.command, (line, &nodes), outer),
+            None => {
+                let typed = take_console(line, name, &mut self.diagnostics)?;
+                self.read_command(&typed, outer)
+            }
+        }
+    }
+
+    /// Returns the nodes before the colon, if their programs get the text after it.
+    fn nodes_that_read<'l>(&self, line: SourceLine<'l>, name: &Word<'l>) -> Option<Word<'l>> {
+        let (nodes, _) = name.text.split_once(':').filter(|(nodes, _)| names_nodes(nodes))?;
+        let nodes = Word::at(name.range.start, nodes);
+        let text = line.text[nodes.range.end + 1..].trim_matches(SPACES);
+        let single = NodeId::of(nodes.text);
+        let joined = |id| self.known.nodes.find(id, None).map(|joined| joined.name.kind);
+        let kind = single.and_then(|id| id.kind.or_else(|| joined(id))).unwrap_or(NodeKind::Server);
+        let is_for_program = match self.known.consoles.of(kind) {
+            LineReader::BuiltIn => false,
+            LineReader::Both => single.is_none() || !self.starts_console_command(text, kind),
+            LineReader::Program => true,
+        };
+        let is_empty = text.is_empty() || !line.is_mapped() && comment_start(text) == Some(0);
+        (is_for_program && !is_empty).then_some(nodes)
+    }
+
+    fn starts_console_command(&self, text: &str, kind: NodeKind) -> bool {
+        let Some(first) = command_name(text, 0) else { return false };
+        let second = command_name(text, first.range.end).map(|second| format!("{} {}", first.text, second.text));
+        let mut names = self.table.console_names.iter().filter(|known| known.form.of.is_server() == kind.is_server());
+        names.any(|known| known.name == first.text || Some(known.name) == second.as_deref())
+    }
+
+    fn read_typed_line(
+        &mut self,
+        command: &str,
+        (line, nodes): (SourceLine<'_>, &Word<'_>),
+        outer: Option<OuterCommand>,
+    ) -> Option<Statement<A>> {
+        let rest = line.text[nodes.range.end + 1..].trim_start_matches(SPACES);
+        let start = line.text.len() - rest.len();
+        // YAML has removed its own comments.
+        let comment = comment_start(rest).filter(|_| !line.is_mapped());
+        let text = rest[..comment.unwrap_or(rest.len())].trim_end_matches(SPACES);
+        let mut long = MappedLine::default();
+        long.is_typed_line = true;
+        long.push(command, line.place(nodes.range.start..nodes.range.end + 1));
+        long.push(nodes.text, line.place(nodes.range.clone()));
+        long.push(&in_quotes(text), line.place(start..start + text.len()));
+        let typed = TypedCommand { line: SourceLine::of_mapped(&long), node: None, name: Word::at(0, command) };
+        let statement = self.read_command(&typed, outer);
+        self.comment = comment.map(|at| start + at);
+        let mut statement = statement?;
+        let parsed = Rc::get_mut(&mut statement.parsed).expect("no other line shares it yet");
+        parsed.is_typed_line = comment_start(text).is_none();
+        Some(statement)
+    }
+}
+
+/// Returns where a comment begins in a typed text: at a word `#` or `//` that no quotes enclose. Unlike elsewhere,
+/// `#tag` is no comment, because programs take such words.
+fn comment_start(text: &str) -> Option<usize> {
+    let mut at = 0;
+    while let Some(first) = text[at..].chars().next() {
+        let rest = &text[at..];
+        let starts_word = at == 0 || text[..at].ends_with(SPACES);
+        if starts_word && matches!(rest.split(SPACES).next(), Some("#" | "//")) {
+            return Some(at);
+        }
+        // An apostrophe within a word opens nothing.
+        let may_open = !text[..at].ends_with(char::is_alphanumeric) && ['"', '\''].contains(&first);
+        let quoted = may_open.then(|| rest[1..].find(first)).flatten();
+        at += quoted.map_or(first.len_utf8(), |length| length + 2);
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_comment_starts_at_a_mark_that_is_a_word_outside_quotes() {
+        for (text, typed) in [
+            ("put a 1 # why", "put a 1 "),
+            ("put a 1\t//", "put a 1\t"),
+            ("post #tag http://x a#", "post #tag http://x a#"),
+            ("put \"a # b\" 'c # d' # e", "put \"a # b\" 'c # d' "),
+            ("post it's # isn't", "post it's "),
+            ("post \"é # open", "post \"é "),
+        ] {
+            assert_eq!(&text[..comment_start(text).unwrap_or(text.len())], typed);
+        }
+    }
+}

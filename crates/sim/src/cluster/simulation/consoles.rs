@@ -1,0 +1,136 @@
+//! Types lines at programs with a network, and follows what they print.
+//!
+//! A terminal is read after each step of its node. Any other console is read only when the script asks for it.
+
+use serde_json::json;
+use splitbrain_core::base::{NodeName, Time};
+use splitbrain_core::trace::{Event, NodeEvent};
+
+use crate::cluster::console::{AwaitedResponse, ConsoleOutput, NodeConsole, ResponseCause};
+use crate::cluster::hosts::{ConsoleKind, ServerProgram};
+use crate::cluster::run_error::RunError;
+use crate::cluster::simulation::state::SimulatedCluster;
+
+/// The state of the wait for the responses of programs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ConsoleWait {
+    /// No response is incomplete.
+    Over,
+    /// The next wait ends at this time, unless a program does more.
+    Until(Time),
+    /// This node has not read its line in time, and is no longer awaited.
+    Unread(NodeName),
+}
+
+impl SimulatedCluster {
+    /// Returns whether the last program of a node had a terminal.
+    #[must_use]
+    pub fn has_terminal(&self, name: NodeName) -> bool {
+        let console = self.nodes.get(name).and_then(|node| node.console.as_ref());
+        console.is_some_and(|console| console.kind == ConsoleKind::Terminal)
+    }
+
+    /// Types a line at a running program. Returns whether the node has a console that takes lines.
+    ///
+    /// # Errors
+    /// If the node broke the protocol, or its log cannot be read.
+    pub fn type_line(&mut self, name: NodeName, text: &str) -> Result<bool, RunError> {
+        if self.node(name).as_stepped_network().is_none() {
+            return Ok(false);
+        }
+        let Some(output) = self.console_output(name)? else { return Ok(false) };
+        output.note_check();
+        let now = self.now;
+        for (other, node) in self.nodes.iter_mut() {
+            let Some(console) = &mut node.console else { continue };
+            console.output.drop_checked();
+            if other == name {
+                console.awaited = Some(AwaitedResponse { since: now, cause: ResponseCause::TypedLine });
+                console.last_activity = now;
+            }
+        }
+        self.awaited_consoles.insert(name);
+        self.order(name, &json!({"type": "input", "text": text}))?;
+        Ok(true)
+    }
+
+    /// Returns what the last program of a node has printed lately, or `None` if the node has no console.
+    ///
+    /// # Errors
+    /// If its log cannot be read.
+    pub fn console_output(&mut self, name: NodeName) -> Result<Option<&mut ConsoleOutput>, RunError> {
+        if !self.has_terminal(name) {
+            self.read_console(name)?;
+        }
+        Ok(self.nodes.get_mut(name).and_then(|node| node.console.as_mut()).map(|console| &mut console.output))
+    }
+
+    /// Ends the waits for responses that are complete, and returns what is left.
+    pub fn console_wait(&mut self) -> ConsoleWait {
+        let (now, mut wait) = (self.now, None);
+        for name in self.awaited_consoles.clone() {
+            let node = self.node(name);
+            let can_respond = node.runs() && node.runs_program();
+            let end = node.console.as_ref().and_then(NodeConsole::end_of_wait).filter(|_| can_respond);
+            if let Some(end) = end.filter(|end| *end > now) {
+                wait = Some(wait.map_or(end, |other| end.min(other)));
+                continue;
+            }
+            let is_unread = node.console.as_mut().is_some_and(|console| {
+                console.awaited = None;
+                can_respond && console.status.has_unread_input
+            });
+            self.awaited_consoles.remove(&name);
+            if is_unread {
+                return ConsoleWait::Unread(name);
+            }
+        }
+        wait.map_or(ConsoleWait::Over, ConsoleWait::Until)
+    }
+
+    /// Gives a node the console of the program that it has just spawned, if that has one.
+    pub(super) fn open_console(&mut self, name: NodeName) {
+        let now = self.now;
+        let node = self.node(name);
+        let kind = match &node.program {
+            Some(ServerProgram::Networked(program)) if !program.words_of(name.kind).is_empty() => Some(program.console),
+            _ => None,
+        };
+        let log = node.host.as_mut().and_then(|host| {
+            let start = host.readiness_probe()?.log_start;
+            Some((host.process()?.log().to_owned(), start))
+        });
+        node.console = kind.zip(log).map(|(kind, log)| NodeConsole::new(kind, log, now));
+        if self.has_terminal(name) {
+            self.awaited_consoles.insert(name);
+        }
+    }
+
+    /// Takes note of what a step has done at the node's console.
+    pub(super) fn follow_console(&mut self, name: NodeName) -> Result<(), RunError> {
+        let now = self.now;
+        let node = self.node(name);
+        let status = node.as_stepped_network().map(|network| network.console_status());
+        let Some((console, status)) = node.console.as_mut().zip(status) else { return Ok(()) };
+        console.set_status(status, now);
+        if console.kind == ConsoleKind::Terminal || console.awaited.is_some() {
+            self.read_console(name)?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether a node is responding to a typed line.
+    pub(super) fn responds_to_line(&mut self, name: NodeName) -> bool {
+        let now = self.now;
+        self.node(name).console.as_ref().is_some_and(|console| {
+            console.awaited.is_some_and(|awaited| awaited.cause == ResponseCause::TypedLine)
+                && console.end_of_wait().is_some_and(|end| now <= end)
+        })
+    }
+
+    fn read_console(&mut self, name: NodeName) -> Result<(), RunError> {
+        let now = self.now;
+        let Some(console) = self.nodes.get_mut(name).and_then(|node| node.console.as_mut()) else { return Ok(()) };
+        console.read(now)?.iter().try_for_each(|text| self.record(Event::Node(name, NodeEvent::Printed { text })))
+    }
+}

@@ -1,0 +1,176 @@
+//! `type`, which is usually written `s1: TEXT`, and the checks of what programs print and of their exits.
+
+use splitbrain_core::base::{NodeName, Span, Time, counted, limits};
+use splitbrain_core::trace::Death;
+use splitbrain_core::wording::{CommandFailure, RunWarning};
+use splitbrain_script::{ClaimSense, CommandInfo, Nodes, Text, WantedOutput, arguments};
+
+use crate::cluster::{ConsoleOutput, RunError, SimulatedCluster};
+use crate::experiment::claims::{CheckResult, describe_death};
+use crate::experiment::command::{Command, Statement};
+use crate::experiment::execution::{advance, handle_node_exits, settle};
+use crate::experiment::inspection::quoted;
+use crate::experiment::roles::resolve_targets;
+use crate::experiment::state::Experiment;
+
+/// The name of the command.
+pub const TYPE: &str = "type";
+
+arguments! {
+    /// `type NODES "TEXT"`
+    pub struct TypeLine { nodes: Nodes, text: Text }
+}
+
+impl Command for TypeLine {
+    fn info() -> CommandInfo {
+        CommandInfo {
+            name: TYPE,
+            summary: "Type a line at the standard input of your programs; `s1: TEXT` is short for this.",
+            details: "The programs must have been started with the `network` option of `run`, in virtual time. The \
+                      script continues when each program has read the line (within 10s), and has then printed nothing \
+                      for 50ms (within 1s). Lines in a `par` block are typed at the same instant. The short form also \
+                      takes several nodes, as in `s1,s2: TEXT` and `all: TEXT`. Without `console=terminal`, the short \
+                      form of a built-in console command, such as `s1: failProcess`, runs that command instead. See \
+                      `master help manual consoles`.",
+            example: "type 0,1 \"printBlockchain\"",
+            ..CommandInfo::default()
+        }
+    }
+
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        for node in resolve_targets(experiment, statement, &self.nodes, SimulatedCluster::runs_program)? {
+            if !experiment.cluster.runs_program(node) {
+                experiment.refuse(&RunWarning::InputForExited(node))?;
+            } else if experiment.cluster.is_paused(node) {
+                experiment.refuse(&RunWarning::InputForPaused(node))?;
+            } else if !experiment.cluster.type_line(node, &self.text)? {
+                experiment.note_failure();
+                experiment.report_finding(&CommandFailure::NoConsole(node))?;
+            }
+        }
+        handle_node_exits(experiment)
+    }
+
+    fn needs_network(&self) -> bool {
+        true
+    }
+
+    fn may_precede_expected_exit(&self) -> bool {
+        true
+    }
+}
+
+/// Lets time pass until the programs of all these nodes have printed what is wanted, at most until `deadline`. If they
+/// must not print it, time passes until one does.
+pub fn check_output(
+    experiment: &mut Experiment,
+    (nodes, wanted): (&[NodeName], &WantedOutput),
+    (sense, deadline): (ClaimSense, Option<Time>),
+) -> Result<CheckResult, RunError> {
+    // The version of each node's output that was searched last, and whether a version had a match. Later output may
+    // push a match out of view, or spoil an equality.
+    let mut searched = vec![(None, false); nodes.len()];
+    let result = await_each(experiment, nodes, (sense, deadline), |cluster, index| {
+        let node = nodes[index];
+        let Some(output) = cluster.console_output(node)? else { return Ok(None) };
+        let (version, has_matched) = &mut searched[index];
+        if !*has_matched && version.replace(output.version()) != Some(output.version()) {
+            *has_matched = wanted.fits(output.text());
+        }
+        let is_certain = *has_matched || sense == ClaimSense::Holds || !output.is_truncated();
+        Ok(is_certain.then_some(*has_matched))
+    })?;
+    for node in nodes {
+        experiment.cluster.console_output(*node)?.into_iter().for_each(ConsoleOutput::note_check);
+    }
+    let Some((node, holds)) = result else { return Ok(passed(nodes, sense)) };
+    Ok(match experiment.cluster.console_output(node)? {
+        Some(output) => CheckResult { holds, ..describe_output(node, output, holds.filter(|it| *it).map(|_| wanted)) },
+        None => CheckResult::unknown(format!("that {node} runs no program; `client=` on the `run` line gives it one")),
+    })
+}
+
+/// Lets time pass until the programs of all these nodes have exited, at most until `deadline`. If they must not exit,
+/// time passes until one does.
+pub fn check_exit(
+    experiment: &mut Experiment,
+    nodes: &[NodeName],
+    (sense, deadline): (ClaimSense, Option<Time>),
+) -> Result<CheckResult, RunError> {
+    // This check reports the exits, in either sense.
+    experiment.held_exits.retain(|held| !nodes.contains(&held.node));
+    let before: Vec<_> = nodes.iter().map(|node| experiment.cluster.expect_program_end(*node, true)).collect();
+    let result = await_each(experiment, nodes, (sense, deadline), |cluster, index| {
+        let has_exited = cluster.last_death(nodes[index]).is_some_and(|(death, _)| death == Death::Ended);
+        Ok(if cluster.runs_program(nodes[index]) { Some(false) } else { has_exited.then_some(true) })
+    });
+    for (node, was_expected) in nodes.iter().zip(before) {
+        experiment.cluster.expect_program_end(*node, was_expected);
+    }
+    let Some((node, holds)) = result? else { return Ok(passed(nodes, sense)) };
+    let state = if holds == Some(false) { "still running".to_owned() } else { describe_death(experiment, node) };
+    let lines = experiment.cluster.console_output(node)?.map(|output| last_lines(output.text()));
+    Ok(CheckResult { holds, found: format!("that {node} is {state}"), state: lines.unwrap_or_default() })
+}
+
+fn passed(nodes: &[NodeName], sense: ClaimSense) -> CheckResult {
+    if nodes.is_empty() {
+        CheckResult::unknown("no node to check")
+    } else {
+        CheckResult::new(sense == ClaimSense::Holds, "")
+    }
+}
+
+/// Lets time pass until a claim that stays true, once it is, has been decided for the nodes. `holds` gets the index
+/// of a node. Returns a node that lets the expectation fail, with the claim's value there.
+fn await_each(
+    experiment: &mut Experiment,
+    nodes: &[NodeName],
+    (sense, deadline): (ClaimSense, Option<Time>),
+    mut holds: impl FnMut(&mut SimulatedCluster, usize) -> Result<Option<bool>, RunError>,
+) -> Result<Option<(NodeName, Option<bool>)>, RunError> {
+    /// In real time a program prints without an event.
+    const POLL: Span = Span::milliseconds(1);
+    let wanted = Some(sense == ClaimSense::Holds);
+    loop {
+        let mut failure = None;
+        for (index, node) in nodes.iter().enumerate() {
+            let value = holds(&mut experiment.cluster, index)?;
+            failure = failure.or((value != wanted).then_some((*node, value)));
+        }
+        let is_decided = failure.is_none() == (sense == ClaimSense::Holds);
+        let now = experiment.cluster.present();
+        let Some(deadline) = deadline.filter(|deadline| !is_decided && now < *deadline) else { return Ok(failure) };
+        let until = if experiment.cluster.goes_by_wall_clock() { deadline.min(now + POLL) } else { deadline };
+        if !advance(experiment, until)? {
+            experiment.cluster.advance_time(until)?;
+        }
+        settle(experiment)?;
+    }
+}
+
+/// Says what a program has printed. `forbidden` is a condition that the output meets, but should not.
+fn describe_output(node: NodeName, output: &ConsoleOutput, forbidden: Option<&WantedOutput>) -> CheckResult {
+    let text = output.text();
+    let line = forbidden.and_then(|forbidden| text.lines().find(|line| forbidden.fits(line)));
+    let found = match (line, text.trim_end().lines().next_back()) {
+        (Some(line), _) => format!("that {node} printed \"{}\"", quoted(line)),
+        _ if output.is_truncated() => {
+            format!("more than 1 MiB of output on {node}, of which only the end was searched")
+        }
+        (None, Some(last)) => {
+            let count = counted(text.trim_end().lines().count() as u64, "line");
+            format!("{count} of new output on {node}, ending with \"{}\"", quoted(last))
+        }
+        (None, None) => format!("no new output on {node}"),
+    };
+    let state = Some(last_lines(text)).filter(|lines| lines.len() > 1).unwrap_or_default();
+    CheckResult { holds: None, found, state }
+}
+
+fn last_lines(text: &str) -> Vec<String> {
+    let lines = text.trim_end().lines().rev().take(limits::STDERR_LINES_SHOWN);
+    let mut lines: Vec<_> = lines.map(|line| format!("| {}", quoted(line)).trim_end().to_owned()).collect();
+    lines.reverse();
+    lines
+}

@@ -1,0 +1,124 @@
+//! Makes a program's stdin pipe and its log file look like a terminal, so that runtimes flush each line and prompt.
+//!
+//! A real pseudoterminal would not do: a kernel thread moves its data in real time, and its number depends on the host.
+//!
+//! Deliberately missing: echo, line editing and job control. Settings are stored and have no effect, and the terminal
+//! is not a controlling one.
+
+use std::fs;
+
+use nix::libc;
+use rustix::io::Errno;
+use splitbrain_core::wire::supervisor::{ConsoleStatus, SupervisorEvent};
+
+use crate::abi::Address;
+use crate::ids::Tid;
+use crate::machine::inodes::InodeKey;
+use crate::state::Supervisor;
+
+/// The name that `ttyname` finds. Like on any host without a controlling terminal, it cannot be opened.
+pub const TERMINAL_PATH: &str = "/dev/tty";
+/// The device number of that file.
+pub const CONTROLLING_TERMINAL: u64 = libc::makedev(5, 0);
+
+/// The sizes of the kernel's `struct termios` and `struct termios2`, which starts with the former.
+const TERMIOS_BYTES: usize = 36;
+const TERMIOS2_BYTES: usize = 44;
+/// Programs that fit their output to the terminal find the usual size.
+const ROWS_AND_COLUMNS: [u16; 4] = [24, 80, 0, 0];
+
+/// The terminal of a node.
+pub struct EmulatedTerminal {
+    /// The stdin pipe and the log.
+    files: [InodeKey; 2],
+    settings: Vec<u8>,
+    size: [u16; 4],
+}
+
+/// What an `ioctl` asks of a terminal.
+#[derive(Clone, Copy)]
+pub enum TerminalRequest {
+    GetSettings {
+        bytes: usize,
+    },
+    SetSettings {
+        bytes: usize,
+    },
+    GetSize,
+    SetSize,
+    /// `tcdrain`, `tcflow` and `tcflush`. Output is never pending, and a line counts as typed when it is read.
+    ControlQueues,
+}
+
+impl TerminalRequest {
+    pub fn of(request: u64) -> Option<Self> {
+        Some(match request {
+            libc::TCGETS => Self::GetSettings { bytes: TERMIOS_BYTES },
+            libc::TCGETS2 => Self::GetSettings { bytes: TERMIOS2_BYTES },
+            libc::TCSETS | libc::TCSETSW | libc::TCSETSF => Self::SetSettings { bytes: TERMIOS_BYTES },
+            libc::TCSETS2 | libc::TCSETSW2 | libc::TCSETSF2 => Self::SetSettings { bytes: TERMIOS2_BYTES },
+            libc::TIOCGWINSZ => Self::GetSize,
+            libc::TIOCSWINSZ => Self::SetSize,
+            libc::TCSBRK | libc::TCXONC | libc::TCFLSH => Self::ControlQueues,
+            _ => return None,
+        })
+    }
+}
+
+impl EmulatedTerminal {
+    /// Returns the terminal that consists of the program's stdin, and the supervisor's own stderr.
+    pub fn new(stdin: InodeKey) -> std::io::Result<Self> {
+        let log = InodeKey::of(&fs::metadata("/proc/self/fd/2")?);
+        Ok(Self { files: [stdin, log], settings: initial_settings(), size: ROWS_AND_COLUMNS })
+    }
+}
+
+/// Returns the settings of a new terminal in Linux, without echo, which keeps GNU Readline from repeating each line.
+fn initial_settings() -> Vec<u8> {
+    const CONTROL_CHARACTERS: &[u8; 19] = b"\x03\x1c\x7f\x15\x04\0\x01\0\x11\x13\x1a\0\x12\x0f\x17\x16\0\0\0";
+    const BAUD: u32 = 38_400;
+    let flags = [
+        libc::ICRNL | libc::IXON,
+        libc::OPOST | libc::ONLCR,
+        libc::B38400 | libc::CS8 | libc::CREAD,
+        libc::ISIG | libc::ICANON | libc::IEXTEN,
+    ];
+    let line_discipline = [0];
+    let (flags, speeds) = (flags.map(u32::to_ne_bytes), [BAUD; 2].map(u32::to_ne_bytes));
+    [flags.as_flattened(), &line_discipline, CONTROL_CHARACTERS, speeds.as_flattened()].concat()
+}
+
+impl Supervisor {
+    pub fn is_terminal(&self, file: InodeKey) -> bool {
+        self.terminal.as_ref().is_some_and(|terminal| terminal.files.contains(&file))
+    }
+
+    /// Handles an `ioctl` on the terminal.
+    pub fn control_terminal(&mut self, tid: Tid, request: TerminalRequest, arg: Address) -> Result<(), Errno> {
+        let memory = self.tasks.process_of(tid).memory.as_user(tid);
+        let terminal = self.terminal.as_mut().ok_or(Errno::NOTTY)?;
+        match request {
+            TerminalRequest::GetSettings { bytes } => memory.write_bytes(arg, &terminal.settings[..bytes])?,
+            TerminalRequest::SetSettings { bytes } => {
+                terminal.settings[..bytes].copy_from_slice(&memory.read_bytes(arg, bytes)?);
+            }
+            TerminalRequest::GetSize => memory.write(arg, &terminal.size)?,
+            TerminalRequest::SetSize => terminal.size = memory.read(arg)?,
+            TerminalRequest::ControlQueues => {}
+        }
+        Ok(())
+    }
+
+    /// Queues a line for the program's stdin, which need not be a terminal.
+    pub fn type_line(&mut self, text: &str) {
+        self.streams.queue_line(format!("{text}\n").into_bytes());
+        self.feed_stdin("");
+    }
+
+    /// Returns the event that reports the console's status, if that has changed.
+    pub fn take_console_status(&mut self) -> Option<SupervisorEvent> {
+        let (has_unread_input, is_busy) = (self.streams.has_unread_line(), self.run_queue.is_busy());
+        let status = ConsoleStatus { has_unread_input, is_busy };
+        (std::mem::replace(&mut self.console_status, status) != status).then_some(SupervisorEvent::Console(status))
+    }
+}

@@ -1,0 +1,262 @@
+//! Tests the consoles of programs with a network: typed lines, their output, and their exits.
+
+use std::fs;
+use std::path::Path;
+
+use insta::assert_snapshot;
+use tempfile::TempDir;
+use test_needs::needs;
+
+use crate::support::binary::{Run, golden};
+
+/// Each line that is typed at these programs is a shell command.
+const SHELLS: &str = "run \"sh shell.sh\" client=\"sh shell.sh\" network=localhost\ncluster servers=2 clients=1\n";
+
+fn directory() -> TempDir {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("shell.sh"), "while read -r line; do eval \"$line\"; done\n").unwrap();
+    directory
+}
+
+fn run_in(directory: &Path, options: &[&str], script: &str) -> String {
+    golden(&Run::start_in(directory, options, script).end())
+}
+
+fn run(options: &[&str], script: &str) -> String {
+    run_in(directory().path(), options, script)
+}
+
+fn stdout(script: &str) -> String {
+    let output = run(&[], script);
+    let printed = output.strip_prefix("exit code: 0\nstdout:\n").and_then(|rest| rest.strip_suffix("stderr:\n"));
+    printed.unwrap_or_else(|| panic!("{output}")).to_owned()
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn output_is_in_the_transcript_with_its_node_and_time() {
+    let script = r#"
+s1: printf 'name? '; read -r name; echo; echo "hello, $name"
+s1: Ada   # a comment
+c1: echo '#tag' "a # b" >&2; echo; printf '\033[1;31mred\033[0m\r\n' >/dev/stdout
+all: (sleep 2; echo late) &
+type s2,c1 "echo one # two"
+wait 3s
+par
+s1: echo first
+s2: echo second
+end
+"#;
+    assert_snapshot!(run(&["-v"], &format!("{SHELLS}{script}")));
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn yaml_types_the_same_lines() {
+    let lines = format!("{SHELLS}s1: echo \"a\": 'b'\ns1,c1: echo x\n! s2: exit 1\ntype s1 \"echo a # b\"\n");
+    let (directory, transcript) = (directory(), run(&["-v"], &lines));
+    fs::write(directory.path().join("lines.txt"), &lines).unwrap();
+    let yaml = Run::start_in(directory.path(), &["fmt", "--to", "yaml", "lines.txt"], "").end().stdout;
+    let yaml = String::from_utf8(yaml).unwrap();
+    assert_snapshot!(yaml);
+    assert!(transcript.starts_with("exit code: 0") && transcript.contains("s1: a: b"), "{transcript}");
+    let of_yaml = run(&["-v", "--format", "yaml"], &yaml);
+    assert_eq!(of_yaml.split("stderr:").next(), transcript.split("stderr:").next());
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn a_check_sees_the_response_to_the_last_line_and_no_output_that_an_earlier_check_has_seen() {
+    let script = r#"
+s1: echo one; echo two
+expect output s1 contains two
+expect output s1 contains one
+expect output s1 matches "^one$"
+s2: echo three; (sleep 5; echo four) &
+expect output s1 contains one
+s1: echo five
+expect output s1 == five
+expect output s2 contains three
+expect not output s2 contains four within 4s
+expect output s1,s2 contains four within 2s
+s2: (sleep 1; echo six; echo seven) &
+expect not output s2 contains six within 1min
+s1: printf 'a\tb\n\nc \n> '
+s2: printf 'a\tb\n\nc\n>'
+c1: true
+snapshot same of=s1,s2,c1
+"#;
+    assert_snapshot!(run(&["-v"], &format!("{SHELLS}{script}")));
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn an_exit_fails_the_run_unless_it_is_expected() {
+    let script = "
+s1: exit 3
+s2: sleep 2; kill -9 $$
+expect exit s1,s2 within 3s
+s1: echo nobody
+restart s1,s2
+s1: echo again; exit 1
+restart s1
+expect not exit s1 within 1s
+expect exit s1 within 1s
+c1: exit 0
+restart c1
+kill c1
+expect exit c1
+restart c1
+stop c1
+joinClient c1 s2
+c1: sleep 1; exit 2
+wait 2s
+s2: exit 0
+";
+    assert_snapshot!(run(&["-v"], &format!("{SHELLS}{script}")));
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn a_line_that_cannot_be_read_is_reported() {
+    let script = "s1: sleep 15\ns1: echo queued\nwait 6s\npause s2\ns2: echo paused\nresume s2\n";
+    let no_program = "run \"sh shell.sh\" network=ip\ncluster servers=1 clients=1\ntype c1 \"echo\"\n";
+    let outputs = [
+        run(&["-v"], &format!("{SHELLS}{script}")),
+        run(&[], &format!("{no_program}expect not output c1 contains x\n")),
+        run(&[], &format!("{no_program}c1: put a 1\n")),
+        run(&[], "cluster servers=1\ntype s1 \"x\"\nexpect output s1 contains x\n"),
+        run(&[], &format!("{SHELLS}s3: echo\ns1:\nexpect output s1 has x\n")),
+        run(&["--time", "wall"], "run \"sh shell.sh\" network=ip console=terminal\ncluster servers=1\n"),
+    ];
+    assert_snapshot!(outputs.join("---\n"));
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn without_a_terminal_built_in_commands_stay_and_output_is_only_logged() {
+    let script = "run \"sh shell.sh\" network=ip\ncluster servers=1\ns1: test -t 1 || echo no terminal\n\
+        expect output s1 == \"no terminal\"\nsnapshot a parts=output\ns1: failProcess\nexpect not alive s1\n";
+    assert_eq!(stdout(script), "s1: output of 1 line\n  no terminal\n");
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn each_read_returns_one_line_and_commands_get_no_input() {
+    let script = "par\ns1: dd bs=100 count=1 2>/dev/null | wc -l\ns1: a\ns1: echo b\nend\nexec s1 \"wc -c\"\n";
+    assert_eq!(stdout(&format!("{SHELLS}{script}")), "s1: 1\ns1: b\n0\n");
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn the_terminal_has_a_name_a_size_and_settings() {
+    let script = "s1: tty; stty size; stty rows 50 -icanon; stty size; stty -a | grep -o -- -icanon; echo $TERM\n\
+        s1: test -t 1 | test -t 0 || echo a pipe is none\n";
+    let expected = "s1: /dev/tty\ns1: 24 80\ns1: 50 80\ns1: -icanon\ns1: dumb\ns1: a pipe is none\n";
+    assert_eq!(stdout(&format!("{SHELLS}{script}")), expected);
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn too_much_output_passes_no_check_by_accident() {
+    let script = "run \"sh shell.sh\" network=ip\ncluster servers=1\ns1: echo secret; seq 3000000\nwait 10s\n\
+        expect output s1 contains 3000000\nexpect not output s1 contains secret\nsnapshot a parts=output\n";
+    let output = run(&[], script);
+    assert_eq!(output.matches("more than 1 MiB").count(), 2, "{output}");
+    assert!(output.starts_with("exit code: 1") && output.matches("\nfailed: ").count() == 2, "{output}");
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn each_node_has_its_own_copy_of_the_project() {
+    let directory = directory();
+    for path in ["config/a", ".git/HEAD", "__pycache__/x"] {
+        let path = directory.path().join(path);
+        fs::create_dir(path.parent().unwrap()).unwrap();
+        fs::write(path, "old\n").unwrap();
+    }
+    std::os::unix::fs::symlink("config/a", directory.path().join("link")).unwrap();
+    let script = "s1: echo new >>link; touch made\nkill s1\nrestart s1\nexec s1,s2 \"cat config/a .git/HEAD\"\n\
+        s1,c1: echo *\nkill s1\ndisk s1 wipe\nrestart s1\ns1: echo *\n";
+    let expected = "exit code: 0\nstdout:\ns1: old\ns1: new\ns1: old\ns2: old\ns2: old\ns1: config link made shell.sh\n\
+        c1: config link shell.sh\ns1: config link shell.sh\nstderr:\n";
+    assert_eq!(run_in(directory.path(), &[], &format!("{SHELLS}{script}")), expected);
+    assert_eq!(fs::read_to_string(directory.path().join("link")).unwrap(), "old\n");
+
+    let shared = "run \"sh shell.sh\" network=localhost folder=.\ncluster servers=1\ns1: touch made\n";
+    run_in(directory.path(), &[], shared);
+    assert!(directory.path().join("made").exists());
+
+    fs::File::create(directory.path().join("large")).unwrap().set_len(101 << 20).unwrap();
+    let output = run_in(directory.path(), &[], SHELLS);
+    assert!(output.contains("more than 100 MiB") && output.contains("`folder=.`"), "{output}");
+}
+
+/// Checks a program that prints a line, prompts without flushing, and greets what it has read.
+fn greets(command: &str, files: &[(&str, &str)]) {
+    let directory = directory();
+    for (name, text) in files {
+        fs::write(directory.path().join(name), text).unwrap();
+    }
+    let script = format!(
+        "run \"{command}\" network=localhost\ncluster servers=1\nexpect output s1 matches \"start\\\\nname\\\\?\" within 30s\n\
+         s1: Ada\nexpect output s1 contains \"hello Ada\"\ns1: Bob\nexpect output s1 contains \"hello Bob\"\n"
+    );
+    let output = run_in(directory.path(), &["-v"], &script);
+    assert!(output.starts_with("exit code: 0") && output.contains("s1: name?\n"), "{output}");
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+fn python_reads_lines() {
+    let program = "print('start')\nwhile True: print('hello', input('name? '))\n";
+    greets("python3 a.py", &[("a.py", program)]);
+    greets("python3 a.py", &[("a.py", &format!("import readline\n{program}"))]);
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn c_reads_lines() {
+    let program = "#include <stdio.h>\nint main() { char name[9]; puts(\"start\");\n\
+        while (printf(\"name? \"), scanf(\"%8s\", name) == 1) printf(\"hello %s\\n\", name); }\n";
+    greets("sh -c 'cc a.c && ./a.out'", &[("a.c", program)]);
+}
+
+#[needs(node, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn node_reads_lines() {
+    let program = "const lines = require('readline').createInterface(process.stdin, process.stdout);\n\
+        const ask = () => lines.question('name? ', name => { console.log('hello', name); ask(); });\n\
+        console.log('start'); ask();\n";
+    greets("node a.js", &[("a.js", program)]);
+}
+
+#[needs(javac, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn java_reads_lines() {
+    let program = "class A { public static void main(String[] args) { var in = new java.util.Scanner(System.in);\n\
+        System.out.println(\"start\");\n\
+        while (true) { System.out.print(\"name? \"); System.out.println(\"hello \" + in.nextLine()); } } }\n";
+    greets("java A.java", &[("A.java", program)]);
+}
+
+#[needs(ruby, perl, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn ruby_and_perl_read_lines() {
+    greets("ruby a.rb", &[("a.rb", "puts 'start'\nloop { print 'name? '; puts \"hello #{gets}\" }\n")]);
+    greets("perl a.pl", &[("a.pl", "print \"start\\n\"; while (1) { print 'name? '; print 'hello ' . <STDIN> }\n")]);
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn the_homework_example_matches_its_golden_files() {
+    let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/homework");
+    let output = run_in(&example, &["test", "--repeat", "2"], "");
+    assert!(output.starts_with("exit code: 0") && output.contains("2 passed"), "{output}");
+}
