@@ -15,7 +15,7 @@ def send(src, dest, body):
 def handle(message):
     body, node, client = message["body"], message["dest"], message["src"]
     answer = {"type": body["type"] + "_ok", "in_reply_to": body.get("msg_id"), "echo": body.get("echo")}
-    while mistake == "loops-in-" + body["type"]: pass
+    while mistake in ("loops-in-" + body["type"], "counts-in-" + body["type"]): answer["in_reply_to"] += "counts" in mistake
     if body["type"] == "gossip":
         return send(node, client, body)
     if body["type"] == "hash":
@@ -33,7 +33,7 @@ def handle(message):
 
 
 for line in sys.stdin:
-    if mistake == "storms":
+    if mistake == "storms" or "--one-thread" in sys.argv:
         handle(json.loads(line))
     else:
         threading.Thread(target=handle, args=(json.loads(line),)).start()

@@ -85,6 +85,7 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
             "crates/realtime",
             "crates/sim/src/cluster/hosts",
             "crates/supervisor",
+            "crates/sys/src/cpu_clocks.rs",
             "crates/tools",
             "src/bin",
         ],

@@ -112,16 +112,14 @@ fn a_timer_ends_when_its_file_is_closed() {
     assert!(steps < 10, "{steps}");
 }
 
-/// No call stops such a thread, so others that could change the variable never have their turns.
+/// No syscall stops such a thread, but the one that changes the variable gets its turn.
 #[needs(cc, ptrace)]
 #[test]
-fn a_loop_that_waits_for_a_variable_is_ended_and_named() {
+fn a_loop_that_waits_for_a_variable_ends() {
     let folder = tempfile::tempdir().unwrap();
     let program = build(folder.path(), &["cc", "-pthread", "tests/maelstrom/waits.c"]);
-    let script = format!("run \"{program}\"\nnodes 1\ncall n0 {{\"type\":\"wait\",\"how\":\"variable\"}}\n");
-    let said = golden(&Run::start(&["--step-limit", "2"], script).end());
-    assert!(said.starts_with("exit code: 3\n"), "{said}");
-    assert!(said.contains("error: n0 is computing without ever blocking, in wait_for_variable of "), "{said}");
+    let said = run(&program, "nodes 1\ncall n0 {\"type\":\"wait\",\"how\":\"variable\"}\n");
+    assert!(said.starts_with("exit code: 0\n") && said.contains("\"variable\":0}\nstderr:\ntrace hash"), "{said}");
 }
 
 /// The ids and the order of the answers depend on chance and on threads. Both are equal in each run with a seed, and

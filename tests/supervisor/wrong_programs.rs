@@ -66,7 +66,7 @@ fn a_loop_is_ended_by_processor_time_and_its_line_is_named() {
     let mut supervisor = master_in(Path::new(env!("CARGO_MANIFEST_DIR")));
     let options = "node --parent 0 supervise --node n0 --now 0 --seed 1 --incarnation 0 --step-limit 1000000 \
         --date 2000-01-01 --date-offset 0 --file-times /dev/null -- sh -c";
-    let program = format!("test -z \"$SPLITBRAIN_TURN_SECONDS\" && exec python3 {PROGRAM} loops-in-init");
+    let program = format!("test -z \"$SPLITBRAIN_TURN_SECONDS\" && exec python3 {PROGRAM} counts-in-init");
     supervisor.args(options.split(' ')).arg(program).env("SPLITBRAIN_TURN_SECONDS", "1");
     let init = r#"{"src":"c0","dest":"n0","now":0,"step":1,"body":{"type":"init","msg_id":1}}"#;
     let said = golden(&Run::begin(&mut supervisor, format!("{init}\n")).end());
@@ -77,10 +77,22 @@ fn a_loop_is_ended_by_processor_time_and_its_line_is_named() {
 #[needs(python3, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn a_loop_is_the_first_line_of_the_error() {
-    let said = run(&["--step-limit", "8"], "loops-in-echo", "nodes 1\ncall n0 {\"type\":\"echo\"}\n");
-    let first_line = "stderr:\nerror: n0 is computing without ever blocking, at wrong.py:18 in handle\n";
-    assert!(said.contains(first_line), "{said}");
+fn a_loop_that_nothing_can_end_is_the_first_line_of_the_error() {
+    for (limit, bug) in [("60", "loops-in-echo --one-thread"), ("4", "counts-in-echo --one-thread")] {
+        let said = run(&["--step-limit", limit], bug, "nodes 1\ncall n0 {\"type\":\"echo\"}\n");
+        let first_line = "stderr:\nerror: n0 is computing without ever blocking, at wrong.py:18 in handle\n";
+        assert!(said.starts_with("exit code: 3\n") && said.contains(first_line), "{said}");
+    }
+}
+
+/// Another thread might end the loop, so it is no error.
+#[needs(python3, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_loop_that_no_thread_ends_is_named_below_the_failure() {
+    let said = run(&[], "loops-in-echo", "nodes 1\nworkload echo time=100ms\n");
+    let hint = "\n  n0 has waited in a loop that never blocks, at wrong.py:18 in handle\n";
+    assert!(said.starts_with("exit code: 1\n") && said.contains(hint), "{said}");
 }
 
 #[needs(python3, ptrace)]

@@ -9,7 +9,7 @@ use splitbrain_core::wire::envelope::{FIRST_CLIENT, MASTER, StepHeader, add_date
 use splitbrain_core::wire::json::write_json;
 use splitbrain_core::wire::ports::{LastPacket, PORTS, PortChange, PortOrder};
 use splitbrain_core::wire::program_disk::{DiskCall, DiskOrder};
-use splitbrain_core::wire::supervisor::SupervisorEvent;
+use splitbrain_core::wire::supervisor::{SpinLoop, SupervisorEvent};
 use splitbrain_protocols::Consistency;
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
 use splitbrain_sim::cluster::{DiskAnswer, Host, HostedProcess, LineCapture, LineProblem, ProtocolError, Quoted};
@@ -48,6 +48,8 @@ pub(super) struct ProcessHost {
     events: Option<Vec<SupervisorEvent>>,
     /// The disk calls that were not taken yet. `None` unless a supervisor simulates the disk.
     disk_calls: Option<Vec<DiskCall>>,
+    /// The spin loops that a supervisor has reported, and that were not taken yet.
+    spin_loops: Vec<SpinLoop>,
 }
 
 /// The lines that a node got ahead of their steps.
@@ -106,6 +108,7 @@ impl ProcessHost {
             next_run,
             events: None,
             disk_calls: None,
+            spin_loops: Vec::new(),
         }
     }
 
@@ -228,10 +231,16 @@ impl ProcessHost {
     fn read_step(&mut self, step: u64, output: &mut StepOutput) -> Result<(), ProtocolError> {
         loop {
             let (speaker, has_speaker) = (self.speaker(), self.has_speaker());
+            let may_spin = self.is_supervised() && self.spin_loops.len() < limits::OUTPUTS_IN_A_STEP;
             let line = self.pipes.receive()?;
-            if let Some(events) = &mut self.events
-                && let Some(event) = SupervisorEvent::parse_line(line)
+            let mut event = SupervisorEvent::parse_line(line);
+            if let Some(SupervisorEvent::SpinLoop(found)) =
+                event.take_if(|it| may_spin && matches!(it, SupervisorEvent::SpinLoop(_)))
             {
+                self.spin_loops.push(found);
+                continue;
+            }
+            if let (Some(events), Some(event)) = (&mut self.events, event) {
                 let calls = self.disk_calls.as_ref().map_or(0, Vec::len);
                 if events.len() >= limits::OUTPUTS_IN_A_STEP || calls >= DISK_CALLS_IN_A_STEP {
                     return Err(ProtocolError::TooMuchOutput { line: Quoted::new(line), is_in_lines: true });
@@ -380,6 +389,10 @@ impl Host for ProcessHost {
 
     fn has_program_disk(&self) -> bool {
         self.disk_calls.is_some()
+    }
+
+    fn take_spin_loops(&mut self) -> Vec<SpinLoop> {
+        std::mem::take(&mut self.spin_loops)
     }
 
     fn take_disk_calls(&mut self) -> Vec<DiskCall> {

@@ -33,8 +33,6 @@ pub(crate) struct Clock {
     /// The last value of the TSC.
     tsc: u64,
     polls: PollCounts,
-    /// How often reading the clock has been throttled since a thread last blocked.
-    throttled_reads: u32,
 }
 
 /// The counters that detect busy-waiting.
@@ -44,6 +42,8 @@ pub struct PollCounts {
     empty_polls: u64,
     /// Calls of `sched_yield` since a thread last blocked or did visible work.
     yields: u64,
+    /// How often reading the clock has been throttled since a thread last blocked.
+    throttled_reads: u32,
     /// How often threads have blocked, not counting the pauses of the throttle.
     blocks: u64,
 }
@@ -57,7 +57,6 @@ impl Clock {
             node_offset: node % (MICROSECOND / NANOSECONDS_PER_NODE) * NANOSECONDS_PER_NODE,
             tsc: 0,
             polls: PollCounts::default(),
-            throttled_reads: 0,
         }
     }
 
@@ -180,8 +179,8 @@ impl Clock {
             return None;
         }
         // A real machine needs at least 30 µs for the free reads.
-        let pause = (32 * MICROSECOND) << (self.throttled_reads / 8).min(6);
-        self.throttled_reads += 1;
+        let pause = (32 * MICROSECOND) << (self.polls.throttled_reads / 8).min(6);
+        self.polls.throttled_reads += 1;
         Some(self.now + pause)
     }
 
@@ -211,7 +210,7 @@ impl Clock {
 
     /// Records that a thread has blocked, which shows that the program is not busy-waiting.
     pub fn count_block(&mut self) {
-        (self.polls.empty_polls, self.polls.yields, self.throttled_reads) = (0, 0, 0);
+        (self.polls.empty_polls, self.polls.yields, self.polls.throttled_reads) = (0, 0, 0);
         self.polls.blocks += 1;
     }
 
@@ -226,7 +225,7 @@ impl Clock {
 
     /// Forgets the polls and TSC reads of the launcher, which must not affect the program.
     pub fn reset_counts(&mut self) {
-        (self.polls.empty_polls, self.throttled_reads, self.tsc) = (0, 0, 0);
+        (self.polls.empty_polls, self.polls.throttled_reads, self.tsc) = (0, 0, 0);
     }
 }
 
@@ -348,6 +347,17 @@ mod tests {
         clock.count_block();
         assert!((0..=FREE_POLLS).all(|_| clock.count_read(&mut vdso).is_none()));
         assert!(clock.count_read(&mut vdso).is_some());
+    }
+
+    #[test]
+    fn a_retry_in_vain_does_not_shorten_the_pauses_of_reads() {
+        let mut clock = Clock::new(0);
+        let mut vdso = clock.for_vdso();
+        assert_eq!((0..2 * FREE_POLLS).filter_map(|_| clock.count_read(&mut vdso)).max(), Some(2_048 * MICROSECOND));
+        let counts = clock.poll_counts();
+        clock.count_block();
+        clock.restore_poll_counts(counts);
+        assert_eq!(clock.count_read(&mut vdso), Some(2_048 * MICROSECOND));
     }
 
     #[test]

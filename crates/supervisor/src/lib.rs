@@ -1,5 +1,5 @@
 //! Runs an unmodified Linux program in virtual time, under ptrace. It leaves out CPUs other than
-//! x86-64, and preemption between syscalls (so it finds no data race, and a spin loop never ends).
+//! x86-64, and preemption between syscalls except in spin loops (so it finds no data race).
 //!
 //! A seccomp filter stops the program at the syscalls that involve time, blocking, randomness, pids
 //! or the host. The supervisor emulates these, and runs one thread at a time until it blocks. When all
@@ -33,7 +33,7 @@
 //! | `memory.rs`, `abi.rs`, `registers.rs`, `tracing.rs` | typed access to a tracee |
 //! | `streams.rs`, `terminal.rs` | the pipes for stdin and stdout, and the terminal of a console |
 //! | `network/` | the link to the IP stack (`splitbrain-net`), interfaces, netlink, and the commands that run alongside the program |
-//! | `watchdog.rs`, `spin_backtrace.rs`, `symbols.rs` | find a thread that never stops, and say where it is |
+//! | `spin/`, `watchdog.rs`, `symbols.rs` | find a thread that never stops, park it, and say where it is |
 
 #![cfg(target_arch = "x86_64")]
 
@@ -66,7 +66,7 @@ mod run_queue;
 mod scheduler;
 mod seccomp;
 mod spawn;
-mod spin_backtrace;
+mod spin;
 mod state;
 mod stops;
 mod streams;

@@ -114,6 +114,7 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
         let deadline = supervisor.run_until_idle(now * MICROSECOND)?;
         let calls = supervisor.disk.iter_mut().flat_map(Disk::take_calls);
         calls.for_each(|call| output.event(&SupervisorEvent::DiskCall(call)));
+        supervisor.spin.unreported_loops.drain(..).for_each(|it| output.event(&SupervisorEvent::SpinLoop(it)));
         output.bytes.append(&mut supervisor.streams.take_output()?);
         if supervisor.has_lost_power() {
             output.take_partial_line();
@@ -256,8 +257,8 @@ impl Output {
                 Ok(ExitCode::FAILURE)
             }
             ExitReason::Spinning(reason) => {
-                let advice = "in virtual time no other thread runs meanwhile, so a loop that spins on a variable needs --time \
-                     wall";
+                let advice =
+                    "the loop has no end, or is too long; a loop that waits for another thread should block or sleep";
                 // A CPU limit asks for a result that does not depend on load, so real time is no fallback.
                 let may_run_otherwise = cpu_limit_ms().is_none();
                 self.give_up(&GiveUp { reason, advice: advice.to_owned(), may_run_otherwise })

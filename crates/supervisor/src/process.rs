@@ -16,6 +16,7 @@ use crate::descriptors::DescriptorTable;
 use crate::ids::{Fd, Pid, Tid, VirtualPid};
 use crate::machine::limits::Limits;
 use crate::memory::AddressSpace;
+use crate::spin::state::ProcessSpin;
 use crate::time::Nanoseconds;
 use crate::timers::TimerId;
 use crate::tracing::Signal;
@@ -56,6 +57,7 @@ pub struct Process {
     /// Whether it has created a signalfd, which is readable only when the process itself polls it.
     pub has_signalfd: bool,
     pub vdso_clock: VdsoClock,
+    pub spin: ProcessSpin,
     pub is_go: bool,
     /// Whether the launcher has started a Go program, whose seccomp filter all descendants keep.
     pub has_go_filter: bool,
@@ -86,6 +88,7 @@ impl Process {
             pidfd: pidfd.and_then(Result::ok),
             has_signalfd: false,
             vdso_clock: VdsoClock::default(),
+            spin: ProcessSpin::default(),
             is_go: false,
             has_go_filter: false,
             expired_timers: VecDeque::new(),

@@ -9,7 +9,7 @@ use std::io;
 use crate::ids::Tid;
 use crate::state::Supervisor;
 use crate::time::{MICROSECOND, Nanoseconds};
-use crate::wait::{Channel, Stop};
+use crate::wait::{Channel, Stop, WaitReason};
 
 /// How far the clock may run ahead within a step. Runtimes sleep for microseconds to wait for
 /// their own threads, which is not worth a round trip to the master.
@@ -106,6 +106,7 @@ impl Supervisor {
     fn note_progress(&mut self, tid: Tid) {
         self.tasks.waiters.notify_others(&Channel::Anything, tid);
         self.kernel_signals.note_progress();
+        self.wake_spinners_after(tid);
     }
 
     /// Runs the longest waiter whose syscall can proceed. Returns whether there was one.
@@ -121,6 +122,10 @@ impl Supervisor {
 
     /// Handles the syscall of a notified thread again. Returns whether the thread has got any further.
     fn retry(&mut self, tid: Tid) -> io::Result<bool> {
+        if self.tasks.wait(tid).is_some_and(|wait| matches!(wait.reason, WaitReason::Spinning { .. })) {
+            self.wake(tid, 0);
+            return Ok(true);
+        }
         let wait = self.tasks.unblock(tid).expect("a notified thread is blocked");
         let (syscall, ticket, poll_counts, cost) =
             (wait.syscall, wait.ticket, self.clock.poll_counts(), self.run_queue.cost());

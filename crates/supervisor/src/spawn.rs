@@ -34,6 +34,7 @@ use crate::process::{Process, is_go};
 use crate::random::Random;
 use crate::run_queue::RunQueue;
 use crate::seccomp::install_filter;
+use crate::spin::state::NodeSpin;
 use crate::state::{KernelSignals, Program, Supervisor};
 use crate::streams::Streams;
 use crate::syscalls::Profile;
@@ -81,6 +82,7 @@ impl Supervisor {
             console_status: ConsoleStatus::default(),
             network: None,
             disk: None,
+            spin: NodeSpin::default(),
             watchdog: Watchdog::start(step_limit_ms),
             // The watchdog's thread, which reads the clock often, must not inherit this.
             tsc_trap: TscTrap::set()?,

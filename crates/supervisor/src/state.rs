@@ -19,6 +19,7 @@ use crate::network::Network;
 use crate::poller::Poller;
 use crate::random::Random;
 use crate::run_queue::RunQueue;
+use crate::spin::state::NodeSpin;
 use crate::streams::Streams;
 use crate::tasks::Tasks;
 use crate::terminal::EmulatedTerminal;
@@ -57,6 +58,7 @@ pub struct Supervisor {
     pub network: Option<Network>,
     /// `None` unless the script can crash the node, or give its disk a fault.
     pub disk: Option<Disk>,
+    pub spin: NodeSpin,
     pub watchdog: Arc<Watchdog>,
     pub tsc_trap: TscTrap,
     /// Why the node cannot continue. The supervisor exits after this step.
@@ -170,11 +172,15 @@ impl Supervisor {
         self.resumes.remove(&tid);
     }
 
-    /// Wakes a blocked thread, whose syscall returns `result`.
+    /// Wakes a blocked thread, whose syscall returns `result`. One that spins just continues.
     pub fn wake(&mut self, tid: Tid, result: i64) {
         let Some(wait) = self.tasks.unblock(tid) else { return };
-        self.make_runnable(tid, Resume::WithRegisters(wait.syscall.returning(result)));
-        if let WaitReason::Throttled { since, .. } = wait.reason {
+        let resume = match wait.reason {
+            WaitReason::Spinning { .. } => Resume::Continue,
+            _ => Resume::WithRegisters(wait.syscall.returning(result)),
+        };
+        self.make_runnable(tid, resume);
+        if let WaitReason::Throttled { since, .. } | WaitReason::Spinning { since, .. } = wait.reason {
             self.charge_cpu_time(tid, self.clock.now() - since);
         }
     }

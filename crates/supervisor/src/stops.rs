@@ -20,6 +20,7 @@ impl Supervisor {
     /// Runs a thread until it blocks, exits or is preempted.
     pub fn run_turn(&mut self, mut tid: Tid, first: Resume) -> io::Result<()> {
         let (mut next, start) = (Some(first), self.run_queue.cost());
+        self.allot_clock_reads(tid);
         while let Some(resume) = next.filter(|_| !self.has_lost_power()) {
             // Between the handler of a syscall and its end, no other thread may change what the handler has seen.
             let is_over = self.run_queue.cost() - start >= MAX_COST_PER_TURN;
@@ -29,7 +30,10 @@ impl Supervisor {
             }
             self.refresh_vdso_clock(tid);
             resume_thread(tid, &resume, self.must_see_netpoll(tid))?;
-            let status = self.await_stop(tid)?;
+            if self.network.is_none() {
+                self.streams.expect_output();
+            }
+            let Some(status) = self.await_stop(tid, &resume)? else { break };
             // A thread that calls `execve` takes over the tid of its leader.
             tid = status.tid();
             next = match status {
@@ -64,7 +68,7 @@ impl Supervisor {
             (WaitStatus::Stopped(tid, Signal::SIGTRAP), Resume::IntoHandler(signal)) => {
                 self.on_handler_entry(tid, signal).map(|()| Some(Resume::Continue))
             }
-            (WaitStatus::Stopped(tid, Signal::SIGSTOP), last) if self.watchdog.take_fired() => match last {
+            (WaitStatus::Stopped(tid, Signal::SIGSTOP), last) if self.watchdog.take_ended_sleep() => match last {
                 Resume::ToSyscallExit(..) => Ok(Some(last)),
                 _ => self.on_watchdog_stop(tid),
             },
@@ -85,29 +89,23 @@ impl Supervisor {
     }
 
     /// Waits until the running thread stops or exits. After `execve`, its leader stops in its place.
-    fn await_stop(&mut self, tid: Tid) -> io::Result<WaitStatus> {
-        if self.network.is_none() {
-            self.streams.expect_output();
-        }
-        self.watchdog.on_resume(tid);
+    pub fn wait_for_running(&mut self, tid: Tid) -> io::Result<WaitStatus> {
         // For a wait on any thread, the kernel looks at every tracee. That is needed only if it may hold
         // back the report until the other threads of the process have been reaped.
         let thread = &self.tasks[tid];
         let is_in_exec = [libc::SYS_execve, libc::SYS_execveat].contains(&thread.last_syscall);
         let has_followers = tid == Tid::leader_of(thread.pid) && self.tasks[thread.pid].threads.len() > 1;
         let wanted = (!is_in_exec && !has_followers).then_some(tid);
-        let status = loop {
+        loop {
             let status = wait_for(wanted)?;
             match status {
-                _ if status.tid() == tid => break status,
-                WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_EXEC) => break status,
+                _ if status.tid() == tid => return Ok(status),
+                WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_EXEC) => return Ok(status),
                 // A process dies with all its threads, and the kernel reports the leader last.
                 WaitStatus::Exited(..) | WaitStatus::Signaled(..) => self.on_thread_death(status),
                 _ => self.tasks.note_early_stop(status.tid()),
             }
-        };
-        self.watchdog.on_stop();
-        Ok(status)
+        }
     }
 
     /// Counts a stop towards the limits of the turn and of the step. Those of the launcher depend on `PATH`.
@@ -125,6 +123,8 @@ impl Supervisor {
             syscall = original;
         }
         self.tasks[tid].last_syscall = syscall.number();
+        self.tasks[tid].last_syscall_address = syscall.rewound().0.rip;
+        self.note_syscall_of_spinner(tid, syscall.number());
         let cost = cost_of(syscall.number());
         self.count_stop(tid, cost);
         if cost == FILE_STOP_COST || syscall.number() == libc::SYS_futex {
@@ -218,7 +218,8 @@ impl Supervisor {
             self.tasks[tid].interrupted = None;
             return self.make_runnable(tid, Resume::WithRegisters(syscall.returning(0)));
         }
-        let wait = self.wait_of(tid, syscall, stop, until);
+        let mut wait = self.wait_of(tid, syscall, stop, until);
+        self.prolong_wait(tid, &mut wait);
         self.tasks.block(tid, wait);
     }
 
@@ -237,13 +238,13 @@ impl Supervisor {
         Wait { syscall, reason, deadline, ticket, stop, transferred }
     }
 
-    fn restart_at_once(&mut self, tid: Tid, syscall: Registers, transferred: u64) -> Resume {
+    pub fn restart_at_once(&mut self, tid: Tid, syscall: Registers, transferred: u64) -> Resume {
         let deadline = self.tasks[tid].interrupted.take().and_then(|wait| wait.deadline);
         let (reason, ticket) = (WaitReason::on(Channel::Anything), self.run_queue.next_ticket());
         self.prepare_restart(tid, Wait { syscall, reason, deadline, ticket, stop: Stop::SyscallExit, transferred })
     }
 
-    /// Handles a thread that the watchdog has stopped. It spins, or it sleeps in a syscall that the
+    /// Handles a thread that the watchdog has stopped because it sleeps in a syscall that the
     /// filter lets pass for speed, such as a write to a full stdout.
     fn on_watchdog_stop(&mut self, tid: Tid) -> io::Result<Option<Resume>> {
         let registers = Registers::of(tid)?;
@@ -251,13 +252,10 @@ impl Supervisor {
             self.count_stop(tid, STOP_COST);
             return Ok(Some(self.restart_at_once(tid, registers, transferred)));
         }
-        if registers.was_interrupted() {
-            self.block(tid, registers, Stop::SyscallExit, (WaitReason::on(Channel::Anything), None));
-        } else if self.watchdog.was_over_limit() {
-            self.end = Some(ExitReason::Spinning(self.describe_spin(tid, registers)));
-        } else {
+        if !registers.was_interrupted() {
             return Ok(Some(Resume::Continue));
         }
+        self.block(tid, registers, Stop::SyscallExit, (WaitReason::on(Channel::Anything), None));
         Ok(None)
     }
 }

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use crate::abi::{Address, IoEvent, NULL};
 use crate::descriptors::Descriptor;
 use crate::ids::{Pid, VirtualPid};
+use crate::spin::state::ThreadSpin;
 use crate::time::Nanoseconds;
 use crate::wait::{Wait, WaitReason};
 
@@ -24,6 +25,9 @@ pub struct Thread {
     pub read_is_ready: bool,
     /// The number of the last syscall at which it has stopped.
     pub last_syscall: i64,
+    /// The address of that syscall's instruction, or null.
+    pub last_syscall_address: Address,
+    pub spin: ThreadSpin,
     pub cpu_time: Nanoseconds,
     pub nice: i32,
     /// The requests of its `io_submit` that wait for a slow disk.
@@ -47,6 +51,8 @@ impl Thread {
             interrupted: None,
             read_is_ready: false,
             last_syscall: -1,
+            last_syscall_address: NULL,
+            spin: ThreadSpin::default(),
             cpu_time: 0,
             nice: 0,
             delayed_aio: Vec::new(),

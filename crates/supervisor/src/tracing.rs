@@ -80,6 +80,14 @@ pub enum WaitStatus {
     PtraceEvent(Tid, i32),
 }
 
+/// What ends the wait for a running thread.
+#[derive(Clone, Copy, Debug)]
+pub enum TraceEvent {
+    Stop(WaitStatus),
+    /// The watchdog has stopped it because it has computed for long.
+    Interrupt,
+}
+
 impl WaitStatus {
     pub fn tid(self) -> Tid {
         let (Self::Exited(tid, _)

@@ -47,6 +47,8 @@ pub(crate) enum WaitReason {
     Sleep,
     /// The end of a pause, because it has been busy-waiting. Its syscall then returns `result`.
     Throttled { since: Nanoseconds, result: i64 },
+    /// A change of memory: it is in a loop without a syscall. See `spin/`.
+    Spinning { since: Nanoseconds, has_changed_memory: bool },
     /// The end of a sync on a slow disk, which no signal interrupts. Its syscall then returns `result`.
     Disk { result: i64 },
     /// The acknowledgement of all data of a socket that it has closed with `SO_LINGER`.
@@ -90,6 +92,8 @@ pub enum Channel {
     Anything,
     /// Something has happened that may end a busy-wait.
     Pause,
+    /// A thread may have changed the memory that a spin loop reads.
+    Memory,
     Linger(SocketId),
     Vfork(Pid),
 }
@@ -115,6 +119,7 @@ impl WaitReason {
         match self {
             Self::Futex { key, .. } => vec![Channel::Futex(key.clone())],
             Self::Throttled { .. } => vec![Channel::Pause],
+            Self::Spinning { .. } => vec![Channel::Memory],
             Self::Linger(socket) => vec![Channel::Linger(*socket)],
             Self::Event(watch) => watch.channels.clone(),
             Self::Vfork { child } => vec![Channel::Vfork(*child)],

@@ -1,11 +1,12 @@
-//! A thread that sends `SIGSTOP` to the running tracee if that exceeds its time limit, or sleeps in
-//! the kernel. The latter happens only on a device, on a standard stream of a program without a
-//! network, or where the supervisor may not duplicate fds.
+//! A thread that stops the running tracee if that computes for long, or sleeps in the kernel. The
+//! latter happens only on a device, on a standard stream of a program without a network, or where
+//! the supervisor may not duplicate fds. No other tracee runs meanwhile, so nothing else could end
+//! such a sleep or a spin loop.
 //!
-//! No other tracee runs meanwhile, so nothing else could end such a sleep or spin loop.
+//! Both stops use `SIGSTOP`, which no program can block. That for a sleep goes to the process. An
+//! *interrupt* goes to the thread, so it never merges with the `SIGSTOP` that stands for a timer.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
@@ -13,27 +14,46 @@ use nix::sys::signal::{Signal, kill};
 use splitbrain_container::TURN_SECONDS;
 use splitbrain_core::base::parse_decimal;
 use splitbrain_core::base::thread_status::ThreadStatus;
+use splitbrain_sys::{ptrace, user_cpu_time};
 
-use crate::ids::Tid;
+use crate::ids::{Pid, Tid};
 
-/// The CPU time that a spinning thread gets to print its backtrace.
-const BACKTRACE_CPU_MS: u64 = 200;
 /// How often the watchdog polls while a tracee runs. Otherwise it backs off to the maximum.
 const POLL_INTERVAL: Duration = Duration::from_millis(4);
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(64);
-const NO_THREAD: i32 = 0;
+
+/// When a thread that runs is interrupted. Both are user CPU times of its process, so that a long
+/// syscall, which a signal might cut short, is left alone.
+#[derive(Clone, Copy, Debug)]
+pub struct Trigger {
+    /// How long it may run since it was resumed, or last interrupted.
+    pub after: Duration,
+    /// How much the process must have used in all.
+    pub not_before: Duration,
+}
 
 /// The state that the supervisor shares with the watchdog's thread.
 #[derive(Debug, Default)]
-pub(crate) struct Watchdog {
-    /// The tid of the running tracee, or [`NO_THREAD`].
-    running: AtomicI32,
-    /// How often a tracee has been resumed.
-    resumes: AtomicU64,
-    has_fired: AtomicBool,
-    was_over_limit: AtomicBool,
-    /// Whether [`BACKTRACE_CPU_MS`] is the limit.
-    is_printing_backtrace: AtomicBool,
+pub(crate) struct Watchdog(Mutex<Watched>);
+
+#[derive(Debug, Default)]
+struct Watched {
+    running: Option<(Pid, Tid)>,
+    /// How often a tracee has been resumed, not counting the stops of `spin/`.
+    resumes: u64,
+    /// Set only while the supervisor waits for the tracee, and cleared by an interrupt.
+    trigger: Option<Trigger>,
+    has_interrupted: bool,
+    has_ended_sleep: bool,
+    is_over_limit: bool,
+}
+
+/// What the watchdog's thread knows about a tracee that runs without a stop.
+struct LongRun {
+    start: Instant,
+    first_cpu_ms: u64,
+    /// The user CPU time from which [`Trigger::after`] counts.
+    user_time: Duration,
 }
 
 impl Watchdog {
@@ -45,63 +65,74 @@ impl Watchdog {
         watchdog
     }
 
-    pub fn on_resume(&self, tid: Tid) {
-        self.resumes.fetch_add(1, Ordering::Relaxed);
-        self.running.store(tid.as_raw(), Ordering::Release);
-    }
-
-    /// Begins the short, final turn in which a thread prints its backtrace.
-    pub fn on_resume_for_backtrace(&self, tid: Tid) {
-        self.is_printing_backtrace.store(true, Ordering::Relaxed);
-        self.on_resume(tid);
+    pub fn on_resume(&self, pid: Pid, tid: Tid) {
+        let mut watched = self.lock();
+        (watched.running, watched.is_over_limit) = (Some((pid, tid)), false);
+        watched.resumes += 1;
     }
 
     pub fn on_stop(&self) {
-        self.running.store(NO_THREAD, Ordering::Release);
+        self.lock().running = None;
     }
 
-    /// Returns whether the watchdog has sent a `SIGSTOP` since this was last asked.
-    pub fn take_fired(&self) -> bool {
-        self.has_fired.swap(false, Ordering::AcqRel)
+    /// Allows one interrupt while `wait` runs. Returns its result, and whether the interrupt was sent.
+    pub fn allowing_interrupt<T>(&self, trigger: Option<Trigger>, wait: impl FnOnce() -> T) -> (T, bool) {
+        self.lock().trigger = trigger;
+        let result = wait();
+        let mut watched = self.lock();
+        watched.trigger = None;
+        (result, std::mem::take(&mut watched.has_interrupted))
     }
 
-    /// Returns whether the last `SIGSTOP` was for exceeding a limit, and not for sleeping.
-    pub fn was_over_limit(&self) -> bool {
-        self.was_over_limit.load(Ordering::Relaxed)
+    /// Returns whether the watchdog has stopped a sleeping tracee since this was last asked.
+    pub fn take_ended_sleep(&self) -> bool {
+        std::mem::take(&mut self.lock().has_ended_sleep)
+    }
+
+    /// Returns whether the running tracee has exceeded a limit.
+    pub fn is_over_limit(&self) -> bool {
+        self.lock().is_over_limit
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Watched> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn monitor(&self, limit: Duration) {
-        let (mut last, mut interval, mut turn_start) = ((NO_THREAD, 0), POLL_INTERVAL, Instant::now());
-        let (cpu_limit_ms, mut first_cpu_ms) = (cpu_limit_ms(), None);
+        let (mut last_resumes, mut interval, mut long_run) = (0, POLL_INTERVAL, None);
+        let limits = (limit, cpu_limit_ms());
         loop {
             thread::sleep(interval);
-            let seen = (self.running.load(Ordering::Acquire), self.resumes.load(Ordering::Relaxed));
-            let (running, _) = seen;
-            interval = if running == NO_THREAD { MAX_POLL_INTERVAL.min(interval * 2) } else { POLL_INTERVAL };
-            if seen != last {
-                (turn_start, first_cpu_ms) = (Instant::now(), None);
-            } else if running != NO_THREAD {
-                let tid = Tid::from_raw(running);
-                let status = status_of(tid);
-                let used_ms = status.map_or(0, |ThreadStatus { processor_ms: cpu_ms, .. }| {
-                    cpu_ms.saturating_sub(*first_cpu_ms.get_or_insert(cpu_ms))
-                });
-                let is_printing = self.is_printing_backtrace.load(Ordering::Relaxed);
-                let max_ms = if is_printing { Some(BACKTRACE_CPU_MS) } else { cpu_limit_ms };
-                let is_over_limit = turn_start.elapsed() > limit || max_ms.is_some_and(|max_ms| used_ms >= max_ms);
-                if is_over_limit || status.is_some_and(|status| status.state == 'S') {
-                    self.was_over_limit.store(is_over_limit, Ordering::Relaxed);
-                    self.fire(tid);
-                }
+            let mut watched = self.lock();
+            let has_resumed = std::mem::replace(&mut last_resumes, watched.resumes) != watched.resumes;
+            interval = if watched.running.is_none() { MAX_POLL_INTERVAL.min(interval * 2) } else { POLL_INTERVAL };
+            match watched.running {
+                Some(running) if !has_resumed => watched.check(running, &mut long_run, limits),
+                _ => long_run = None,
             }
-            last = seen;
         }
     }
+}
 
-    fn fire(&self, tid: Tid) {
-        self.has_fired.store(true, Ordering::Release);
-        // This fails only if the thread has exited.
-        let _ = kill(tid.as_pid(), Signal::SIGSTOP);
+impl Watched {
+    /// Stops a tracee that has run since the last poll, if there is a reason.
+    fn check(&mut self, (pid, tid): (Pid, Tid), long_run: &mut Option<LongRun>, limits: (Duration, Option<u64>)) {
+        let ThreadStatus { state, processor_ms: cpu_ms } =
+            status_of(tid).unwrap_or(ThreadStatus { state: 'R', processor_ms: 0 });
+        let user_time = user_cpu_time(pid).unwrap_or_default();
+        let run = long_run.get_or_insert_with(|| LongRun { start: Instant::now(), first_cpu_ms: cpu_ms, user_time });
+        let (limit, cpu_limit_ms) = limits;
+        self.is_over_limit = run.start.elapsed() > limit
+            || cpu_limit_ms.is_some_and(|max_ms| cpu_ms.saturating_sub(run.first_cpu_ms) >= max_ms);
+        let is_due = |it: &mut Trigger| self.is_over_limit || user_time >= it.not_before.max(run.user_time + it.after);
+        // Sending fails only if the thread has exited.
+        if state == 'S' {
+            self.has_ended_sleep = true;
+            let _ = kill(tid.as_pid(), Signal::SIGSTOP);
+        } else if self.trigger.take_if(is_due).is_some() {
+            self.has_interrupted = ptrace::stop_thread(pid, tid.as_pid()).is_ok();
+            run.user_time = user_time;
+        }
     }
 }
 

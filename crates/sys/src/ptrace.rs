@@ -57,6 +57,49 @@ pub fn sigmask(tid: Pid) -> io::Result<u64> {
     Ok(mask)
 }
 
+/// Replaces the signals that a thread blocks (`PTRACE_SETSIGMASK`).
+///
+/// # Errors
+/// `ESRCH`.
+pub fn set_sigmask(tid: Pid, mask: u64) -> io::Result<()> {
+    // SAFETY: The kernel reads as many bytes at `data` as `addr` says, which is the size of `mask`, or fails.
+    check(unsafe { libc::ptrace(libc::PTRACE_SETSIGMASK, tid.as_raw(), number(size_of::<u64>()), &raw const mask) })
+}
+
+/// Returns the x87, SSE and AVX registers of a thread, as bytes that are equal if the registers are (`PTRACE_GETREGSET`).
+///
+/// # Errors
+/// `ESRCH`.
+#[cfg(target_arch = "x86_64")]
+pub fn vector_registers(tid: Pid) -> io::Result<Vec<u8>> {
+    const NT_X86_XSTATE: usize = 0x202;
+    /// The end of the registers of AVX-512 in the layout of `xsave`.
+    const MAX_BYTES: usize = 2_688;
+    /// These tell the last x87 instruction, and which registers the CPU has saved.
+    const BOOKKEEPING: [std::ops::Range<usize>; 2] = [6..24, 416..576];
+    let read = |set: usize| {
+        let mut bytes = vec![0_u8; MAX_BYTES];
+        let mut buffer = libc::iovec { iov_base: bytes.as_mut_ptr().cast(), iov_len: bytes.len() };
+        // SAFETY: The kernel writes at most `iov_len` bytes to `bytes`, and their number to `buffer`.
+        check(unsafe { libc::ptrace(libc::PTRACE_GETREGSET, tid.as_raw(), number(set), &raw mut buffer) })?;
+        BOOKKEEPING.into_iter().for_each(|range| bytes[range].fill(0));
+        bytes.truncate(buffer.iov_len);
+        Ok(bytes)
+    };
+    // A CPU without `xsave` has no AVX either.
+    read(NT_X86_XSTATE).or_else(|_: io::Error| read(libc::NT_PRFPREG as usize))
+}
+
+/// Sends `SIGSTOP` to one thread of a process (`tgkill`). Unlike a request, this works from any thread, and while the
+/// tracee runs.
+///
+/// # Errors
+/// `ESRCH` if the process has no such thread, or `EPERM`.
+pub fn stop_thread(pid: Pid, tid: Pid) -> io::Result<()> {
+    // SAFETY: The syscall takes only numbers.
+    check(unsafe { libc::syscall(libc::SYS_tgkill, pid.as_raw(), tid.as_raw(), libc::SIGSTOP) })
+}
+
 /// The two queues in which a signal can be pending for a thread.
 #[derive(Clone, Copy, Debug)]
 pub enum SignalQueue {
@@ -195,6 +238,37 @@ mod tests {
         let mask = sigmask(tracee);
         end(tracee);
         assert_eq!(mask.unwrap(), 1 << (libc::SIGUSR1 - 1));
+    }
+
+    #[needs(ptrace)]
+    #[test]
+    fn set_sigmask_replaces_the_mask() {
+        let tracee = stopped_tracee();
+        let mask = set_sigmask(tracee, 0b11).and_then(|()| sigmask(tracee));
+        end(tracee);
+        assert_eq!(mask.unwrap(), 0b11);
+    }
+
+    #[needs(ptrace)]
+    #[test]
+    fn stop_thread_uses_the_queue_of_the_thread() {
+        let tracee = stopped_tracee();
+        stop_thread(tracee, tracee).unwrap();
+        let queues = [SignalQueue::Thread, SignalQueue::Process].map(|queue| queued_signals(tracee, queue));
+        end(tracee);
+        assert_eq!(queues.map(Result::unwrap), [1 << (libc::SIGSTOP - 1), 0]);
+    }
+
+    #[cfg(target_arch = "x86_64")]
+    #[needs(ptrace)]
+    #[test]
+    fn vector_registers_include_the_control_word_of_sse() {
+        const DEFAULT_MXCSR: u16 = 0x1f80;
+        let tracee = stopped_tracee();
+        let bytes = vector_registers(tracee);
+        end(tracee);
+        let bytes = bytes.unwrap();
+        assert_eq!(u16::from_le_bytes([bytes[24], bytes[25]]) & !0x3f, DEFAULT_MXCSR);
     }
 
     #[needs(ptrace)]

@@ -1,9 +1,9 @@
-//! The events that the supervisor of a node with a network or a simulated disk reports to the master.
+//! The events that the supervisor of a node reports to the master.
 //!
 //! The supervisor writes each event as one line, before the `done` of the step in which it happened.
 //! So the master learns of it at the virtual time of that step.
 //!
-//! Deliberately not part of the node protocol: the master accepts these lines only from such a supervisor, and
+//! Deliberately not part of the node protocol: the master accepts these lines only from a supervisor, and
 //! leaves them out of the lines of the step. Only those about the disk reach the trace, as events of their own.
 
 use std::net::SocketAddr;
@@ -52,6 +52,8 @@ pub enum SupervisorEvent {
     SocketsClosed,
     /// The state of the program's console has changed.
     Console(ConsoleStatus),
+    /// A thread is in a loop without a syscall.
+    SpinLoop(SpinLoop),
     /// The program has made a disk call.
     DiskCall(DiskCall),
     /// A power loss has undone a change.
@@ -72,6 +74,16 @@ pub struct ConsoleStatus {
     pub has_unread_input: bool,
     /// Whether its last step ended while a thread was runnable.
     pub is_busy: bool,
+}
+
+/// A loop without a syscall. Each has its place if that is known, as in `at server.py:12 in main`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum SpinLoop {
+    /// It only waits, and its thread is parked in the same way in every run. Not reported for a node with a network.
+    Parked(Option<String>),
+    /// Its thread has been preempted in real time, so the run may not repeat.
+    Preempted(Option<String>),
 }
 
 /// How a command has ended. Its output is in the files of [`output_files`].

@@ -8,7 +8,7 @@ use splitbrain_core::base::SystemError;
 use splitbrain_core::wire::envelope::StepHeader;
 use splitbrain_core::wire::ports::{LastPacket, PortChange};
 use splitbrain_core::wire::program_disk::{DiskCall, DiskOrder};
-use splitbrain_core::wire::supervisor::{ConsoleStatus, SupervisorEvent};
+use splitbrain_core::wire::supervisor::{ConsoleStatus, SpinLoop, SupervisorEvent};
 use splitbrain_protocols::node::{StepInput, StepOutput};
 use splitbrain_sim::cluster::{
     DiskAnswer, ExitSlot, Host, HostedProcess, NodeCommand, ProgramEnd, ProtocolError, Quoted, ReadinessProbe,
@@ -66,6 +66,7 @@ impl SteppedHost {
             | SupervisorEvent::DiskLoss(_)
             | SupervisorEvent::DiskOrderDone { .. }
             | SupervisorEvent::LastPacket(_)
+            | SupervisorEvent::SpinLoop(_)
             | SupervisorEvent::SocketsClosed => {}
         }
     }
@@ -125,6 +126,10 @@ impl Host for SteppedHost {
 
     fn has_program_disk(&self) -> bool {
         self.host.has_program_disk()
+    }
+
+    fn take_spin_loops(&mut self) -> Vec<SpinLoop> {
+        self.host.take_spin_loops()
     }
 
     fn take_disk_calls(&mut self) -> Vec<DiskCall> {

@@ -86,6 +86,7 @@ pub fn with_nodes_ahead<T>(
 /// anything besides exits.
 fn react(experiment: &mut Experiment) -> Result<bool, RunError> {
     experiment.hints.warn_of_storm(&experiment.cluster)?;
+    experiment.hints.warn_of_preemptions(&experiment.cluster)?;
     let has_ended = experiment.node_commands.update(&mut experiment.cluster)?;
     if !experiment.cluster.has_news() && experiment.client_links.lost_servers.is_empty() {
         return Ok(continue_workload(experiment)? || has_ended);

@@ -203,7 +203,7 @@ impl Supervisor {
             // These are uninterruptible.
             WaitReason::Vfork { .. } | WaitReason::GroupStop | WaitReason::Disk { .. } => {}
             WaitReason::Throttled { result, .. } => self.wake(tid, result),
-            WaitReason::Linger(_) => self.wake(tid, 0),
+            WaitReason::Linger(_) | WaitReason::Spinning { .. } => self.wake(tid, 0),
             _ => self.restart(tid),
         }
     }

@@ -136,7 +136,7 @@ impl Supervisor {
         process.load_vdso_reads();
         let pause = self.clock.count_read(&mut process.vdso_clock);
         process.store_vdso_clock();
-        pause
+        pause.map(|until| self.pace_polling(tid, until))
     }
 
     /// Reads a relative timeout, which may be null, and returns its deadline.

@@ -39,6 +39,7 @@ use splitbrain_core::trace::NodeProgram;
 use splitbrain_core::wire::control::{Inspect, InspectOk};
 use splitbrain_core::wire::envelope::StepHeader;
 use splitbrain_core::wire::program_disk::{DiskCall, DiskLoss, DiskOrder, DiskSetup};
+use splitbrain_core::wire::supervisor::SpinLoop;
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput, refusal_of_message};
 use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 
@@ -92,6 +93,11 @@ pub trait Host {
     /// Returns whether the node runs under the supervisor, where it has a date beside its monotonic clock.
     fn is_supervised(&self) -> bool {
         false
+    }
+
+    /// Returns the spin loops that a supervisor has reported since the last call.
+    fn take_spin_loops(&mut self) -> Vec<SpinLoop> {
+        Vec::new()
     }
 
     /// Returns whether a supervisor simulates the node's disk.

@@ -1,5 +1,5 @@
 //! Watches programs of the user's for common mistakes that no check would name: exceptions in threads, answers that
-//! match no request, output that is never flushed, wrong senders, and storms of messages.
+//! match no request, output that is never flushed, wrong senders, spin loops, and storms of messages.
 //!
 //! Only a wrong sender ends the run. All else is a hint: no event, and so in no trace or hash unless a finding quotes it.
 //!
@@ -14,11 +14,14 @@ use serde_json::Value as Json;
 use splitbrain_core::base::traceback::exception_in_file;
 use splitbrain_core::base::{NodeKind, NodeName, Span, Time};
 use splitbrain_core::machine::Payload;
+use splitbrain_core::wire::supervisor::SpinLoop;
 
 use crate::cluster::protocol_error::Quoted;
 
 /// The most types of messages that are remembered for one sender.
 const MAX_TYPES: usize = 64;
+/// The most spin loops that are remembered.
+const MAX_SPIN_LOOPS: usize = 64;
 /// A storm is this many messages of one type from one server within [`STORM_WINDOW`], and at least
 /// [`STORM_PER_REQUEST`] for each request of a client in that time.
 const STORM_MESSAGES: u64 = 2_000;
@@ -37,6 +40,8 @@ pub struct Conduct {
     window_requests: u64,
     /// The first storm of the run.
     storm: Option<MessageStorm>,
+    /// Each loop without a syscall, with the first node in which it was found. Clients count too.
+    spin_loops: BTreeMap<SpinLoop, NodeName>,
 }
 
 /// Far more messages of one type from one server than the requests of clients explain.
@@ -90,6 +95,17 @@ struct CallerRequests {
 
 /// What the cluster tells.
 impl Conduct {
+    pub(super) fn note_spin_loop(&mut self, node: NodeName, found: SpinLoop) {
+        if self.spin_loops.len() < MAX_SPIN_LOOPS {
+            self.spin_loops.entry(found).or_insert(node);
+        }
+    }
+
+    /// Returns the loops without a syscall that supervisors have reported, each with a node that has it.
+    pub fn spin_loops(&self) -> impl Iterator<Item = (&SpinLoop, NodeName)> {
+        self.spin_loops.iter().map(|(found, node)| (found, *node))
+    }
+
     /// Begins to watch a server, or goes on after its restart.
     pub(super) fn watch(&mut self, server: NodeName) {
         self.programs.entry(server).or_default();

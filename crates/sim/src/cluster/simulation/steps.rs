@@ -175,6 +175,9 @@ impl SimulatedCluster {
         let node = self.node(name);
         let host = node.host.as_mut().expect("only nodes that are alive take steps");
         let stepped = take_step(host, header, input, &mut output);
+        for found in host.take_spin_loops() {
+            self.conduct.note_spin_loop(name, found);
+        }
         self.note_port_changes(name);
         if state == NodeState::Starting {
             self.begin_disk(name)?;

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::trace::Sink;
+use splitbrain_core::wire::supervisor::SpinLoop;
 
 use crate::cluster::{RunError, SimulatedCluster};
 
@@ -31,6 +32,10 @@ pub fn certificate_hint(cluster: &SimulatedCluster, node: NodeName) -> String {
     )
 }
 
+fn after_comma(text: Option<&str>) -> String {
+    text.map(|text| format!(", {text}")).unwrap_or_default()
+}
+
 /// The hints that were told, and where further ones go.
 #[derive(Default)]
 pub struct Hints {
@@ -38,6 +43,7 @@ pub struct Hints {
     warnings: Option<(Sink, String)>,
     looks: usize,
     told_exceptions: BTreeSet<String>,
+    told_loops: BTreeSet<SpinLoop>,
     has_told_answer: bool,
     has_told_date: bool,
     has_told_silence: bool,
@@ -62,6 +68,7 @@ impl Hints {
             return (String::new(), None);
         }
         let mut hints = self.take_mistakes(cluster);
+        hints.extend(self.take_parked_loops(cluster));
         hints.extend(self.take_silence(cluster).map(|text| Hint { cause: Some(text.clone()), text }));
         hints.extend(self.take_date(cluster, certificate_error).map(|text| Hint { text, cause: None }));
         let lines = hints.iter().map(|hint| format!("\n  {}", hint.text)).collect();
@@ -70,6 +77,7 @@ impl Hints {
 
     /// Warns of the mistakes that no finding has told.
     pub fn warn_of_rest(&mut self, cluster: &SimulatedCluster) -> Result<(), RunError> {
+        self.warn_of_preemptions(cluster)?;
         self.take_mistakes(cluster).iter().try_for_each(|hint| self.warn(&hint.text))
     }
 
@@ -79,6 +87,22 @@ impl Hints {
             Some(storm) if !std::mem::replace(&mut self.has_told_storm, true) => self.warn(&storm.with_hint()),
             Some(_) | None => Ok(()),
         }
+    }
+
+    /// Warns of each new loop that has been preempted in real time.
+    pub fn warn_of_preemptions(&mut self, cluster: &SimulatedCluster) -> Result<(), RunError> {
+        for (found, node) in cluster.conduct().spin_loops() {
+            if let SpinLoop::Preempted(place) = found
+                && self.told_loops.insert(found.clone())
+            {
+                self.warn(&format!(
+                    "this run may not repeat: {node} was preempted in real time, in a loop that never blocks{}; make the \
+                     loop block or sleep",
+                    after_comma(place.as_deref())
+                ))?;
+            }
+        }
+        Ok(())
     }
 
     /// Writes a warning to standard error only.
@@ -106,6 +130,20 @@ impl Hints {
         hints
     }
 
+    /// Returns hints about the loops in which threads have been parked. Such a loop is correct if it ends.
+    fn take_parked_loops(&mut self, cluster: &SimulatedCluster) -> Vec<Hint> {
+        let mut hints = Vec::new();
+        for (found, node) in cluster.conduct().spin_loops() {
+            if let SpinLoop::Parked(place) = found
+                && self.told_loops.insert(found.clone())
+            {
+                let text = format!("{node} has waited in a loop that never blocks{}", after_comma(place.as_deref()));
+                hints.push(Hint { cause: Some(text.clone()), text });
+            }
+        }
+        hints
+    }
+
     /// Returns a hint about the date, if a command or a log says that a certificate is not valid at it.
     fn take_date(&mut self, cluster: &SimulatedCluster, of_command: Option<NodeName>) -> Option<String> {
         if self.has_told_date {
@@ -117,9 +155,10 @@ impl Hints {
         Some(certificate_hint(cluster, node))
     }
 
-    /// Returns a hint about servers that owe an answer and have sent nothing at all, unless an exception explains that.
+    /// Returns a hint about servers that owe an answer and have sent nothing at all, unless an exception or a loop
+    /// explains that.
     fn take_silence(&mut self, cluster: &SimulatedCluster) -> Option<String> {
-        if self.has_told_silence || !self.told_exceptions.is_empty() {
+        if self.has_told_silence || !self.told_exceptions.is_empty() || !self.told_loops.is_empty() {
             return None;
         }
         let unready = cluster.unready_nodes();

@@ -1,0 +1,150 @@
+//! Says where a thread spins: at which line if its runtime can print a backtrace, and otherwise in
+//! which function.
+//!
+//! Nothing is set up in advance, so programs that do not spin are unaffected. A runtime cannot
+//! continue after it has printed, so a forked copy of the thread does that. All syscalls of the copy
+//! are skipped, so the program and its log stay unchanged.
+
+use std::io;
+use std::time::Duration;
+
+use nix::libc;
+use nix::sys::ptrace;
+use nix::sys::signal::Signal::{SIGKILL, SIGQUIT};
+use nix::sys::signal::kill;
+use splitbrain_core::base::traceback::running_frame_in;
+use splitbrain_sys::ptrace::{set_sigmask, sigmask};
+
+use crate::abi::Address;
+use crate::ids::Tid;
+use crate::memory::AddressSpace;
+use crate::registers::Registers;
+use crate::spin::probe::RED_ZONE;
+use crate::state::Supervisor;
+use crate::symbols::{function_at, loaded_function};
+use crate::tracing::{WaitStatus, wait_for};
+use crate::watchdog::Trigger;
+
+const MAX_BACKTRACE_STOPS: usize = 100_000;
+const MAX_BACKTRACE_BYTES: usize = 256 * 1024;
+/// The CPU time that the copy gets for each part of its backtrace.
+const BACKTRACE_LIMIT: Trigger = Trigger { after: Duration::from_millis(200), not_before: Duration::ZERO };
+const SYSCALL_INSTRUCTION: [u8; 2] = [0x0f, 0x05];
+
+/// How a runtime is made to print the stack of the running thread.
+#[derive(Clone, Copy)]
+enum StackDump {
+    Go,
+    /// `Py_FatalError` is at this address. A signal would work only with `faulthandler`, which programs can see.
+    Python(Address),
+}
+
+impl Supervisor {
+    /// Returns where a stopped thread is, as in `at loop.py:12 in handle` or `in wait_for_flag of node`.
+    pub(super) fn place_of_loop(&self, tid: Tid) -> io::Result<Option<String>> {
+        let (pid, registers) = (self.tasks[tid].pid, Registers::of(tid)?);
+        let dump = match self.tasks[pid].is_go {
+            true => Some(StackDump::Go),
+            false => loaded_function(pid, "python", "Py_FatalError").map(StackDump::Python),
+        };
+        let mut line = None;
+        if let Some(dump) = dump
+            && let Some(copy) = self.fork_thread(tid, registers)?
+        {
+            self.watchdog.on_resume(copy.as_pid(), copy);
+            // An error only means that the line stays unknown.
+            line = self.running_line(copy, registers, dump).ok().flatten();
+            self.watchdog.on_stop();
+            // Both fail only if the copy is gone.
+            let _ = kill(copy.as_pid(), SIGKILL);
+            while wait_for(Some(copy)).is_ok_and(|it| !matches!(it, WaitStatus::Exited(..) | WaitStatus::Signaled(..)))
+            {
+            }
+        }
+        Ok(line.map(|line| format!("at {line}")).or_else(|| function_at(pid, registers.0.rip)))
+    }
+
+    /// Makes a thread fork, and leaves it as it was. Returns the child, which is stopped. The child has no exit signal,
+    /// so an ordinary `wait` does not see it.
+    fn fork_thread(&self, tid: Tid, registers: Registers) -> io::Result<Option<Tid>> {
+        let instruction = self.tasks[tid].last_syscall_address;
+        let is_usable = self.tasks.process_of(tid).memory.peek_bytes(instruction, 2) == SYSCALL_INSTRUCTION;
+        // A `SIGSTOP` cannot be blocked, and the kernel restarts an interrupted syscall only from this stop.
+        let has_stop_pending =
+            self.spin.interrupted.contains(&tid) || !self.tasks.process_of(tid).expired_timers.is_empty();
+        if !is_usable || has_stop_pending || registers.was_interrupted() {
+            return Ok(None);
+        }
+        let mask = sigmask(tid.as_pid())?;
+        set_sigmask(tid.as_pid(), u64::MAX)?;
+        let mut call = registers.returning(libc::SYS_clone).with_args([0; 6]);
+        call.0.rip = instruction;
+        call.store(tid)?;
+        let (mut child, mut syscall_stops) = (None, 0);
+        while syscall_stops < 2 {
+            ptrace::syscall(tid.as_pid(), None)?;
+            match wait_for(Some(tid))? {
+                WaitStatus::PtraceSyscall(_) => syscall_stops += 1,
+                WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_CLONE) => {
+                    child = Some(Tid::from_raw(ptrace::getevent(tid.as_pid())? as i32));
+                }
+                WaitStatus::PtraceEvent(..) | WaitStatus::Stopped(..) => {}
+                WaitStatus::Exited(..) | WaitStatus::Signaled(..) => {
+                    return Err(io::Error::other("the program was killed"));
+                }
+            }
+        }
+        registers.store(tid)?;
+        set_sigmask(tid.as_pid(), mask)?;
+        if let Some(child) = child {
+            wait_for(Some(child))?;
+            set_sigmask(child.as_pid(), mask)?;
+        }
+        Ok(child)
+    }
+
+    fn running_line(&self, copy: Tid, mut registers: Registers, dump: StackDump) -> io::Result<Option<String>> {
+        let memory = AddressSpace::open(copy.as_pid())?;
+        if let StackDump::Python(function) = dump {
+            // A function expects its return address on a stack that was aligned to 16 bytes.
+            let message = (registers.0.rsp - RED_ZONE) / 16 * 16 - 16;
+            memory.poke_bytes(message, b"spinning\0");
+            registers = registers.returning(0).with_arg(0, message);
+            (registers.0.rip, registers.0.rsp) = (function, message - 8);
+        }
+        registers.store(copy)?;
+        ptrace::syscall(copy.as_pid(), matches!(dump, StackDump::Go).then_some(SIGQUIT))?;
+        self.capture_backtrace(copy, &memory)
+    }
+
+    /// Collects what a thread writes, until that names the line at which the thread was.
+    fn capture_backtrace(&self, tid: Tid, memory: &AddressSpace) -> io::Result<Option<String>> {
+        let mut text = Vec::new();
+        for _ in 0..MAX_BACKTRACE_STOPS {
+            match self.watchdog.allowing_interrupt(Some(BACKTRACE_LIMIT), || wait_for(Some(tid))).0? {
+                WaitStatus::PtraceSyscall(_) | WaitStatus::PtraceEvent(..) => {}
+                WaitStatus::Stopped(..) | WaitStatus::Exited(..) | WaitStatus::Signaled(..) => break,
+            }
+            let syscall = Registers::of(tid)?;
+            let [_, buffer, length, ..] = syscall.args();
+            match syscall.number() {
+                libc::SYS_write => {
+                    let room = MAX_BACKTRACE_BYTES - text.len();
+                    text.extend(memory.peek_bytes(buffer, room.min(length as usize)));
+                    let line =
+                        text.ends_with(b"\n").then(|| running_frame_in(&String::from_utf8_lossy(&text))).flatten();
+                    if line.is_some() || text.len() == MAX_BACKTRACE_BYTES {
+                        return Ok(line);
+                    }
+                    syscall.returning(length.cast_signed()).store(tid)?;
+                }
+                libc::SYS_exit | libc::SYS_exit_group => break,
+                // The exit stop of a syscall that was skipped.
+                number if number < 0 => {}
+                _ => syscall.returning(0).store(tid)?,
+            }
+            ptrace::syscall(tid.as_pid(), None)?;
+        }
+        Ok(None)
+    }
+}

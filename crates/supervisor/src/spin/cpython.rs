@@ -1,0 +1,113 @@
+//! Recognizes the bookkeeping of CPython that changes in every round of many loops. No Python program
+//! can tell, so a proof ignores it. Objects are recognized by their types, without any symbol.
+//!
+//! - From 3.11 on, an instruction that cannot be specialized counts down to its next attempt, for up to
+//!   4,095 rounds. These inline caches are part of the bytecode at the end of a code object (PEP 659).
+//! - Up to 3.13, each change of a dictionary, and so of a global variable, takes a new version from a
+//!   counter (PEP 509).
+
+use crate::abi::{Address, PAGE_BYTES};
+use crate::spin::snapshot::Difference;
+
+/// How far before a cache its code object may begin.
+const MAX_CODE_PAGES: u64 = 16;
+/// The size of an instruction, or of one unit of its cache.
+const CODE_UNIT_BYTES: u64 = 2;
+/// More than the fields of `PyCodeObject` take in any version.
+const MAX_HEADER_BYTES: u64 = 256;
+const WORD_BYTES: u64 = size_of::<u64>() as u64;
+/// The offset of `tp_name` in `PyTypeObject`. `tp_basicsize` and `tp_itemsize` follow.
+const TP_NAME: u64 = 24;
+
+/// Returns the changed words that are not bookkeeping. `read` returns as many of the requested bytes as are mapped.
+pub fn without_bookkeeping(words: &[Difference], read: &impl Fn(Address, usize) -> Vec<u8>) -> Vec<Difference> {
+    let versions: Vec<_> =
+        words.iter().filter(|word| word.new > word.old && is_dict_version(word.address, read)).collect();
+    // The counter itself, and the caches that remember a version, keep step with the dictionary.
+    let follows = |word: &Difference, version: &Difference| {
+        let growth = version.new - version.old;
+        word.new.wrapping_sub(word.old) == growth && word.new.abs_diff(version.new) <= growth.min(version.old / 16)
+    };
+    let is_version = |word: &Difference| versions.iter().any(|version| follows(word, version));
+    words.iter().copied().filter(|word| !is_version(word) && !is_in_bytecode(word.address, read)).collect()
+}
+
+/// Returns whether a word is the `ma_version_tag` of a dictionary, which follows `ob_type` and `ma_used`.
+fn is_dict_version(address: Address, read: &impl Fn(Address, usize) -> Vec<u8>) -> bool {
+    let pointer_at = |address| read(address, WORD_BYTES as usize).try_into().ok().map(u64::from_le_bytes);
+    let ob_type = pointer_at(address.wrapping_sub(2 * WORD_BYTES));
+    ob_type.and_then(|ob_type| pointer_at(ob_type.wrapping_add(TP_NAME))).is_some_and(|name| read(name, 5) == b"dict\0")
+}
+
+/// Returns whether an aligned word is in the bytecode of a code object.
+fn is_in_bytecode(address: Address, read: &impl Fn(Address, usize) -> Vec<u8>) -> bool {
+    let words_at = |start, bytes: u64| -> Vec<u64> {
+        read(start, bytes as usize).as_chunks().0.iter().map(|word| u64::from_le_bytes(*word)).collect()
+    };
+    let covers = |object: Address, ob_type: Address, ob_size: u64| {
+        let [name, basic_size, CODE_UNIT_BYTES] = words_at(ob_type + TP_NAME, 3 * WORD_BYTES)[..] else { return false };
+        let start = object + basic_size.min(MAX_HEADER_BYTES);
+        (start..start + ob_size * CODE_UNIT_BYTES).contains(&address) && read(name, 5) == b"code\0"
+    };
+    let last_page = address / PAGE_BYTES;
+    (last_page.saturating_sub(MAX_CODE_PAGES)..=last_page).rev().map(|page| page * PAGE_BYTES).any(|page| {
+        // An object begins with `ob_refcnt`, `ob_type` and `ob_size`.
+        let words = words_at(page, (address - page).min(PAGE_BYTES + 2 * WORD_BYTES));
+        words.windows(3).enumerate().rev().any(|(index, head)| {
+            let (object, ob_type, ob_size) = (page + index as u64 * WORD_BYTES, head[1], head[2]);
+            let is_plausible = (1..1 << 24).contains(&ob_size)
+                && (PAGE_BYTES..1 << 56).contains(&ob_type)
+                && object + MAX_HEADER_BYTES + ob_size * CODE_UNIT_BYTES > address;
+            is_plausible && covers(object, ob_type, ob_size)
+        })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TYPE: Address = 0x1000;
+    /// Its head spans two pages.
+    const OBJECT: Address = 0x2ff8;
+    const BYTECODE: Address = OBJECT + 184;
+
+    /// Returns the reader of a memory with one object, which has 3,000 items of this type.
+    fn memory_with(name: [u8; 8], item_size: u64) -> impl Fn(Address, usize) -> Vec<u8> {
+        let mut words = vec![0; 0x1000];
+        let mut set = |at: Address, values: &[u64]| words[at as usize / 8..][..values.len()].copy_from_slice(values);
+        set(TYPE + TP_NAME, &[TYPE + 0x100, BYTECODE - OBJECT, item_size]);
+        set(TYPE + 0x100, &[u64::from_le_bytes(name)]);
+        set(OBJECT, &[1, TYPE, 3_000]);
+        let bytes: Vec<_> = words.iter().flat_map(|word| word.to_le_bytes()).collect();
+        move |start, length| bytes.iter().skip(start as usize).take(length).copied().collect()
+    }
+
+    fn is_bytecode(address: Address, name: [u8; 8], item_size: u64) -> bool {
+        is_in_bytecode(address, &memory_with(name, item_size))
+    }
+
+    #[test]
+    fn only_words_that_keep_step_with_the_version_of_a_dictionary_are_ignored() {
+        let word = |address, old, new| Difference { address, old, new };
+        let versions = [word(OBJECT + 24, 9_000, 9_004), word(0x100, 9_002, 9_006)];
+        let others = [word(0x108, 70, 74), word(0x110, 9_000, 9_001), word(OBJECT + 16, 1, 2)];
+        let words = [versions.as_slice(), &others].concat();
+        assert_eq!(without_bookkeeping(&words, &memory_with(*b"dict\0\0\0\0", 0)), others);
+        assert_eq!(without_bookkeeping(&words, &memory_with(*b"list\0\0\0\0", 0)), words);
+    }
+
+    #[test]
+    fn only_the_bytecode_of_a_code_object_counts() {
+        let found = [BYTECODE - 8, BYTECODE, BYTECODE + 5_992, BYTECODE + 6_000]
+            .map(|address| is_bytecode(address, *b"code\0\0\0\0", 2));
+        assert_eq!(found, [false, true, true, false]);
+    }
+
+    #[test]
+    fn other_types_have_no_bytecode() {
+        assert!(!is_bytecode(BYTECODE, *b"codec\0\0\0", 2));
+        // Before 3.11 the bytecode is an object of its own.
+        assert!(!is_bytecode(BYTECODE, *b"code\0\0\0\0", 0));
+    }
+}

@@ -1,0 +1,41 @@
+//! Parks a thread that waits in a loop without a syscall, such as `while not done: pass`.
+//!
+//! Only one thread runs at a time, so such a loop would never end. It has no stop that comes in
+//! every run, and real time must not decide where it is preempted. But a loop that only waits is a
+//! *cycle*: the registers and all memory recur. Any number of rounds is then as good as none, and the
+//! thread can be left at a state that depends on the cycle alone.
+//!
+//! 1. The watchdog interrupts a thread that has computed for some time.
+//! 2. A *probe* follows it with a breakpoint. A probe that finds no cycle changes nothing, because
+//!    the thread has only run on.
+//! 3. The thread is *parked* at the least state at the cycle's *anchor*, one of its instructions. It
+//!    wakes at a signal, or after another thread of the node has run.
+//! 4. The breakpoint stays at the anchor, as the thread's *site*. Hits of it come in every run, so a
+//!    park there needs no proof, and mostly compares only the pages that are known to change.
+//! 5. A thread without a cycle is preempted at the step limit, and the master warns of that.
+//!
+//! # Files, in reading order
+//! | file | job |
+//! |---|---|
+//! | `state.rs` | what is remembered about threads and processes |
+//! | `running.rs` | runs a thread, and hides interrupts and breakpoints from the rest of the supervisor |
+//! | `parking.rs` | parks, preempts and wakes threads |
+//! | `pacing.rs` | how often probes and checks happen, and how long idle threads wait |
+//! | `anchor.rs`, `cycle.rs`, `probe.rs` | the proof |
+//! | `snapshot.rs`, `cpython.rs` | compare memory |
+//! | `runtimes.rs` | the options with which the loops of Java and Node.js are cycles |
+//! | `backtrace.rs` | says where a loop is |
+//!
+//! Deliberately missing: a decoder of instructions, so any thread that runs wakes all parked ones;
+//! and loops with a syscall that passes the filter, which count as having no cycle.
+
+mod anchor;
+mod backtrace;
+mod cpython;
+mod cycle;
+mod pacing;
+mod parking;
+mod probe;
+mod running;
+mod snapshot;
+pub mod state;

@@ -1,0 +1,272 @@
+//! Follows a thread with breakpoints and single steps, and reads its state.
+//!
+//! The breakpoints are debug registers, which leave memory as it is. Where the host has none, single
+//! steps stand in for them. Any syscall ends a probe, since a loop with one is not known to be a cycle.
+
+use std::io;
+use std::mem::offset_of;
+use std::time::Duration;
+
+use nix::libc;
+use nix::sys::ptrace;
+use splitbrain_sys::ptrace::vector_registers;
+
+use crate::abi::Address;
+use crate::ids::Tid;
+use crate::registers::Registers;
+use crate::spin::cpython::without_bookkeeping;
+use crate::spin::pacing::QUICK_PROBE_AFTER;
+use crate::spin::snapshot::{Difference, MemorySnapshot, written_pages};
+use crate::spin::state::GeneralRegisters;
+use crate::state::Supervisor;
+use crate::tracing::{Signal, TraceEvent, WaitStatus};
+use crate::watchdog::Trigger;
+
+/// The most words that may change in a round of a cycle.
+const MAX_CHANGING_WORDS: usize = 64;
+/// The most single steps from one hit to the next, on a host without debug registers.
+const MAX_STEPS_PER_HIT: usize = 10_000;
+/// The first two debug registers are for a probe.
+const SITE_REGISTER: usize = 2;
+const CONTROL_REGISTER: usize = 7;
+/// The bytes below the stack pointer that a function may use (System V ABI, section 3.2.2).
+pub const RED_ZONE: u64 = 128;
+/// How far below that the calls of CPython leave data behind.
+const DEAD_STACK_BYTES: u64 = 16 * 1024;
+
+/// Why a probe has ended without a proof.
+pub enum ProbeEnd {
+    /// The thread is stopped, and can simply be resumed.
+    NoCycle,
+    /// The thread has had a stop that is not the probe's.
+    Event(TraceEvent),
+    Error(io::Error),
+}
+
+impl<E: Into<io::Error>> From<E> for ProbeEnd {
+    fn from(error: E) -> Self {
+        Self::Error(error.into())
+    }
+}
+
+/// The memory that a probe compares.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum MemoryScope {
+    All,
+    HotPages,
+}
+
+/// All registers of a thread.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct CpuState {
+    pub general: GeneralRegisters,
+    vectors: Vec<u8>,
+}
+
+/// The differences between two snapshots that a program can tell.
+pub struct VisibleChanges {
+    pub words: Vec<Difference>,
+    /// Whether the bookkeeping of CPython has changed too.
+    pub has_bookkeeping: bool,
+}
+
+/// A stopped thread that is being followed.
+pub struct Probe<'a> {
+    supervisor: &'a mut Supervisor,
+    tid: Tid,
+    scope: MemoryScope,
+    /// The addresses at which it stops.
+    breakpoints: Vec<Address>,
+    has_debug_registers: bool,
+    /// Whether a hit of the site has begun it, and not an interrupt.
+    is_at_site: bool,
+    /// How many more hits the probe may take.
+    pub hits_left: usize,
+}
+
+impl<'a> Probe<'a> {
+    /// Follows a thread that has been interrupted. [`Probe::finish`] has to come last.
+    pub fn new(supervisor: &'a mut Supervisor, tid: Tid) -> Self {
+        Self {
+            supervisor,
+            tid,
+            scope: MemoryScope::All,
+            breakpoints: Vec::new(),
+            has_debug_registers: true,
+            is_at_site: false,
+            hits_left: 0,
+        }
+    }
+
+    /// Follows a thread from one hit of its site to the next.
+    pub fn at_site(supervisor: &'a mut Supervisor, tid: Tid, scope: MemoryScope) -> Self {
+        let site = supervisor.tasks[tid].spin.site.expect("the thread has a site");
+        Self {
+            scope,
+            is_at_site: true,
+            breakpoints: vec![site.address],
+            hits_left: site.hits_left,
+            ..Self::new(supervisor, tid)
+        }
+    }
+
+    /// Removes the breakpoints of the probe.
+    pub fn finish(mut self) {
+        self.set_breakpoints(&[]);
+    }
+
+    /// Replaces the breakpoints of the probe by at most two others.
+    pub fn set_breakpoints(&mut self, addresses: &[Address]) {
+        self.breakpoints = addresses.to_vec();
+        self.has_debug_registers = set_debug_registers(self.tid, addresses, self.site()).is_ok();
+    }
+
+    fn site(&self) -> Option<Address> {
+        Some(self.supervisor.tasks.thread(self.tid)?.spin.site?.address)
+    }
+
+    pub fn known_states(&self) -> Vec<GeneralRegisters> {
+        self.supervisor.tasks.process_of(self.tid).spin.known_states.iter().copied().collect()
+    }
+
+    /// Runs to the next hit of a breakpoint, and returns the state there.
+    pub fn next_hit(&mut self) -> Result<CpuState, ProbeEnd> {
+        self.hits_left = self.hits_left.checked_sub(1).ok_or(ProbeEnd::NoCycle)?;
+        if !self.has_debug_registers {
+            for _ in 0..MAX_STEPS_PER_HIT {
+                let address = self.step()?;
+                if self.breakpoints.contains(&address) {
+                    return self.state();
+                }
+            }
+            return Err(ProbeEnd::NoCycle);
+        }
+        let trap = self.run_to_trap(|tid| ptrace::syscall(tid.as_pid(), None))?;
+        let state = self.state()?;
+        let address = state.general[0];
+        // Every hit of the site has to be counted, whether or not a probe is under way.
+        let is_foreign_site = self.site() == Some(address) && !self.is_at_site;
+        if self.breakpoints.contains(&address) && !is_foreign_site { Ok(state) } else { Err(ProbeEnd::Event(trap)) }
+    }
+
+    /// Executes one instruction, and returns the address of the next.
+    pub fn step(&mut self) -> Result<Address, ProbeEnd> {
+        self.run_to_trap(|tid| ptrace::step(tid.as_pid(), None))?;
+        let registers = Registers::of(self.tid)?;
+        let address = registers.0.rip;
+        if registers.number() >= 0 || self.site() == Some(address) { Err(ProbeEnd::NoCycle) } else { Ok(address) }
+    }
+
+    fn run_to_trap(&mut self, resume: impl Fn(Tid) -> nix::Result<()>) -> Result<TraceEvent, ProbeEnd> {
+        let trigger = Trigger { after: QUICK_PROBE_AFTER, not_before: Duration::ZERO };
+        // The first interrupt may be for the time that earlier hits have taken.
+        for _ in 0..2 {
+            resume(self.tid)?;
+            match self.supervisor.await_event(self.tid, Some(trigger))? {
+                trap @ TraceEvent::Stop(WaitStatus::Stopped(_, Signal::SIGTRAP)) => return Ok(trap),
+                TraceEvent::Interrupt if !self.supervisor.watchdog.is_over_limit() => {}
+                event => return Err(ProbeEnd::Event(event)),
+            }
+        }
+        Err(ProbeEnd::NoCycle)
+    }
+
+    pub fn state(&self) -> Result<CpuState, ProbeEnd> {
+        Ok(CpuState {
+            general: general_registers(&Registers::of(self.tid)?),
+            vectors: vector_registers(self.tid.as_pid())?,
+        })
+    }
+
+    pub fn word_at(&self, address: Address) -> Option<u64> {
+        self.supervisor.tasks.process_of(self.tid).memory.peek(address)
+    }
+
+    pub fn snapshot(&self) -> Result<MemorySnapshot, ProbeEnd> {
+        match self.scope {
+            MemoryScope::All => {
+                let pages = written_pages(self.tid).ok_or(ProbeEnd::NoCycle)?;
+                Ok(MemorySnapshot::of(self.supervisor.memory(self.tid), &pages))
+            }
+            MemoryScope::HotPages => Ok(self.supervisor.snapshot_hot_pages(self.tid)),
+        }
+    }
+
+    /// Compares two snapshots that were taken with this stack pointer. Fails if too much differs.
+    pub fn changes(&self, [old, new]: [&MemorySnapshot; 2], stack: Address) -> Result<VisibleChanges, ProbeEnd> {
+        self.supervisor.visible_changes(self.tid, [old, new], stack).ok_or(ProbeEnd::NoCycle)
+    }
+}
+
+impl Supervisor {
+    pub(super) fn snapshot_hot_pages(&self, tid: Tid) -> MemorySnapshot {
+        let pages: Vec<_> = self.tasks.process_of(tid).spin.hot_pages.iter().copied().collect();
+        MemorySnapshot::of(self.memory(tid), &pages)
+    }
+
+    /// Compares two snapshots of a thread with this stack pointer. Returns `None` if too much differs.
+    pub(super) fn visible_changes(
+        &self,
+        tid: Tid,
+        [old, new]: [&MemorySnapshot; 2],
+        stack: Address,
+    ) -> Option<VisibleChanges> {
+        let dead_stack = stack.saturating_sub(RED_ZONE + DEAD_STACK_BYTES)..stack.saturating_sub(RED_ZONE);
+        let is_dead = |word: &Difference| dead_stack.contains(&word.address);
+        let live: Vec<_> = old.differences(new).filter(|word| !is_dead(word)).take(MAX_CHANGING_WORDS + 1).collect();
+        if live.len() > MAX_CHANGING_WORDS {
+            return None;
+        }
+        let memory = &self.tasks.process_of(tid).memory;
+        let read = |address, length| memory.peek_bytes(address, length);
+        let mut words = without_bookkeeping(&live, &read);
+        let has_bookkeeping = words.len() < live.len();
+        // Bookkeeping decides which functions CPython calls. In other programs, such as those in Go, a stack may be small,
+        // and have live data below it.
+        if !has_bookkeeping {
+            words.extend(old.differences(new).filter(is_dead));
+            words.sort_unstable_by_key(|word| word.address);
+        }
+        Some(VisibleChanges { words, has_bookkeeping })
+    }
+}
+
+fn general_registers(Registers(all): &Registers) -> GeneralRegisters {
+    /// The status flags and the direction flag. The others show how the thread was stopped.
+    const PROGRAM_FLAGS: u64 = 0xcd5;
+    let libc::user_regs_struct {
+        rip,
+        rsp,
+        rax,
+        rbx,
+        rcx,
+        rdx,
+        rsi,
+        rdi,
+        rbp,
+        r8,
+        r9,
+        r10,
+        r11,
+        r12,
+        r13,
+        r14,
+        r15,
+        ..
+    } = *all;
+    [rip, rsp, rax, rbx, rcx, rdx, rsi, rdi, rbp, r8, r9, r10, r11, r12, r13, r14, r15, all.eflags & PROGRAM_FLAGS]
+}
+
+/// Makes a thread trap before it executes the instructions at these addresses, and at no others.
+pub fn set_debug_registers(tid: Tid, of_probe: &[Address], site: Option<Address>) -> nix::Result<()> {
+    let set = |register: usize, value: u64| {
+        let offset = offset_of!(libc::user, u_debugreg) + register * size_of::<u64>();
+        ptrace::write_user(tid.as_pid(), offset as ptrace::AddressType, value.cast_signed())
+    };
+    let mut enabled = 0;
+    for (register, address) in of_probe.iter().copied().enumerate().chain(site.map(|site| (SITE_REGISTER, site))) {
+        set(register, address)?;
+        enabled |= 1 << (2 * register);
+    }
+    set(CONTROL_REGISTER, enabled)
+}

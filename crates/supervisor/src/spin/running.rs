@@ -1,0 +1,202 @@
+//! Runs a thread until a stop that comes in every run, or until it is parked.
+//!
+//! Interrupts, probes and hits of the site stay in here. They count as no stop, and the program
+//! cannot notice them.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use nix::libc;
+use nix::sys::ptrace;
+use splitbrain_sys::{thread_cpu_time, user_cpu_time};
+
+use crate::action::Resume;
+use crate::ids::Tid;
+use crate::registers::Registers;
+use crate::spin::pacing::{FIRST_PROBE_AFTER, QUICK_PROBE_AFTER, hits_per_probe, probe_backoff};
+use crate::spin::probe::{MemoryScope, Probe, ProbeEnd, set_debug_registers};
+use crate::spin::state::Site;
+use crate::state::Supervisor;
+use crate::tracing::{Signal, TraceEvent, WaitStatus};
+use crate::watchdog::Trigger;
+
+/// What memory that is compared in vain at a site counts, in hits.
+const HITS_PER_FAILED_CHECK: usize = 32;
+
+/// What follows an event of a thread that runs.
+enum Sequel {
+    Resume,
+    Handle(TraceEvent),
+    Deliver(WaitStatus),
+    /// It has been parked or preempted, or the node cannot continue.
+    EndTurn,
+}
+
+impl Supervisor {
+    /// Waits for the next stop of a thread that has been resumed like this. Returns `None` if its turn is over.
+    pub fn await_stop(&mut self, tid: Tid, resume: &Resume) -> io::Result<Option<WaitStatus>> {
+        self.watchdog.on_resume(self.tasks[tid].pid, tid);
+        let stop = match resume {
+            // The thread executes no loop before it stops again.
+            Resume::IntoHandler(_) | Resume::ToSyscallExit(..) => self.await_stop_in_kernel(tid, resume).map(Some),
+            Resume::Continue | Resume::WithRegisters(_) | Resume::WithSignal(_) => self.await_stop_or_park(tid),
+        };
+        self.watchdog.on_stop();
+        stop
+    }
+
+    fn await_stop_in_kernel(&mut self, tid: Tid, resume: &Resume) -> io::Result<WaitStatus> {
+        loop {
+            match (self.await_event(tid, None)?, resume) {
+                (TraceEvent::Stop(status), _) => return Ok(status),
+                // It was sent just before the thread's last stop.
+                (TraceEvent::Interrupt, Resume::IntoHandler(_)) => ptrace::step(tid.as_pid(), None)?,
+                (TraceEvent::Interrupt, _) => ptrace::syscall(tid.as_pid(), None)?,
+            }
+        }
+    }
+
+    fn await_stop_or_park(&mut self, tid: Tid) -> io::Result<Option<WaitStatus>> {
+        let (mut event, mut failed_probes) = (self.await_event(tid, Some(self.trigger(tid)))?, 0);
+        loop {
+            let sequel = match event {
+                TraceEvent::Interrupt => self.on_interrupt(tid, &mut failed_probes)?,
+                TraceEvent::Stop(WaitStatus::Stopped(_, Signal::SIGTRAP)) if self.is_at_site(tid)? => {
+                    self.on_site(tid)?
+                }
+                TraceEvent::Stop(status) => Sequel::Deliver(status),
+            };
+            event = match sequel {
+                Sequel::Resume => {
+                    let resume = if self.must_see_netpoll(tid) { ptrace::syscall } else { ptrace::cont };
+                    resume(tid.as_pid(), None)?;
+                    self.await_event(tid, Some(self.trigger(tid)))?
+                }
+                Sequel::Handle(event) => event,
+                Sequel::Deliver(status) => return Ok(Some(status)),
+                Sequel::EndTurn => return Ok(None),
+            };
+        }
+    }
+
+    /// Waits until the running thread stops or exits, or is interrupted by `trigger`.
+    pub(super) fn await_event(&mut self, tid: Tid, trigger: Option<Trigger>) -> io::Result<TraceEvent> {
+        // A second signal might or might not merge with one that is pending.
+        let (watchdog, mut trigger) =
+            (Arc::clone(&self.watchdog), trigger.filter(|_| !self.spin.interrupted.contains(&tid)));
+        let mut is_rewound = false;
+        loop {
+            let (status, was_sent) = watchdog.allowing_interrupt(trigger.take(), || self.wait_for_running(tid));
+            let status = status?;
+            self.spin.interrupted.extend(was_sent.then_some(status.tid()));
+            match status {
+                WaitStatus::Stopped(_, Signal::SIGSTOP) if self.spin.interrupted.remove(&tid) => {
+                    if !is_rewound {
+                        return Ok(TraceEvent::Interrupt);
+                    }
+                }
+                // The pending interrupt could change the result of the syscall, so the thread takes it first.
+                WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_SECCOMP) if self.spin.interrupted.contains(&tid) => {
+                    if std::mem::replace(&mut is_rewound, true) {
+                        // A `SIGCONT` has discarded the interrupt.
+                        self.spin.interrupted.remove(&tid);
+                        return Ok(TraceEvent::Stop(status));
+                    }
+                    Registers::of(tid)?.rewound().store(tid)?;
+                }
+                _ => return Ok(TraceEvent::Stop(status)),
+            }
+            ptrace::cont(tid.as_pid(), None)?;
+        }
+    }
+
+    fn trigger(&self, tid: Tid) -> Trigger {
+        let spin = &self.tasks.process_of(tid).spin;
+        match (spin.was_preempted, spin.known_states.is_empty()) {
+            (true, _) => Trigger { after: QUICK_PROBE_AFTER, not_before: Duration::ZERO },
+            (false, true) => Trigger { after: FIRST_PROBE_AFTER, not_before: spin.next_probe },
+            (false, false) => Trigger { after: QUICK_PROBE_AFTER, not_before: spin.next_probe },
+        }
+    }
+
+    fn on_interrupt(&mut self, tid: Tid, failed_probes: &mut u32) -> io::Result<Sequel> {
+        let registers = Registers::of(tid)?;
+        if let Some(transferred) = self.unfinished_transfer(tid, &registers) {
+            if let Resume::WithRegisters(rewound) = self.restart_at_once(tid, registers, transferred) {
+                rewound.store(tid)?;
+            }
+            return Ok(Sequel::Resume);
+        }
+        let (pid, mut sequel) = (self.tasks[tid].pid, Sequel::Resume);
+        let is_due = user_cpu_time(pid) >= Some(self.tasks[pid].spin.next_probe);
+        let may_probe = is_due && registers.number() < 0 && !self.watchdog.is_over_limit();
+        if may_probe {
+            sequel = self.probe(tid, hits_per_probe(*failed_probes))?;
+            *failed_probes += 1;
+        }
+        let must_preempt = self.watchdog.is_over_limit() || self.tasks[pid].spin.was_preempted;
+        // A probe may have left the thread at the entry of a syscall, where it cannot wait.
+        if must_preempt && matches!(sequel, Sequel::Resume) && (!may_probe || Registers::of(tid)?.number() < 0) {
+            return self.preempt(tid).map(|()| Sequel::EndTurn);
+        }
+        Ok(sequel)
+    }
+
+    fn probe(&mut self, tid: Tid, max_hits: usize) -> io::Result<Sequel> {
+        let (pid, start) = (self.tasks[tid].pid, thread_cpu_time());
+        let mut probe = Probe::new(self, tid);
+        let proof = probe.prove(max_hits);
+        probe.finish();
+        match proof {
+            Ok(cycle) => self.park(tid, cycle, MemoryScope::All).map(|()| Sequel::EndTurn),
+            Err(end) => {
+                let spin = &mut self.tasks[pid].spin;
+                let backoff = probe_backoff(thread_cpu_time().saturating_sub(start), spin.known_states.len());
+                spin.next_probe = user_cpu_time(pid).unwrap_or_default() + backoff;
+                self.after_probe(tid, end)
+            }
+        }
+    }
+
+    fn is_at_site(&self, tid: Tid) -> io::Result<bool> {
+        let Some(site) = self.tasks[tid].spin.site else { return Ok(false) };
+        Ok(Registers::of(tid)?.0.rip == site.address)
+    }
+
+    /// Parks a thread that has hit its site, if it is in a cycle again.
+    fn on_site(&mut self, tid: Tid) -> io::Result<Sequel> {
+        let spin = &self.tasks.process_of(tid).spin;
+        let is_due = spin.checks.is_full_check_due() || self.clock.has_passed(self.tasks[tid].spin.check_at);
+        let scope = if is_due { MemoryScope::All } else { MemoryScope::HotPages };
+        let mut probe = Probe::at_site(self, tid, scope);
+        // Memory is copied only for registers that are likely to recur.
+        let cycle = probe.await_recurrence().and_then(|()| probe.find_cycle());
+        let cycle = cycle.and_then(|cycle| probe.go_to_least_state(cycle));
+        let hits_left = probe.hits_left;
+        let end = match cycle {
+            Ok(cycle) => return self.park(tid, cycle, scope).map(|()| Sequel::EndTurn),
+            Err(end) => end,
+        };
+        let cost = if matches!(end, ProbeEnd::NoCycle) { HITS_PER_FAILED_CHECK } else { 1 };
+        let site = &mut self.tasks[tid].spin.site;
+        *site = site.zip(hits_left.checked_sub(cost)).map(|(site, hits_left)| Site { hits_left, ..site });
+        if site.is_none() {
+            // This fails only if the thread has been killed.
+            let _ = set_debug_registers(tid, &[], None);
+        }
+        self.after_probe(tid, end)
+    }
+
+    fn after_probe(&self, tid: Tid, end: ProbeEnd) -> io::Result<Sequel> {
+        match end {
+            ProbeEnd::NoCycle => Ok(Sequel::Resume),
+            // Without the probe there would have been no such stop.
+            ProbeEnd::Event(TraceEvent::Stop(WaitStatus::PtraceSyscall(_))) if !self.must_see_netpoll(tid) => {
+                Ok(Sequel::Resume)
+            }
+            ProbeEnd::Event(event) => Ok(Sequel::Handle(event)),
+            ProbeEnd::Error(error) => Err(error),
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! Copies of the memory that a process can write, and their differences.
+
+use std::fs::{self, File};
+use std::ops::Range;
+use std::os::unix::fs::FileExt as _;
+
+use crate::abi::{Address, PAGE_BYTES};
+use crate::ids::Tid;
+use crate::memory::UserMemory;
+
+/// A process with more written memory, or with larger writable mappings, gets no proof.
+const MAX_PAGES: usize = (512 << 20) / PAGE;
+const MAX_MAPPED_BYTES: u64 = 64 << 30;
+/// Longer buffers would come from `mmap`, and cost a fault for each page.
+const MAX_RUN_PAGES: usize = 16;
+const PAGE: usize = PAGE_BYTES as usize;
+const WORD: usize = size_of::<u64>();
+/// Whether an untouched page is resident depends on the host, so a missing page counts as this.
+static ZERO_PAGE: [u8; PAGE] = [0; PAGE];
+
+/// Runs of whole pages, in ascending order.
+#[derive(Default)]
+pub struct MemorySnapshot(Vec<(Address, Vec<u8>)>);
+
+/// An aligned word that differs between two snapshots.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Difference {
+    pub address: Address,
+    pub old: u64,
+    pub new: u64,
+}
+
+impl MemorySnapshot {
+    /// Copies pages, which must be in ascending order. Leaves out those that are no longer mapped.
+    pub fn of(memory: UserMemory<'_>, pages: &[Address]) -> Self {
+        let runs = pages.chunk_by(|page, next| page + PAGE_BYTES == *next).flat_map(|run| run.chunks(MAX_RUN_PAGES));
+        Self(runs.map(|run| (run[0], memory.read_prefix(run[0], run.len() * PAGE))).collect())
+    }
+
+    /// Returns the addresses of the pages that differ in a later snapshot.
+    pub fn changed_pages<'a>(&'a self, later: &'a Self) -> impl Iterator<Item = Address> {
+        self.unequal_pages(later).map(|(address, ..)| address)
+    }
+
+    /// Returns the words that differ in a later snapshot, in ascending order.
+    pub fn differences<'a>(&'a self, later: &'a Self) -> impl Iterator<Item = Difference> {
+        let words = |page: &'a [u8]| page.as_chunks::<WORD>().0.iter().map(|word| u64::from_le_bytes(*word));
+        self.unequal_pages(later).flat_map(move |(page, old, new)| {
+            let all = (page..).step_by(WORD).zip(words(old).zip(words(new)));
+            all.filter(|(_, (old, new))| old != new).map(|(address, (old, new))| Difference { address, old, new })
+        })
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    fn pages(&self) -> impl Iterator<Item = (Address, &[u8])> {
+        self.0.iter().flat_map(|(start, bytes)| (*start..).step_by(PAGE).zip(bytes.chunks_exact(PAGE)))
+    }
+
+    fn unequal_pages<'a>(&'a self, later: &'a Self) -> impl Iterator<Item = (Address, &'a [u8], &'a [u8])> {
+        let mut sides = [self.pages().peekable(), later.pages().peekable()];
+        let pairs = std::iter::from_fn(move || {
+            let address = sides.iter_mut().filter_map(|side| Some(side.peek()?.0)).min()?;
+            let [old, new] = sides.each_mut().map(|side| side.next_if(|page| page.0 == address).map(|page| page.1));
+            Some((address, old.unwrap_or(&ZERO_PAGE), new.unwrap_or(&ZERO_PAGE)))
+        });
+        pairs.filter(|(_, old, new)| old != new)
+    }
+}
+
+/// Returns the pages that the process of a thread may have written; `None` if there are too many, or `/proc` does not
+/// tell. Source: `Documentation/admin-guide/mm/pagemap.rst` of Linux.
+pub fn written_pages(tid: Tid) -> Option<Vec<Address>> {
+    const ENTRIES_PER_READ: u64 = 8_192;
+    // These are in the last byte of an entry.
+    const PRESENT_OR_SWAPPED: u8 = 0xc0;
+    const FILE_OR_SHARED: u8 = 0x20;
+    let maps = fs::read(format!("/proc/{tid}/maps")).ok()?;
+    let mappings: Vec<_> = String::from_utf8_lossy(&maps).lines().filter_map(WritableMapping::parse).collect();
+    if mappings.iter().map(|it| it.range.end - it.range.start).sum::<u64>() > MAX_MAPPED_BYTES {
+        return None;
+    }
+    let pagemap = File::open(format!("/proc/{tid}/pagemap")).ok()?;
+    let (mut pages, mut buffer) = (Vec::new(), vec![0; ENTRIES_PER_READ as usize * WORD]);
+    for WritableMapping { range, is_shared } in mappings {
+        for start in range.clone().step_by(ENTRIES_PER_READ as usize * PAGE) {
+            let count = ENTRIES_PER_READ.min((range.end - start) / PAGE_BYTES) as usize;
+            pagemap.read_exact_at(&mut buffer[..count * WORD], start / PAGE_BYTES * WORD as u64).ok()?;
+            for index in 0..count {
+                let flags = buffer[index * WORD + WORD - 1];
+                if flags & PRESENT_OR_SWAPPED != 0 && (is_shared || flags & FILE_OR_SHARED == 0) {
+                    pages.push(start + (index * PAGE) as u64);
+                }
+            }
+        }
+    }
+    (pages.len() <= MAX_PAGES).then_some(pages)
+}
+
+#[derive(Debug, PartialEq, Eq)]
+struct WritableMapping {
+    range: Range<Address>,
+    is_shared: bool,
+}
+
+impl WritableMapping {
+    /// Parses a line of `/proc/PID/maps`.
+    fn parse(line: &str) -> Option<Self> {
+        let mut fields = line.split(' ');
+        let ((start, end), access) = (fields.next()?.split_once('-')?, fields.next()?);
+        let hex = |text| u64::from_str_radix(text, 16).ok();
+        access.contains('w').then_some(Self { range: hex(start)?..hex(end)?, is_shared: access.ends_with('s') })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns a snapshot of runs, each given by its first page and the first byte of each of its pages.
+    fn snapshot(runs: &[(u64, &[u8])]) -> MemorySnapshot {
+        let bytes = |firsts: &[u8]| firsts.iter().flat_map(|first| [&[*first], &ZERO_PAGE[1..]].concat()).collect();
+        MemorySnapshot(runs.iter().map(|(page, firsts)| (page * PAGE_BYTES, bytes(firsts))).collect())
+    }
+
+    #[test]
+    fn the_division_into_runs_and_pages_of_zeros_make_no_difference() {
+        let (one, other) = (snapshot(&[(1, &[7, 8, 0])]), snapshot(&[(0, &[0, 7]), (2, &[8]), (9, &[0])]));
+        assert_eq!(one.differences(&other).chain(other.differences(&one)).count(), 0);
+    }
+
+    #[test]
+    fn changed_new_and_lost_pages_differ() {
+        let (old, new) = (snapshot(&[(1, &[1, 2, 3])]), snapshot(&[(2, &[2, 4]), (7, &[5])]));
+        let found: Vec<_> = old.differences(&new).map(|it| (it.address / PAGE_BYTES, it.old, it.new)).collect();
+        assert_eq!(found, [(1, 1, 0), (3, 3, 4), (7, 0, 5)]);
+        assert_eq!(old.changed_pages(&new).collect::<Vec<_>>(), [0x1000, 0x3000, 0x7000]);
+    }
+
+    #[test]
+    fn only_writable_mappings_count() {
+        let parse = |access| WritableMapping::parse(&format!("1000-3000 {access} 00000000 00:01 7 /a w"));
+        assert_eq!(parse("rwxp"), Some(WritableMapping { range: 0x1000..0x3000, is_shared: false }));
+        assert_eq!(parse("rw-s"), Some(WritableMapping { range: 0x1000..0x3000, is_shared: true }));
+        assert_eq!(parse("r--s"), None);
+    }
+
+    #[test]
+    fn the_written_pages_of_this_process_include_its_stack() {
+        let local = std::hint::black_box(1_u8);
+        let page = (&raw const local).addr() as u64 / PAGE_BYTES * PAGE_BYTES;
+        let pages = written_pages(Tid::from_raw(std::process::id().cast_signed())).unwrap();
+        assert!(pages.contains(&page));
+    }
+}
