@@ -345,9 +345,10 @@ pub fn run_first_process(words: &[String]) -> io::Result<ExitCode> {
     let Some((program, arguments)) = words.split_first() else {
         return reap_orphans();
     };
-    let started = Command::new(program).args(arguments).stdin(Stdio::null()).spawn();
-    let program = started.map_err(|error| not_started(program, &error))?;
-    let program = i32::try_from(program.id()).expect("a process id");
+    // The pipe stays open as long as `started` lives, so a program that reads commands waits, as in virtual time.
+    let started = Command::new(program).args(arguments).stdin(Stdio::piped()).spawn();
+    let started = started.map_err(|error| not_started(program, &error))?;
+    let program = i32::try_from(started.id()).expect("a process id");
     let status = loop {
         match wait()? {
             WaitStatus::Exited(child, code) if child.as_raw() == program => {

@@ -1,6 +1,6 @@
 //! Takes unsynced changes from a directory, as a power loss does. `docs/disks.md` states what survives.
 //!
-//! The kernel carries out every change on the real files. Just before that, the caller lets the [`UndoLog`] note how to
+//! The kernel executes every change on the real files. Just before that, the caller lets the [`UndoLog`] note how to
 //! take the change back. A sync drops notes, and a power loss applies the remaining ones in place. A change that the log
 //! never hears of therefore survives, and cannot make a correct program fail.
 //!

@@ -125,7 +125,7 @@ impl Disk {
         result
     }
 
-    /// Logs a change that the kernel has carried out.
+    /// Logs a change that the kernel has executed.
     fn record(&mut self, change: PreparedChange, label: CallLabel) {
         if let Some(call) = self.unreported_calls.last_mut().filter(|_| change.is_irreversible()) {
             call.fault = Some(CallFault::WriteBack);

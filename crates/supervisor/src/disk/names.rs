@@ -65,7 +65,7 @@ impl Supervisor {
         disk.begin_change(call, [if can_be_undone { change } else { FileChange::Irreversible }])
     }
 
-    /// Logs a change that the kernel has carried out.
+    /// Logs a change that the kernel has executed.
     pub fn finish_change(&mut self, DiskChange(changes): DiskChange) {
         let Some(disk) = &mut self.disk else { return };
         changes.into_iter().for_each(|(change, label)| disk.record(change, label));

@@ -1,4 +1,4 @@
-//! Carries out the master's orders for the disk. All threads are stopped meanwhile.
+//! Executes the master's orders for the disk. All threads are stopped meanwhile.
 
 use std::{fs, io};
 
@@ -30,14 +30,14 @@ impl Supervisor {
     /// Returns the answer to an order.
     pub fn on_disk_order(&mut self, order: DiskOrder) -> Vec<SupervisorEvent> {
         let mut answer = Vec::new();
-        let result = self.carry_out(order, &mut answer);
+        let result = self.execute_disk_order(order, &mut answer);
         let (had_unsynced_changes, error) = (matches!(result, Ok(true)), result.err().map(|error| error.to_string()));
         answer.push(SupervisorEvent::DiskOrderDone { had_unsynced_changes, error });
         answer
     }
 
     /// Returns whether a power loss has found unsynced changes.
-    fn carry_out(&mut self, order: DiskOrder, answer: &mut Vec<SupervisorEvent>) -> io::Result<bool> {
+    fn execute_disk_order(&mut self, order: DiskOrder, answer: &mut Vec<SupervisorEvent>) -> io::Result<bool> {
         self.note_closed_files();
         let now = self.clock.now();
         let disk = self.disk_at_present().ok_or_else(|| io::Error::other("the node has no simulated disk"))?;
