@@ -87,6 +87,7 @@ def helper():
     stream = socket.create_server(CONTROL).accept()[0].makefile("rw")
     for line in stream:
         print(repr(attempt(lambda line=line: eval(line))), file=stream, flush=True)
+    time.sleep(1000)
 
 
 class Helper:

@@ -16,6 +16,8 @@ mod disks;
 #[cfg(target_arch = "x86_64")]
 mod host_independence;
 #[cfg(target_arch = "x86_64")]
+mod localhost;
+#[cfg(target_arch = "x86_64")]
 mod machine;
 mod names;
 mod node_commands;

@@ -313,6 +313,20 @@ fn programs_that_talk_tcp_run_in_boxes() {
     desk.assert_marks(&[], &[("web", "1 of 1", "")]);
 }
 
+#[needs(python3, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn sandboxes_share_the_ports_of_localhost() {
+    let desk = Desk::with_scripts("");
+    let script = "run \"python3 -m http.server 700{id} --bind 127.0.0.1\" network=localhost port=7000+{id}\n\
+        cluster servers=2 clients=1\nkill s2\nrestart s2\ncut c1 s1\n\
+        expect exec c1 \"python3 get.py 7002\" == 200\n! exec c1 \"python3 get.py 7001\"\n";
+    desk.write("scripts/localhost.txt", script);
+    let get = "import sys, urllib.request\nprint(urllib.request.urlopen('http://localhost:' + sys.argv[1], timeout=1).status)\n";
+    desk.write("web/get.py", get);
+    desk.assert_marks(&[], &[("web", "1 of 1", "")]);
+}
+
 /// The supervisor invents some files, such as `/dev/urandom`, and threads and processes have to work too.
 #[needs(python3, make, "/usr/bin/ruby", "/usr/bin/node", "/usr/bin/go", "/usr/bin/javac", namespaces, ptrace)]
 #[test]

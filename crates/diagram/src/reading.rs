@@ -551,7 +551,8 @@ impl Reader {
         };
         let fields = |name: &str| serde_json::from_str::<Json>(body.get()).map(|body| body[name].as_u64());
         if line.kind == "sent" {
-            self.send(line.message, new_message(moment, (from, to), (kind, body.get())));
+            let packet = shown_body(kind, body.get());
+            self.send(line.message, new_message(moment, (from, to), (kind, packet.as_deref().unwrap_or(body.get()))));
             // The trace has no operations for clients that the master is itself, so their requests are shown as such.
             if !from.is_server()
                 && from.service().is_none()

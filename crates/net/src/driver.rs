@@ -6,7 +6,6 @@
 use std::net::SocketAddr;
 
 use rustix::event::PollFlags;
-use splitbrain_core::base::NodeName;
 
 use crate::packet::{Hop, NetPacket, OutgoingPacket, PacketBody, TcpSegment};
 use crate::routes::Device;
@@ -53,13 +52,9 @@ impl Stack {
     }
 
     /// Takes a packet from another node, which may be on the same machine.
-    pub fn receive_packet_from(&mut self, node: NodeName, bytes: &[u8]) {
-        let Some(packet) = decode(bytes) else { return };
-        let service_port = match &packet.payload {
-            PacketBody::Tcp(segment) if !segment.is_opening() => packet.source.port().min(packet.destination.port()),
-            _ => packet.destination.port(),
-        };
-        self.receive(NetPacket { hop: self.routes.is_shared.then_some(Hop { node, service_port }), ..packet });
+    pub fn receive_packet_from(&mut self, sender: Hop, bytes: &[u8]) {
+        let hop = self.routes.is_shared.then_some(sender);
+        decode(bytes).into_iter().for_each(|packet| self.receive(NetPacket { hop, ..packet }));
     }
 
     fn receive(&mut self, packet: NetPacket) {

@@ -71,7 +71,14 @@ impl Stack {
     pub fn close_all(&mut self) -> Vec<OutgoingPacket> {
         let is_open = |socket: &Socket| !socket.is_orphan && socket.parent.is_none() && socket.owner.is_none();
         let open: Vec<_> = self.sockets.by_id.iter().filter(|(_, it)| is_open(it)).map(|(id, _)| *id).collect();
-        open.into_iter().for_each(|id| self.close(id));
+        for id in open {
+            let sent = self.outbox.len();
+            self.close(id);
+            // A connection that lives on sends the same segments below.
+            if self.sockets.by_id.contains_key(&id) {
+                self.outbox.truncate(sent);
+            }
+        }
         let remote = self.connections.values().copied().filter(|id| self.sockets[*id].hop.is_some());
         for id in remote.collect::<Vec<_>>() {
             self.drive(id, TcpConnection::send_all_again);
@@ -133,4 +140,54 @@ fn stand_in(node: NodeName, claim: &PortClaim) -> Socket {
         socket.options.set(option, is_on.into());
     }
     socket
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::SocketAddr;
+
+    use rustix::io::Errno;
+
+    use super::*;
+    use crate::sockaddr::sockaddr_of;
+
+    fn name(address: &str) -> Vec<u8> {
+        sockaddr_of(address.parse::<SocketAddr>().unwrap())
+    }
+
+    /// Both have the same seed, and so try the same ephemeral ports.
+    fn stacks() -> [Stack; 2] {
+        [1, 2].map(|number| Stack::on_localhost(NodeName::server(number), Draw::of(0)))
+    }
+
+    fn tell(from: &mut Stack, to: &mut Stack) {
+        from.take_port_changes().iter().for_each(|change| to.apply_port_change(change));
+    }
+
+    #[test]
+    fn a_node_passes_over_the_ephemeral_ports_of_another() {
+        let [mut first, mut second] = stacks();
+        let listener = first.open(SocketProtocol::Tcp, Family::V4);
+        first.bind(listener, &name("127.0.0.1:80")).and_then(|()| first.listen(listener, 5)).unwrap();
+        let connect = |stack: &mut Stack| {
+            let socket = stack.open(SocketProtocol::Tcp, Family::V4);
+            assert_eq!(stack.connect(socket, &name("127.0.0.1:80")), Err(Errno::INPROGRESS));
+            stack.local_name(socket)
+        };
+        let taken = connect(&mut first);
+        tell(&mut first, &mut second);
+        assert_ne!(connect(&mut second), taken);
+        let hops = [first, second].map(|mut stack| stack.take_packets().iter().map(|it| it.hop).collect::<Vec<_>>());
+        assert_eq!(hops, [vec![], vec![Some(Hop { node: NodeName::server(1), service_port: 80 })]]);
+    }
+
+    #[test]
+    fn the_route_to_any_other_host_starts_at_the_loopback_address() {
+        let [mut stack, _] = stacks();
+        for to in ["192.0.2.1:80", "10.255.255.255:1", "172.16.0.2:80", "[2001:db8::1]:80"] {
+            let socket = stack.open(SocketProtocol::Udp, if to.starts_with('[') { Family::V6 } else { Family::V4 });
+            assert_eq!(stack.connect(socket, &name(to)), Ok(()), "{to}");
+            assert!(stack.sockets[socket].local.ip().is_loopback(), "{to}");
+        }
+    }
 }

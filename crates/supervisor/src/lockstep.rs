@@ -97,7 +97,7 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
                     supervisor.on_disk_order(serde_json::from_str(body.get())?).iter().for_each(|it| output.event(it));
                 }
                 PORTS => {
-                    supervisor.on_port_order(serde_json::from_str(body.get())?).iter().for_each(|it| output.event(it))
+                    supervisor.on_port_order(serde_json::from_str(body.get())?).iter().for_each(|it| output.event(it));
                 }
                 _ => output.reject_query(body)?,
             }

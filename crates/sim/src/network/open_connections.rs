@@ -43,6 +43,8 @@ pub struct InjectedReset {
 struct Connection {
     /// The endpoints, in the order of the key.
     endpoints: [Endpoint; 2],
+    /// The port in the message type of its packets.
+    service_port: u16,
     is_reset: bool,
     /// The value of [`OpenConnections::packets`] at its last packet.
     last_used: u64,
@@ -72,7 +74,12 @@ impl OpenConnections {
             let nodes = if sender == 0 { [from, to] } else { [to, from] };
             let endpoints =
                 nodes.map(|node| Endpoint { node, sent: None, arrived: None, acknowledged: None, fin: None });
-            self.connections.insert(key, Connection { endpoints, is_reset: false, last_used: 0 });
+            let (source, destination) = segment.ends();
+            // The nodes of a shared machine name the listener's port, and all others the lower one.
+            let is_shared =
+                destination.ip().is_loopback() || source.ip().is_loopback() || source.ip() == destination.ip();
+            let service_port = if is_shared { destination.port() } else { source.port().min(destination.port()) };
+            self.connections.insert(key, Connection { endpoints, service_port, is_reset: false, last_used: 0 });
         }
         let Some(connection) = self.connections.get_mut(&key).filter(|_| !segment.has(Segment::RST)) else { return };
         connection.last_used = self.packets;
@@ -175,7 +182,7 @@ impl Connection {
         let (from, to) = (&self.endpoints[1 - recipient], &self.endpoints[recipient]);
         // An endpoint that waits for the reply to its SYN checks only the acknowledgment number.
         let packet = reset_packet((key[1 - recipient], key[recipient]), number, to.sent.unwrap_or(0));
-        InjectedReset { link: (from.node, to.node), port: key[0].port().min(key[1].port()), packet }
+        InjectedReset { link: (from.node, to.node), port: self.service_port, packet }
     }
 }
 

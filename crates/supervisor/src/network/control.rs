@@ -53,17 +53,17 @@ enum ControlMessage {
 
 #[derive(Deserialize)]
 struct PacketBody<'a> {
+    #[serde(rename = "type")]
+    kind: &'a str,
     packet: &'a str,
 }
 
 impl Supervisor {
     /// Handles a message from `sender`.
     pub fn on_control_message(&mut self, sender: &str, body: &RawValue, output: &mut Output) -> io::Result<()> {
-        if let Ok(PacketBody { packet }) = serde_json::from_str(body.get()) {
+        if let Ok(PacketBody { kind, packet }) = serde_json::from_str(body.get()) {
             let packet = const_hex::decode(packet).map_err(|error| io::Error::other(error.to_string()))?;
-            let sender = sender.parse().map_err(|_| io::Error::other(format!("`{sender}` is not a node")))?;
-            self.network_mut().arrived.push((sender, packet));
-            return Ok(());
+            return self.network_mut().queue_packet(sender, kind, packet);
         }
         match serde_json::from_str(body.get())? {
             ControlMessage::Init { msg_id } => {

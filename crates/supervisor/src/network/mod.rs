@@ -27,7 +27,7 @@ use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_core::gateway::Access;
 use splitbrain_core::late_output::LateOutput;
 use splitbrain_core::wire::supervisor::SupervisorEvent;
-use splitbrain_net::{OutgoingPacket, Stack};
+use splitbrain_net::{Hop, OutgoingPacket, Stack};
 
 use crate::epolls::Epolls;
 use crate::ids::Pid;
@@ -72,7 +72,7 @@ pub struct Network {
     /// Until a program sets `SO_LINGER`, `close` need not find out what it closes.
     pub has_used_linger: bool,
     /// The packets that the stack has not seen yet, and those that the master has not.
-    arrived: Vec<(NodeName, Vec<u8>)>,
+    arrived: Vec<(Hop, Vec<u8>)>,
     sent: Vec<OutgoingPacket>,
     /// The ids of the running commands, by their first processes.
     commands: BTreeMap<Pid, u64>,
@@ -118,11 +118,18 @@ impl Network {
         self.events.extend(addresses.map(|addresses| SupervisorEvent::Listening { addresses }));
     }
 
+    /// Queues a packet that has arrived in a message of this type.
+    fn queue_packet(&mut self, sender: &str, kind: &str, packet: Vec<u8>) -> io::Result<()> {
+        let node = sender.parse().map_err(|_| io::Error::other(format!("`{sender}` is not a node")))?;
+        // ICMP has no port, and gets no reply.
+        let service_port = kind.split_once(':').and_then(|(_, port)| port.parse().ok()).unwrap_or(0);
+        self.arrived.push((Hop { node, service_port }, packet));
+        Ok(())
+    }
+
     /// Passes the packets that have arrived to the stack, and serves the gateway.
     fn receive_packets(&mut self) {
-        std::mem::take(&mut self.arrived)
-            .iter()
-            .for_each(|(node, packet)| self.stack.receive_packet_from(*node, packet));
+        std::mem::take(&mut self.arrived).iter().for_each(|(hop, packet)| self.stack.receive_packet_from(*hop, packet));
         self.exchange_requests();
     }
 

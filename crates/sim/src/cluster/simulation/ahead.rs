@@ -8,6 +8,7 @@
 //! - A client gets only one message early in virtual time, because the message may end its operation, and then it gets
 //!   the next operation first. It gets none while a node is dead or may die, because it is told of a server's death
 //!   right after the last message of that server.
+//! - No node gets an input early while nodes share their ports, because each step depends on those before it.
 
 use std::collections::BTreeMap;
 
