@@ -102,3 +102,47 @@ fn marks_have_a_yaml_form() {
     let yaml = in_new_directory(script, "fmt --to yaml s.txt");
     assert!(yaml.contains("- nemesis: [for, 1s]\n") && yaml.contains("- nemesis: begin\n"), "{yaml}");
 }
+
+/// A server that sends each typed line to the other server once, and prints the last line at `show`.
+const UNRELIABLE: &str = r#"
+import select, socket, sys
+me, value = int(sys.argv[1]), b""
+link = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+link.bind(("127.0.0.1", 9000 + me))
+while True:
+    if link in select.select([link, sys.stdin], [], [])[0]:
+        value = link.recv(100)
+    elif (line := input()) == "show":
+        print("value", value.decode())
+    else:
+        value = line.encode()
+        link.sendto(value, ("127.0.0.1", 9003 - me))
+"#;
+
+fn with_consoles(lines: &str, arguments: &str) -> String {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("p.py"), UNRELIABLE).unwrap();
+    let script = format!("run \"PYTHON p.py {{id}}\" network=localhost\ncluster servers=2\n{lines}");
+    master(&directory, &script, arguments)
+}
+
+#[needs(python3, ptrace, namespaces)]
+#[test]
+fn a_fault_can_follow_a_typed_line_at_once_only_in_a_period() {
+    let check = "all: show\nexpect outputs equal\n";
+    let outside = with_consoles(&format!("s1: a\ncut s1 s2\n{check}"), "s.txt");
+    assert!(outside.starts_with("exit code: 0\n"), "{outside}");
+    let inside = with_consoles(&format!("nemesis begin\ns1: a\ncut s1 s2\nwait 1s\nnemesis end\n{check}"), "s.txt");
+    let difference = r#"line 1 is "value a" on s1, but "value" on s2"#;
+    assert!(inside.starts_with("exit code: 1\n") && inside.contains(difference), "{inside}");
+}
+
+#[needs(python3, ptrace, namespaces)]
+#[test]
+#[ignore = "slow"]
+fn a_search_types_the_lines_of_a_period() {
+    let lines = "nemesis begin\ns1: put \"a\" 1\nwait 100ms\nnemesis end\nwait 1s\nall: show\nexpect outputs equal\n";
+    let report = with_consoles(lines, "explore --script s.txt --out found --jobs 1 --faults network --seeds 1..20");
+    let shrunk = "nemesis begin\ns1: put \"a\" 1\ncut s";
+    assert!(report.starts_with("exit code: 1\n") && report.contains(shrunk), "{report}");
+}

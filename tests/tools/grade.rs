@@ -437,3 +437,59 @@ fn mistakes_of_the_teacher_are_refused_before_anything_runs() {
     assert!(!desk.path("grades").exists());
     insta::assert_snapshot!(refusals);
 }
+
+/// Returns a desk with one script for `examples/homework`. Three of its five servers are a majority.
+fn desk_with_sockets(lines: &str) -> Desk {
+    let desk = Desk::with_scripts("");
+    let run = r#"run "python3 -S server.py {id}" client="python3 -S client.py {id}" network=localhost"#;
+    desk.write("scripts/put.txt", &format!("{run}\ncluster servers=3 clients=1\n{lines}"));
+    desk
+}
+
+/// Adds `examples/homework` as a submission, with one replacement in its files.
+fn submit_homework(desk: &Desk, name: &str, (right, wrong): (&str, &str)) {
+    for file in ["server.py", "client.py"] {
+        let text = fs::read_to_string(Path::new("examples/homework").join(file)).expect("the example");
+        desk.write(&format!("{name}/{file}"), &text.replace(right, wrong));
+    }
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn each_bug_of_a_project_with_sockets_is_named() {
+    let desk = desk_with_sockets(
+        "c1: put \"a\" 1\nexpect output c1 contains success within 6s\ns2: failProcess\nexpect exit s2 within 1s\n",
+    );
+    let cases = [
+        ("correct", ("", ""), "1 of 1", ""),
+        ("server-thread", ("propose(message)", "propose(mesage)"), "0 of 1", "; s1 logged NameError: name 'mesage'"),
+        ("client-raises", ("words[2])", "words[3])"), "0 of 1", "IndexError: list index out of range (client.py:"),
+        ("one-port", ("5000 + ME", "5001"), "0 of 1", "s2 exited unexpectedly: exit status 1; last output: OSError"),
+        ("other-word", ("\"success\"", "\"ok\""), "0 of 1", r#"; last lines: "ok", ">""#),
+        ("client-quits", ("\nwhile True", "\nwhile False"), "0 of 1", "no new output on c1; c1 had exited"),
+        ("stays", ("== \"failProcess\"", "== \"fail\""), "0 of 1", "s2 is still running"),
+        ("prints", ("command = input()", "print('x' * 9999); continue"), "0 of 1", "wrote more than 1 MB of output"),
+    ];
+    cases.iter().for_each(|(name, bug, ..)| submit_homework(&desk, name, *bug));
+    desk.assert_marks(&["--output-limit", "1"], &cases.map(|(name, _, points, reason)| (name, points, reason)));
+}
+
+/// The working directory is on the simulated disk in the sandbox too, and `--program` leaves the client's command.
+#[needs(python3, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_snapshot_after_a_crash_finds_a_missing_sync() {
+    let desk =
+        desk_with_sockets("c1: put a 1\nwait 1s\ncrash s2\nrestart s2\ns2: printBlockchain\nsnapshot chain of=s2\n");
+    submit_homework(&desk, ".", ("", ""));
+    let accept =
+        desk.master(&["test", "scripts", "--accept", "--golden", "expectations"]).output().expect("the master");
+    assert!(accept.status.success(), "{}", golden(&accept));
+    for (name, bug) in [("syncs", ("", "")), ("never-syncs", ("os.fsync(", "id("))] {
+        submit_homework(&desk, name, bug);
+        fs::rename(desk.path(&format!("{name}/server.py")), desk.path(&format!("{name}/node.py"))).expect("our file");
+    }
+    let options = ["--snapshots", "snapshots", "--program", "python3 -S node.py {id}"];
+    desk.assert_marks(&options, &[("syncs", "1 of 1", ""), ("never-syncs", "0 of 1", "found `s2: empty output`")]);
+}

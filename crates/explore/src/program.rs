@@ -4,7 +4,7 @@
 use splitbrain_core::base::{Dice, Draw, NodeName, Span};
 use splitbrain_core::fault::DiskFault;
 use splitbrain_script::{LineParser, Nested, Source};
-use splitbrain_sim::experiment::{Statement, TABLE, joined_servers, networked_program};
+use splitbrain_sim::experiment::{Statement, TABLE, client_programs, joined_servers, networked_program};
 
 use crate::action::{Action, ClusterSetup, SelectedServers, ServerAction, SetupAction, WorkloadSetup, script_of};
 use crate::live::{LiveRun, RunEnd, parse_source};
@@ -145,7 +145,7 @@ impl ProgramSchedule {
         let faults = workload.map_or(lines.len(), |index| index + 1);
         let has_packets = networked_program(statements).is_some();
         // Other scripts keep the schedules that their seeds have always had.
-        let has_client_hosts = has_packets && (marked.is_some() || statements.iter().any(has_client_program));
+        let has_client_hosts = has_packets && (marked.is_some() || client_programs(statements).next().is_some());
         let (start, rest) = lines.split_at(started + 1);
         let (before, after) = rest.split_at(faults.saturating_sub(start.len()));
         // Without a time of its own, a workload lasts as long as a drawn one.
@@ -396,13 +396,6 @@ impl ProgramSchedule {
         let time = Span::seconds(time.0.div_ceil(Span::seconds(1).0));
         SetupAction::Workload(WorkloadSetup { time, ..setup.clone() }).into()
     }
-}
-
-/// Returns whether a statement is a `run` that gives clients a program.
-fn has_client_program(statement: &Statement) -> bool {
-    let mut arguments = statement.command.parameters.iter().zip(statement.arguments.iter());
-    statement.action.chooses_own_program()
-        && arguments.any(|(parameter, argument)| parameter.key() == Some("client") && argument.is_some())
 }
 
 /// Returns the clients that these valid lines join.

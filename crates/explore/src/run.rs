@@ -7,6 +7,7 @@ use std::{fmt, io};
 
 use splitbrain_core::base::{SystemError, Time, Verdict};
 use splitbrain_core::trace::{Observer, Sink};
+use splitbrain_core::wording::identifies_exit;
 use splitbrain_protocols::Protocol;
 use splitbrain_sim::cluster::{InMemory, Interruption, Spawner};
 use splitbrain_sim::experiment::{
@@ -100,7 +101,7 @@ impl Flaw {
     #[doc(hidden)]
     #[must_use]
     pub fn is_end_of_program(&self) -> bool {
-        self.kind == KIND_UNEXPECTED_EXIT
+        identifies_exit(&self.kind)
     }
 
     #[doc(hidden)]
@@ -142,8 +143,6 @@ impl From<SystemError> for ScheduleOutcome {
 pub const KIND_PANIC: &str = "a server panics";
 /// The kind of a failure if a server dies though the script did not end it, or breaks the node protocol.
 pub const KIND_NODE_FAULT: &str = "a server fails";
-/// The failure kind when a TCP program exits unexpectedly: the identifier of `s1 ended by itself`.
-const KIND_UNEXPECTED_EXIT: &str = "s ended by itself";
 /// The kind of a failure if a run reaches a limit instead of its end.
 pub const KIND_LIMIT_REACHED: &str = "the run has no end";
 

@@ -88,6 +88,12 @@ pub trait Confinement {
     /// The folder cannot be made.
     fn prepare(&self, node: NodeName) -> Result<(), SystemError>;
 
+    /// Moves a node's copy of the program's directory into its data directory, where a simulated disk covers it.
+    ///
+    /// # Errors
+    /// The files cannot be moved.
+    fn move_copy(&self, node: NodeName, data: &std::path::Path) -> std::io::Result<()>;
+
     /// Returns the words that run the words after them in confinement. The master has made all folders of the node.
     ///
     /// # Errors

@@ -534,13 +534,16 @@ impl Processes {
                 fs::read_dir(".").map_err(SystemError::while_trying(|| "open the working directory".to_owned()))?;
                 Ok(Some(PROJECT_FOLDER.to_owned()))
             }
-            // A sandbox already starts in a copy of the submission.
-            WorkingDirectory::Copy if self.confinement.is_none() => {
+            WorkingDirectory::Copy => {
                 let (data, attempt) = (self.data_of(name), || format!("copy the working directory for {name}"));
-                copy_working_directory(&data, &self.nodes).map_err(SystemError::while_trying(attempt))?;
+                let copied = match &self.confinement {
+                    Some(confinement) => confinement.move_copy(name, &data),
+                    None => copy_working_directory(&data, &self.nodes),
+                };
+                copied.map_err(SystemError::while_trying(attempt))?;
                 Ok(Some(data.display().to_string()))
             }
-            WorkingDirectory::Copy | WorkingDirectory::Inherited | WorkingDirectory::Path(_) => Ok(None),
+            WorkingDirectory::Inherited | WorkingDirectory::Path(_) => Ok(None),
         }
     }
 

@@ -195,9 +195,10 @@ fn script_message(prefix: &str) -> String {
     prefix.strip_suffix(": ").map_or_else(String::new, |message| format!(" (\"{message}\")"))
 }
 
-/// Returns the last line that a failed command has printed, as the end of a message. An exception is named with its
+/// Returns the last line that a failed program has printed, as the end of a message. An exception is named with its
 /// place, also if other lines follow it: most runtimes end with a stack frame or their version.
-fn last_output(output: &str) -> String {
+#[must_use]
+pub fn last_output(output: &str) -> String {
     let Some(last) = output.lines().map(str::trim).rfind(|line| !line.is_empty()) else { return String::new() };
     let last = beginning(last, LAST_OUTPUT_CHARACTERS);
     let text = match exception_in(output) {
@@ -235,6 +236,12 @@ fn frozen_log(lines: &[String]) -> String {
 fn log_below(lines: &[String], heading: &str, if_empty: &str) -> String {
     let first = format!("\n  {}", if lines.is_empty() { if_empty } else { heading });
     lines.iter().fold(first, |text, line| text + "\n  | " + line)
+}
+
+/// Returns whether an [identifier](identifier_of) is that of an unexpected exit of a program with a network.
+#[must_use]
+pub fn identifies_exit(identifier: &str) -> bool {
+    matches!(identifier.split_once(' '), Some(("s" | "c" | "n", "ended by itself" | "exited after a typed line")))
 }
 
 /// Returns the identifier of a failure with this frozen text: its first words. If the first line ends with a colon, the

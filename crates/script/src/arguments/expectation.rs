@@ -12,6 +12,7 @@
 //! exec NODES "COMMAND" == X  the output of a command at each of these nodes, which have a network of their own; or
 //!                            `contains X`, `matches REGEX`
 //! output NODES == X          what the programs of these nodes have printed; or `contains X`, `matches REGEX`
+//! outputs equal [SERVERS]    the programs of all running servers, or of these, have printed the same
 //! exit NODES                 the programs of these nodes have exited
 //! ```
 //!
@@ -93,6 +94,8 @@ pub enum Claim {
     },
     /// The program of each of these nodes has printed this.
     Output(Vec<Target>, WantedOutput),
+    /// The programs of the servers have printed the same. An empty list stands for all whose programs run.
+    OutputsEqual(Vec<Target>),
     /// The program of each of these nodes has exited.
     Exit(Vec<Target>),
 }
@@ -122,8 +125,8 @@ impl WantedOutput {
 }
 
 /// The words with which a claim begins.
-const SUBJECTS: [&str; 10] =
-    ["get", "leader", "stores", "chains", "chain", "alive", "answered", "exec", "output", "exit"];
+const SUBJECTS: [&str; 11] =
+    ["get", "leader", "stores", "chains", "chain", "alive", "answered", "exec", "output", "outputs", "exit"];
 
 impl Claim {
     /// Returns the servers of a claim that can be about several.
@@ -172,6 +175,7 @@ impl fmt::Display for Claim {
                 write!(formatter, "exec {} {} {wanted}", in_a_list(nodes, ","), in_quotes(command))
             }
             Self::Output(nodes, wanted) => write!(formatter, "output{} {wanted}", of(nodes)),
+            Self::OutputsEqual(targets) => write!(formatter, "outputs equal{}", of(targets)),
             Self::Exit(nodes) => write!(formatter, "exit{}", of(nodes)),
         }
     }
@@ -232,6 +236,7 @@ impl<'r> ArgumentReader<'r> {
                 let wanted = self.wanted_output(&word)?;
                 Some(Claim::Output(nodes?, wanted))
             }
+            "outputs" => self.equal_servers(subject).map(Claim::OutputsEqual),
             "exit" => {
                 let word = self.word_behind(subject, "NODES")?;
                 self.listed_targets(None, &word).map(Claim::Exit)

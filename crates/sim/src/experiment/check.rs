@@ -109,6 +109,11 @@ pub fn networked_program(statements: &[Statement]) -> Option<&Statement> {
     statements.find(|statement| statement.action.chooses_network())
 }
 
+/// Returns the command lines that a script gives to clients.
+pub fn client_programs(statements: &[Statement]) -> impl Iterator<Item = &[String]> {
+    statements.iter().flat_map(Statement::and_nested).filter_map(|statement| statement.action.client_program())
+}
+
 /// Returns the names of the snapshots in a script, including those that a run may not reach.
 #[must_use]
 pub fn snapshot_names(statements: &[Statement]) -> Vec<&str> {

@@ -60,7 +60,9 @@ pub fn check_claim(
 ) -> Result<CheckResult, RunError> {
     match claim {
         // `expectations.rs` checks these claims itself, because they take time.
-        Claim::Get { .. } | Claim::Exec { .. } | Claim::Output(..) | Claim::Exit(_) => unreachable!("it takes time"),
+        Claim::Get { .. } | Claim::Exec { .. } | Claim::Output(..) | Claim::OutputsEqual(_) | Claim::Exit(_) => {
+            unreachable!("it takes time")
+        }
         Claim::LeaderCount(_) | Claim::Leader(_) if !can_see_roles(experiment) => {
             Ok(CheckResult::unknown("no server that reports its role (this requires the node protocol)"))
         }

@@ -116,6 +116,11 @@ pub trait Command: fmt::Debug {
         false
     }
 
+    /// Returns the words of the program that clients run if they start after this command.
+    fn client_program(&self) -> Option<&[String]> {
+        None
+    }
+
     /// Returns whether requests of workloads reach this program although it talks TCP.
     fn takes_requests(&self) -> bool {
         false

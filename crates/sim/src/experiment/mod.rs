@@ -37,7 +37,8 @@ mod summary;
 mod transcript;
 
 pub use check::{
-    check, joined_servers, listed_protocols, networked_program, own_program, parse_checked, seed_of, snapshot_names,
+    check, client_programs, joined_servers, listed_protocols, networked_program, own_program, parse_checked, seed_of,
+    snapshot_names,
 };
 pub use command::{Command, ConsoleRequest, FaultMark, Script, ShownState, Statement};
 pub use commands::TABLE;

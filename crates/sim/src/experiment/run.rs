@@ -311,7 +311,10 @@ impl Runner {
             ask_who_leads(&mut self.experiment)?;
         }
         execute(&mut self.experiment, statement)?;
-        await_consoles(&mut self.experiment)?;
+        // In a fault period the next fault must be able to interrupt what a typed line has started.
+        if !self.experiment.fault_periods.is_open {
+            await_consoles(&mut self.experiment)?;
+        }
         // In a run by the wall clock, consecutive `async` commands are settled together, so that their clients work at
         // the same time. Every other command finds all earlier operations begun.
         let begins_operation = |statement: &Statement| statement.command.nested == Some(Nested::Operation);

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use splitbrain_core::base::{SystemError, parse_decimal};
 use splitbrain_script as script;
 use splitbrain_script::{DiagnosticReport, Source};
-use splitbrain_sim::experiment::{Script, Statement, TABLE, check, joined_servers, parse_checked};
+use splitbrain_sim::experiment::{Script, Statement, TABLE, check, client_programs, joined_servers, parse_checked};
 
 use crate::golden::{TRANSCRIPT, is_script};
 use crate::grade::marks::{Points, SubmissionMarks};
@@ -27,7 +27,7 @@ pub struct GradedScript {
     pub text: String,
     /// The folder of its golden files, if it has any.
     pub golden: Option<PathBuf>,
-    /// The first words of the commands after `run`.
+    /// The first words of the commands that `run` gives to servers and clients.
     pub programs: Vec<String>,
 }
 
@@ -122,7 +122,9 @@ fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Re
         ));
     }
     let runs = statements().filter(|statement| statement.action.chooses_own_program());
-    let programs = runs.filter_map(|run| shlex::split(run.arguments[0].as_deref()?)?.into_iter().next()).collect();
+    let of_servers = runs.filter_map(|run| shlex::split(run.arguments[0].as_deref()?)?.into_iter().next());
+    let programs = of_servers.chain(client_programs(&script.statements).filter_map(|words| words.first().cloned()));
+    let programs = programs.collect();
     Ok(GradedScript { name, points: points_of(&shown, &String::from_utf8_lossy(&bytes))?, text, golden, programs })
 }
 

@@ -6,8 +6,9 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::io;
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 use splitbrain_container::{
@@ -61,7 +62,7 @@ impl Boxes {
         let folder = self.folder.join(name);
         let [copy, temporary, mount_point] = [COPY, "tmp", "root"].map(|name| folder.join(name));
         if self.prepared.borrow_mut().insert(folder.clone()) {
-            std::fs::create_dir_all(&folder)?;
+            fs::create_dir_all(&folder)?;
             if *is_on {
                 limit_folder(&folder, self.submission.bytes + limits.disk_bytes)?;
             }
@@ -125,6 +126,16 @@ impl Confinement for Boxes {
         self.sandbox(&node.to_string())
             .map(drop)
             .map_err(SystemError::while_trying(|| "copy the submission".to_owned()))
+    }
+
+    fn move_copy(&self, node: NodeName, data: &Path) -> io::Result<()> {
+        let copy = self.folder.join(node.to_string()).join(COPY);
+        // After a restart the files are there already. The link keeps them at their usual path in the box, too.
+        if fs::read_dir(data)?.next().is_none() && !copy.is_symlink() {
+            fs::rename(&copy, data)?;
+            symlink(data, copy)?;
+        }
+        Ok(())
     }
 
     fn command(&self, node: NodeName) -> Result<Vec<OsString>, SystemError> {

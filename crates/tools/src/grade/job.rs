@@ -3,7 +3,7 @@
 //! The process reads scripts and golden files, and is outside of all boxes. It prints a [`RunResult`] or a [`JobError`] as JSON.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, BufReader, BufWriter, Read as _};
 use std::os::unix::process::CommandExt as _;
@@ -19,7 +19,9 @@ use splitbrain_container::{
 };
 use splitbrain_core::base::traceback::exception_in_file;
 use splitbrain_core::base::{NodeName, SystemError, Verdict, beginning};
-use splitbrain_core::trace::{Event, EventHeader, Memory, NodeEvent, Observer, Sink, TakenSnapshots, TraceLines};
+use splitbrain_core::trace::{
+    Death, Event, EventHeader, Memory, NodeEvent, Observer, Sink, TakenSnapshots, TraceLines,
+};
 use splitbrain_diagram::{Diagram, View, page, read_diagram, visible};
 use splitbrain_process::listen_for_signals;
 use splitbrain_process::{Processes, TimeMode, fix_environment, keep_to_processor};
@@ -32,7 +34,7 @@ use crate::grade::assignment::{GradedScript, parse};
 use crate::grade::boxes::{BoxRules, Boxes, COPY, sandbox_command};
 use crate::grade::files::{FileList, ListError};
 use crate::grade::marks::{PAGE_FILE, RunGrade, RunResult, SCRIPT_FILE};
-use crate::grade::reason::reason;
+use crate::grade::reason::{ProgramEnds, reason};
 
 /// The limits of a build. Compilers need more than servers.
 const BUILD_LIMITS: ResourceLimits = ResourceLimits {
@@ -230,6 +232,7 @@ struct GradedRun<'j> {
     errors: Memory,
     snapshots: TakenSnapshots,
     output: OutputMeter,
+    exited: ExitedClients,
     trace: PathBuf,
 }
 
@@ -267,14 +270,16 @@ impl<'j> GradedRun<'j> {
         let file = File::create(&trace).map_err(SystemError::while_trying(|| "write the trace".to_owned()))?;
         let (snapshots, output) =
             (TakenSnapshots::default(), OutputMeter { most_bytes: limits.output_bytes, sent: Rc::default() });
-        let observers: [Box<dyn Observer>; 4] = [
+        let exited = ExitedClients::default();
+        let observers: [Box<dyn Observer>; 5] = [
             Box::new(TraceLines::new(Sink::new("the trace", BufWriter::new(file)))?),
             Box::new(PlainOutput::new(Sink::new("memory", printed.clone()), SnapshotOutput::Separate)),
             Box::new(snapshots.clone()),
             Box::new(output.clone()),
+            Box::new(exited.clone()),
         ];
         let outcome = run_script(&parsed, options, observers);
-        let run = Self { script, boxes, outcome, transcript, printed, errors, snapshots, output, trace };
+        let run = Self { script, boxes, outcome, transcript, printed, errors, snapshots, output, exited, trace };
         Ok(Some(run).filter(|_| !interruption.happened()))
     }
 
@@ -301,7 +306,8 @@ impl<'j> GradedRun<'j> {
                     Some((name.parse().ok()?, exception_in_file(&folder.join("log"))?))
                 };
                 let exceptions = self.boxes.folders().into_iter().filter_map(exception).collect();
-                let reason = self.without_paths(&reason(&self.outcome, &self.diagram()?, &exceptions));
+                let ends = ProgramEnds { exceptions, exited_client: self.exited.0.borrow().first().copied() };
+                let reason = self.without_paths(&reason(&self.outcome, &self.diagram()?, &ends));
                 Ok(failed(&if self.outcome.stopped.is_some() { self.after_storm(&reason) } else { reason }))
             }
         }
@@ -314,7 +320,9 @@ impl<'j> GradedRun<'j> {
         if is_of_cpu && storm.is_none() && *server_messages >= MANY_MESSAGES {
             return format!("servers sent {server_messages} messages; then a server");
         }
-        self.after_storm("a server")
+        let has_clients =
+            self.boxes.folders().iter().any(|(name, _)| name.parse().is_ok_and(|node: NodeName| !node.is_server()));
+        self.after_storm(if has_clients { "a server or client" } else { "a server" })
     }
 
     /// Puts a storm of messages before what has ended the run. Which limit a storm reaches first tells the student nothing.
@@ -356,6 +364,25 @@ impl<'j> GradedRun<'j> {
         }
         diagram.failed_test = Some(reason.to_owned());
         fs::write(drawing, page(&diagram, &self.script.name, &View::whole()))
+    }
+}
+
+/// Collects the clients whose programs have exited. Clones share them.
+#[derive(Clone, Default)]
+struct ExitedClients(Rc<RefCell<BTreeSet<NodeName>>>);
+
+impl Observer for ExitedClients {
+    fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
+        match event {
+            Event::Node(node, NodeEvent::Died { death: Death::Ended, .. }) if !node.is_server() => {
+                self.0.borrow_mut().insert(*node);
+            }
+            Event::Node(node, NodeEvent::Started { .. }) => {
+                self.0.borrow_mut().remove(node);
+            }
+            _ => {}
+        }
+        Ok(())
     }
 }
 

@@ -4,9 +4,12 @@ use std::collections::BTreeMap;
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::base::traceback::exception_in;
-use splitbrain_core::trace::StopReason;
-use splitbrain_diagram::{Diagram, DrawnMessage, DrawnOperation, Fate, NO_ANSWER, TimePoint, TimedOutcome};
-use splitbrain_sim::experiment::ScriptOutcome;
+use splitbrain_core::trace::{Exhibit, StopReason};
+use splitbrain_core::wording::{identifies_exit, last_output};
+use splitbrain_diagram::{
+    Diagram, DrawnFinding, DrawnMessage, DrawnOperation, Fate, NO_ANSWER, TimePoint, TimedOutcome,
+};
+use splitbrain_sim::experiment::{ScriptFinding, ScriptOutcome};
 
 /// What the operating system says about a failed start, each with what the student has to do. Archives from Windows
 /// cause both.
@@ -15,14 +18,28 @@ const REMEDIES: [(&str, &str); 2] = [
     ("Permission denied (os error 13)", "make the program executable with `chmod +x`"),
 ];
 
-/// Returns why a run has not passed. `exceptions` has the first one in the log of each node.
-pub(super) fn reason(outcome: &ScriptOutcome, diagram: &Diagram, exceptions: &BTreeMap<NodeName, String>) -> String {
+/// What went wrong in programs, but is not in the diagram of their run.
+pub(super) struct ProgramEnds {
+    /// The first exception in the log of each node.
+    pub exceptions: BTreeMap<NodeName, String>,
+    /// A client whose program has exited, and was not restarted.
+    pub exited_client: Option<NodeName>,
+}
+
+/// Returns why a run has not passed.
+pub(super) fn reason(outcome: &ScriptOutcome, diagram: &Diagram, ends: &ProgramEnds) -> String {
     let Some(finding) = diagram.findings.first() else {
         return format!("no verdict: {}", diagram.undecided.as_deref().unwrap_or("a check could not be decided"));
     };
     let (headline, is_stop) = (finding.headline(diagram), finding.line.is_none());
+    // The exceptions of other nodes are mostly consequences: their connections to this one fail.
+    if let Some(exit) = outcome.findings.first().filter(|first| !is_stop && identifies_exit(&first.identifier)) {
+        let log: Vec<_> = log_lines(exit).collect();
+        return headline + &last_output(&log.join("\n"));
+    }
     let is_before = |raised: &Raised<'_>| is_stop || raised.moment.is_some_and(|moment| moment <= finding.moment);
-    if let Some(raised @ Raised { node, text: exception, .. }) = first_exception(diagram, exceptions).filter(is_before)
+    if let Some(raised @ Raised { node, text: exception, .. }) =
+        first_exception(diagram, &ends.exceptions).filter(is_before)
     {
         // A program may print an exception that it has handled, so the line also says what came of it.
         let effect = match left_open_by(diagram, &raised) {
@@ -49,8 +66,25 @@ pub(super) fn reason(outcome: &ScriptOutcome, diagram: &Diagram, exceptions: &BT
         Some((node, operation)) => {
             format!("{node} did not respond to `{}` at {} s; {headline}", operation.text, operation.begun.at)
         }
-        None => headline,
+        None => headline + &console_context(outcome, finding, ends).unwrap_or_default(),
     }
+}
+
+/// Returns what explains a failed expectation of a program's output: that a client has exited, which is no failure by
+/// itself, or the line before the last one, which is often only a prompt.
+fn console_context(outcome: &ScriptOutcome, finding: &DrawnFinding, ends: &ProgramEnds) -> Option<String> {
+    let Some(Exhibit::Expectation { .. }) = finding.problems[finding.main_problem()].exhibit else { return None };
+    if let Some(client) = ends.exited_client {
+        return Some(format!("; {client} had exited"));
+    }
+    let lines: Vec<_> = log_lines(outcome.findings.first()?).filter(|line| !line.trim().is_empty()).collect();
+    let [.., before, last] = lines[..] else { return None };
+    Some(format!("; last lines: \"{before}\", \"{last}\""))
+}
+
+/// Returns the lines of a program's output that are evidence of a finding.
+fn log_lines(finding: &ScriptFinding) -> impl Iterator<Item = &str> {
+    finding.evidence.iter().filter_map(|line| line.strip_prefix("| "))
 }
 
 /// Returns the first line of the reason why a run was stopped. Of a node that died the last line of its log follows,

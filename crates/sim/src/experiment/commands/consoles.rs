@@ -90,6 +90,47 @@ pub fn check_output(
     })
 }
 
+/// Lets time pass until the programs of these servers have printed the same, or else something different, at most until
+/// `deadline`.
+pub fn check_equal_outputs(
+    experiment: &mut Experiment,
+    servers: &[NodeName],
+    (sense, deadline): (ClaimSense, Option<Time>),
+) -> Result<CheckResult, RunError> {
+    let (wanted, mut result) = (Some(sense == ClaimSense::Holds), CheckResult::unknown("fewer than two servers"));
+    if servers.len() > 1 {
+        await_each(experiment, &servers[..1], (ClaimSense::Holds, deadline), |cluster, _| {
+            result = compare_outputs(cluster, servers)?;
+            Ok(Some(result.holds == wanted))
+        })?;
+    }
+    for server in servers {
+        experiment.cluster.console_output(*server)?.into_iter().for_each(ConsoleOutput::note_check);
+    }
+    Ok(result)
+}
+
+/// Compares what servers have printed, and names the first line in which one differs from the first server.
+fn compare_outputs(cluster: &mut SimulatedCluster, servers: &[NodeName]) -> Result<CheckResult, RunError> {
+    let mut first = None;
+    for &server in servers {
+        let Some(output) = cluster.console_output(server)?.filter(|output| !output.is_truncated()) else {
+            return Ok(CheckResult::unknown(format!("that {server} has no console, or more than 1 MiB of output")));
+        };
+        let text = output.text().trim_end();
+        let expected: &String = first.get_or_insert_with(|| text.to_owned());
+        if expected != text {
+            let same = expected.lines().zip(text.lines()).take_while(|(one, other)| one == other).count();
+            let [one, other] = [expected, text].map(|text| {
+                text.lines().nth(same).map_or("missing".to_owned(), |line| format!("\"{}\"", quoted(line)))
+            });
+            let found = format!("that line {} is {one} on {}, but {other} on {server}", same + 1, servers[0]);
+            return Ok(CheckResult::new(false, found));
+        }
+    }
+    Ok(CheckResult::new(true, "the same output on all servers"))
+}
+
 /// Lets time pass until the programs of all these nodes have exited, at most until `deadline`. If they must not exit,
 /// time passes until one does.
 pub fn check_exit(

@@ -16,7 +16,7 @@ use splitbrain_script::{
 use crate::cluster::{ErrorStream, RunError, SimulatedCluster};
 use crate::experiment::claims::{CheckResult, check_claim, claim_holds, visible_state};
 use crate::experiment::command::{Command, Statement};
-use crate::experiment::commands::consoles::{check_exit, check_output};
+use crate::experiment::commands::consoles::{check_equal_outputs, check_exit, check_output};
 use crate::experiment::commands::operations::{await_answer, await_answer_until, submit, value_in_words};
 use crate::experiment::commands::programs::{ask_who_leads, run_at};
 use crate::experiment::execution::{advance, execute, handle_node_exits, report_held_exits, settle, wait};
@@ -39,12 +39,12 @@ impl Command for Expect {
         match self.that.claim {
             Claim::Get { .. } | Claim::StoresEqual(_) | Claim::ChainsEqual(_) | Claim::Prefix { .. } => true,
             Claim::LeaderCount(_) | Claim::Leader(_) | Claim::Alive(_) | Claim::Answered(_) => false,
-            Claim::Exec { .. } | Claim::Output(..) | Claim::Exit(_) => false,
+            Claim::Exec { .. } | Claim::Output(..) | Claim::OutputsEqual(_) | Claim::Exit(_) => false,
         }
     }
 
     fn needs_network(&self) -> bool {
-        matches!(self.that.claim, Claim::Exec { .. } | Claim::Output(..) | Claim::Exit(_))
+        matches!(self.that.claim, Claim::Exec { .. } | Claim::Output(..) | Claim::OutputsEqual(_) | Claim::Exit(_))
     }
 
     fn may_precede_expected_exit(&self) -> bool {
@@ -66,6 +66,7 @@ impl Command for Expect {
                       \"COMMAND\" == TEXT`: on each of the nodes, the command's standard output equals TEXT. In place \
                       of `== TEXT`, you can write `contains TEXT` or `matches REGEX`. `output NODES contains TEXT` (or `==`, \
                       `matches`): the program of each node has printed TEXT since the last line that was typed at it. \
+                      `outputs equal`: all running servers, or the listed ones, have printed the same since then. \
                       `exit NODES`: the programs have exited. `not` negates the condition; `not output` and `not exit` \
                       must hold for the whole TIME. By \
                       default, the condition must hold immediately. With `within TIME`, the condition must become true \
@@ -181,6 +182,14 @@ pub fn expect(
         Claim::Output(nodes, output) => {
             let nodes = resolve_targets(experiment, statement, nodes, SimulatedCluster::runs_program)?;
             check_output(experiment, (&nodes, output), (*sense, deadline))?
+        }
+        Claim::OutputsEqual(targets) => {
+            let mut servers = resolve_targets(experiment, statement, targets, SimulatedCluster::runs_program)?;
+            if targets.is_empty() {
+                servers = experiment.servers();
+                servers.retain(|server| experiment.cluster.runs_program(*server));
+            }
+            check_equal_outputs(experiment, &servers, (*sense, deadline))?
         }
         Claim::Exit(nodes) => {
             let nodes = resolve_targets(experiment, statement, nodes, |_, _| true)?;

@@ -300,6 +300,10 @@ impl Command for RunProgram {
         Some(Consoles { servers, clients })
     }
 
+    fn client_program(&self) -> Option<&[String]> {
+        self.client.as_deref()
+    }
+
     fn takes_requests(&self) -> bool {
         self.access().is_some()
     }
