@@ -1,7 +1,8 @@
 //! Measures what the master's network costs programs that communicate over TCP, compared with plain loopback and with
 //! common proxies: `cargo bench --profile release --bench any_program`.
 //!
-//! With etcd on this machine, it also measures how long a partition of ten seconds takes in virtual time.
+//! With etcd on this machine, it also measures how long a partition of ten seconds takes in virtual time. Last
+//! come the costs of spin loops and of the search for them; `-- spin` measures only these.
 //!
 //! This program is its own server and client. `serve` answers each byte, and counts the bytes of longer requests. `ask`
 //! prints how many round trips a second its connections make. `send` prints how many MiB a second arrive. `upload`
@@ -33,6 +34,7 @@ fn main() {
         }
         ["send", address] => println!("{:.0}", send(address)),
         ["upload", address] => println!("{:.3}", upload(address)),
+        ["spin", ..] => spin_loops(),
         _ => compare(),
     }
 }
@@ -177,6 +179,7 @@ fn compare() {
     }
     uploads_with_loss(&own);
     partition_of_etcd();
+    spin_loops();
 }
 
 fn show(what: &str, [one, fifty, bulk]: [f64; 3], [one_plain, fifty_plain, bulk_plain]: [f64; 3]) {
@@ -239,4 +242,45 @@ fn partition_of_etcd() {
         .collect();
     seconds.sort_by(f64::total_cmp);
     println!("ten seconds of a partition of etcd: {:.2} s (median of {RUNS})", seconds[RUNS / 2]);
+}
+
+/// Measures the CPU time of servers that wait in loops, and what the search for such loops costs a computation.
+fn spin_loops() {
+    const PROGRAMS: &str = "tests/supervisor/spin";
+    const COMPUTATIONS: [&str; 2] = ["for _ in range(100_000_000): pass", "sum(i * i % 7 for i in range(30_000_000))"];
+    let Ok(found) = Command::new("python3").args(["-c", "import sys; print(sys.executable, end='')"]).output() else {
+        return println!("skipped: there is no python3");
+    };
+    let python = String::from_utf8_lossy(&found.stdout).into_owned();
+    let master = |script: &str| {
+        let mut file = tempfile::NamedTempFile::new().expect("a file");
+        file.write_all(script.replace("python3", &python).as_bytes()).expect("it can be written");
+        median_cpu_seconds(Command::new(env!("CARGO_BIN_EXE_master")).arg(file.path()).current_dir(PROGRAMS))
+    };
+    let servers = std::fs::read_to_string(format!("{PROGRAMS}/five_servers.txt")).expect("the script is there");
+    println!("30 virtual seconds of five servers that spin: {:.2} s of CPU time", master(&servers));
+    for code in COMPUTATIONS {
+        let script = format!("run \"sleep 9\" network=ip\ncluster servers=1\nexec s1 \"python3 -c '{code}'\"\n");
+        let alone = median_cpu_seconds(Command::new(&python).args(["-c", code]));
+        println!("{code}: {:.2} s of CPU time under master, {alone:.2} s alone", master(&script));
+    }
+}
+
+/// Returns the user and system time of a command and its descendants.
+fn median_cpu_seconds(command: &mut Command) -> f64 {
+    const RUNS: usize = 5;
+    // These are `cutime` and `cstime` of proc(5), in hundredths of a second.
+    let of_children = || {
+        let stat = std::fs::read_to_string("/proc/self/stat").expect("Linux");
+        let fields = stat.rsplit_once(") ").expect("a name").1.split(' ');
+        fields.skip(13).take(2).map(|ticks| ticks.parse::<f64>().expect("a number")).sum::<f64>() / 100.0
+    };
+    let mut run = |_| {
+        let before = of_children();
+        assert!(command.output().expect("it starts").status.success());
+        of_children() - before
+    };
+    let mut seconds: Vec<_> = (0..RUNS).map(&mut run).collect();
+    seconds.sort_by(f64::total_cmp);
+    seconds[RUNS / 2]
 }

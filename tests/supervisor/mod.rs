@@ -28,6 +28,8 @@ mod setup;
 mod socket_sequences;
 #[cfg(target_arch = "x86_64")]
 mod sockets;
+#[cfg(target_arch = "x86_64")]
+mod spin;
 mod stream_faults;
 #[cfg(target_arch = "x86_64")]
 mod waits;

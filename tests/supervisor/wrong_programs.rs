@@ -78,7 +78,7 @@ fn a_loop_is_ended_by_processor_time_and_its_line_is_named() {
 #[test]
 #[ignore = "slow"]
 fn a_loop_that_nothing_can_end_is_the_first_line_of_the_error() {
-    for (limit, bug) in [("60", "loops-in-echo --one-thread"), ("4", "counts-in-echo --one-thread")] {
+    for (limit, bug) in [("60", "loops-in-echo --one-thread"), ("8", "counts-in-echo --one-thread")] {
         let said = run(&["--step-limit", limit], bug, "nodes 1\ncall n0 {\"type\":\"echo\"}\n");
         let first_line = "stderr:\nerror: n0 is computing without ever blocking, at wrong.py:18 in handle\n";
         assert!(said.starts_with("exit code: 3\n") && said.contains(first_line), "{said}");

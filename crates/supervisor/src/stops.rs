@@ -218,8 +218,7 @@ impl Supervisor {
             self.tasks[tid].interrupted = None;
             return self.make_runnable(tid, Resume::WithRegisters(syscall.returning(0)));
         }
-        let mut wait = self.wait_of(tid, syscall, stop, until);
-        self.prolong_wait(tid, &mut wait);
+        let wait = self.wait_of(tid, syscall, stop, until);
         self.tasks.block(tid, wait);
     }
 

@@ -19,7 +19,8 @@
 //! |---|---|
 //! | `state.rs` | what is remembered about threads and processes |
 //! | `running.rs` | runs a thread, and hides interrupts and breakpoints from the rest of the supervisor |
-//! | `parking.rs` | parks, preempts and wakes threads |
+//! | `parking.rs` | parks and preempts threads |
+//! | `idling.rs` | wakes them, and paces the threads that poll the clock or wait for the GIL |
 //! | `pacing.rs` | how often probes and checks happen, and how long idle threads wait |
 //! | `anchor.rs`, `cycle.rs`, `probe.rs` | the proof |
 //! | `snapshot.rs`, `cpython.rs` | compare memory |
@@ -33,9 +34,11 @@ mod anchor;
 mod backtrace;
 mod cpython;
 mod cycle;
+mod idling;
 mod pacing;
 mod parking;
 mod probe;
 mod running;
+mod runtimes;
 mod snapshot;
 pub mod state;

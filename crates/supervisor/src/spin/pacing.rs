@@ -48,8 +48,12 @@ impl CheckSchedule {
     }
 }
 
-/// From so many throttled reads of the clock without other work, a thread is a poller. They take about 0.4 s.
-pub const PAUSES_OF_A_POLLER: u64 = 256;
+/// Returns after how many throttled reads of the clock without other work a thread is a poller. In a process without a
+/// known loop they take about 0.4 s, so that shorter busy-waits stay precise.
+pub fn pauses_of_a_poller(known_states: usize) -> u64 {
+    if known_states == 0 { 256 } else { 16 }
+}
+
 /// How often a poller may read the clock between two pauses.
 pub const READS_OF_A_POLLER: u64 = 100;
 
@@ -62,12 +66,12 @@ pub fn polling_pause(idle_for: Nanoseconds) -> Nanoseconds {
 /// For so long after any activity, threads that spin may still be passing work to each other.
 pub const GRACE: Nanoseconds = 10 * MILLISECOND;
 
-/// Returns how long a futex wait of an idle thread lasts, if the node has been quiet for so long.
-///
-/// Threads of CPython that spin pass the GIL around, because each waits only 5 ms for it. That changes nothing.
-pub fn prolonged_timeout(timeout: Nanoseconds, quiet_for: Nanoseconds) -> Nanoseconds {
-    const MAX_SHORT_TIMEOUT: Nanoseconds = 6 * MILLISECOND;
-    if timeout > MAX_SHORT_TIMEOUT { timeout } else { quiet_for.clamp(timeout, 5 * SECOND) }
+/// Only futex waits up to this length are prolonged. That for the GIL takes 5 ms.
+pub const MAX_SHORT_TIMEOUT: Nanoseconds = 6 * MILLISECOND;
+
+/// Returns by how much a futex wait of an idle thread is prolonged, if there has been no activity for so long.
+pub fn prolongation(quiet_for: Nanoseconds) -> Nanoseconds {
+    (2 * quiet_for).min(2 * SECOND)
 }
 
 #[cfg(test)]
@@ -102,8 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn only_short_timeouts_of_a_quiet_node_are_prolonged() {
-        let prolonged = |(timeout, quiet)| prolonged_timeout(timeout * MILLISECOND, quiet * MILLISECOND) / MILLISECOND;
-        assert_eq!([(5, 0), (5, 20), (5, 9_000), (7, 9_000)].map(prolonged), [5, 20, 5_000, 7]);
+    fn waits_grow_with_the_quiet_time_up_to_a_bound() {
+        assert_eq!([10, 9_000].map(|ms| prolongation(ms * MILLISECOND) / MILLISECOND), [20, 2_000]);
     }
 }

@@ -1,8 +1,7 @@
-//! Parks and preempts threads that spin, wakes them, and keeps a node cheap whose threads are all idle.
+//! Parks a thread that is in a cycle, and preempts one that has none.
 
 use std::io;
 
-use nix::libc;
 use splitbrain_core::wire::supervisor::SpinLoop;
 
 use crate::abi::PAGE_BYTES;
@@ -10,9 +9,8 @@ use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::run_queue::STOP_COST;
 use crate::spin::cycle::Cycle;
-use crate::spin::pacing::{GRACE, PAUSES_OF_A_POLLER, READS_OF_A_POLLER, polling_pause, prolonged_timeout};
 use crate::spin::probe::{MemoryScope, set_debug_registers};
-use crate::spin::state::{Idle, Site};
+use crate::spin::state::Site;
 use crate::state::{ExitReason, Supervisor};
 use crate::time::Nanoseconds;
 use crate::wait::{Channel, Stop, Wait, WaitReason};
@@ -25,8 +23,6 @@ const SITE_HITS: usize = 256;
 const MAX_KNOWN_STATES: usize = 32;
 const MAX_HOT_PAGES: usize = 512;
 const MAX_DESCRIBED_LOOPS: usize = 8;
-/// How often a thread may wait for the GIL until it is its turn again, for each thread that spins.
-const MAX_WAITS_PER_SPINNER: usize = 4;
 
 impl Supervisor {
     /// Blocks a thread at the first state of a cycle, in which this memory has been compared.
@@ -53,11 +49,17 @@ impl Supervisor {
         let check_after = match scope {
             MemoryScope::All => {
                 spin.checks.count_full_check();
+                self.tasks[tid].spin.last_full_check = self.clock.now();
                 None
             }
             MemoryScope::HotPages => Some(spin.checks.count_partial_check()),
         };
-        let check_at = check_after.map(|time| self.clock.deadline_in(time));
+        // Otherwise nothing has given the thread work since its last full check.
+        let may_have_work = self.tasks[tid].spin.last_full_check <= self.spin.last_activity.max(self.spin.last_change);
+        if has_changed_memory {
+            self.spin.last_change = self.clock.now();
+        }
+        let check_at = check_after.filter(|_| may_have_work).map(|time| self.clock.deadline_in(time));
         self.tasks[tid].spin.check_at = check_at;
         // CPU time passes while the thread is parked, and is charged when it wakes.
         let needs_time = !self.cpu_timers.is_empty();
@@ -141,123 +143,5 @@ impl Supervisor {
         let (syscall, ticket) = (Registers::of(tid)?.returning(0), self.run_queue.next_ticket());
         self.tasks.block(tid, Wait { syscall, reason, deadline, ticket, stop: Stop::SyscallExit, transferred: 0 });
         Ok(())
-    }
-
-    /// Notes that a thread pauses in a loop. Returns until when it may, if it is waiting for a time.
-    fn count_pause(&mut self, tid: Tid, needs_time: bool) -> Nanoseconds {
-        let (now, idle) = (self.clock.now(), &mut self.tasks[tid].spin.idle);
-        let (since, pauses) = idle.map_or((now, 0), |idle| (idle.since, idle.pauses));
-        *idle = Some(Idle { since, pauses: pauses + 1, last_pause: now, needs_time, waits: 0 });
-        self.clock.deadline_in(polling_pause(now - since))
-    }
-
-    /// Returns the end of the pause of a thread that the clock would throttle until `until`.
-    pub fn pace_polling(&mut self, tid: Tid, until: Nanoseconds) -> Nanoseconds {
-        let later = self.count_pause(tid, true);
-        let spin = &mut self.tasks[tid].spin;
-        spin.is_poller |= spin.idle.is_some_and(|idle| idle.pauses >= PAUSES_OF_A_POLLER);
-        if !spin.is_poller {
-            return until;
-        }
-        self.tasks.process_of_mut(tid).spin.has_poller = true;
-        later.max(until)
-    }
-
-    /// Sets how often a thread may read the clock in the turn that it begins, if its process is known to spin. The count is
-    /// that of the process, so a thread would otherwise be throttled for the reads of a poller.
-    pub fn allot_clock_reads(&mut self, tid: Tid) {
-        let spin = &self.tasks.process_of(tid).spin;
-        if !spin.has_poller && spin.known_states.is_empty() {
-            return;
-        }
-        self.refresh_vdso_clock(tid);
-        let (fresh, is_polling) = (self.clock.for_vdso(), self.is_polling(tid));
-        let process = self.tasks.process_of_mut(tid);
-        process.load_vdso_reads();
-        process.vdso_clock.max_reads =
-            process.vdso_clock.reads + if is_polling { READS_OF_A_POLLER } else { fresh.max_reads };
-        process.vdso_clock.blocks = fresh.blocks;
-        process.store_vdso_clock();
-    }
-
-    fn is_polling(&self, tid: Tid) -> bool {
-        self.tasks[tid].spin.is_poller && self.tasks[tid].spin.idle.is_some()
-    }
-
-    /// Notes that a thread has stopped at a syscall.
-    pub fn note_syscall_of_spinner(&mut self, tid: Tid, number: i64) {
-        if ![libc::SYS_futex, libc::SYS_clock_gettime, libc::SYS_gettimeofday].contains(&number) {
-            self.tasks[tid].spin.idle = None;
-        }
-    }
-
-    /// Returns the idle state of a thread that is known to spin or poll.
-    fn idle_spinner(&self, tid: Tid) -> Option<Idle> {
-        let thread = self.tasks.thread(tid)?;
-        let process = &self.tasks[thread.pid].spin;
-        thread.spin.idle.filter(|idle| thread.spin.is_poller || process.was_preempted || !idle.needs_time)
-    }
-
-    /// Wakes the threads whose loops the turn of a thread may have ended.
-    pub fn wake_spinners_after(&mut self, tid: Tid) {
-        let is_idle = self.idle_spinner(tid).is_some_and(|idle| idle.pauses > 1);
-        if !is_idle {
-            self.spin.last_activity = self.clock.now();
-            self.restore_timeouts();
-        }
-        match self.tasks.wait(tid).map(|wait| &wait.reason) {
-            Some(WaitReason::Spinning { has_changed_memory: false, .. }) => {}
-            // Threads that need time would otherwise keep waking each other, and it would never pass.
-            Some(WaitReason::Throttled { .. }) => self.wake_spinners(|idle| !idle.needs_time),
-            _ => {
-                self.tasks.waiters.notify_others(&Channel::Memory, tid);
-                for other in self.tasks.blocked_on(&Channel::Pause) {
-                    if self.is_polling(other) {
-                        self.time_out(other);
-                    }
-                }
-            }
-        }
-    }
-
-    fn wake_spinners(&mut self, matches: impl Fn(Idle) -> bool) {
-        for tid in self.tasks.blocked_on(&Channel::Memory) {
-            if self.tasks[tid].spin.idle.is_some_and(&matches) {
-                let ticket = self.tasks.wait(tid).expect("the thread is blocked").ticket;
-                self.tasks.waiters.notify_thread(ticket, tid);
-            }
-        }
-    }
-
-    /// Prolongs a short futex wait of an idle thread, if it only takes turns with others of its kind.
-    pub fn prolong_wait(&mut self, tid: Tid, wait: &mut Wait) {
-        let (WaitReason::Futex { .. }, Some(asked), Some(idle)) = (&wait.reason, wait.deadline, self.idle_spinner(tid))
-        else {
-            return;
-        };
-        let threads = &self.tasks.process_of(tid).threads;
-        let spinners: Vec<_> = threads.iter().filter_map(|it| self.idle_spinner(*it)).collect();
-        // A thread with more waits has left its loop, or starves among those that wait longer.
-        let is_still_idle = idle.waits < MAX_WAITS_PER_SPINNER * spinners.len();
-        self.tasks[tid].spin.idle = is_still_idle.then_some(Idle { waits: idle.waits + 1, ..idle });
-        if !is_still_idle || spinners.len() < 2 || idle.last_pause < self.spin.last_activity + GRACE {
-            return;
-        }
-        let timeout = prolonged_timeout(self.clock.until(asked), self.clock.now() - self.spin.last_activity);
-        let pauses = spinners.iter().filter(|it| it.needs_time).map(|it| polling_pause(self.clock.now() - it.since));
-        let deadline = self.clock.deadline_in(pauses.fold(timeout, Nanoseconds::min));
-        if deadline > asked {
-            wait.deadline = Some(deadline);
-            self.spin.prolonged.retain(|(other, ..)| *other != tid);
-            self.spin.prolonged.push((tid, wait.ticket, asked));
-        }
-    }
-
-    fn restore_timeouts(&mut self) {
-        for (tid, ticket, asked) in std::mem::take(&mut self.spin.prolonged) {
-            if self.tasks.wait(tid).is_some_and(|wait| wait.ticket == ticket) {
-                self.tasks.change_wait(tid, |wait| wait.deadline = wait.deadline.min(Some(asked)));
-            }
-        }
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Only the fields that say so depend on real time. They decide when a probe happens, never its result.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use splitbrain_core::wire::supervisor::SpinLoop;
@@ -23,8 +23,10 @@ pub struct NodeSpin {
     pub interrupted: BTreeSet<Tid>,
     /// When a thread last did more than idle.
     pub last_activity: Nanoseconds,
+    /// When a thread was last parked with memory that other parked threads had not seen.
+    pub last_change: Nanoseconds,
     /// The waits that have been prolonged, with the deadlines that the program has asked for.
-    pub prolonged: Vec<(Tid, Ticket, Nanoseconds)>,
+    pub prolonged: BTreeMap<Tid, (Ticket, Nanoseconds)>,
     /// Whether a preemption has been reported.
     pub has_preempted: bool,
     /// How many loops have been described, and those of which the master has not been told.
@@ -58,6 +60,7 @@ pub struct ThreadSpin {
     pub is_poller: bool,
     /// When all memory has to be compared, if its last park has compared only the hot pages.
     pub check_at: Option<Nanoseconds>,
+    pub last_full_check: Nanoseconds,
     /// Whether the master has been told that it is preempted.
     pub is_reported: bool,
 }

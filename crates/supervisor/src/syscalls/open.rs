@@ -207,7 +207,7 @@ pub fn execve(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
         PathTarget::Host(path)
             if !path.is_translated || path.given.starts_with(b"/proc/self/") || path.given.starts_with(b"/dev/") =>
         {
-            Ok(PassThrough)
+            supervisor.with_runtime_option(tid, syscall, &path.given).map_or(Ok(PassThrough), rewrite)
         }
         PathTarget::Host(path) => rewrite(supervisor.with_host_path(tid, syscall, arg, &path)?),
     }

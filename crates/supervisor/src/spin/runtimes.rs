@@ -1,0 +1,66 @@
+//! Starts Java and Node.js with the option that makes their waiting loops cycles.
+//!
+//! Both count the rounds of a loop until another thread has compiled it, and that thread gets no turn.
+//! With the option they wait for the compiler. It is an argument, because the JVM announces options
+//! from the environment, and Node.js refuses this one there.
+//!
+//! Only programs under `network=localhost` get it. It changes the order of threads, and with that the
+//! golden files that users have of other runs.
+
+use nix::libc;
+
+use crate::abi::{Address, NULL, Plain as _};
+use crate::ids::Tid;
+use crate::process::VDSO_DATA_OFFSET;
+use crate::registers::Registers;
+use crate::spin::probe::RED_ZONE;
+use crate::state::Supervisor;
+
+/// So many pointers fit into the scratch area, with the option.
+const MAX_ARGUMENTS: usize = 500;
+const POINTER_BYTES: usize = size_of::<Address>();
+
+/// Returns the option for the program at a path.
+fn option_for(path: &[u8]) -> Option<&'static str> {
+    match path.rsplit(|byte| *byte == b'/').next()? {
+        b"java" => Some("-Xbatch"),
+        b"node" | b"nodejs" => Some("--no-concurrent-recompilation"),
+        _ => None,
+    }
+}
+
+impl Supervisor {
+    /// Returns an `execve` of the program at `path` with the option as its first argument, if that needs one.
+    pub fn with_runtime_option(&self, tid: Tid, syscall: &Registers, path: &[u8]) -> Option<Registers> {
+        self.network
+            .as_ref()
+            .filter(|network| network.config.is_on_localhost() && syscall.number() == libc::SYS_execve)?;
+        let (option, memory) = (option_for(path)?, self.memory(tid));
+        let pointers = memory.read_prefix(syscall.args()[1], MAX_ARGUMENTS * POINTER_BYTES);
+        let mut argv: Vec<_> = pointers.chunks_exact(POINTER_BYTES).map(Address::decode).collect();
+        argv.truncate(argv.iter().position(|pointer| *pointer == NULL).filter(|count| *count > 0)? + 1);
+        // A wrapper script may have the name of the runtime, and pass its arguments on.
+        if memory.read_string(argv[1], option.len() + 1).is_ok_and(|first| first == option.as_bytes()) {
+            return None;
+        }
+        let process = self.tasks.process_of(tid);
+        // The launcher has no scratch area, but a large stack.
+        let start = if process.has_execed() { process.scratch } else { syscall.0.rsp - RED_ZONE - VDSO_DATA_OFFSET };
+        argv.insert(1, start + ((argv.len() + 1) * POINTER_BYTES) as u64);
+        let bytes: Vec<_> =
+            argv.iter().flat_map(|pointer| pointer.to_le_bytes()).chain(option.bytes()).chain([0]).collect();
+        memory.write_bytes(start, &bytes).ok()?;
+        Some(syscall.with_arg(1, start))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_runtimes_themselves_get_an_option() {
+        let paths = ["/usr/bin/java", "node", "/usr/bin/javac", "/opt/java/run", "./mynode"];
+        assert_eq!(paths.map(|path| option_for(path.as_bytes()).is_some()), [true, true, false, false, false]);
+    }
+}

@@ -1,0 +1,186 @@
+//! Tests loops that wait without a syscall. The programs are in `spin/`.
+//!
+//! Real time decides where such a loop is interrupted, so each run is interrupted at another instruction, after another
+//! number of rounds. Equal trace hashes show that this has no effect.
+
+use std::path::Path;
+use std::process::Command;
+
+use tempfile::TempDir;
+use test_needs::needs;
+
+use crate::support::binary::{Run, golden, python_interpreter};
+
+const PROGRAMS: &str = "tests/supervisor/spin";
+const ONE_NODE: &str = "run \"sleep 1000\" network=localhost\ncluster servers=1\n";
+
+fn run(options: &[&str], script: &str) -> String {
+    golden(&Run::start_in(Path::new(PROGRAMS), &[&["--time", "virtual"], options].concat(), script).end())
+}
+
+/// Runs a script twice, and returns what it prints. It must pass without a warning, and with the same trace.
+fn repeated(script: &str) -> String {
+    let [first, second] = [(); 2].map(|()| run(&["--trace-hash"], script));
+    assert_eq!(first, second);
+    let printed = first.strip_prefix("exit code: 0\nstdout:\n").and_then(|rest| rest.split_once("stderr:\ntrace hash"));
+    printed.unwrap_or_else(|| panic!("{first}")).0.to_owned()
+}
+
+/// Returns a script that runs a program once for each kind of loop.
+fn each(program: &str, kinds: &str) -> String {
+    let commands = kinds.split(' ').map(|kind| format!("exec s1 \"{program} {kind}\" within 20s\n"));
+    std::iter::once(ONE_NODE.to_owned()).chain(commands).collect()
+}
+
+/// Compiles a source of [`PROGRAMS`]. Returns the directory of the program, and its path.
+fn build(compiler: &str, source: &str) -> (TempDir, String) {
+    let directory = tempfile::tempdir().unwrap();
+    let program = directory.path().join("loops").display().to_string();
+    let mut words = compiler.split(' ');
+    let mut command = Command::new(words.next().unwrap());
+    command.args(words).args([&program, source]).current_dir(PROGRAMS).env("GOCACHE", directory.path().join("cache"));
+    assert!(command.status().unwrap().success());
+    (directory, program)
+}
+
+fn build_c() -> (TempDir, String) {
+    build("cc -O2 -pthread -o", "loops.c")
+}
+
+fn python_loops() -> String {
+    format!("{} loops.py", python_interpreter())
+}
+
+/// Removes the fractions of seconds, in which versions of a runtime differ.
+fn whole_seconds(printed: &str) -> Vec<&str> {
+    printed.lines().map(|line| line.split_once('.').map_or(line, |(start, _)| start)).collect()
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+fn a_loop_ends_at_the_time_at_which_another_thread_sets_its_flag() {
+    let (_directory, program) = build_c();
+    assert_eq!(repeated(&each(&program, "flag")), "flag: 5.000, phase 0\n");
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_cycle_of_several_states_is_always_parked_at_the_same_one() {
+    let (_directory, program) = build_c();
+    let printed = repeated(&each(&program, "phase phase phase phase_in_memory phase_in_memory"));
+    let lines: Vec<_> = printed.lines().collect();
+    assert!(lines[0] == lines[1] && lines[1] == lines[2] && lines[3] == lines[4], "{printed}");
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn threads_signals_timers_and_other_processes_end_loops() {
+    let (_directory, program) = build_c();
+    let printed =
+        repeated(&each(&program, "spinlock mutex blocked_signals ping_pong alarm cpu_timer shared job_control"));
+    let expected = "spinlock: 5|mutex: 5|blocked_signals: 5|ping_pong: 1|alarm: 2|cpu_timer: 0|shared: 2|\
+        stopped 19, killed 15, job_control: 3";
+    assert_eq!(whole_seconds(&printed).join("|"), expected);
+}
+
+#[needs(cc, python3, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_computation_whose_registers_recur_is_not_parked() {
+    let (_directory, program) = build_c();
+    let printed = repeated(&each(&program, "compute_in_memory compute_in_vectors"));
+    assert_eq!(printed, "compute_in_memory: 0.000, phase 0\ncompute_in_vectors: 0.000, phase 0\n");
+    assert_eq!(repeated(&each(&python_loops(), "compute")), "compute: 0.000\n");
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn loops_in_python_end_and_repeat() {
+    let kinds = "majority dictionary all_acks phase deadline several in_turn";
+    let printed = repeated(&each(&python_loops(), kinds));
+    let times: Vec<_> = whole_seconds(&printed).into_iter().filter(|line| line.contains(':')).collect();
+    assert_eq!(times, kinds.split(' ').map(|kind| format!("{kind}: 5")).collect::<Vec<_>>());
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_thread_that_has_waited_in_a_loop_is_not_slowed_down() {
+    let printed = repeated(&each(&python_loops(), "drain short_waits"));
+    assert_eq!(whole_seconds(&printed), ["left 0", "total 1740", "drain: 5", "short_waits: 5"]);
+    // Its waits take 0.1 s.
+    assert!(printed.contains("short_waits: 5.1"), "{printed}");
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn typed_lines_and_packets_reach_servers_that_spin_also_after_a_pause_and_a_restart() {
+    let script = format!(
+        "run \"{} server.py {{id}} 3\" network=localhost\ncluster servers=3\nwait 2s\npause s2\nkill s3\n\
+         s1: propose a\nwait 4s\nresume s2\nwait 1s\ns2: propose b\nwait 1s\nrestart s3\nwait 1s\ns3: propose c\nwait 1s\n",
+        python_interpreter()
+    );
+    assert_eq!(repeated(&script), "s1: timed out a\ns2: decided b\ns3: decided c\n");
+}
+
+#[needs(go, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn loops_in_go_end_and_repeat() {
+    let (_directory, program) = build("go build -o", "loops.go");
+    assert_eq!(repeated(&each(&program, "flag mutex select")), "flag: 1\nmutex: 1\nselect: 1\n");
+}
+
+#[needs(rustc, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_loop_in_rust_ends_and_repeats() {
+    let (_directory, program) = build("rustc --edition 2021 -o", "loops.rs");
+    assert_eq!(repeated(&each(&program, "channel")), "rust: 1\n");
+}
+
+#[needs(java, javac, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn loops_in_java_end_and_repeat() {
+    let (_directory, classes) = build("javac -d", "Loops.java");
+    assert_eq!(repeated(&each(&format!("java -cp {classes}"), "Loops")), "java: 3\n");
+}
+
+#[needs(node, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_loop_in_javascript_ends_and_repeats_also_behind_a_shell() {
+    assert_eq!(repeated(&format!("{ONE_NODE}exec s1 \"sh -c 'node loops.js'\" within 20s\n")), "node: 1\n");
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_loop_without_a_cycle_is_preempted_with_one_warning() {
+    let said = run(&["--step-limit", "10"], &each(&python_loops(), "counter"));
+    let (printed, warnings) = said.split_once("stderr:\n").unwrap();
+    assert_eq!(whole_seconds(printed), ["exit code: 0", "stdout:", "counter: 5"]);
+    let line = include_str!("spin/loops.py").lines().position(|line| line.contains("rounds += 1")).unwrap() + 1;
+    let expected = format!(
+        "warning: standard input: this run may not repeat: s1 was preempted in real time, in a loop that never blocks, \
+         at loops.py:{line} in counter; make the loop block or sleep\n"
+    );
+    assert_eq!(warnings, expected);
+}
+
+#[needs(cc, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_command_that_never_leaves_its_loop_times_out() {
+    let (_directory, program) = build_c();
+    for (kind, is_preempted) in [("flag", false), ("counter", true)] {
+        let said = run(&["--step-limit", "6"], &format!("{ONE_NODE}exec s1 \"{program} {kind}\" within 2s\n"));
+        assert!(said.starts_with("exit code: 1\n") && said.contains("within 2"), "{said}");
+        assert_eq!(said.contains("never blocks, in count_until_done of loops;"), is_preempted, "{said}");
+    }
+}
