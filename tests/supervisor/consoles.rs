@@ -74,8 +74,10 @@ expect output s1 contains one
 expect output s1 matches "^one$"
 s2: echo three; (sleep 5; echo four) &
 expect output s1 contains one
-s1: echo five
+expect not output s1 contains two
+s1: printf 'five\n> '
 expect output s1 == five
+expect output s1 contains FIVE
 expect output s2 contains three
 expect not output s2 contains four within 4s
 expect output s1,s2 contains four within 2s
@@ -93,9 +95,11 @@ snapshot same of=s1,s2,c1
 #[test]
 fn an_exit_fails_the_run_unless_it_is_expected() {
     let script = "
-s1: exit 3
+s1: echo bye; exit 3
 s2: sleep 2; kill -9 $$
 expect exit s1,s2 within 3s
+snapshot exited
+expect not output all contains bye
 s1: echo nobody
 restart s1,s2
 s1: echo again; exit 1
@@ -127,6 +131,8 @@ fn a_line_that_cannot_be_read_is_reported() {
         run(&[], &format!("{no_program}c1: put a 1\n")),
         run(&[], "cluster servers=1\ntype s1 \"x\"\nexpect output s1 contains x\n"),
         run(&[], &format!("{SHELLS}s3: echo\ns1:\nexpect output s1 has x\n")),
+        run(&[], &format!("{no_program}s1: failProces\n")),
+        run(&[], "run \"sh shell.sh\" client=\"sh shell.sh\"\ncluster servers=1\ns1: echo\n"),
         run(&["--time", "wall"], "run \"sh shell.sh\" network=ip console=terminal\ncluster servers=1\n"),
     ];
     assert_snapshot!(outputs.join("---\n"));
@@ -176,13 +182,17 @@ fn each_node_has_its_own_copy_of_the_project() {
         fs::create_dir(path.parent().unwrap()).unwrap();
         fs::write(path, "old\n").unwrap();
     }
-    std::os::unix::fs::symlink("config/a", directory.path().join("link")).unwrap();
+    std::os::unix::fs::symlink(directory.path().join("config/a"), directory.path().join("link")).unwrap();
     let script = "s1: echo new >>link; touch made\nkill s1\nrestart s1\nexec s1,s2 \"cat config/a .git/HEAD\"\n\
         s1,c1: echo *\nkill s1\ndisk s1 wipe\nrestart s1\ns1: echo *\n";
     let expected = "exit code: 0\nstdout:\ns1: old\ns1: new\ns1: old\ns2: old\ns2: old\ns1: config link made shell.sh\n\
         c1: config link shell.sh\ns1: config link shell.sh\nstderr:\n";
     assert_eq!(run_in(directory.path(), &[], &format!("{SHELLS}{script}")), expected);
     assert_eq!(fs::read_to_string(directory.path().join("link")).unwrap(), "old\n");
+
+    let inside = "run \"cat a ../shell.sh -\" network=localhost folder={copy}/config\ncluster servers=1\n";
+    let output = run_in(directory.path(), &["--out", "config/record"], inside);
+    assert!(output.starts_with("exit code: 0\nstdout:\ns1: old\ns1: while read"), "{output}");
 
     let shared = "run \"sh shell.sh\" network=localhost folder=.\ncluster servers=1\ns1: touch made\n";
     run_in(directory.path(), &[], shared);
@@ -191,6 +201,25 @@ fn each_node_has_its_own_copy_of_the_project() {
     fs::File::create(directory.path().join("large")).unwrap().set_len(101 << 20).unwrap();
     let output = run_in(directory.path(), &[], SHELLS);
     assert!(output.contains("more than 100 MiB") && output.contains("`folder=.`"), "{output}");
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_failure_names_an_exception_in_a_thread_and_a_lost_write() {
+    let directory = directory();
+    let program = "import threading\nthreading.Thread(target=lambda: {}['key']).start()\nopen('saved', 'w').write('x')\ninput()\n";
+    let script = "run \"python3 a.py\" network=localhost\ncluster servers=1\ncrash s1\n";
+    fs::create_dir(directory.path().join("scripts")).unwrap();
+    fs::write(directory.path().join("scripts/a.txt"), script).unwrap();
+    fs::write(directory.path().join("a.py"), program).unwrap();
+    let exception = "s1 logged an exception: KeyError: 'key' (a.py:2)";
+    let output = run_in(directory.path(), &[], &format!("{script}expect alive s1\n"));
+    assert!(output.contains(exception) && output.contains("the crash of s1 lost the creation of saved"), "{output}");
+    let output = run_in(directory.path(), &["test", "--accept"], "");
+    assert!(output.starts_with("exit code: 0") && output.contains(exception), "{output}");
+    let output = run_in(directory.path(), &["test", "--accept", "--golden", "expectations"], "");
+    assert!(output.contains("--golden applies only to new files"), "{output}");
 }
 
 /// Checks a program that prints a line, prompts without flushing, and greets what it has read.

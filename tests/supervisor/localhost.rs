@@ -8,7 +8,7 @@ use test_needs::needs;
 use crate::support::binary::{Run, golden, python_interpreter};
 
 /// Three servers that echo on the ports 7001 to 7003, and a client.
-const ECHOES: &str = "run \"NODE echo 7000 {id}\" network=localhost port=7000+{id}\ncluster servers=3 clients=1\n";
+const ECHOES: &str = "run \"NODE echo 7000 {id}\" network=localhost port={id+7000}\ncluster servers=3 clients=1\n";
 
 /// Replaces `NODE` by the command line of `localhost_node.py`.
 fn with_program(script: &str) -> String {
@@ -79,7 +79,7 @@ fn java_finds_the_machine() {
 #[test]
 #[ignore = "slow"]
 fn faults_apply_to_the_link_between_the_two_nodes() {
-    let script = r#"run "NODE echo 65000 {id}" network=localhost port=65000+{id}
+    let script = r#"run "NODE echo 65000 {id}" network=localhost port={id+65000}
 cluster servers=2 clients=1
 exec c1 "NODE ask 65001"
 exec c1 "NODE ask 65009"
@@ -201,7 +201,7 @@ fn what_cannot_work_is_refused() {
         run(&["--time", "wall"], &start("network=localhost")),
         run(&[], "run \"sleep 100\" network=localhost outside=db:5432\n"),
         run(&[], &start("network=localhost port=7001")),
-        run(&[], "run \"sleep 100\" network=localhost port=65534+{id}\njoinServer 2\n"),
+        run(&[], "run \"sleep 100\" network=localhost port={id+65534}\njoinServer 2\n"),
         run(&[], &(start("network=localhost") + "run \"sleep 100\" network=ip\njoinServer 3\n")),
     ];
     insta::assert_snapshot!(said.join("\n"));

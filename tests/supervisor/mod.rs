@@ -32,6 +32,8 @@ mod sockets;
 mod spin;
 mod stream_faults;
 #[cfg(target_arch = "x86_64")]
+mod syscall_loops;
+#[cfg(target_arch = "x86_64")]
 mod waits;
 #[cfg(target_arch = "x86_64")]
 mod wrong_programs;

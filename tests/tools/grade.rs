@@ -318,7 +318,7 @@ fn programs_that_talk_tcp_run_in_boxes() {
 #[ignore = "slow"]
 fn sandboxes_share_the_ports_of_localhost() {
     let desk = Desk::with_scripts("");
-    let script = "run \"python3 -m http.server 700{id} --bind 127.0.0.1\" network=localhost port=7000+{id}\n\
+    let script = "run \"python3 -m http.server 700{id} --bind 127.0.0.1\" network=localhost port={id+7000}\n\
         cluster servers=2 clients=1\nkill s2\nrestart s2\ncut c1 s1\n\
         expect exec c1 \"python3 get.py 7002\" == 200\n! exec c1 \"python3 get.py 7001\"\n";
     desk.write("scripts/localhost.txt", script);

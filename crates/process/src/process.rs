@@ -479,7 +479,11 @@ impl Processes {
         variables.extend(has_terminal.then(|| ("TERM".to_owned(), "dumb".to_owned())));
         if !words.is_empty() {
             variables.extend(program.environment.iter().map(|(name, value)| (name.clone(), fill_in(value))));
-            if let Some(folder) = program.folder.path().map(fill_in) {
+            let folder = match &program.folder {
+                WorkingDirectory::Copy(Some(inside)) => Some(data.join(fill_in(inside)).display().to_string()),
+                other => other.path().map(fill_in),
+            };
+            if let Some(folder) = folder {
                 // The folder of a confined program is none of this machine.
                 if self.confinement.is_none() {
                     let attempt = || format!("open `{folder}`, the working directory of {name}");
@@ -534,7 +538,7 @@ impl Processes {
                 fs::read_dir(".").map_err(SystemError::while_trying(|| "open the working directory".to_owned()))?;
                 Ok(Some(PROJECT_FOLDER.to_owned()))
             }
-            WorkingDirectory::Copy => {
+            WorkingDirectory::Copy(_) => {
                 let (data, attempt) = (self.data_of(name), || format!("copy the working directory for {name}"));
                 let copied = match &self.confinement {
                     Some(confinement) => confinement.move_copy(name, &data),
@@ -618,7 +622,7 @@ fn option_that_hides_host(program: &NetworkedProgram) -> Option<&'static str> {
 
 /// Returns an option of the program that needs a supervisor, but no private directories.
 fn option_for_supervisor(program: &NetworkedProgram) -> Option<&'static str> {
-    let copy = (program.folder == WorkingDirectory::Copy).then_some("folder={copy}");
+    let copy = matches!(program.folder, WorkingDirectory::Copy(_)).then_some("folder={copy}");
     let terminal = (program.console == ConsoleKind::Terminal).then_some("console=terminal");
     let localhost = (program.network == ProgramNetwork::Localhost).then_some(LOCALHOST);
     localhost.or((!program.client.is_empty()).then_some("client")).or(terminal).or(copy)

@@ -27,12 +27,14 @@ pub fn copy_working_directory(to: &Path, nodes: &Path) -> io::Result<()> {
         return Ok(());
     }
     let root = Path::new(".").canonicalize()?;
-    ProjectCopy { root: root.clone(), nodes: nodes.canonicalize()?, entries: 0, bytes: 0 }.directory(&root, to)
+    let (nodes, temporary) = (nodes.canonicalize()?, std::env::temp_dir().canonicalize().unwrap_or_default());
+    ProjectCopy { root: root.clone(), nodes, temporary, entries: 0, bytes: 0 }.directory(&root, to)
 }
 
 struct ProjectCopy {
     root: PathBuf,
     nodes: PathBuf,
+    temporary: PathBuf,
     entries: u64,
     bytes: u64,
 }
@@ -42,8 +44,8 @@ impl ProjectCopy {
         for entry in fs::read_dir(from)? {
             let entry = entry?;
             let (from, to) = (entry.path(), to.join(entry.file_name()));
-            // Python would write its cache through a link, and the run's own files are no part of the project.
-            if entry.file_name() == "__pycache__" || self.nodes.starts_with(&from) {
+            // Python would write its cache through a link.
+            if entry.file_name() == "__pycache__" || self.belongs_to_a_run(&from) {
                 continue;
             }
             match entry.metadata().and_then(|file| self.entry(&from, &file, &to)) {
@@ -55,14 +57,30 @@ impl ProjectCopy {
         Ok(())
     }
 
+    /// The record of this run may be in the working directory, and so may the temporary files of any run.
+    fn belongs_to_a_run(&self, path: &Path) -> bool {
+        let is_ours = path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"splitbrain-"));
+        path == self.nodes || Some(path) == self.nodes.parent() || is_ours && path.parent() == Some(&self.temporary)
+    }
+
+    /// Returns the target for the copy of a link: the copy of its target if there is one, and otherwise the original.
+    fn target_in_copy(&self, link: &Path) -> io::Result<PathBuf> {
+        let given = fs::read_link(link)?;
+        let target = link.canonicalize().unwrap_or(given);
+        let (Ok(inside), Ok(link)) = (target.strip_prefix(&self.root), link.strip_prefix(&self.root)) else {
+            return Ok(target);
+        };
+        let to_root: PathBuf = link.components().skip(1).map(|_| "..").collect();
+        Ok(Path::new(".").join(to_root).join(inside))
+    }
+
     fn entry(&mut self, from: &Path, file: &Metadata, to: &Path) -> io::Result<()> {
         self.entries += 1;
         if self.entries > MAX_ENTRIES {
             return Err(too_large(&format!("{MAX_ENTRIES} files")));
         }
         if file.is_symlink() {
-            let (target, resolved) = (fs::read_link(from)?, from.canonicalize());
-            symlink(resolved.ok().filter(|it| !it.starts_with(&self.root)).unwrap_or(target), to)
+            symlink(self.target_in_copy(from)?, to)
         } else if is_linked(from, file) {
             symlink(from, to)
         } else if file.is_dir() {

@@ -106,6 +106,9 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
         };
         let now = now.unwrap_or(0);
         supervisor.follow_date(now * MICROSECOND, date);
+        if src != CLOCK {
+            supervisor.wake_syscall_loops();
+        }
         if supervisor.network.is_some() {
             supervisor.on_control_message(src, body, &mut output)?;
         } else if src != CLOCK {

@@ -150,7 +150,8 @@ impl Supervisor {
 
     fn run_handler(&mut self, tid: Tid, syscall: Registers) -> io::Result<Option<Resume>> {
         self.tasks[tid].interrupted.take_if(|wait| !wait.syscall.is_same_syscall(&syscall));
-        let resume = match action_of(handle(self, tid, &syscall)) {
+        let action = action_of(handle(self, tid, &syscall));
+        let resume = match self.pace_syscall_loop(tid, &syscall, action) {
             SyscallAction::PassThrough => Resume::Continue,
             SyscallAction::Return(result) => Resume::WithRegisters(syscall.returning(result)),
             SyscallAction::Execute(rewritten, on_exit) => {
@@ -230,6 +231,7 @@ impl Supervisor {
         if !matches!(reason, WaitReason::Throttled { .. }) {
             self.clock.count_block();
         }
+        self.note_block_in_loop(tid, syscall.number(), (&reason, deadline));
         // An attempt that finds nothing does not send the thread to the back.
         let kept = previous.as_ref().filter(|_| matches!(reason, WaitReason::Event(_))).map(|wait| wait.ticket);
         let ticket = kept.unwrap_or_else(|| self.run_queue.next_ticket());

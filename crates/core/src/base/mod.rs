@@ -13,6 +13,7 @@ pub mod limits;
 pub mod node_map;
 pub mod offset;
 pub mod outside;
+pub mod placeholders;
 pub mod server_port;
 pub mod shard;
 mod shell_command;

@@ -4,10 +4,9 @@ use std::fmt;
 use std::str::FromStr;
 
 use crate::base::identity::NodeName;
+use crate::base::placeholders::fill_in_with_sums;
 
-const ID: &str = "{id}";
-
-/// A number, or a sum of numbers, in which `{id}` is the number of the server: `80`, `7000+{id}`, `50{id}0`.
+/// A number, in which `{id}` is the number of the server, and `{id+N}` and `{id-N}` are sums: `80`, `{id+7000}`, `50{id}0`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServerPort(String);
 
@@ -15,15 +14,13 @@ impl ServerPort {
     /// Returns the port of a server, or `None` if the result is no port.
     #[must_use]
     pub fn of(&self, server: NodeName) -> Option<u16> {
-        let text = self.0.replace(ID, &server.number.to_string());
-        let sum = text.split('+').try_fold(0_u16, |sum, term| sum.checked_add(term.parse().ok()?));
-        sum.filter(|port| *port > 0)
+        fill_in_with_sums(&self.0, server).parse().ok().filter(|port| *port > 0)
     }
 
     /// Returns the port, if it is the same for all servers.
     #[must_use]
     pub fn common(&self) -> Option<u16> {
-        self.of(NodeName::server(1)).filter(|_| !self.0.contains(ID))
+        self.0.parse().ok()
     }
 }
 
@@ -39,7 +36,7 @@ impl FromStr for ServerPort {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let port = text.parse::<u16>().map_or_else(|_| Self(text.to_owned()), Self::from);
         let is_valid = port.of(NodeName::server(1)).is_some();
-        is_valid.then_some(port).ok_or("expected an integer from 1 to 65535, or a sum such as 7000+{id}")
+        is_valid.then_some(port).ok_or("expected an integer from 1 to 65535, or a sum such as {id+7000}")
     }
 }
 
@@ -56,11 +53,11 @@ mod tests {
     #[test]
     fn a_port_may_depend_on_the_number_of_the_server() {
         let port = |text: &str| text.parse::<ServerPort>().map(|port| port.of(NodeName::server(12)));
-        for (text, expected) in [("80", 80), ("7000+{id}", 7012), ("{id}+7000", 7012), ("5{id}0", 5120)] {
+        for (text, expected) in [("80", 80), ("{id+7000}", 7012), ("80{id-1}", 8011), ("5{id}0", 5120)] {
             assert_eq!(port(text), Ok(Some(expected)), "{text}");
         }
-        assert_eq!([port("65530+{id}"), port("700{id}")], [Ok(None); 2]);
-        for text in ["", "0", "65536", "65535+{id}", "7000+", "7000-{id}", "{name}", "{{id}}"] {
+        assert_eq!([port("{id+65530}"), port("700{id}")], [Ok(None); 2]);
+        for text in ["", "0", "65536", "{id+65535}", "7000+", "7000-{id}", "{name}", "{{id}}"] {
             assert!(port(text).is_err(), "{text}");
         }
     }

@@ -51,7 +51,7 @@ parameter_kinds! {
     };
     /// A whole number from 0 to [`limits::GREATEST_SEED`].
     Seed: u64, Word => |reader, _, word| reader.seed(word);
-    /// A port of TCP or UDP, which may differ between servers: `80`, `7000+{id}`.
+    /// A port of TCP or UDP, which may differ between servers: `80`, `{id+7000}`.
     Port: ServerPort, Word => |reader, _, word| {
         reader.scalar(word, word.text.parse::<ServerPort>(), "is not a port from 1 to 65535")
     };

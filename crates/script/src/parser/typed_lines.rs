@@ -6,12 +6,16 @@ use splitbrain_core::base::NodeKind;
 
 use crate::consoles::LineReader;
 use crate::names::{NodeId, names_nodes};
+use crate::nearest::nearest;
 use crate::parser::LineParser;
 use crate::parser::console::take_console;
 use crate::parser::order::OuterCommand;
 use crate::source_line::{MappedLine, SourceLine};
 use crate::table::{Statement, in_quotes};
 use crate::words::{SPACES, TypedCommand, Word, command_name};
+
+/// The length of `fixLink`.
+const LONG_NAME_BYTES: usize = 7;
 
 impl<A> LineParser<A> {
     /// Parses the command that begins with the word `name`, which may be the name of a console.
@@ -50,8 +54,12 @@ impl<A> LineParser<A> {
     fn starts_console_command(&self, text: &str, kind: NodeKind) -> bool {
         let Some(first) = command_name(text, 0) else { return false };
         let second = command_name(text, first.range.end).map(|second| format!("{} {}", first.text, second.text));
-        let mut names = self.table.console_names.iter().filter(|known| known.form.of.is_server() == kind.is_server());
-        names.any(|known| known.name == first.text || Some(known.name) == second.as_deref())
+        let known = self.table.console_names.iter().filter(|known| known.form.of.is_server() == kind.is_server());
+        let names = known.map(|known| known.name);
+        // A typo of a fault stays an error. Short words resemble each other by chance.
+        let long_names = names.clone().filter(|name| name.len() >= LONG_NAME_BYTES && !name.contains(' '));
+        names.into_iter().any(|name| name == first.text || Some(name) == second.as_deref())
+            || first.text.len() + 1 >= LONG_NAME_BYTES && nearest(first.text, long_names).is_some()
     }
 
     fn read_typed_line(
@@ -60,11 +68,13 @@ impl<A> LineParser<A> {
         (line, nodes): (SourceLine<'_>, &Word<'_>),
         outer: Option<OuterCommand>,
     ) -> Option<Statement<A>> {
-        let rest = line.text[nodes.range.end + 1..].trim_start_matches(SPACES);
+        // YAML has removed its own comments and spaces.
+        let spaces: &[char] = if line.is_mapped() { &[] } else { &SPACES };
+        let rest = &line.text[nodes.range.end + 1..];
+        let rest = rest.strip_prefix(' ').unwrap_or(rest).trim_start_matches(spaces);
         let start = line.text.len() - rest.len();
-        // YAML has removed its own comments.
         let comment = comment_start(rest).filter(|_| !line.is_mapped());
-        let text = rest[..comment.unwrap_or(rest.len())].trim_end_matches(SPACES);
+        let text = rest[..comment.unwrap_or(rest.len())].trim_end_matches(spaces);
         let mut long = MappedLine::default();
         long.is_typed_line = true;
         long.push(command, line.place(nodes.range.start..nodes.range.end + 1));
@@ -75,7 +85,7 @@ impl<A> LineParser<A> {
         self.comment = comment.map(|at| start + at);
         let mut statement = statement?;
         let parsed = Rc::get_mut(&mut statement.parsed).expect("no other line shares it yet");
-        parsed.is_typed_line = comment_start(text).is_none();
+        parsed.is_typed_line = comment_start(text).is_none() && text == text.trim_matches(SPACES);
         Some(statement)
     }
 }

@@ -22,7 +22,7 @@ mod replay;
 mod run_error;
 mod simulation;
 
-pub use console::ConsoleOutput;
+pub use console::{ConsoleOutput, OutputView};
 pub use crash::CrashAtCall;
 pub use disk::{DiskPlan, FaultSource, NodeFiles};
 pub use hosts::{

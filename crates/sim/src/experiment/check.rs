@@ -184,7 +184,10 @@ fn check_network(statement: &Statement) -> Option<Diagnostic> {
     let running = statement.and_nested().find(|one| one.action.needs_network())?;
     let message = format!("this `{}` command requires servers that were started with `network=ip`", running.typed_name);
     let mistake = Diagnostic::new(message, running.place).label("no `run` with `network=ip` is in effect here");
-    Some(mistake.help("add `run \"COMMAND\" network=ip` before the servers start"))
+    Some(mistake.help(
+        "add `run \"COMMAND\" network=ip` before the servers start, or `network=localhost` for \
+        programs that share one machine",
+    ))
 }
 
 /// Refuses a command about leaders under a protocol without one. `listed` are the protocols of the script.

@@ -105,6 +105,9 @@ pub struct ScriptOutcome {
     pub unjudged_promise: Option<Consistency>,
     /// The first storm of messages, if there was one. It comes before whatever has stopped the run.
     pub storm: Option<MessageStorm>,
+    /// Signs of bugs that no finding mentions, such as an exception in a thread.
+    #[serde(default)]
+    pub hints: Vec<String>,
     /// The number of messages among servers and services.
     pub server_messages: u64,
     /// The built-in services that servers have used, and that implement what clients asked of the servers.
@@ -280,7 +283,8 @@ impl Runner {
         if phase == Phase::End {
             return Ok(());
         }
-        if !statement.action.may_precede_expected_exit() {
+        // In a fault period, a search puts its own commands between the script's.
+        if !statement.action.may_precede_expected_exit() && !self.experiment.fault_periods.is_open {
             report_held_exits(&mut self.experiment)?;
         }
         // `cluster` may still choose the seed, so it records the beginning itself.
@@ -445,6 +449,7 @@ impl Runner {
             unanswered: None,
             unjudged_promise: None,
             storm: self.cluster().conduct().storm().cloned(),
+            hints: self.experiment.hints.unexplained.clone(),
             server_messages: self.cluster().server_messages(),
             tested_services: self.tested_services(),
             depends_on_revision: self.cluster().depends_on_revision && !self.cluster().goes_by_wall_clock(),

@@ -3,7 +3,7 @@
 mod decoder;
 mod output;
 
-pub use output::ConsoleOutput;
+pub use output::{ConsoleOutput, OutputView};
 
 use std::fs::File;
 use std::io;
@@ -18,6 +18,8 @@ use crate::cluster::hosts::ConsoleKind;
 
 /// Of more new output than this, only the end is read. It is more than checks can see, so they notice the gap.
 const MAX_READ_BYTES: u64 = 16 * limits::CONSOLE_BYTES as u64;
+/// An incomplete line of this length is shown although the program may continue it.
+const MAX_PARTIAL_LINE_BYTES: usize = 1 << 12;
 
 /// The console of one incarnation of a program.
 #[derive(Debug)]
@@ -119,7 +121,10 @@ impl NodeConsole {
         let mut bytes = vec![0; (end - start) as usize];
         let length = if bytes.is_empty() { 0 } else { log.read_at(&mut bytes, start)? };
         bytes.truncate(length);
-        self.offset = start + length as u64;
+        let skipped = start.saturating_sub(std::mem::replace(&mut self.offset, start + length as u64));
+        if skipped > 0 {
+            bytes.splice(..0, format!("\n[{skipped} bytes are only in the log]\n").into_bytes());
+        }
         Ok(bytes)
     }
 
@@ -133,8 +138,8 @@ impl NodeConsole {
                 lines.extend(Some(self.take_line()).filter(|line| !(line.is_empty() && has_shown_prompt)));
             }
         }
-        let may_wait = self.status.is_busy && self.partial_line.len() < limits::CONSOLE_BYTES;
-        if !may_wait && !self.partial_line.trim().is_empty() {
+        let is_prompt = !self.status.is_busy && !self.partial_line.trim_start().is_empty();
+        if is_prompt || self.partial_line.len() >= MAX_PARTIAL_LINE_BYTES {
             lines.push(self.take_line());
             self.has_shown_prompt = true;
         }

@@ -1,68 +1,87 @@
 //! The part of a program's output that checks can see.
 //!
-//! It starts anew when a line is typed at the program, so that a check sees the response to that line. A line that is
-//! typed at another program drops only what a check has seen, so that a second check cannot pass on old output.
+//! It starts anew when a line is typed at the program, so that a check sees the response to that line. After a line
+//! that is typed at another program, what a check has seen is *old*, so that a second check cannot pass on it.
 
 use splitbrain_core::base::limits::CONSOLE_BYTES;
 
-/// What a program has printed lately.
+/// What a program has printed since the last line that was typed at it.
 #[derive(Debug, Default)]
 pub struct ConsoleOutput {
     text: String,
-    /// How many bytes of the text a check has seen. `None` if there was no check.
-    checked: Option<usize>,
-    is_truncated: bool,
-    /// Grows with each change.
-    version: u64,
+    /// The offsets, among all bytes that the program has printed, of the end of the text, of the last typed line, of
+    /// the last check, and of the end of the old output.
+    end: usize,
+    typed: usize,
+    checked: usize,
+    old: usize,
+}
+
+/// The output between an offset and the present.
+#[derive(Clone, Copy, Debug)]
+pub struct OutputView<'o> {
+    /// Its last [`CONSOLE_BYTES`].
+    pub text: &'o str,
+    /// Whether there was more.
+    pub is_truncated: bool,
+    /// How many bytes the program has printed in all.
+    pub end: usize,
 }
 
 impl ConsoleOutput {
-    /// Returns the output.
+    /// Returns all output since the last typed line.
     #[must_use]
-    pub fn text(&self) -> &str {
-        &self.text[self.start_of_last(CONSOLE_BYTES)..]
+    pub fn all(&self) -> OutputView<'_> {
+        self.since(self.typed)
     }
 
-    /// Returns whether the start of the output is missing, because it has grown too long.
+    /// Returns the part of that which is not old.
     #[must_use]
-    pub fn is_truncated(&self) -> bool {
-        self.is_truncated || self.text.len() > CONSOLE_BYTES
-    }
-
-    /// Returns a number that changes with the output.
-    #[must_use]
-    pub fn version(&self) -> u64 {
-        self.version
+    pub fn recent(&self) -> OutputView<'_> {
+        self.since(self.typed.max(self.old))
     }
 
     /// Records that a check has seen the output so far.
     pub fn note_check(&mut self) {
-        self.checked = Some(self.text.len());
+        self.checked = self.end;
     }
 
     pub(in crate::cluster) fn append(&mut self, text: &str) {
         self.text.push_str(text);
-        self.version += u64::from(!text.is_empty());
+        self.end += text.len();
         // Dropping in large parts keeps the cost linear.
         if self.text.len() > 2 * CONSOLE_BYTES {
-            let dropped = self.start_of_last(CONSOLE_BYTES);
-            self.text.drain(..dropped);
-            (self.checked, self.is_truncated) = (self.checked.and_then(|it| it.checked_sub(dropped)), true);
+            self.text.drain(..self.text.len() - last_bytes(&self.text, CONSOLE_BYTES).len());
         }
     }
 
-    /// Drops the output that a check has seen.
-    pub(in crate::cluster) fn drop_checked(&mut self) {
-        if let Some(checked) = self.checked.take() {
-            self.text.drain(..checked);
-            (self.is_truncated, self.version) = (false, self.version + 1);
-        }
+    /// Records that a line is typed at the program.
+    pub fn note_own_line(&mut self) {
+        self.typed = self.end;
     }
 
-    fn start_of_last(&self, bytes: usize) -> usize {
-        let start = self.text.len().saturating_sub(bytes);
-        (start..).find(|at| self.text.is_char_boundary(*at)).unwrap_or(start)
+    pub(in crate::cluster) fn note_other_line(&mut self) {
+        self.old = self.checked;
     }
+
+    fn since(&self, offset: usize) -> OutputView<'_> {
+        let length = self.end - offset;
+        let text = last_bytes(&self.text, length.min(CONSOLE_BYTES));
+        OutputView { text, is_truncated: length > CONSOLE_BYTES, end: self.end }
+    }
+}
+
+impl<'o> OutputView<'o> {
+    /// Returns the text that came after the output had `end` bytes, and `overlap` bytes before that.
+    #[must_use]
+    pub fn after(&self, end: usize, overlap: usize) -> &'o str {
+        last_bytes(self.text, self.end.saturating_sub(end) + overlap)
+    }
+}
+
+/// Returns the whole characters among the last bytes of a text.
+fn last_bytes(text: &str, count: usize) -> &str {
+    (text.len().saturating_sub(count)..=text.len()).find_map(|start| text.get(start..)).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -70,31 +89,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_checked_output_is_dropped() {
+    fn only_checked_output_gets_old() {
         let mut output = ConsoleOutput::default();
         output.append("one\n");
-        output.drop_checked();
-        assert_eq!(output.text(), "one\n");
+        output.note_other_line();
         output.note_check();
         output.append("two\n");
-        assert_eq!(output.text(), "one\ntwo\n");
-        output.drop_checked();
-        assert_eq!(output.text(), "two\n");
+        assert_eq!(output.recent().text, "one\ntwo\n");
+        output.note_other_line();
+        assert_eq!([output.all().text, output.recent().text], ["one\ntwo\n", "two\n"]);
+        assert_eq!(output.all().after(5, 2), "\ntwo\n");
+        output.note_own_line();
+        assert_eq!([output.all().text, output.recent().text], ["", ""]);
     }
 
     #[test]
     fn long_output_keeps_its_end_in_whole_characters() {
         let mut output = ConsoleOutput::default();
-        output.note_check();
         for _ in 0..3 {
             output.append(&"\u{20ac}".repeat(CONSOLE_BYTES / 3 + 1));
-            assert!(output.is_truncated());
-            assert_eq!(output.text().len(), CONSOLE_BYTES / 3 * 3);
+            assert!(output.all().is_truncated);
+            assert_eq!(output.all().text.len(), CONSOLE_BYTES / 3 * 3);
         }
-        output.drop_checked();
-        assert!(output.is_truncated(), "the check has not seen what is missing");
         output.note_check();
-        output.drop_checked();
-        assert_eq!((output.text(), output.is_truncated()), ("", false));
+        output.note_other_line();
+        assert_eq!([output.all().is_truncated, output.recent().is_truncated], [true, false]);
     }
 }

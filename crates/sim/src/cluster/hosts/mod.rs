@@ -25,7 +25,8 @@ pub use networked::{
     CommandResult, ConsoleKind, ErrorStream, ExitSlot, NetworkDevice, NetworkedProgram, NodeCommand, Ports, ProgramEnd,
     ProgramNetwork, ReadinessProbe, ReadinessSigns, SteppedNetwork, WorkingDirectory, how_it_died,
 };
-pub use placeholders::{Servers, fill_in, fill_in_with_network};
+pub use placeholders::{Servers, fill_in_with_network};
+pub use splitbrain_core::base::placeholders::fill_in;
 pub use waits::{OngoingWait, Waits};
 pub use wall_clock::WallClock;
 

@@ -3,11 +3,11 @@
 //!
 //! Other text in braces stays as it is, because shells, awk and JSON use braces as well.
 
-use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::Path;
 
 use splitbrain_core::base::NodeName;
+use splitbrain_core::base::placeholders::{fill_in_places, fill_in_with_sums};
 
 /// The servers of a run, and their addresses.
 #[derive(Clone, Copy)]
@@ -18,40 +18,14 @@ pub struct Servers<'a> {
     pub address_of: fn(NodeName) -> Ipv4Addr,
 }
 
-/// Replaces `{id}` by the number of a server, and `{name}` by its name. `{{id}}` becomes the text `{id}`.
-#[must_use]
-pub fn fill_in(word: &str, server: NodeName) -> String {
-    fill_in_places(word, &[("{id}", server.number.to_string()), ("{name}", server.to_string())])
-}
-
-/// Does the same as [`fill_in`] for a server with a network of its own. It also replaces `{address}` by the server's
+/// Does the same as [`fill_in_with_sums`] for a server with a network of its own. It also replaces `{address}` by the server's
 /// address, `{data}` by its folder, and `{servers:PATTERN}` by a list of all servers.
 pub fn fill_in_with_network(word: &str, server: NodeName, servers: Servers<'_>, data: &Path) -> String {
-    let word = fill_in_servers(&fill_in(&fill_in_sums(word, server), server), servers);
+    let word = fill_in_servers(&fill_in_with_sums(word, server), servers);
     fill_in_places(
         &word,
         &[("{address}", (servers.address_of)(server).to_string()), ("{data}", data.display().to_string())],
     )
-}
-
-/// Replaces `{id+N}` and `{id-N}`. `${id-1}` belongs to a shell.
-fn fill_in_sums(word: &str, server: NodeName) -> String {
-    let sum_at = |(at, start): (usize, &str)| {
-        let (offset, _) = word[at + start.len()..].split_once('}')?;
-        let is_sum = offset.starts_with(['+', '-']) && !word[..at].ends_with('$');
-        let sum = i64::from(server.number) + i64::from(offset.parse::<i32>().ok().filter(|_| is_sum)?);
-        Some((format!("{start}{offset}}}"), sum.to_string()))
-    };
-    let sums: BTreeMap<_, _> = word.match_indices("{id").filter_map(sum_at).collect();
-    fill_in_places(word, &sums.iter().map(|(place, sum)| (place.as_str(), sum.clone())).collect::<Vec<_>>())
-}
-
-/// Replaces each placeholder by its value. A placeholder in doubled braces becomes one in single braces.
-fn fill_in_places(word: &str, places: &[(&str, String)]) -> String {
-    places.iter().fold(word.to_owned(), |text, (place, value)| {
-        let doubled = format!("{{{place}}}");
-        text.split(&doubled).map(|part| part.replace(place, value)).collect::<Vec<_>>().join(place)
-    })
 }
 
 /// Replaces `{servers:PATTERN}` by the pattern for each server, with commas between them. In the pattern `NAME` stands
@@ -73,19 +47,6 @@ mod tests {
     use splitbrain_core::addresses::address_of;
 
     use super::*;
-
-    #[test]
-    fn a_word_names_the_server_where_it_says_so_exactly() {
-        let cases = [
-            ("{id}", "7"),
-            ("--data=/tmp/{name}/{id}{id}", "--data=/tmp/s7/77"),
-            ("{{id}} {{name}} {id}", "{id} {name} 7"),
-            ("{} {ID} { id } {ids} ${id} {\"a\":{}} {{}}", "{} {ID} { id } {ids} $7 {\"a\":{}} {{}}"),
-        ];
-        for (word, expected) in cases {
-            assert_eq!(fill_in(word, NodeName::server(7)), expected);
-        }
-    }
 
     #[test]
     fn a_pattern_is_repeated_for_each_server() {

@@ -14,6 +14,7 @@ use serde_json::Value as Json;
 use splitbrain_core::base::traceback::exception_in_file;
 use splitbrain_core::base::{NodeKind, NodeName, Span, Time};
 use splitbrain_core::machine::Payload;
+use splitbrain_core::wire::program_disk::DiskLoss;
 use splitbrain_core::wire::supervisor::SpinLoop;
 
 use crate::cluster::protocol_error::Quoted;
@@ -32,6 +33,10 @@ const STORM_WINDOW: Span = Span::seconds(1);
 #[derive(Default)]
 pub struct Conduct {
     programs: BTreeMap<NodeName, ProgramConduct>,
+    /// The logs of these servers, and of all programs on terminals.
+    logs: BTreeMap<NodeName, PathBuf>,
+    /// What the last crash has taken from each program on a terminal, if anything.
+    crash_losses: BTreeMap<NodeName, String>,
     callers: BTreeMap<NodeName, CallerRequests>,
     /// The first answer that matched no request, while a request stayed unanswered.
     unmatched_answer: Option<UnmatchedAnswer>,
@@ -75,7 +80,6 @@ type UnmatchedAnswer = (String, Quoted);
 
 #[derive(Default)]
 struct ProgramConduct {
-    log: Option<PathBuf>,
     has_sent: bool,
     /// The types of the messages that the program has received, by their senders.
     received: BTreeMap<NodeName, BTreeSet<String>>,
@@ -111,10 +115,17 @@ impl Conduct {
         self.programs.entry(server).or_default();
     }
 
-    pub(super) fn note_log(&mut self, server: NodeName, log: PathBuf) {
-        if let Some(program) = self.programs.get_mut(&server) {
-            program.log = Some(log);
-        }
+    pub(super) fn watches(&self, server: NodeName) -> bool {
+        self.programs.contains_key(&server)
+    }
+
+    pub(super) fn note_log(&mut self, node: NodeName, log: PathBuf) {
+        self.logs.insert(node, log);
+    }
+
+    pub(super) fn note_crash(&mut self, node: NodeName, losses: &[DiskLoss]) {
+        self.crash_losses.remove(&node);
+        self.crash_losses.extend((!losses.is_empty()).then(|| (node, DiskLoss::summary(losses).to_string())));
     }
 
     pub(super) fn note_received(&mut self, (from, to): (NodeName, NodeName), kind: &str) {
@@ -202,10 +213,12 @@ impl Conduct {
 
     /// Returns the first exception in the log of each server that has one. This is slow, because it reads the logs.
     pub fn exceptions(&self) -> impl Iterator<Item = (NodeName, Quoted)> {
-        self.programs.iter().filter_map(|(server, program)| {
-            let exception = exception_in_file(program.log.as_ref()?)?;
-            Some((*server, Quoted::whole(&exception)))
-        })
+        self.logs.iter().filter_map(|(node, log)| Some((*node, Quoted::whole(&exception_in_file(log)?))))
+    }
+
+    /// Returns the programs on terminals whose last crash has lost something, each with what that was.
+    pub fn crash_losses(&self) -> impl Iterator<Item = (NodeName, &str)> {
+        self.crash_losses.iter().map(|(node, lost)| (*node, lost.as_str()))
     }
 
     /// Returns the servers that have sent no message, each with whether a client has asked it anything.

@@ -35,15 +35,13 @@ impl SimulatedCluster {
     /// # Errors
     /// If the node broke the protocol, or its log cannot be read.
     pub fn type_line(&mut self, name: NodeName, text: &str) -> Result<bool, RunError> {
-        if self.node(name).as_stepped_network().is_none() {
+        if self.node(name).as_stepped_network().is_none() || self.node(name).console.is_none() {
             return Ok(false);
         }
-        let Some(output) = self.console_output(name)? else { return Ok(false) };
-        output.note_check();
         let now = self.now;
         for (other, node) in self.nodes.iter_mut() {
             let Some(console) = &mut node.console else { continue };
-            console.output.drop_checked();
+            console.output.note_other_line();
             if other == name {
                 console.awaited = Some(AwaitedResponse { since: now, cause: ResponseCause::TypedLine });
                 console.last_activity = now;

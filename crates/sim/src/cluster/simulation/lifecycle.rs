@@ -174,7 +174,11 @@ impl SimulatedCluster {
             init.protocol_options.revision = self.revision;
         }
         let result = self.step(name, StepInput::Init(&init));
-        if let Some(log) = self.host(name).and_then(|host| Some(host.process()?.log().to_owned())) {
+        // Large servers with sockets log many exceptions that they handle.
+        let is_watched = self.conduct.watches(name) || self.has_terminal(name);
+        if let Some(log) =
+            self.host(name).filter(|_| is_watched).and_then(|host| Some(host.process()?.log().to_owned()))
+        {
             self.conduct.note_log(name, log);
         }
         let node = self.node(name);
@@ -392,7 +396,12 @@ impl SimulatedCluster {
                 name,
                 NodeEvent::Died { death, losses: &losses, files: &files, received, unsent: &unsent },
             ))?;
-            undone.map_or(Ok(()), |losses| self.record(Event::Node(name, NodeEvent::DiskLost(&losses))))?;
+            if let Some(losses) = undone {
+                self.record(Event::Node(name, NodeEvent::DiskLost(&losses)))?;
+                if self.has_terminal(name) {
+                    self.conduct.note_crash(name, &losses);
+                }
+            }
             self.watches.note_death(name);
         }
         // The messages in the queue are lost when they would arrive. Those that waited for the pause to end are no

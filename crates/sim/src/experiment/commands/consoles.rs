@@ -5,7 +5,7 @@ use splitbrain_core::trace::Death;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{ClaimSense, CommandInfo, Nodes, Text, WantedOutput, arguments};
 
-use crate::cluster::{ConsoleOutput, RunError, SimulatedCluster};
+use crate::cluster::{ConsoleOutput, OutputView, RunError, SimulatedCluster};
 use crate::experiment::claims::{CheckResult, describe_death};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::execution::{advance, handle_node_exits, settle};
@@ -39,6 +39,8 @@ impl Command for TypeLine {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         for node in resolve_targets(experiment, statement, &self.nodes, SimulatedCluster::runs_program)? {
+            // Even if the line is dropped, earlier output must not count as its response.
+            experiment.cluster.console_output(node)?.into_iter().for_each(ConsoleOutput::note_own_line);
             if !experiment.cluster.runs_program(node) {
                 experiment.refuse(&RunWarning::InputForExited(node))?;
             } else if experiment.cluster.is_paused(node) {
@@ -67,17 +69,20 @@ pub fn check_output(
     (nodes, wanted): (&[NodeName], &WantedOutput),
     (sense, deadline): (ClaimSense, Option<Time>),
 ) -> Result<CheckResult, RunError> {
-    // The version of each node's output that was searched last, and whether a version had a match. Later output may
-    // push a match out of view, or spoil an equality.
+    // Old output must not satisfy a check, but must not hide a forbidden text either.
+    let view = match sense {
+        ClaimSense::Holds => ConsoleOutput::recent,
+        ClaimSense::HoldsNot => ConsoleOutput::all,
+    };
+    // How far each node's output was searched, and whether it had a match. Later output may push a match out of view, or
+    // spoil an equality.
     let mut searched = vec![(None, false); nodes.len()];
     let result = await_each(experiment, nodes, (sense, deadline), |cluster, index| {
-        let node = nodes[index];
-        let Some(output) = cluster.console_output(node)? else { return Ok(None) };
-        let (version, has_matched) = &mut searched[index];
-        if !*has_matched && version.replace(output.version()) != Some(output.version()) {
-            *has_matched = wanted.fits(output.text());
-        }
-        let is_certain = *has_matched || sense == ClaimSense::Holds || !output.is_truncated();
+        let Some(output) = cluster.console_output(nodes[index])?.map(|output| view(output)) else { return Ok(None) };
+        let (end, has_matched) = &mut searched[index];
+        let before = end.replace(output.end);
+        *has_matched = *has_matched || before != Some(output.end) && has_match(output, before.unwrap_or(0), wanted);
+        let is_certain = *has_matched || sense == ClaimSense::Holds || !output.is_truncated;
         Ok(is_certain.then_some(*has_matched))
     })?;
     for node in nodes {
@@ -85,7 +90,12 @@ pub fn check_output(
     }
     let Some((node, holds)) = result else { return Ok(passed(nodes, sense)) };
     Ok(match experiment.cluster.console_output(node)? {
-        Some(output) => CheckResult { holds, ..describe_output(node, output, holds.filter(|it| *it).map(|_| wanted)) },
+        Some(output) if holds == Some(true) => CheckResult { holds, ..describe_match(node, view(output), wanted) },
+        Some(output) => {
+            let mut result = CheckResult { holds, ..describe_output(node, view(output)) };
+            result.found += advice(output, wanted, deadline).filter(|_| holds.is_some()).unwrap_or_default();
+            result
+        }
         None => CheckResult::unknown(format!("that {node} runs no program; `client=` on the `run` line gives it one")),
     })
 }
@@ -114,10 +124,12 @@ pub fn check_equal_outputs(
 fn compare_outputs(cluster: &mut SimulatedCluster, servers: &[NodeName]) -> Result<CheckResult, RunError> {
     let mut first = None;
     for &server in servers {
-        let Some(output) = cluster.console_output(server)?.filter(|output| !output.is_truncated()) else {
+        let Some(output) =
+            cluster.console_output(server)?.map(|output| output.all()).filter(|output| !output.is_truncated)
+        else {
             return Ok(CheckResult::unknown(format!("that {server} has no console, or more than 1 MiB of output")));
         };
-        let text = output.text().trim_end();
+        let text = output.text.trim_end();
         let expected: &String = first.get_or_insert_with(|| text.to_owned());
         if expected != text {
             let same = expected.lines().zip(text.lines()).take_while(|(one, other)| one == other).count();
@@ -129,6 +141,20 @@ fn compare_outputs(cluster: &mut SimulatedCluster, servers: &[NodeName]) -> Resu
         }
     }
     Ok(CheckResult::new(true, "the same output on all servers"))
+}
+
+/// Returns whether the output matches, given that it did not when it ended at `before`.
+fn has_match(output: OutputView<'_>, before: usize, wanted: &WantedOutput) -> bool {
+    wanted.fits(match wanted {
+        WantedOutput::Containing(text) => output.after(before, text.len()),
+        WantedOutput::Equal(_) => complete_lines(output.text),
+        WantedOutput::Matching(_) => output.text,
+    })
+}
+
+/// Returns the text without the prompt or the half line at its end.
+fn complete_lines(text: &str) -> &str {
+    text.rsplit_once('\n').map_or("", |(lines, _)| lines)
 }
 
 /// Lets time pass until the programs of all these nodes have exited, at most until `deadline`. If they must not exit,
@@ -150,7 +176,7 @@ pub fn check_exit(
     }
     let Some((node, holds)) = result? else { return Ok(passed(nodes, sense)) };
     let state = if holds == Some(false) { "still running".to_owned() } else { describe_death(experiment, node) };
-    let lines = experiment.cluster.console_output(node)?.map(|output| last_lines(output.text()));
+    let lines = experiment.cluster.console_output(node)?.map(|output| last_lines(output.all().text));
     Ok(CheckResult { holds, found: format!("that {node} is {state}"), state: lines.unwrap_or_default() })
 }
 
@@ -190,23 +216,39 @@ fn await_each(
     }
 }
 
-/// Says what a program has printed. `forbidden` is a condition that the output meets, but should not.
-fn describe_output(node: NodeName, output: &ConsoleOutput, forbidden: Option<&WantedOutput>) -> CheckResult {
-    let text = output.text();
-    let line = forbidden.and_then(|forbidden| text.lines().find(|line| forbidden.fits(line)));
-    let found = match (line, text.trim_end().lines().next_back()) {
-        (Some(line), _) => format!("that {node} printed \"{}\"", quoted(line)),
-        _ if output.is_truncated() => {
-            format!("more than 1 MiB of output on {node}, of which only the end was searched")
+/// Says where a program has printed what it should not.
+fn describe_match(node: NodeName, output: OutputView<'_>, forbidden: &WantedOutput) -> CheckResult {
+    let all = describe_output(node, output);
+    match output.text.lines().find(|line| forbidden.fits(line)) {
+        Some(line) => CheckResult { found: format!("that {node} printed \"{}\"", quoted(line)), ..all },
+        None => all,
+    }
+}
+
+/// Says what a program has printed.
+fn describe_output(node: NodeName, OutputView { text, is_truncated, .. }: OutputView<'_>) -> CheckResult {
+    let lines = Some(complete_lines(text).trim_end()).filter(|it| !it.is_empty()).unwrap_or(text.trim_end()).lines();
+    let found = match (lines.clone().count(), lines.last()) {
+        _ if is_truncated => format!("more than 1 MiB of output on {node}, of which only the end was searched"),
+        (count, Some(last)) => {
+            format!("{} of new output on {node}, ending with \"{}\"", counted(count as u64, "line"), quoted(last))
         }
-        (None, Some(last)) => {
-            let count = counted(text.trim_end().lines().count() as u64, "line");
-            format!("{count} of new output on {node}, ending with \"{}\"", quoted(last))
-        }
-        (None, None) => format!("no new output on {node}"),
+        (_, None) => format!("no new output on {node}"),
     };
     let state = Some(last_lines(text)).filter(|lines| lines.len() > 1).unwrap_or_default();
     CheckResult { holds: None, found, state }
+}
+
+/// Returns the likely reason why the output had no match.
+fn advice(output: &ConsoleOutput, wanted: &WantedOutput, deadline: Option<Time>) -> Option<&'static str> {
+    let WantedOutput::Containing(text) = wanted else { return None };
+    if output.all().text.contains(text) {
+        Some("; the text is only in output that an earlier check has seen")
+    } else if output.recent().text.to_lowercase().contains(&text.to_lowercase()) {
+        Some("; the text is there in another case")
+    } else {
+        deadline.is_none().then_some("; to wait for the text, add `within TIME`")
+    }
 }
 
 fn last_lines(text: &str) -> Vec<String> {

@@ -65,7 +65,8 @@ impl Command for Expect {
                       `async` operation NAME has completed, either successfully or with an error. `exec NODES \
                       \"COMMAND\" == TEXT`: on each of the nodes, the command's standard output equals TEXT. In place \
                       of `== TEXT`, you can write `contains TEXT` or `matches REGEX`. `output NODES contains TEXT` (or `==`, \
-                      `matches`): the program of each node has printed TEXT since the last line that was typed at it. \
+                      `matches`): the program of each node has printed TEXT since the last line that was typed at it; see \
+                      `master help manual consoles`. \
                       `outputs equal`: all running servers, or the listed ones, have printed the same since then. \
                       `exit NODES`: the programs have exited. `not` negates the condition; `not output` and `not exit` \
                       must hold for the whole TIME. By \
@@ -180,7 +181,9 @@ pub fn expect(
             await_outputs(experiment, (&nodes, words, output), wanted, deadline)?
         }
         Claim::Output(nodes, output) => {
-            let nodes = resolve_targets(experiment, statement, nodes, SimulatedCluster::runs_program)?;
+            // A dead server prints nothing more, but what it has printed still counts against it.
+            let is_eligible = |cluster: &SimulatedCluster, node| !wanted || cluster.runs_program(node);
+            let nodes = resolve_targets(experiment, statement, nodes, is_eligible)?;
             check_output(experiment, (&nodes, output), (*sense, deadline))?
         }
         Claim::OutputsEqual(targets) => {

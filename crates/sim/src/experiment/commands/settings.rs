@@ -165,6 +165,10 @@ impl Choices for ConsistencyChoice {
 }
 
 impl RunProgram {
+    fn console_option(&self) -> Option<&'static str> {
+        self.client.as_ref().map(|_| "client").or(self.console.map(|_| "console"))
+    }
+
     /// Programs for one machine, and those with a client program, are usually written for terminals.
     fn console(&self) -> ConsoleKind {
         let is_interactive = self.network == Some(ProgramNetwork::Localhost) || self.client.is_some();
@@ -174,11 +178,14 @@ impl RunProgram {
     /// Programs for one machine keep their state in the working directory, where it would reach the next run.
     fn working_directory(&self) -> WorkingDirectory {
         match self.folder.as_deref() {
-            None if self.network == Some(ProgramNetwork::Localhost) => WorkingDirectory::Copy,
+            None if self.network == Some(ProgramNetwork::Localhost) => WorkingDirectory::Copy(None),
             None => WorkingDirectory::Inherited,
             Some("{project}") => WorkingDirectory::Project,
-            Some("{copy}") => WorkingDirectory::Copy,
-            Some(path) => WorkingDirectory::Path(path.to_owned()),
+            Some("{copy}") => WorkingDirectory::Copy(None),
+            Some(path) => match path.strip_prefix("{copy}/") {
+                Some(inside) => WorkingDirectory::Copy(Some(inside.to_owned())),
+                None => WorkingDirectory::Path(path.to_owned()),
+            },
         }
     }
 
@@ -219,7 +226,7 @@ impl Command for RunProgram {
                       `network=dual` adds IPv6 addresses. With `network=localhost`, all nodes share one hostname and \
                       its ports, like the processes of one machine, and traffic to a port goes to the node that has \
                       bound it. The `port` option makes the `cluster` command wait until the \
-                      servers listen on TCP port PORT, which may depend on the server, as in `port=7000+{id}`. Without \
+                      servers listen on TCP port PORT, which may depend on the server, as in `port={id+7000}`. Without \
                       `network`, it implies `network=ip`. The `ready` option makes \
                       `cluster` wait until the servers write TEXT to standard output or standard error. `folder` sets \
                       the working directory, and `env` sets environment variables. In `folder`, `env` and COMMAND, \
@@ -286,7 +293,7 @@ impl Command for RunProgram {
 
     fn chooses_network(&self) -> bool {
         // A program that listens at a port needs a network, so `port` implies `network=ip`.
-        self.network.is_some() || self.listening_port().is_some()
+        self.network.is_some() || self.listening_port().is_some() || self.console_option().is_some()
     }
 
     fn consoles(&self) -> Option<Consoles> {
@@ -318,9 +325,13 @@ impl Command for RunProgram {
             ("names", self.names.is_some()),
             ("read", self.read.is_some()),
             ("write", self.write.is_some()),
-            ("client", self.client.is_some()),
-            ("console", self.console.is_some()),
         ];
+        if let Some(key) = self.console_option().filter(|_| self.network.is_none() && self.listening_port().is_none()) {
+            let help = "add `network=localhost` if the programs call each other on one machine, or `network=ip` if \
+                        each has its own host";
+            let text = format!("the option `{key}` requires `network`");
+            return Some(Diagnostic::new(text, place).label("this command sets no network").help(help));
+        }
         if self.chooses_network() {
             if self.network == Some(ProgramNetwork::Localhost) && self.outside.is_some() {
                 let text = "`outside` cannot be combined with `network=localhost`";

@@ -162,6 +162,8 @@ pub fn snapshot_of(
             SnapshotPart::Output => {
                 let outputs = servers.iter().map(|server| Ok((*server, output_lines(experiment, *server)?)));
                 text.add((part, "line"), outputs.collect::<Result<_, RunError>>()?, Vec::clone);
+                let dead = servers.iter().filter(|server| !experiment.cluster.runs_program(**server));
+                text.absent.extend(dead.map(|server| (*server, "dead")));
             }
         }
     }
@@ -170,16 +172,14 @@ pub fn snapshot_of(
 
 /// Returns the lines that a node's program has printed lately. Tabs become spaces, because a snapshot would escape them.
 fn output_lines(experiment: &mut Experiment, node: NodeName) -> Result<Inspected<Vec<String>>, RunError> {
-    if !experiment.cluster.runs_program(node) {
-        return Ok(Inspected::Dead);
-    }
     let Some(output) = experiment.cluster.console_output(node)? else { return Ok(Inspected::NotShown) };
     output.note_check();
-    if output.is_truncated() {
+    let output = output.all();
+    if output.is_truncated {
         experiment.report_finding(&CommandFailure::OutputTooLong(node))?;
         return Ok(Inspected::NotShown);
     }
-    Ok(Inspected::Shown(output.text().trim_end().lines().map(|line| line.trim_end().replace('\t', "    ")).collect()))
+    Ok(Inspected::Shown(output.text.trim_end().lines().map(|line| line.trim_end().replace('\t', "    ")).collect()))
 }
 
 fn block_with_hashes(block: &BlockRecord) -> String {

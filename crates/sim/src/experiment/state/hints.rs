@@ -41,9 +41,12 @@ fn after_comma(text: Option<&str>) -> String {
 pub struct Hints {
     /// Standard error, and the name of the script.
     warnings: Option<(Sink, String)>,
+    /// The hints that no finding has taken. A run that passes has them too.
+    pub unexplained: Vec<String>,
     looks: usize,
     told_exceptions: BTreeSet<String>,
     told_loops: BTreeSet<SpinLoop>,
+    told_losses: BTreeSet<NodeName>,
     has_told_answer: bool,
     has_told_date: bool,
     has_told_silence: bool,
@@ -69,6 +72,9 @@ impl Hints {
         }
         let mut hints = self.take_mistakes(cluster);
         hints.extend(self.take_parked_loops(cluster));
+        for (node, lost) in cluster.conduct().crash_losses().filter(|(node, _)| self.told_losses.insert(*node)) {
+            hints.push(Hint { text: format!("the crash of {node} lost {lost}, for lack of `fsync`"), cause: None });
+        }
         hints.extend(self.take_silence(cluster).map(|text| Hint { cause: Some(text.clone()), text }));
         hints.extend(self.take_date(cluster, certificate_error).map(|text| Hint { text, cause: None }));
         let lines = hints.iter().map(|hint| format!("\n  {}", hint.text)).collect();
@@ -78,7 +84,11 @@ impl Hints {
     /// Warns of the mistakes that no finding has told.
     pub fn warn_of_rest(&mut self, cluster: &SimulatedCluster) -> Result<(), RunError> {
         self.warn_of_preemptions(cluster)?;
-        self.take_mistakes(cluster).iter().try_for_each(|hint| self.warn(&hint.text))
+        for hint in self.take_mistakes(cluster) {
+            self.warn(&hint.text)?;
+            self.unexplained.push(hint.text);
+        }
+        Ok(())
     }
 
     /// Warns of a storm of messages as soon as there is one, because the run may never reach its end.

@@ -89,8 +89,9 @@ pub enum WorkingDirectory {
     Inherited,
     /// There too, but under a path that is the same on every host.
     Project,
-    /// In the node's data directory, which starts as a copy of the master's working directory.
-    Copy,
+    /// In the node's data directory, which starts as a copy of the master's working directory, or in this subdirectory
+    /// of it. Commands start at the top.
+    Copy(Option<String>),
     /// At this path, which may have placeholders. Commands still start in the master's working directory.
     Path(String),
 }

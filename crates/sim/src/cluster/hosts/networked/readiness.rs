@@ -141,7 +141,7 @@ impl ReadinessProbe {
         let cause = if addresses.is_empty() {
             "if the program uses only UDP, remove `port=` from the `run` command".to_owned()
         } else if self.ports.are_shared() {
-            let advice = "if each server has its own port, write a sum such as `port=7000+{id}`";
+            let advice = "if each server has its own port, write a sum such as `port={id+7000}`";
             format!("it listens on {} instead; {advice}", addresses.join(", "))
         } else {
             format!("it listens on {} instead", addresses.join(", "))
