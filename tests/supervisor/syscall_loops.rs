@@ -18,7 +18,7 @@ fn a_long_wait_takes_few_rounds_and_ends_when_another_thread_has_run() {
     let commands = kinds.map(|kind| format!("exec s1 \"./a.out {kind}\" within 30s\nwait 61s\n")).concat();
     let script = format!("run \"sleep 10000\" network=ip\ncluster servers=1\n{commands}");
     let expected = kinds.map(|kind| format!("{kind}: 0 ms late, after few rounds\n")).concat();
-    let output = golden(&Run::start_in(directory.path(), &["--time", "virtual"], &script).end());
+    let output = golden(&Run::start_in(directory.path(), &["--time", "virtual"], script).end());
     assert_eq!(output, format!("exit code: 0\nstdout:\n{expected}stderr:\n"));
 }
 

@@ -10,10 +10,10 @@ use crate::action::SyscallAction::{self, Block, Execute, PassThrough, Return, Th
 use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::run_queue::FILE_STOP_COST;
-use crate::spin::pacing::{MAX_SHORT_TIMEOUT, polling_pause};
+use crate::spin::pacing::polling_pause;
 use crate::state::Supervisor;
 use crate::syscalls::cost_of;
-use crate::time::Nanoseconds;
+use crate::time::{MILLISECOND, Nanoseconds};
 use crate::wait::{Channel, WaitReason};
 
 /// So many syscalls in a row may be in vain without a pause, as when a server closes many connections.
@@ -127,7 +127,7 @@ impl Supervisor {
         number: i64,
         (reason, deadline): (&WaitReason, Option<Nanoseconds>),
     ) {
-        let is_short = deadline.is_some_and(|deadline| deadline <= self.clock.now() + MAX_SHORT_TIMEOUT);
+        let is_short = deadline.is_some_and(|deadline| deadline <= self.clock.now() + 6 * MILLISECOND);
         let is_part_of_loop = match reason {
             WaitReason::Throttled { .. } => true,
             WaitReason::Futex { .. } => is_short,
