@@ -168,7 +168,12 @@ impl Supervisor {
     fn on_syscall_exit(&mut self, tid: Tid, syscall: Registers, on_exit: OnExit) -> io::Result<Option<Resume>> {
         self.count_stop(tid, cost_of(syscall.number()));
         let mut exit = Registers::of(tid)?.at_exit_of(&syscall);
-        match action_of(on_exit(self, exit.result())) {
+        let action = match action_of(on_exit(self, exit.result())) {
+            // A write that raises `SIGPIPE` has its result only now.
+            action @ SyscallAction::Return(..0) => self.pace_syscall_loop(tid, &syscall, action),
+            action => action,
+        };
+        match action {
             SyscallAction::PassThrough => {}
             SyscallAction::Return(result) => exit = exit.returning(result),
             SyscallAction::AwaitExit(pids) => {

@@ -9,11 +9,9 @@ use nix::libc;
 use crate::action::SyscallAction::{self, Block, Execute, PassThrough, Return, Throttle};
 use crate::ids::Tid;
 use crate::registers::Registers;
-use crate::run_queue::FILE_STOP_COST;
-use crate::spin::pacing::polling_pause;
+use crate::spin::pacing::{MAX_SHORT_TIMEOUT, polling_pause};
 use crate::state::Supervisor;
-use crate::syscalls::cost_of;
-use crate::time::{MILLISECOND, Nanoseconds};
+use crate::time::Nanoseconds;
 use crate::wait::{Channel, WaitReason};
 
 /// So many syscalls in a row may be in vain without a pause, as when a server closes many connections.
@@ -24,6 +22,8 @@ const SHORT_PAUSES: u64 = 192;
 const FREE_LOOKUPS: u64 = 100;
 /// These may be part of any loop. `idling.rs` paces the loops that only read the clock.
 const IDLE_SYSCALLS: [i64; 3] = [libc::SYS_futex, libc::SYS_clock_gettime, libc::SYS_gettimeofday];
+/// These read files, unless the supervisor itself answers them.
+const FILE_WORK: [i64; 4] = [libc::SYS_open, libc::SYS_openat, libc::SYS_read, libc::SYS_readv];
 
 /// What a thread has done in vain since it last got anywhere.
 #[derive(Debug, Default)]
@@ -56,10 +56,6 @@ fn has_progressed(number: i64, result: i64) -> Option<bool> {
     }
 }
 
-fn is_file_work(number: i64) -> bool {
-    cost_of(number) == FILE_STOP_COST || [libc::SYS_read, libc::SYS_readv].contains(&number)
-}
-
 impl Supervisor {
     /// Returns what becomes of a syscall, given the decision of its handler.
     pub fn pace_syscall_loop(&mut self, tid: Tid, syscall: &Registers, action: SyscallAction) -> SyscallAction {
@@ -82,7 +78,7 @@ impl Supervisor {
             }
             Throttle { .. } => state.pauses += 1,
             // A thread that polls between two pieces of work with files is not waiting.
-            _ if state.lookups == 0 && is_file_work(syscall.number()) => *state = SyscallLoop::default(),
+            _ if FILE_WORK.contains(&syscall.number()) => *state = SyscallLoop::default(),
             _ => return action,
         }
         if !state.is_paced() {
@@ -127,7 +123,7 @@ impl Supervisor {
         number: i64,
         (reason, deadline): (&WaitReason, Option<Nanoseconds>),
     ) {
-        let is_short = deadline.is_some_and(|deadline| deadline <= self.clock.now() + 6 * MILLISECOND);
+        let is_short = deadline.is_some_and(|deadline| deadline <= self.clock.now() + MAX_SHORT_TIMEOUT);
         let is_part_of_loop = match reason {
             WaitReason::Throttled { .. } => true,
             WaitReason::Futex { .. } => is_short,
