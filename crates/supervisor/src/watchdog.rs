@@ -51,7 +51,9 @@ struct Watched {
 /// What the watchdog's thread knows about a tracee that runs without a stop.
 struct LongRun {
     start: Instant,
-    first_cpu_ms: u64,
+    first_cpu_ms: Option<u64>,
+    /// The user CPU time at the last poll.
+    last_user_time: Duration,
     /// The user CPU time from which [`Trigger::after`] counts.
     user_time: Duration,
 }
@@ -117,16 +119,21 @@ impl Watchdog {
 impl Watched {
     /// Stops a tracee that has run since the last poll, if there is a reason.
     fn check(&mut self, (pid, tid): (Pid, Tid), long_run: &mut Option<LongRun>, limits: (Duration, Option<u64>)) {
-        let ThreadStatus { state, processor_ms: cpu_ms } =
-            status_of(tid).unwrap_or(ThreadStatus { state: 'R', processor_ms: 0 });
-        let user_time = user_cpu_time(pid).unwrap_or_default();
-        let run = long_run.get_or_insert_with(|| LongRun { start: Instant::now(), first_cpu_ms: cpu_ms, user_time });
-        let (limit, cpu_limit_ms) = limits;
-        self.is_over_limit = run.start.elapsed() > limit
-            || cpu_limit_ms.is_some_and(|max_ms| cpu_ms.saturating_sub(run.first_cpu_ms) >= max_ms);
+        let (user_time, (limit, cpu_limit_ms)) = (user_cpu_time(pid).unwrap_or_default(), limits);
+        let run = long_run.get_or_insert_with(|| LongRun {
+            start: Instant::now(),
+            first_cpu_ms: None,
+            last_user_time: user_time,
+            user_time,
+        });
+        // Reading `/proc` would cost a program that computes several percent, and such a program does not sleep.
+        let has_computed = std::mem::replace(&mut run.last_user_time, user_time) != user_time;
+        let status = (!has_computed || cpu_limit_ms.is_some()).then(|| status_of(tid)).flatten();
+        let used_ms = status.map(|it| it.processor_ms.saturating_sub(*run.first_cpu_ms.get_or_insert(it.processor_ms)));
+        self.is_over_limit = run.start.elapsed() > limit || cpu_limit_ms.is_some_and(|max_ms| used_ms >= Some(max_ms));
         let is_due = |it: &mut Trigger| self.is_over_limit || user_time >= it.not_before.max(run.user_time + it.after);
         // Sending fails only if the thread has exited.
-        if state == 'S' {
+        if status.is_some_and(|status| status.state == 'S') {
             self.has_ended_sleep = true;
             let _ = kill(tid.as_pid(), Signal::SIGSTOP);
         } else if self.trigger.take_if(is_due).is_some() {

@@ -4,6 +4,7 @@
 //! address among those that a lap executes least often. A probe may always fail, which only costs time.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 
 use crate::abi::Address;
 use crate::spin::cycle::Cycle;
@@ -54,9 +55,9 @@ impl Probe<'_> {
         let mut laps = BTreeMap::new();
         for known in self.known_states() {
             let anchor = known[0];
-            if !laps.contains_key(&anchor) {
+            if let Entry::Vacant(lap) = laps.entry(anchor) {
                 self.set_breakpoints(&[start.address, anchor]);
-                laps.insert(anchor, self.lap(start, anchor)?);
+                lap.insert(self.lap(start, anchor)?);
             }
             if laps[&anchor].iter().any(|state| state.general == known) {
                 return Ok(Some(anchor));

@@ -11,8 +11,8 @@ pub const QUICK_PROBE_AFTER: Duration = Duration::from_millis(1);
 
 /// Returns how long a process may compute after a failed probe that has cost the supervisor this much CPU time.
 pub fn probe_backoff(cost: Duration, known_states: usize) -> Duration {
-    // The tracee pays about as much again for its stops, so probes get 2.5 % of a program that only computes.
-    cost * if known_states == 0 { 80 } else { 8 }
+    // The tracee pays about as much again for its stops, so probes get about 2 % of a program that only computes.
+    cost * if known_states == 0 { 128 } else { 8 }
 }
 
 /// Returns how many hits a probe waits for registers to recur, after so many have failed without a syscall in between.
@@ -71,7 +71,7 @@ pub const MAX_SHORT_TIMEOUT: Nanoseconds = 6 * MILLISECOND;
 
 /// Returns by how much a futex wait of an idle thread is prolonged, if there has been no activity for so long.
 pub fn prolongation(quiet_for: Nanoseconds) -> Nanoseconds {
-    (2 * quiet_for).min(2 * SECOND)
+    (2 * quiet_for).min(4 * SECOND)
 }
 
 #[cfg(test)]
@@ -107,6 +107,6 @@ mod tests {
 
     #[test]
     fn waits_grow_with_the_quiet_time_up_to_a_bound() {
-        assert_eq!([10, 9_000].map(|ms| prolongation(ms * MILLISECOND) / MILLISECOND), [20, 2_000]);
+        assert_eq!([10, 9_000].map(|ms| prolongation(ms * MILLISECOND) / MILLISECOND), [20, 4_000]);
     }
 }
