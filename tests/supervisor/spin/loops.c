@@ -38,7 +38,7 @@ __attribute__((noinline)) static void count_until_done(void) { while (!done) in_
 static void *finish(void *unused) {
   KIND("ping_pong") play(1);
   for (int second = 0; second < 5; second++) sleep(1);
-  done = 1;
+  pthread_mutex_lock(&mutex), done = 1, pthread_mutex_unlock(&mutex);
   pthread_spin_unlock(&spinlock);
   return unused;
 }

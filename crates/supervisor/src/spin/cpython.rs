@@ -5,6 +5,7 @@
 //!   4,095 rounds. These inline caches are part of the bytecode at the end of a code object (PEP 659).
 //! - Up to 3.13, each change of a dictionary, and so of a global variable, takes a new version from a
 //!   counter (PEP 509).
+//! - Python 2 counts how often a thread has offered the GIL to others.
 
 use crate::abi::{Address, PAGE_BYTES};
 use crate::spin::snapshot::Difference;
@@ -29,14 +30,34 @@ pub fn without_bookkeeping(words: &[Difference], read: &impl Fn(Address, usize) 
         word.new.wrapping_sub(word.old) == growth && word.new.abs_diff(version.new) <= growth.min(version.old / 16)
     };
     let is_version = |word: &Difference| versions.iter().any(|version| follows(word, version));
-    words.iter().copied().filter(|word| !is_version(word) && !is_in_bytecode(word.address, read)).collect()
+    let is_counter = |address| is_tick_counter(address, read) || is_in_bytecode(address, read);
+    words.iter().copied().filter(|word| !is_version(word) && !is_counter(word.address)).collect()
+}
+
+/// Returns whether a word has the `tick_counter` of a `PyThreadState` in Python 2.7, whose frame points back to it.
+fn is_tick_counter(address: Address, read: &impl Fn(Address, usize) -> Vec<u8>) -> bool {
+    const TICK_COUNTER: u64 = 128;
+    const FRAME: u64 = 16;
+    const F_TSTATE: u64 = 112;
+    let state = address.wrapping_sub(TICK_COUNTER);
+    pointer_at(state.wrapping_add(FRAME), read).is_some_and(|frame| {
+        pointer_at(frame.wrapping_add(F_TSTATE), read) == Some(state) && has_type(frame, b"frame\0", read)
+    })
+}
+
+fn has_type(object: Address, name: &[u8], read: &impl Fn(Address, usize) -> Vec<u8>) -> bool {
+    let ob_type = pointer_at(object.wrapping_add(WORD_BYTES), read);
+    let tp_name = ob_type.and_then(|ob_type| pointer_at(ob_type.wrapping_add(TP_NAME), read));
+    tp_name.is_some_and(|address| read(address, name.len()) == name)
+}
+
+fn pointer_at(address: Address, read: &impl Fn(Address, usize) -> Vec<u8>) -> Option<Address> {
+    read(address, WORD_BYTES as usize).try_into().ok().map(u64::from_le_bytes)
 }
 
 /// Returns whether a word is the `ma_version_tag` of a dictionary, which follows `ob_type` and `ma_used`.
 fn is_dict_version(address: Address, read: &impl Fn(Address, usize) -> Vec<u8>) -> bool {
-    let pointer_at = |address| read(address, WORD_BYTES as usize).try_into().ok().map(u64::from_le_bytes);
-    let ob_type = pointer_at(address.wrapping_sub(2 * WORD_BYTES));
-    ob_type.and_then(|ob_type| pointer_at(ob_type.wrapping_add(TP_NAME))).is_some_and(|name| read(name, 5) == b"dict\0")
+    has_type(address.wrapping_sub(3 * WORD_BYTES), b"dict\0", read)
 }
 
 /// Returns whether an aligned word is in the bytecode of a code object.

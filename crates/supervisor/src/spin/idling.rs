@@ -70,7 +70,7 @@ impl Supervisor {
     /// Notes that a thread has stopped at a syscall.
     pub fn note_syscall_of_spinner(&mut self, tid: Tid, number: i64) {
         if ![libc::SYS_futex, libc::SYS_clock_gettime, libc::SYS_gettimeofday].contains(&number) {
-            self.tasks[tid].spin.idle = None;
+            (self.tasks[tid].spin.idle, self.tasks[tid].spin.lock_waits) = Default::default();
         }
     }
 

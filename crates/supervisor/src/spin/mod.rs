@@ -21,6 +21,7 @@
 //! | `running.rs` | runs a thread, and hides interrupts and breakpoints from the rest of the supervisor |
 //! | `parking.rs` | parks and preempts threads |
 //! | `idling.rs` | wakes them, and paces the threads that poll the clock or wait for the GIL |
+//! | `fairness.rs` | keeps a loop that takes a lock from starving other threads |
 //! | `pacing.rs` | how often probes and checks happen, and how long idle threads wait |
 //! | `anchor.rs`, `cycle.rs`, `probe.rs` | the proof |
 //! | `snapshot.rs`, `cpython.rs` | compare memory |
@@ -35,6 +36,7 @@ mod anchor;
 mod backtrace;
 mod cpython;
 mod cycle;
+pub mod fairness;
 mod idling;
 mod pacing;
 mod parking;

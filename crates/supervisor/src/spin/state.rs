@@ -10,6 +10,7 @@ use splitbrain_core::wire::supervisor::SpinLoop;
 use crate::abi::Address;
 use crate::ids::Tid;
 use crate::run_queue::Ticket;
+use crate::spin::fairness::LockWaits;
 use crate::spin::pacing::CheckSchedule;
 use crate::spin::snapshot::MemorySnapshot;
 use crate::time::Nanoseconds;
@@ -56,6 +57,7 @@ pub struct ThreadSpin {
     pub site: Option<Site>,
     /// Set while it has only used futexes and the clock since it was parked, preempted or throttled.
     pub idle: Option<Idle>,
+    pub lock_waits: LockWaits,
     /// Whether it has once polled the clock for long.
     pub is_poller: bool,
     /// When all memory has to be compared, if its last park has compared only the hot pages.

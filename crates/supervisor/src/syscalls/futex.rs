@@ -40,9 +40,15 @@ pub fn futex(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
                 return Err(Errno::AGAIN);
             }
             let bitset = if command == libc::FUTEX_WAIT { MATCH_ANY } else { val3 };
+            if deadline.is_none() {
+                supervisor.count_lock_wait(tid, uaddr);
+            }
             Ok(Block(WaitReason::Futex { key, bitset }, deadline))
         }
-        libc::FUTEX_WAKE => Ok(Return(supervisor.wake_futex(&key, MATCH_ANY, val))),
+        libc::FUTEX_WAKE => {
+            let woken = supervisor.wake_futex(&key, MATCH_ANY, val);
+            Ok(supervisor.after_futex_wake(tid, uaddr, woken))
+        }
         libc::FUTEX_WAKE_BITSET => Ok(Return(supervisor.wake_futex(&key, val3, val))),
         libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
             let key2 = futex_key(supervisor, tid, uaddr2, op)?;
