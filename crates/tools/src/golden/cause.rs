@@ -219,6 +219,7 @@ mod tests {
             stop_reason: None,
             unanswered,
             unjudged_promise: None,
+            hints: Vec::new(),
             storm: None,
             server_messages: 0,
             tested_services: [].into(),
