@@ -15,8 +15,8 @@ const MAX_ENTRIES: u64 = 10_000;
 const MAX_BYTES: u64 = 100 << 20;
 /// A larger executable file is linked.
 const MAX_EXECUTABLE_BYTES: u64 = 1 << 20;
-/// The files that mark a Python environment, a cache such as Cargo's `target`, and the record of a run.
-const MARKERS: [&str; 3] = ["pyvenv.cfg", "CACHEDIR.TAG", "trace.jsonl"];
+/// The entries that mark a Python or conda environment, a cache such as Cargo's `target`, and the record of a run.
+const MARKERS: [&str; 4] = ["pyvenv.cfg", "conda-meta", "CACHEDIR.TAG", "trace.jsonl"];
 
 /// Fills the directory `to`, unless it has files from an earlier start. `nodes` is the directory of all nodes.
 ///

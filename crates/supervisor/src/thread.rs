@@ -7,7 +7,6 @@ use crate::abi::{Address, IoEvent, NULL};
 use crate::descriptors::Descriptor;
 use crate::ids::{Pid, VirtualPid};
 use crate::spin::state::ThreadSpin;
-use crate::spin::syscall_loops::SyscallLoop;
 use crate::time::Nanoseconds;
 use crate::wait::{Wait, WaitReason};
 
@@ -29,7 +28,6 @@ pub struct Thread {
     /// The address of that syscall's instruction, or null.
     pub last_syscall_address: Address,
     pub spin: ThreadSpin,
-    pub syscall_loop: SyscallLoop,
     pub cpu_time: Nanoseconds,
     pub nice: i32,
     /// The requests of its `io_submit` that wait for a slow disk.
@@ -55,7 +53,6 @@ impl Thread {
             last_syscall: -1,
             last_syscall_address: NULL,
             spin: ThreadSpin::default(),
-            syscall_loop: SyscallLoop::default(),
             cpu_time: 0,
             nice: 0,
             delayed_aio: Vec::new(),

@@ -6,14 +6,8 @@
 use crate::abi::Address;
 use crate::action::SyscallAction::{self, Return, Throttle};
 use crate::ids::Tid;
+use crate::spin::state::LockWaits;
 use crate::state::Supervisor;
-
-/// The futex on which a thread has waited without a timeout, and how often in a row.
-#[derive(Clone, Copy, Default)]
-pub struct LockWaits {
-    address: Address,
-    count: u32,
-}
 
 impl Supervisor {
     /// Notes that a thread blocks on a futex without a timeout.

@@ -10,7 +10,6 @@ use splitbrain_core::wire::supervisor::SpinLoop;
 use crate::abi::Address;
 use crate::ids::Tid;
 use crate::run_queue::Ticket;
-use crate::spin::fairness::LockWaits;
 use crate::spin::pacing::CheckSchedule;
 use crate::spin::snapshot::MemorySnapshot;
 use crate::time::Nanoseconds;
@@ -58,6 +57,7 @@ pub struct ThreadSpin {
     /// Set while it has only used futexes and the clock since it was parked, preempted or throttled.
     pub idle: Option<Idle>,
     pub lock_waits: LockWaits,
+    pub syscall_loop: SyscallLoop,
     /// Whether it has once polled the clock for long.
     pub is_poller: bool,
     /// When all memory has to be compared, if its last park has compared only the hot pages.
@@ -65,6 +65,24 @@ pub struct ThreadSpin {
     pub last_full_check: Nanoseconds,
     /// Whether the master has been told that it is preempted.
     pub is_reported: bool,
+}
+
+/// The futex on which a thread has waited without a timeout, and how often in a row.
+#[derive(Clone, Copy, Default)]
+pub struct LockWaits {
+    pub address: Address,
+    pub count: u32,
+}
+
+/// What a thread has done in vain since it last got anywhere.
+#[derive(Debug, Default)]
+pub struct SyscallLoop {
+    pub failures: u64,
+    pub pauses: u64,
+    pub first_pause: Option<Nanoseconds>,
+    /// How many syscalls in a row have asked about paths, and the last of these paths.
+    pub lookups: u64,
+    pub last_path: Option<Vec<u8>>,
 }
 
 /// The breakpoint that stays in a thread's last cycle.

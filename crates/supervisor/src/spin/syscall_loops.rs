@@ -10,6 +10,7 @@ use crate::action::SyscallAction::{self, Block, Execute, PassThrough, Return, Th
 use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::spin::pacing::{MAX_SHORT_TIMEOUT, polling_pause};
+use crate::spin::state::SyscallLoop;
 use crate::state::Supervisor;
 use crate::time::Nanoseconds;
 use crate::wait::{Channel, WaitReason};
@@ -24,17 +25,6 @@ const FREE_LOOKUPS: u64 = 100;
 const IDLE_SYSCALLS: [i64; 3] = [libc::SYS_futex, libc::SYS_clock_gettime, libc::SYS_gettimeofday];
 /// These read files, unless the supervisor itself answers them.
 const FILE_WORK: [i64; 4] = [libc::SYS_open, libc::SYS_openat, libc::SYS_read, libc::SYS_readv];
-
-/// What a thread has done in vain since it last got anywhere.
-#[derive(Debug, Default)]
-pub struct SyscallLoop {
-    failures: u64,
-    pauses: u64,
-    first_pause: Option<Nanoseconds>,
-    /// How many syscalls in a row have asked about paths, and the last of these paths.
-    lookups: u64,
-    last_path: Option<Vec<u8>>,
-}
 
 impl SyscallLoop {
     fn is_paced(&self) -> bool {
@@ -63,7 +53,7 @@ impl Supervisor {
             return action;
         }
         let repeats_lookup = self.repeats_lookup(tid, syscall);
-        let (now, state) = (self.clock.now(), &mut self.tasks[tid].syscall_loop);
+        let (now, state) = (self.clock.now(), &mut self.tasks[tid].spin.syscall_loop);
         match &action {
             Return(_) | PassThrough if repeats_lookup => state.failures += 1,
             Return(result) => match has_progressed(syscall.number(), *result) {
@@ -99,16 +89,16 @@ impl Supervisor {
             libc::SYS_access | libc::SYS_stat | libc::SYS_lstat => syscall.args()[0],
             libc::SYS_faccessat | libc::SYS_faccessat2 | libc::SYS_newfstatat | libc::SYS_statx => syscall.args()[1],
             _ => {
-                self.tasks[tid].syscall_loop.lookups = 0;
+                self.tasks[tid].spin.syscall_loop.lookups = 0;
                 return false;
             }
         };
-        self.tasks[tid].syscall_loop.lookups += 1;
-        if self.tasks[tid].syscall_loop.lookups <= FREE_LOOKUPS {
+        self.tasks[tid].spin.syscall_loop.lookups += 1;
+        if self.tasks[tid].spin.syscall_loop.lookups <= FREE_LOOKUPS {
             return false;
         }
         let path = self.memory(tid).read_string(address, libc::PATH_MAX as usize).ok();
-        let state = &mut self.tasks[tid].syscall_loop;
+        let state = &mut self.tasks[tid].spin.syscall_loop;
         let is_repeated = path.is_some() && state.last_path == path;
         if !is_repeated {
             *state = SyscallLoop { lookups: state.lookups, last_path: path, ..SyscallLoop::default() };
@@ -130,20 +120,24 @@ impl Supervisor {
             _ => number == libc::SYS_connect,
         };
         if !is_part_of_loop {
-            self.tasks[tid].syscall_loop = SyscallLoop::default();
+            self.tasks[tid].spin.syscall_loop = SyscallLoop::default();
         }
     }
 
     /// Ends the long pauses after the turn of a thread, unless that only spins too.
     pub fn wake_syscall_loops_after(&mut self, tid: Tid) {
-        if self.tasks.thread(tid).is_none_or(|thread| !thread.syscall_loop.is_paced() && thread.spin.idle.is_none()) {
+        if self
+            .tasks
+            .thread(tid)
+            .is_none_or(|thread| !thread.spin.syscall_loop.is_paced() && thread.spin.idle.is_none())
+        {
             self.wake_syscall_loops();
         }
     }
 
     pub fn wake_syscall_loops(&mut self) {
         for tid in self.tasks.blocked_on(&Channel::Pause) {
-            if self.tasks[tid].syscall_loop.is_paced() {
+            if self.tasks[tid].spin.syscall_loop.is_paced() {
                 self.time_out(tid);
             }
         }

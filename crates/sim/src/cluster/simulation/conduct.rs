@@ -125,7 +125,7 @@ impl Conduct {
 
     pub(super) fn note_crash(&mut self, node: NodeName, losses: &[DiskLoss]) {
         self.crash_losses.remove(&node);
-        self.crash_losses.extend((!losses.is_empty()).then(|| (node, DiskLoss::summary(losses).to_string())));
+        self.crash_losses.extend((!losses.is_empty()).then(|| (node, DiskLoss::summary(losses))));
     }
 
     pub(super) fn note_received(&mut self, (from, to): (NodeName, NodeName), kind: &str) {

@@ -105,11 +105,13 @@ impl Hints {
             if let SpinLoop::Preempted(place) = found
                 && self.told_loops.insert(found.clone())
             {
-                self.warn(&format!(
+                let hint = format!(
                     "this run may not repeat: {node} was preempted in real time, in a loop that never blocks{}; make the \
                      loop block or sleep",
                     after_comma(place.as_deref())
-                ))?;
+                );
+                self.warn(&hint)?;
+                self.unexplained.push(hint);
             }
         }
         Ok(())
