@@ -6,8 +6,8 @@
 use std::ops::Range;
 use std::path::Path;
 
-use splitbrain_core::trace::StopReason;
-use splitbrain_sim::experiment::ScriptOutcome;
+use splitbrain_core::trace::{FailureKind, StopReason};
+use splitbrain_sim::experiment::{ScriptFinding, ScriptOutcome};
 
 use crate::golden::difference::{DiffSide, TextDiff};
 use crate::golden::outcome::{CaseOutcome, CaseStatus, Finding, UNANSWERED};
@@ -106,18 +106,27 @@ fn cause_of_run(run: Option<&ScriptOutcome>, script: &Path, stderr: &str) -> Opt
     };
     match (stopped, findings.first(), unanswered) {
         (Some(reason), _, _) => Some(cause_in_words("error: ", reason, *stop_reason)),
-        (None, Some(finding), _) => {
-            let mut cause = cause_in_words("", &format!("{}:{}: {finding}", script.display(), finding.line), None);
-            // Standard error has this label before a finding.
-            cause.lines[0].insert_str(0, "failed: ");
-            Some(cause)
-        }
+        (None, Some(finding), _) => Some(cause_of_failure(finding, script)),
         (None, None, Some(unanswered)) => {
             let text = format!("{UNANSWERED}{unanswered}");
             Some(RunCause { lines: vec![text.clone()], text })
         }
         (None, None, None) => None,
     }
+}
+
+/// Makes a cause from a finding. If its first line only says which check failed, the first problem follows.
+fn cause_of_failure(finding: &ScriptFinding, script: &Path) -> RunCause {
+    let mut cause = cause_in_words("", &format!("{}:{}: {finding}", script.display(), finding.line), None);
+    // Standard error has this label before a finding.
+    cause.lines[0].insert_str(0, "failed: ");
+    let is_bare_check = finding.kind != FailureKind::Command && !finding.text.contains(": ");
+    let lacks_cause = cause.lines.len() == 1 && (is_bare_check || finding.text.ends_with(':'));
+    if let Some(problem) = finding.evidence.first().filter(|_| lacks_cause) {
+        cause.text = format!("{}: {}", cause.text.trim_end_matches(':'), problem.trim().trim_end_matches(':'));
+        cause.lines.push(format!("  {problem}"));
+    }
+    cause
 }
 
 /// Makes a cause from a reason, whose first line follows `label` on standard error. If the reason contains the log of a
@@ -159,8 +168,7 @@ fn names_error(line: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use splitbrain_core::base::{NodeName, Verdict};
-    use splitbrain_core::trace::FailureKind;
-    use splitbrain_sim::experiment::{ScriptFinding, UnansweredOperations};
+    use splitbrain_sim::experiment::UnansweredOperations;
 
     use super::*;
 
@@ -207,6 +215,22 @@ mod tests {
                 "{told}"
             );
             assert_eq!(told.matches("s1 died").count(), 1, "{told}");
+        }
+    }
+
+    #[test]
+    fn the_first_problem_follows_a_line_that_only_names_the_check() {
+        let violation = || FailureKind::Violation { reason: String::new() };
+        for (kind, text, expected) in [
+            (FailureKind::InvalidWorkload, "g-set is not valid:", "a.txt:4: g-set is not valid: one\n  two\n"),
+            (violation(), "a violation (checked 2 keys)", "a.txt:4: a violation (checked 2 keys): one\n  two\n"),
+            (violation(), "a violation: s1 differs", "a.txt:4: a violation: s1 differs\n  one\n  two\n"),
+        ] {
+            let (check, identifier, text) = (String::new(), String::new(), text.to_owned());
+            let evidence = vec!["one".to_owned(), "two".to_owned()];
+            let finding = ScriptFinding { check, kind, identifier, cause: None, line: 4, text, evidence };
+            let cause = cause_of_failure(&finding, Path::new("a.txt"));
+            assert_eq!(with_cause_first(&format!("failed: a.txt:4: {finding}\n"), &cause), expected);
         }
     }
 
