@@ -1,11 +1,12 @@
 //! Tests `master show`: runs in columns, side by side, and as pictures.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::process::Command;
 
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 use splitbrain_core::trace::is_heartbeat;
-use splitbrain_diagram::{Diagram, Fate, Judgement, NoteKind, read_diagram};
+use splitbrain_diagram::{Diagram, Fate, Judgement, NoteKind, View, page, read_diagram};
 use test_needs::needs;
 
 use crate::support::binary::{Run, golden, master_in, record_of};
@@ -64,7 +65,47 @@ fn a_lost_update_is_named() {
 #[test]
 fn a_lost_request_is_named_where_an_operation_times_out() {
     let said = shown("cluster servers=2 clients=2\ncut c1 s1\nput c1 a 1\n", &["--why", "put c1 a 1"]);
-    assert!(said.contains("\n          ✗ s1 write a 1 lost: cut\n"), "{said}");
+    assert!(said.contains(" 34× ✗ s1 write a 1 lost: cut\n          first at 0.000000\n"), "{said}");
+}
+
+/// The trace has no event for the timeout of a workload's request, and the run goes on long after the last one.
+#[test]
+fn the_latency_chart_has_the_timeouts_of_a_workload() {
+    let script = "cluster servers=1 protocol=raft\nworkload lin-kv rate=50 time=2s\nwait 1s\npause s1\n\
+        wait 20s\nkill s1\nrestart s1\n";
+    let page = page(&diagram_of(script), "run", &View::whole());
+    let waits = page.split(", timeout after ").skip(1).filter_map(|rest| rest.split('"').next());
+    assert_eq!(waits.collect::<BTreeSet<_>>(), BTreeSet::from(["5 s"]));
+}
+
+#[test]
+fn no_label_of_a_message_lies_on_the_line_of_a_node() {
+    let script = "cluster servers=3 clients=1\ncut s1 s3\nput c1 a-rather-long-key a-long-value\n";
+    let picture = picture(script, &[]);
+    let centred = |class: &str| -> Vec<(usize, usize)> {
+        let texts = picture.lines().filter(|line| line.starts_with(&format!("<text class=\"{class}")));
+        let x_and_length = |line: &str| {
+            let text = line.split(['>', '<']).nth(2)?;
+            Some((line.split('"').nth(3)?.parse().ok()?, text.chars().count()))
+        };
+        texts.filter_map(x_and_length).collect()
+    };
+    assert!(!centred("message wrong").is_empty() && centred("node").len() == 4, "{picture}");
+    for (x, letters) in centred("message") {
+        assert!(centred("node").iter().all(|(line, _)| line.abs_diff(x) > 3 * letters), "{x}: {picture}");
+    }
+}
+
+/// Older releases saved one cycle of a case distinction, without its assumption.
+#[test]
+fn an_older_cycle_that_is_one_case_of_two_is_not_stated_as_a_fact() {
+    let text = "no version order: two writes to key 7\nif one comes first, …\nif the other comes first, …\n  a\n  b";
+    let exhibit = json!({"kind": "cycle", "steps": [[1, "rw"], [2, "wr"]], "anomaly": "no version order"});
+    let problem = json!({"text": text, "wrong": [1, 2], "exhibit": exhibit});
+    let finding = json!({"event": 3, "kind": "finding", "text": text, "problems": [problem]});
+    let trace = format!("{}\n{finding}\n", json!({"format": "splitbrain trace", "version": 1}));
+    let diagram = read_diagram(trace.as_bytes()).expect("a trace");
+    assert_eq!(diagram.verdict(), "✗ no version order: two writes to key 7");
 }
 
 #[test]
@@ -215,6 +256,7 @@ fn marks_are_only_on_operations_that_were_judged() {
         ("! get c1 b", "✓ c1 get b → ERR_KEY"),
         ("! get c1 a", "✗ c1 get a → 1"),
         ("must get c1 b", "✗ c1 get b → ERR_KEY"),
+        ("cut c1 s1\nmust put c1 a 2", "✗ c1 put a 2 → ERR_TIMEOUT"),
         ("kill s1\nmust async x = put c1 a 2", ""),
         ("async x = get c2 a\nstabilize", ""),
     ] {

@@ -120,6 +120,28 @@ fn transactions_without_an_order_are_a_cycle() {
     insta::assert_snapshot!(seen);
 }
 
+#[needs(python3, "chromium|chromium-browser|google-chrome")]
+#[test]
+#[ignore = "slow"]
+fn a_cycle_that_depends_on_the_order_of_two_writes_is_drawn_for_both_orders() {
+    let program = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/diagram/show_page/last_write_wins.py");
+    let script = format!(
+        "run \"python3 '{program}'\"\nnodes 2\nworkload txn-rw-register rate=20 time=4s model=serializable\n\
+         wait 1s\npartition n0 | n1\nwait 1s\nheal\n"
+    );
+    let seen = seen_of(&script, &[], include_str!("show_page/cycles.js"));
+    insta::assert_snapshot!(seen["lines"].as_str().expect("a text").replace('\u{a0}', " "));
+}
+
+#[needs("chromium|chromium-browser|google-chrome")]
+#[test]
+fn equal_lost_messages_share_a_link_with_their_times() {
+    let driver =
+        "drive((seen) => { seen.lost = all('#evidence .lost').map((row) => row.innerText.replace(/\\s/g, ' ')); });";
+    let seen = seen_of("cluster servers=1 clients=1\ncut c1 s1\nmust put c1 a 1\n", &[], driver);
+    assert_eq!(seen["lost"], json!(["c1 → s1 write a 1, lost: cut 34 times, from 0.000 s to 9.900 s"]));
+}
+
 /// The run has the elements 6 and 60 to 69, and messages with the number 6.
 #[needs("chromium|chromium-browser|google-chrome", python3)]
 #[test]

@@ -4,12 +4,12 @@
 
 mod disks;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{NodeName, Time, counted};
 use splitbrain_core::trace::is_heartbeat;
 
-use crate::words::{body_in_words, changes_in_words, clipped, in_rows, padded, visible};
+use crate::words::{body_in_words, changes_in_words, fitted, in_rows, lost_because, padded, visible};
 use crate::{
     Cause, DISK_CALL_TYPE, Diagram, DrawnFault, DrawnMessage, Fate, Judgement, NoteKind, Past, Step, StepKind,
     TimePoint, TimedOutcome,
@@ -168,11 +168,11 @@ pub fn columns(diagram: &Diagram, view: &View, length: DiagramLength, paint: &dy
             }
             Some(node) if is_list => {
                 let room = view.width.saturating_sub(TIME + name_width);
-                format!("{}{}", padded(&node.to_string(), name_width), paint(tone, &clipped(&text, room)))
+                format!("{}{}", padded(&node.to_string(), name_width), paint(tone, &fitted(&text, room)))
             }
             Some(node) => {
                 let place = nodes.iter().position(|shown| *shown == node).expect("others are left out");
-                format!("{}{}", " ".repeat(place * column), paint(tone, &clipped(&text, column - 1)))
+                format!("{}{}", " ".repeat(place * column), paint(tone, &fitted(&text, column - 1)))
             }
         };
         out.push_str(line.trim_end());
@@ -314,7 +314,7 @@ fn message_lines(diagram: &Diagram, view: &View) -> Vec<Line> {
                 lines.push(Line { moment, node: Some(message.to), text, tone: tone(message) });
             }
             Fate::Lost(reason) => {
-                let text = format!("✗ {} {} lost: {reason}", message.to, message.kind);
+                let text = format!("✗ {} {}{}", message.to, message.kind, lost_because(reason));
                 lines.push(Line { moment, node: Some(message.from), text, tone: Tone::Loss });
             }
             Fate::Open | Fate::Unsent | Fate::Silent => {}
@@ -355,16 +355,36 @@ fn lines_of_past(diagram: &Diagram, past: &Past) -> Vec<Line> {
         tone: Tone::Loss,
     }));
     lines.extend(disks::losses_in_past(diagram, past));
-    for place in &past.lost {
-        let message = &diagram.messages[*place];
-        let (body, Fate::Lost(reason)) = (body_in_words(&message.kind, &message.body), &message.fate) else { continue };
-        let moment = message.ended.unwrap_or(message.sent);
+    lines.extend(lost_in_past(diagram, past));
+    lines
+}
+
+/// Returns the lines of the lost messages in the past of an answer. A line counts all equal ones before the answer. It
+/// has the time of the last, and the next line has that of the first.
+fn lost_in_past(diagram: &Diagram, past: &Past) -> Vec<Line> {
+    let node_and_text = |message: &DrawnMessage| {
+        let Fate::Lost(reason) = &message.fate else { return None };
         // A lost message is shown at its recipient, which missed it. If the recipient has no step in the past of the
         // answer, it has no column, so the message is shown at its sender.
         let is_on_way = past.steps.iter().any(|step| diagram.steps[*step].node == message.to);
         let (node, other) = if is_on_way { (message.to, message.from) } else { (message.from, message.to) };
-        let text = format!("✗ {other} {body} lost: {reason}");
-        lines.push(Line { moment, node: Some(node), text, tone: Tone::Loss });
+        Some((node, format!("✗ {other} {}{}", body_in_words(&message.kind, &message.body), lost_because(reason))))
+    };
+    let named = past.lost.iter().filter_map(|place| node_and_text(&diagram.messages[*place]));
+    let mut losses: BTreeMap<_, Vec<TimePoint>> = named.map(|line| (line, Vec::new())).collect();
+    for message in &diagram.messages[..past.lost.last().map_or(0, |last| last + 1)] {
+        if let Some(moments) = node_and_text(message).and_then(|line| losses.get_mut(&line)) {
+            moments.push(message.ended.unwrap_or(message.sent));
+        }
+    }
+    let mut lines = Vec::new();
+    for ((node, text), moments) in losses {
+        let (first, moment, node) = (moments[0], moments[moments.len() - 1], Some(node));
+        let count = if moments.len() > 1 { format!("{}× ", moments.len()) } else { String::new() };
+        lines.push(Line { moment, node, text: count + &text, tone: Tone::Loss });
+        if first.at < moment.at {
+            lines.push(Line { moment, node, text: format!("first at {}", first.at), tone: Tone::Faint });
+        }
     }
     lines
 }

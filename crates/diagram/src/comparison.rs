@@ -14,7 +14,7 @@ use textwrap::core::display_width;
 
 use crate::Diagram;
 use crate::columns::{Line, TIME, Tone, View, lines};
-use crate::words::{clipped, padded, visible};
+use crate::words::{clipped, fitted, padded, visible};
 
 /// The number of equal lines that are shown before the first difference.
 const BEFORE: usize = 8;
@@ -77,7 +77,7 @@ fn title(name: &str, column: usize) -> String {
 /// Returns a line with its time and node, as far as it fits into a column.
 fn cell(line: &Line, column: usize) -> String {
     let node = line.node.map_or("──".to_owned(), |node| node.to_string());
-    clipped(&format!("{}{node} {}", padded(&line.moment.at.to_string(), TIME), line.text), column)
+    fitted(&format!("{}{node} {}", padded(&line.moment.at.to_string(), TIME), line.text), column)
 }
 
 #[cfg(test)]

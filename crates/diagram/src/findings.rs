@@ -68,7 +68,7 @@ impl DrawnFinding {
                     lacking.join(", ")
                 )
             }
-            (Some(Exhibit::Cycle { steps, anomaly, .. }), _) => {
+            (Some(Exhibit::Cycle { steps, anomaly, conflict: None, .. }), _) => {
                 let count = steps.len();
                 format!("{anomaly}: a cycle of {count} transactions, each of which must come before the next")
             }
@@ -91,6 +91,15 @@ impl DrawnFinding {
         let drawn = self.problems.iter().position(|problem| problem.exhibit.is_some());
         drawn.or_else(|| self.problems.iter().position(names_call)).unwrap_or(0)
     }
+}
+
+/// Removes the exhibit of an older trace that has one branch of a case distinction, without its assumption. The text of
+/// such a problem has more lines than a heading and the steps, and is shown instead.
+pub(super) fn drop_partial_cycle(problem: &mut Problem) {
+    let lines = problem.text.lines().count();
+    problem
+        .exhibit
+        .take_if(|exhibit| matches!(exhibit, Exhibit::Cycle { steps, conflict: None, .. } if lines > steps.len() + 1));
 }
 
 /// What the checks of a run say about the answer to an operation. An error may be right, and a value wrong.

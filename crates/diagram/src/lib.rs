@@ -5,8 +5,9 @@
 //! (`findings.rs`); `states.rs` adds the servers' states, and `disk_calls.rs` joins disk calls with the crashes that
 //! undid them. `causes.rs` finds the steps that led to a response, and the lost messages that would have changed it.
 //! `columns.rs` renders a diagram for a terminal, `page.rs` as HTML, `picture.rs` as SVG, and `comparison.rs` shows two
-//! runs side by side. `timeline.rs` plots throughput and latency, `html.rs` has the template of all pages, and
-//! `words.rs` the labels of all views. `drawing.rs` exposes the views in the library.
+//! runs side by side. `merged_log.rs` merges the logs of all nodes with faults and operations. `timeline.rs` plots
+//! throughput and latency, `html.rs` has the template of all pages, and `words.rs` the labels of all views.
+//! `drawing.rs` exposes the views in the library.
 //!
 //! Invariants:
 //! 1. Steps, disk calls, messages, operations, notes, faults, findings and states are each in the order of their events.
@@ -20,6 +21,7 @@ mod drawing;
 mod faults;
 mod findings;
 mod html;
+mod merged_log;
 mod packets;
 mod page;
 mod picture;
@@ -37,6 +39,7 @@ pub use drawing::{Drawing, DrawingSource};
 pub use faults::DrawnFault;
 pub use findings::{DrawnFinding, Judgement};
 pub use html::{PAGE_MARK, document, escaped};
+pub use merged_log::log_as_text;
 pub use page::page;
 pub use picture::{MAX_PICTURE_HEIGHT, PICTURE_MARK, is_far_too_high, picture};
 pub use reading::{NO_ANSWER, read_diagram};
@@ -226,12 +229,16 @@ impl Fate {
 pub struct DrawnOperation {
     /// The client.
     pub client: NodeName,
+    /// The server that responded, or else the last one that was asked. `None` if the trace names none.
+    pub server: Option<NodeName>,
     /// The operation as in a script, `put a 1`, or the request of a workload, `read key=1`.
     pub text: String,
     /// When the operation began.
     pub begun: TimePoint,
     /// When the operation ended: the client got an answer, or gave up. `None` if that never happened.
     pub ended: Option<TimePoint>,
+    /// When the client of a workload gives up, for which the trace has no event.
+    pub deadline: Option<Time>,
     /// The result: a value, `success`, the name of an error, or `no answer`. For a workload, the answer with its fields.
     pub answer: String,
     /// The result in few words: of the answer to a request only its values, `ok`, or the name of its error.

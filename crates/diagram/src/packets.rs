@@ -9,6 +9,10 @@ use splitbrain_core::trace::packet_in_body;
 
 /// The most characters of the data that are shown.
 const LETTERS: usize = 200;
+/// The least length of lines of text before binary data that are taken for a header, as in HTTP or RESP.
+const LEAST_HEADER_BYTES: usize = 8;
+/// The least part of an HTTP chunk that is recognized without its end. Less may be lines of text with numbers.
+const LEAST_PARTIAL_CHUNK_BYTES: usize = 512;
 
 /// The body of a packet without data.
 pub(super) const WITHOUT_DATA: &str = "{}";
@@ -44,15 +48,31 @@ fn body_with(data: &str) -> String {
     json!({"data": data}).to_string()
 }
 
-/// Returns the text at the beginning of the data on one line, and the number of bytes if there is more than text.
+/// Returns text on one line, with the number of bytes if that is not all. Of binary data it returns only that number,
+/// because bytes that happen to be letters mean nothing.
 fn in_words(data: &[u8]) -> String {
+    if is_http_chunk(data) {
+        return format!("({} B, HTTP chunk)", data.len());
+    }
     let all = String::from_utf8_lossy(data);
     let is_text = |letter: &char| *letter != '\u{fffd}' && (!letter.is_control() || letter.is_whitespace());
     let text: String = all.chars().take_while(is_text).take(LETTERS).collect();
     let is_whole = text.len() == data.len();
-    let words: Vec<_> = text.split_whitespace().collect();
-    let length = (!is_whole).then(|| format!("({} B)", data.len()));
-    words.into_iter().map(str::to_owned).chain(length).collect::<Vec<_>>().join(" ")
+    let is_binary = !is_whole && text.chars().count() < LETTERS;
+    let header = || text.rsplit_once("\r\n").map(|(lines, _)| lines).filter(|lines| lines.len() >= LEAST_HEADER_BYTES);
+    let shown = if is_binary { header().unwrap_or_default() } else { text.as_str() };
+    let words: Vec<_> = shown.split_whitespace().collect();
+    let size = (!is_whole || words.is_empty()).then(|| format!("({} B)", data.len()));
+    words.into_iter().chain(size.as_deref()).collect::<Vec<_>>().join(" ")
+}
+
+/// Returns whether data begin with a chunk of HTTP/1.1 (RFC 9112, section 7.1): a size in hexadecimal, and that many
+/// bytes, each followed by CRLF.
+fn is_http_chunk(data: &[u8]) -> bool {
+    let (digits, rest) = data.split_at(data.iter().take_while(|byte| byte.is_ascii_hexdigit()).count());
+    let size = usize::from_str_radix(&String::from_utf8_lossy(digits), 16);
+    let (Ok(size), Some(content)) = (size, rest.strip_prefix(b"\r\n")) else { return false };
+    content.get(size..).map_or(content.len() >= LEAST_PARTIAL_CHUNK_BYTES, |end| end.starts_with(b"\r\n"))
 }
 
 #[cfg(test)]
@@ -75,5 +95,23 @@ mod tests {
         let shown = [b"put color\tgreen\n".as_slice(), b"\x00\x01\x02", b"POST /raft\r\n\r\n\x0a\x08\x00", b"\xff"];
         let shown = shown.map(in_words);
         assert_eq!(shown, ["put color green", "(3 B)", "POST /raft (17 B)", "(1 B)"]);
+    }
+
+    #[test]
+    fn chunks_and_binary_data_are_shown_by_size() {
+        let long = [b"1000\r\n".as_slice(), &[b'a'; 600]].concat();
+        for (data, shown) in [
+            (b"1\r\n\x00\r\n".as_slice(), "(6 B, HTTP chunk)"),
+            (b"a\r\n{\"key\":12}\r\n", "(15 B, HTTP chunk)"),
+            (b"0\r\n\r\n", "(5 B, HTTP chunk)"),
+            (&long, "(606 B, HTTP chunk)"),
+            (b"Q\x00\x00\x00\x0dselect 1\x00", "(14 B)"),
+            (b"a\r\n\x00", "(4 B)"),
+            (b"\n", "(1 B)"),
+            (b"12\r\n", "12"),
+            (b"12\r\n13\r\n", "12 13"),
+        ] {
+            assert_eq!(in_words(data), shown);
+        }
     }
 }

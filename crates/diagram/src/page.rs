@@ -10,10 +10,11 @@
 //! | `nodes` | name, kind: `server`, `client`, `service` |
 //! | `types` | the types of messages |
 //! | `messages` | from, to, type, body, time and event of send and of end, fate, reason, marks, sending step |
-//! | `steps` | event, time, node, kind, text, kind of the cause, index of the cause, changes, log |
+//! | `steps` | event, time, node, kind, text, kind of the cause, index of the cause, changes |
 //! | `diskCalls` | event, time, node, number, text, whether it is ordinary, the step of the crash that undid it |
 //! | `diskLosses` | for each step that is a crash with a simulated disk: a `summary`, the lost `changes`, the number of lost `calls` |
-//! | `operations` | client, text, time and event of begin and of end, answer, 1 if its outcome is known, judgement, brief answer |
+//! | `operations` | client, text, time and event of begin and of end, answer, 1 if its outcome is known, judgement, brief answer, server |
+//! | `log` | event, node, source as an object such as `{"log": STEP}`, text: the lines of `merged_log.rs` |
 //! | `notes` | event, time, kind, text |
 //! | `states` | event, node, the parts that changed: `chain`, `log`, `queue`, `store` |
 //! | `faults` | time and event of begin and of end, kind, text, node, pairs of senders and recipients |
@@ -40,6 +41,7 @@ use splitbrain_core::wire::{ServerRole, StateChange};
 use crate::causes::{lost_effects, past};
 use crate::columns::{View, message_types};
 use crate::html::{document, escaped};
+use crate::merged_log::merged_log;
 use crate::words::BOOKKEEPING;
 use crate::{Cause, Diagram, DrawnFinding, Fate, NoteKind, RESTARTED, StepKind, TimePoint, TimedOutcome, Timeline};
 
@@ -54,6 +56,9 @@ const SCRIPT: &str = concat!(
     include_str!("page/faults.js"),
     include_str!("page/text.js"),
     include_str!("page/disks.js"),
+    include_str!("page/log.js"),
+    include_str!("page/cycles.js"),
+    include_str!("page/losses.js"),
     include_str!("page/verdict.js"),
     include_str!("page/controls.js"),
 );
@@ -92,7 +97,9 @@ fn timeline(diagram: &Diagram) -> String {
     }
     let mut timeline = Timeline::default();
     for operation in &diagram.operations {
+        let timed_out = operation.deadline.filter(|_| operation.outcome == TimedOutcome::Unknown);
         let ended = operation.ended.map_or(diagram.end, |ended| ended.at);
+        let ended = timed_out.map_or(ended, |deadline| deadline.min(ended));
         timeline.add_operation(ended, ended - operation.begun.at, operation.outcome);
     }
     for fault in &diagram.faults {
@@ -164,6 +171,8 @@ fn explanations(diagram: &Diagram, view: &View, sent: &[usize]) -> Json {
 /// Returns the data of the page as JSON, which the header of this file describes.
 fn data(diagram: &Diagram, view: &View) -> String {
     let places: BTreeMap<NodeName, usize> = diagram.nodes.iter().copied().zip(0..).collect();
+    let place_of =
+        |node: Option<NodeName>| node.and_then(|node| places.get(&node)).map_or(-1, |place| number(*place as u64));
     let types = message_types(diagram);
     let type_places: BTreeMap<&str, usize> = types.iter().copied().zip(0..).collect();
     // The page leaves out messages that were never sent. Steps refer to the other ones by their indices in this list.
@@ -231,7 +240,7 @@ fn data(diagram: &Diagram, view: &View) -> String {
         [
             fields(&(step.moment.event, step.moment.at, places[&step.node], what, text)),
             fields(&cause),
-            fields(&(changes, &step.log)),
+            fields(&(changes,)),
         ]
     });
     data += &table("operations", &diagram.operations, |operation| {
@@ -244,6 +253,7 @@ fn data(diagram: &Diagram, view: &View) -> String {
                 u8::from(operation.outcome != TimedOutcome::Unknown),
                 operation.judgement as u8,
                 &operation.brief_answer,
+                place_of(operation.server),
             )),
         ]
     });
@@ -256,6 +266,9 @@ fn data(diagram: &Diagram, view: &View) -> String {
             NoteKind::Finding => 4,
         };
         [fields(&(note.moment.event, note.moment.at, kind, &note.text))]
+    });
+    data += &table("log", &merged_log(diagram), |line| {
+        [fields(&(line.moment.event, place_of(line.node), line.source, &line.text))]
     });
     data += &table("states", &diagram.states, |state| [fields(&(state.event, places[&state.node], &state.parts))]);
     data += &table("faults", &diagram.faults, |fault| {

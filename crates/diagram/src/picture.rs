@@ -33,6 +33,8 @@ const LEAST_WIDTH: usize = 560;
 const LETTER: usize = 7;
 /// The most characters of a text at a node or an arrow.
 const LETTERS: usize = 26;
+/// The most characters of the text of a message that fit between the lines of two nodes.
+const GAP_LETTERS: usize = COLUMN / (LETTER - 1) - 1;
 /// The most rows of the verdict.
 const VERDICT_ROWS: usize = 4;
 
@@ -85,6 +87,13 @@ pub fn is_far_too_high(mut beginning: Diagram, view: &View) -> bool {
     beginning.messages.retain(|message| message.fate != Fate::Open);
     // Later events let a few labels share their rows. The factor is a wide margin for that.
     Layout::of(&beginning, view).height > 2 * MAX_PICTURE_HEIGHT
+}
+
+/// Returns the middle nearest to `x` for a text that crosses no line of a node. `half` is half of its width.
+fn between_lines(x: usize, half: usize) -> usize {
+    let left = x - x.saturating_sub(MARGIN + COLUMN / 2) % COLUMN;
+    let distance = (half + LETTER).min(COLUMN / 2);
+    x.clamp(left + distance, left + COLUMN - distance)
 }
 
 /// The elements of a picture so far.
@@ -154,7 +163,8 @@ impl Canvas<'_> {
                 _ => ("message wrong", self.broken_arrow(message), Some("in flight")),
             };
             let remark = remark.map(|remark| format!(" ({remark})")).unwrap_or_default();
-            let text = clipped(&body_in_words(&message.kind, &message.body), LETTERS) + &remark;
+            let room = LETTERS.min(GAP_LETTERS.saturating_sub(remark.len()));
+            let text = clipped(&body_in_words(&message.kind, &message.body), room) + &remark;
             // A message to several nodes has its text only at one of its lines.
             let name = (message.sent, message.from, text.clone());
             if !labelled.contains(&name) && self.label(class, &places, &text) {
@@ -166,13 +176,14 @@ impl Canvas<'_> {
     /// Writes a centred text at the first of these places where it covers no other. Returns whether there is one.
     fn label(&mut self, class: &str, places: &[(usize, usize)], text: &str) -> bool {
         let half = text.chars().count() * (LETTER - 1) / 2;
-        let is_free = |(x, y): &&(usize, usize)| {
+        let is_free = |(x, y): &(usize, usize)| {
             let is_apart = |(left, right, line): &(usize, usize, usize)| {
                 x + half < *left || *x > right + half || line.abs_diff(*y) >= TEXT_LINE - 4
             };
             self.taken.iter().all(is_apart)
         };
-        let Some(&(x, y)) = places.iter().find(is_free) else { return false };
+        let mut places = places.iter().map(|(x, y)| (between_lines(*x, half), *y));
+        let Some((x, y)) = places.find(is_free) else { return false };
         self.taken.push((x.saturating_sub(half), x + half, y));
         self.text(class, (x, y), text);
         true

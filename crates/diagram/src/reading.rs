@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use splitbrain_checker::history::error_code;
-use splitbrain_core::base::{NodeName, Time};
+use splitbrain_core::base::{NodeName, Span, Time};
 use splitbrain_core::store;
 use splitbrain_core::trace::{Exhibit, FailureKind, FaultChange, Problem, SavedTrace, TraceError, upgrade_finding};
 use splitbrain_core::wire::control::InvokeOk;
@@ -22,6 +22,7 @@ use splitbrain_protocols::multi_paxos;
 
 use crate::disk_calls::DiskCallReader;
 use crate::faults::LinkFaultReader;
+use crate::findings::drop_partial_cycle;
 use crate::packets::{WITHOUT_DATA, reset_body, segment_body, shown_body};
 use crate::unnumbered::UnnumberedMessages;
 use crate::words::visible;
@@ -108,8 +109,8 @@ struct Line<'a> {
     number: u64,
     code: Option<i32>,
     output: Option<String>,
-    #[serde(borrow)]
-    workload: Option<&'a RawValue>,
+    workload: Option<WorkloadRequest>,
+    server: Option<NodeName>,
     script_line: Option<usize>,
     #[serde(default)]
     problems: Vec<Problem>,
@@ -117,6 +118,12 @@ struct Line<'a> {
     faults: Vec<FaultChange>,
     #[serde(default)]
     undecided: bool,
+}
+
+/// What a line says about the request of a workload.
+#[derive(Deserialize)]
+struct WorkloadRequest {
+    timeout: Option<Span>,
 }
 
 /// The diagram as far as the trace was read, and what is needed to join later lines with it.
@@ -142,6 +149,8 @@ struct Reader {
     disk_calls: DiskCallReader,
     /// The command that is being executed, if it is `expect`, `must` or `!`, which judge the answers that they get.
     expectation: Option<String>,
+    /// Whether this command has given a warning.
+    has_warned: bool,
     /// The indices of the operations that this command has begun since its last finding.
     begun_by_command: Vec<usize>,
 }
@@ -265,13 +274,15 @@ impl Reader {
             ["expect" | "must" | "!", ..] => true,
             _ => false,
         };
-        self.expectation = line.text.clone().filter(is_expectation);
+        (self.expectation, self.has_warned) = (line.text.clone().filter(is_expectation), false);
         self.begun_by_command.clear();
         self.note(moment, NoteKind::Command, line);
     }
 
     fn end_command(&mut self) {
-        if let Some(index) = self.expectation.take().and_then(|command| self.operation_named_in(&command)) {
+        // An expectation that Ctrl-C has ended gives a warning, and has judged nothing.
+        let expectation = self.expectation.take().filter(|_| !self.has_warned);
+        if let Some(index) = expectation.and_then(|command| self.operation_named_in(&command)) {
             self.diagram.operations[index].judgement = Judgement::Right;
         }
         self.begun_by_command.clear();
@@ -294,8 +305,7 @@ impl Reader {
 
     fn add_warning(&mut self, moment: TimePoint, line: &Line<'_>) {
         self.note(moment, NoteKind::Warning, line);
-        // An expectation that Ctrl-C has ended gives a warning, and has judged nothing.
-        self.expectation = None;
+        self.has_warned = true;
         if line.undecided && self.diagram.undecided.is_none() {
             self.diagram.undecided = line.text.as_deref().and_then(|text| text.lines().next()).map(str::to_owned);
         }
@@ -306,6 +316,7 @@ impl Reader {
         let text = line.text.clone().unwrap_or_default();
         let mut problems = if line.problems.is_empty() { vec![text.clone().into()] } else { line.problems.clone() };
         let kind = line.failure.clone().unwrap_or_else(|| upgrade_finding(&text, &mut problems));
+        problems.iter_mut().for_each(drop_partial_cycle);
         // Checks of answers name their calls themselves. Any other finding is about the command that reports it.
         let is_expectation = matches!(problems[0].exhibit, Some(Exhibit::Expectation { .. }));
         if line.kind == "finding" && (line.problems.is_empty() || is_expectation) {
@@ -559,11 +570,14 @@ impl Reader {
                 && let Some(id) = fields("msg_id")?
             {
                 let index = self.begin_operation(moment, from, request_in_words(kind, body.get())?);
-                // A workload makes its requests beside the commands of the script.
-                if line.workload.is_some() {
+                self.diagram.operations[index].server = Some(to);
+                if let Some(WorkloadRequest { timeout }) = line.workload {
+                    let deadline = timeout.map(|timeout| Time(moment.at.0.saturating_add(timeout.0)));
+                    self.diagram.operations[index].deadline = deadline;
+                    // A workload makes its requests beside the commands of the script.
                     self.begun_by_command.pop();
                 }
-                // The trace has no timeouts of requests. A client that asks again has given up.
+                // The trace has no event for a timeout. A client that asks again has given up.
                 if let Some((_, earlier)) = self.requests.insert(from, (id, index)) {
                     self.diagram.operations[earlier].ended = Some(moment);
                 }
@@ -605,9 +619,11 @@ impl Reader {
         let index = self.diagram.operations.len();
         self.diagram.operations.push(DrawnOperation {
             client,
+            server: None,
             text,
             begun,
             ended: None,
+            deadline: None,
             brief_answer: answer.clone(),
             answer,
             outcome,
@@ -620,7 +636,7 @@ impl Reader {
     fn complete(&mut self, moment: TimePoint, client: NodeName, line: &Line<'_>) -> serde_json::Result<()> {
         let (Some(number), Some(answer)) = (self.operations.remove(&client), line.answer) else { return Ok(()) };
         let operation = &mut self.diagram.operations[number];
-        operation.ended = Some(moment);
+        (operation.ended, operation.server) = (Some(moment), line.server);
         let completion = if kind_of(answer.get())? == "error" {
             let error = serde_json::from_str::<ErrorBody>(answer.get())?;
             operation.outcome = outcome_of_error(Some(error.code));

@@ -1,7 +1,8 @@
 //! Draws the rate and the latency of operations over time, with faults, changes of leader and findings.
 //!
 //! Memory and the size of the chart are bounded, whatever the number of operations and the length of the run. An
-//! interval without answers is a gap: nothing is interpolated.
+//! interval in which no operation ended is a gap: nothing is interpolated. A timeout counts with the time that its
+//! client waited, because a chart of responses alone would look best during an outage.
 //!
 //! Deliberately missing: single operations, and a script. Percentiles are exact to about 3 %; the maximum is exact.
 
@@ -54,7 +55,7 @@ pub enum TimedOutcome {
     Succeeded,
     /// The operation certainly had no effect.
     Failed,
-    /// The operation may have taken effect. Its latency is not drawn, since it only says when the client gave up.
+    /// The operation may have taken effect. Its latency is how long the client waited, or zero if that is not known.
     Unknown,
 }
 
@@ -144,9 +145,11 @@ struct Bucket {
     succeeded: u64,
     failed: u64,
     unknown: u64,
-    /// The number of answers for each latency in microseconds, rounded down to [`LATENCY_BITS`].
+    /// The number of operations for each latency in microseconds, rounded down to [`LATENCY_BITS`].
     latencies: BTreeMap<u64, u64>,
     longest: Option<Span>,
+    /// The longest latency of an operation with an unknown outcome.
+    longest_unknown: Option<Span>,
 }
 
 impl Bucket {
@@ -154,7 +157,11 @@ impl Bucket {
         match outcome {
             TimedOutcome::Succeeded => self.succeeded += 1,
             TimedOutcome::Failed => self.failed += 1,
-            TimedOutcome::Unknown => return self.unknown += 1,
+            TimedOutcome::Unknown if latency == Span(0) => return self.unknown += 1,
+            TimedOutcome::Unknown => {
+                self.unknown += 1;
+                self.longest_unknown = self.longest_unknown.max(Some(latency));
+            }
         }
         let dropped = (u64::BITS - latency.0.leading_zeros()).saturating_sub(LATENCY_BITS);
         *self.latencies.entry(latency.0 >> dropped << dropped).or_default() += 1;
@@ -168,6 +175,7 @@ impl Bucket {
             sum.failed += bucket.failed;
             sum.unknown += bucket.unknown;
             sum.longest = sum.longest.max(bucket.longest);
+            sum.longest_unknown = sum.longest_unknown.max(bucket.longest_unknown);
             for (latency, count) in &bucket.latencies {
                 *sum.latencies.entry(*latency).or_default() += count;
             }
@@ -179,9 +187,9 @@ impl Bucket {
         self.succeeded + self.failed + self.unknown
     }
 
-    /// Returns the latency within which `percent` of the answers came, or `None` without answers.
+    /// Returns the latency within which `percent` of the operations ended, or `None` if no latency is known.
     fn percentile(&self, percent: u64) -> Option<Span> {
-        let rank = ((self.succeeded + self.failed) * percent).div_ceil(100);
+        let rank = (self.latencies.values().sum::<u64>() * percent).div_ceil(100);
         let mut seen = 0;
         let mut latencies = self.latencies.iter();
         let (latency, _) = latencies.find(|(_, count)| {
@@ -380,7 +388,7 @@ fn rate_plot(intervals: &[Interval], axis: TimeAxis) -> String {
         format!("{succeeded} succeeded, {failed} failed, {unknown} unknown")
     });
     let content = format!("{areas}{}{}{titles}", level(0.0, "0"), level(100.0, &amount(top as u64)));
-    plot("operations/s", ["succeeded", "failed", "unknown"], &content, axis)
+    plot("operations/s", &["succeeded", "failed", "unknown"], &content, axis)
 }
 
 /// Returns an area under steps. It is a clipped box, because a pattern in a stretched SVG would be stretched too.
@@ -403,7 +411,7 @@ fn area(kind: &str, intervals: &[Interval], axis: TimeAxis, height: impl Fn(&Int
 /// Returns the plot of latencies, on a logarithmic axis of whole powers of ten.
 fn latency_plot(intervals: &[Interval], axis: TimeAxis) -> String {
     let sums = || intervals.iter().map(|one| &one.sum);
-    let legend = ["median", "p99", "max"];
+    let legend = &["median", "p99", "max", "timeout"];
     let Some(longest) = sums().filter_map(|sum| sum.longest).max() else {
         return plot("latency", legend, "<p>no operation was answered</p>", axis);
     };
@@ -414,9 +422,12 @@ fn latency_plot(intervals: &[Interval], axis: TimeAxis) -> String {
     let height = |power: f64| (power - f64::from(low)).max(0.0) * 100.0 / f64::from(high - low);
     let y = |latency: Span| 100.0 - height((latency.0.max(1) as f64).log10());
     let line = |percent| line(intervals, axis, |sum| sum.percentile(percent).map(y));
-    let dot = |one: &Interval| Some(format!("M{:.2} {:.1}h.001", middle(one, axis), y(one.sum.longest?)));
-    let dots: String = intervals.iter().filter_map(dot).collect();
-    let paths = [("p99", line(99)), ("median", line(50)), ("max", dots)];
+    let dots = |latency: fn(&Bucket) -> Option<Span>| -> String {
+        let dot = |one: &Interval| Some(format!("M{:.2} {:.1}h.001", middle(one, axis), y(latency(&one.sum)?)));
+        intervals.iter().filter_map(dot).collect()
+    };
+    let (timeouts, maxima) = (dots(|sum| sum.longest_unknown), dots(|sum| sum.longest));
+    let paths = [("p99", line(99)), ("median", line(50)), ("timeout", timeouts), ("max", maxima)];
     let paths = paths.map(|(kind, path)| format!("<path class=\"timeline-{kind}\" d=\"{path}\"/>")).concat();
     let floor = if medians().any(|median| median == Span(0)) { "≤" } else { "" };
     let levels = (low..=high).step_by((high - low).div_ceil(4) as usize).map(|power| {
@@ -448,14 +459,18 @@ fn middle(interval: &Interval, axis: TimeAxis) -> f64 {
 
 fn latencies_in_words(sum: &Bucket) -> String {
     match [50, 99, 100].map(|percent| sum.percentile(percent).map(|latency| duration(latency.0))) {
-        [Some(median), Some(p99), Some(max)] => format!("median {median}, p99 {p99}, max {max}"),
+        [Some(median), Some(p99), Some(max)] => {
+            let timeout = sum.longest_unknown.map(|waited| format!(", timeout after {}", duration(waited.0)));
+            format!("median {median}, p99 {p99}, max {max}{}", timeout.unwrap_or_default())
+        }
         _ => "no answer".to_owned(),
     }
 }
 
 /// Returns a plot with its legend.
-fn plot(name: &str, kinds: [&str; 3], content: &str, axis: TimeAxis) -> String {
-    let keys = kinds.map(|kind| format!("<span><i class=\"timeline-{kind}\"></i>{kind}</span>")).concat();
+fn plot(name: &str, kinds: &[&str], content: &str, axis: TimeAxis) -> String {
+    let keys =
+        kinds.iter().map(|kind| format!("<span><i class=\"timeline-{kind}\"></i>{kind}</span>")).collect::<String>();
     format!(
         "<div class=\"timeline-legend\"><b>{name}</b>{keys}</div>\n\
          <div class=\"timeline-plot\" data-end=\"{}\" role=\"img\" aria-label=\"{name} over time\">{content}</div>\n",
@@ -541,11 +556,20 @@ mod tests {
     #[test]
     fn an_outage_is_a_gap_in_both_plots() {
         let mut timeline = steady((0..4000).chain(6000..10_000));
-        timeline.add_operation(at_ms(5000), Span::seconds(1), TimedOutcome::Unknown);
+        timeline.add_operation(at_ms(5000), Span(0), TimedOutcome::Unknown);
         let chart = timeline.chart(at_ms(10_000));
         assert_eq!(chart.matches("H40.00M60.00 ").count(), 2, "the median and p99 stop and begin again");
         assert!(chart.contains("40.00% 0.0%,40.00% 100.0%,"), "the rate falls to zero");
         assert!(chart.contains("5–5.05 s: 0 succeeded, 0 failed, 1 unknown") && chart.contains("5–5.05 s: no answer"));
+    }
+
+    #[test]
+    fn a_timeout_counts_with_the_time_that_its_client_waited() {
+        let mut timeline = steady(0..10_000);
+        timeline.add_operation(at_ms(5000), Span::seconds(1), TimedOutcome::Unknown);
+        let chart = timeline.chart(at_ms(10_000));
+        assert!(chart.contains("p99 1 s, max 1 s, timeout after 1 s"), "{chart}");
+        assert!(chart.contains("class=\"timeline-timeout\" d=\"M50.25 0.0h.001\""), "{chart}");
     }
 
     #[test]

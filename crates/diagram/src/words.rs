@@ -100,6 +100,25 @@ pub(super) fn in_rows(text: &str, width: usize, most: usize) -> Vec<String> {
     rows
 }
 
+/// Returns the end of the line of a lost message.
+pub(super) fn lost_because(reason: &str) -> String {
+    format!("{LOST}{reason}")
+}
+
+/// What separates a lost message from its reason, which is one word.
+const LOST: &str = " lost: ";
+
+/// Returns a line of a diagram as far as it fits into a width. A loss keeps its reason, in a shorter form.
+pub(super) fn fitted(line: &str, width: usize) -> String {
+    let loss = line.rsplit_once(LOST).filter(|(message, reason)| message.contains('✗') && !reason.contains(' '));
+    match loss {
+        Some((message, reason)) if textwrap::core::display_width(line) > width && reason.len() + 3 < width => {
+            format!("{} ({reason})", clipped(message, width - reason.len() - 3))
+        }
+        Some(_) | None => clipped(line, width),
+    }
+}
+
 /// Returns the beginning of a text that fits into a width, with `…` if the rest is cut off. The cut is between words,
 /// unless that leaves less than half: a part of a number would be read as another number.
 pub(super) fn clipped(text: &str, width: usize) -> String {
@@ -120,4 +139,16 @@ pub(super) fn clipped(text: &str, width: usize) -> String {
     }
     clipped.push('…');
     clipped
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_loss_keeps_its_reason_in_every_column() {
+        let line = format!("✗ s2 tcp:6379{}", lost_because("cut"));
+        assert_eq!([23, 22, 17].map(|width| fitted(&line, width)), [&line, "✗ s2 tcp:6379 (cut)", "✗ s2 … (cut)"]);
+        assert_eq!(fitted("| connection to s2 lost: EOF", 22), "| connection to s2 …");
+    }
 }

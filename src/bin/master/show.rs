@@ -12,8 +12,8 @@ use splitbrain_core::trace::{Memory, Sink, TraceError, TraceLines};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_diagram::{
     DISK_CALL_TYPE, Diagram, DiagramLength, DrawnOperation, Judgement, MAX_PICTURE_HEIGHT, PAGE_MARK, PICTURE_MARK,
-    Tone, View, columns, comparison_page, message_types, page, past, picture, read_diagram, read_states, side_by_side,
-    visible,
+    Tone, View, columns, comparison_page, log_as_text, message_types, page, past, picture, read_diagram, read_states,
+    side_by_side, visible,
 };
 use splitbrain_explore::planted::PlantedBug;
 use splitbrain_host::whole_file::may_be_replaced;
@@ -106,7 +106,10 @@ fn show_one(
         write(file, &page(diagram, name, &view))?;
     }
     if arguments.svg.is_none() && arguments.html.is_none() {
-        print_for_reader(as_text(diagram, &view, paint) + errors)?;
+        let length = if io::stdout().is_terminal() { DiagramLength::Screens } else { DiagramLength::Whole };
+        let text =
+            if arguments.logs { log_as_text(diagram, &view, paint) } else { columns(diagram, &view, length, paint) };
+        print_for_reader(with_verdict(text, diagram, &view, paint) + errors)?;
     }
     Ok(*verdict)
 }
@@ -119,28 +122,26 @@ fn too_high(height: impl std::fmt::Display) -> Failure {
     ))
 }
 
-/// Returns a run as text. The verdict of a failed run stands where its reader looks first: at the end on a terminal, and
-/// at the beginning in a pager or a file.
-fn as_text(diagram: &Diagram, view: &View, paint: &dyn Fn(Tone, &str) -> String) -> String {
+/// Adds the verdict of a failed run to its text, where the reader looks first: at the end on a terminal, and at the
+/// beginning in a pager or a file.
+fn with_verdict(body: String, diagram: &Diagram, view: &View, paint: &dyn Fn(Tone, &str) -> String) -> String {
     let is_terminal = io::stdout().is_terminal();
-    let length = if is_terminal { DiagramLength::Screens } else { DiagramLength::Whole };
-    let columns = columns(diagram, view, length, paint);
     let wrap = |text: &str| wrapped(text, view.width);
     if let Some(past) = &view.past {
         let DrawnOperation { client, text, answer, judgement, .. } = &diagram.operations[past.operation];
         let mark = if *judgement == Judgement::Wrong { judgement.mark() } else { "" };
-        return format!("{}\n{columns}", wrap(&visible(&format!("{mark}{client} {text}: {answer}"))));
+        return format!("{}\n{body}", wrap(&visible(&format!("{mark}{client} {text}: {answer}"))));
     }
     let Some(finding) = diagram.findings.first() else {
         let verdict = diagram.undecided.as_ref().map(|_| wrap(&diagram.verdict()) + "\n").unwrap_or_default();
-        return if is_terminal { columns + &verdict } else { verdict + &columns };
+        return if is_terminal { body + &verdict } else { verdict + &body };
     };
     let operation = finding.operation(diagram).map(|index| &diagram.operations[index]);
     let why = operation.map(|one| ShellCommand::new("").option("--why", format!("{} {}", one.client, one.text)));
     let why = why.map(|why| format!("what led to it: {why}\n")).unwrap_or_default();
     let verdict = wrap(&format!("{} (at {})", diagram.verdict(), finding.wrong_moment(diagram).at));
     let verdict = format!("{}\n{why}", paint(Tone::Loss, &verdict));
-    if is_terminal { columns + &verdict } else { verdict + &columns }
+    if is_terminal { body + &verdict } else { verdict + &body }
 }
 
 /// Returns one run; or two, if there are two scripts, seeds or protocols.
@@ -153,6 +154,7 @@ fn chosen_runs(arguments: &ShowArguments) -> Result<Vec<ChosenRun<'_>>, Failure>
     }
     let for_one = [
         ("--svg", arguments.svg.is_some()),
+        ("--logs", arguments.logs),
         ("--around", arguments.around.is_some()),
         ("--why", arguments.why.is_some()),
     ];

@@ -4,6 +4,7 @@
 //! transactions, and a cycle of dependencies is an anomaly. Source: Kingsbury, Alvaro 2020, "Elle: Inferring Isolation
 //! Anomalies from Experimental Observations"; the names of anomalies are Adya's.
 
+mod exhibits;
 mod observations;
 #[cfg(test)]
 mod tests;
@@ -13,10 +14,10 @@ mod version_order;
 
 use serde_json::{Value as Json, json};
 use splitbrain_core::base::Dice;
-use splitbrain_core::trace::{Exhibit, Problem};
 
 use crate::history::Call;
 use crate::workload::isolation::{ConsistencyModel, Cycle, Dependencies, IsolationLevel, Relation};
+use crate::workload::transactions::exhibits::NO_ORDER;
 use crate::workload::transactions::observations::Observations;
 use crate::workload::transactions::version_order::{Case, Search, find_order};
 use crate::workload::{OtherRequests, Workload, WorkloadKind, WorkloadOptions, WorkloadReport, expect_field};
@@ -205,17 +206,9 @@ impl Transactions {
             };
             cycle.iter().map(line).collect()
         };
-        let problem_of = |cycle: &Cycle, anomaly: &str, text: String| {
-            let step = |(index, relation): &(usize, Relation)| (operations[*index].event, relation.reason().to_owned());
-            let steps: Vec<_> = cycle.iter().map(step).collect();
-            let wrong = Problem::of(steps.iter().map(|(event, _)| *event), text);
-            let real_time = (0..cycle.len()).filter(|index| cycle[*index].1 == Relation::RealTime).collect();
-            Problem { exhibit: Some(Exhibit::Cycle { steps, real_time, anomaly: anomaly.to_owned() }), ..wrong }
-        };
         if let Some((anomaly, cycle)) = dependencies.anomaly(level) {
-            report.problems.push(
-                problem_of(&cycle, &anomaly, format!("{anomaly}: {CYCLE}{}", in_lines(&cycle))).identified_as(anomaly),
-            );
+            let text = format!("{anomaly}: {CYCLE}{}", in_lines(&cycle));
+            report.problems.push(exhibits::of_cycle(operations, &cycle, &anomaly, text).identified_as(anomaly));
         }
         // With these anomalies there may be no version order at all, so a search for one would prove nothing new.
         if !report.problems.is_empty() {
@@ -226,20 +219,17 @@ impl Transactions {
             Search::TooLong => report
                 .unknown
                 .push("there are too many possible version orders to check whether one explains all reads".to_owned()),
-            Search::Contradiction { key, cases } => {
-                let mut text =
-                    format!("{NO_ORDER}: two writes to key {} cause a cycle in either order", observations.key(key));
-                for Case { first, cycle } in &cases {
+            Search::Contradiction(conflict) => {
+                let key = observations.key(conflict.key);
+                let mut text = format!("{NO_ORDER}: two writes to key {key} cause a cycle in either order");
+                for Case { first, cycle, .. } in conflict.cases.iter() {
                     let follows = match cycle {
                         Some(cycle) => format!("{CYCLE}{}", in_lines(cycle)),
                         None => "every order of the other writes causes a dependency cycle".to_owned(),
                     };
                     text += &format!("\nif the write by {} comes first, {follows}", name(*first));
                 }
-                let problem = match cases.iter().find_map(|case| case.cycle.as_ref()) {
-                    Some(cycle) => problem_of(cycle, NO_ORDER, text),
-                    None => Problem::of(cases.iter().map(|case| operations[case.first].event), text),
-                };
+                let problem = exhibits::of_conflict(operations, &observations, &conflict, text);
                 report.problems.push(problem.identified_as("no version order"));
             }
         }
@@ -247,7 +237,5 @@ impl Transactions {
     }
 }
 
-/// The name of the anomaly that no order of the writes to a key explains the reads.
-const NO_ORDER: &str = "no version order";
 /// What the lines of a cycle mean.
 const CYCLE: &str = "each of these transactions must precede the next, and the last must precede the first";

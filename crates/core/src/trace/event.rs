@@ -37,6 +37,9 @@ pub struct WorkloadTag {
     /// Whether the request is one of the final ones, which read what servers hold after the cluster had time to
     /// recover.
     pub is_last: bool,
+    /// How long the client waits for the response. Older traces do not have it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timeout: Option<Span>,
 }
 
 /// Something that happened in a run.

@@ -114,7 +114,7 @@ pub fn upgrade_finding(text: &str, problems: &mut [Problem]) -> FailureKind {
     for Problem { text, exhibit, .. } in problems {
         let first = text.lines().next().unwrap_or_default().trim();
         match exhibit {
-            Some(Exhibit::Cycle { steps, real_time, anomaly }) => {
+            Some(Exhibit::Cycle { steps, real_time, anomaly, .. }) => {
                 let is_of_time = |index: &usize| steps[*index].1 == "the next one begins after its end";
                 *real_time = (0..steps.len()).filter(is_of_time).collect();
                 first.split(':').next().unwrap_or(first).clone_into(anomaly);

@@ -40,7 +40,7 @@ pub use observer::{EventHeader, Leader, Measure, Observer, ServerActivity, Serve
 pub use packet::{PacketFate, packet_body, packet_in_body};
 pub use packet_capture::{PacketCapture, WRITTEN_BY};
 pub use packet_log::PacketLog;
-pub use problem::{Exhibit, LostElement, Problem};
+pub use problem::{Exhibit, LostElement, Problem, WriteConflict, WriteOrder};
 pub use recording::{MachineStart, RecordingLines, write_output};
 pub use saved_trace::{Ending, SavedEvent, SavedNodeEvent, SavedTrace, TRACE_VERSION, TraceError, TraceLines};
 pub use sink::{Memory, Sink};

@@ -98,6 +98,10 @@ pub enum Exhibit {
         /// The name of the anomaly, such as `G1c`.
         #[serde(default)]
         anomaly: String,
+        /// The case distinction, if the cycle exists only in one order of two writes. `steps` is then the first cycle
+        /// in it, or empty.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        conflict: Option<WriteConflict>,
     },
     /// A claim of the script that does not hold.
     Expectation {
@@ -112,6 +116,29 @@ pub enum Exhibit {
     /// An exhibit of a later release.
     #[serde(other)]
     Unknown,
+}
+
+/// Two writes to one key, of which neither can come first.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WriteConflict {
+    /// The key.
+    pub key: String,
+    /// Both orders of the writes.
+    pub orders: Box<[WriteOrder; 2]>,
+}
+
+/// Why one of two writes cannot come first.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WriteOrder {
+    /// The call whose write is assumed to come first.
+    pub first: u64,
+    /// The cycle that follows, as in [`Exhibit::Cycle`]. Empty if the cycle depends on the order of other writes.
+    pub steps: Vec<(u64, String)>,
+    /// The indices of the steps whose only reason is that the next call began after their end.
+    pub real_time: Vec<usize>,
+    /// Two such other writes, if the check has kept them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub conflict: Option<WriteConflict>,
 }
 
 /// An element that was added, and that servers lack in the end.

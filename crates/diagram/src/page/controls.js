@@ -489,9 +489,11 @@ async function start() {
   makeDiskFilter();
   summarize();
   showEvidence();
+  makeLogPanel();
   // The chart takes room from the diagram, which a failed run or one with many nodes needs more.
   const overTime = byId("over-time");
   Object.assign(overTime, { hidden: overTime.childElementCount < 2, open: innerHeight > 900 || (run.findings.length === 0 && run.nodes.length <= 12) });
+  if (byId("log").open && innerHeight < 1200) overTime.open = false;
   readColours();
   layOut();
   showFirstView();

@@ -1,7 +1,8 @@
 "use strict";
 // Shows a run: what went wrong, who said what to whom, what was lost, and what each server held. The data stand at the end of
 // the page, as `page.rs` describes them. The files of this script, in reading order: `data.js`, `states.js` (what servers
-// held), `scale.js`, `drawing.js`, `faults.js`, `text.js`, `disks.js`, `verdict.js` and `controls.js`.
+// held), `scale.js`, `drawing.js`, `faults.js`, `text.js`, `disks.js`, `log.js`, `cycles.js`, `losses.js`, `verdict.js` and
+// `controls.js`.
 //
 // 1. What users wrote reaches the page as text only, with what cannot be seen as escapes.
 // 2. Everything is found by the number of its event; times may be equal, these are not.
@@ -16,6 +17,7 @@ const FROM = 0, TO = 1, TYPE = 2, BODY = 3, SENT_AT = 4, SENT = 5, ENDED_AT = 6,
 const FATE = 8, REASON = 9, MARKS = 10, SENDER = 11;
 const EVENT = 0, AT = 1, NODE = 2, WHAT = 3, TEXT = 4, CAUSE = 5, CAUSE_PLACE = 6, CHANGES = 7, LOG = 8;
 const CLIENT = 0, OPERATION = 1, BEGUN_AT = 2, BEGUN = 3, DONE_AT = 4, DONE = 5, ANSWER = 6, IS_KNOWN = 7, JUDGEMENT = 8, BRIEF = 9;
+const SERVER = 10;
 // The marks and classes of operations, by their judgement.
 const JUDGEMENT_SIGNS = ["", "✓ ", "✗ "], JUDGEMENT_CLASSES = ["", "right", "wrong"], WRONG = 2;
 const FAULT_BEGUN_AT = 0, FAULT_BEGUN = 1, FAULT_ENDED_AT = 2, FAULT_ENDED = 3;
@@ -80,6 +82,7 @@ function readRun(data) {
   run.lifeEvents = steps.flatMap((step, place) => (kinds.includes(step[WHAT]) ? [place] : []));
   readFaults(data.faults);
   run.servers = data.nodes.flatMap(([, kind], node) => (kind === "server" ? [node] : []));
+  readLog();
   readLinks();
   readDiskCalls();
   readHistories();

@@ -197,7 +197,7 @@ function drawOperation(place, from, to) {
   context.setLineDash(isKnown ? [] : [3, 3]);
   if (isWrong || !isKnown) context.strokeRect(from, lane + bar, length, depth);
   context.setLineDash([]);
-  const text = `${JUDGEMENT_SIGNS[judgement]}${operationInShort(place)}`, width = context.measureText(text).width;
+  const text = `${JUDGEMENT_SIGNS[judgement]}${`${serverOf(place)} `.trimStart()}${operationInShort(place)}`, width = context.measureText(text).width;
   if (isWrong) {
     // The text of a wrong answer is whole. If it is longer than the bar it ends at the answer, below the bar where there is room.
     const below = width + 8 > to - from && area.lane > 2 * depth + 12 ? depth : 0;
@@ -304,7 +304,7 @@ const MOST_LABELS = 120, LABEL_LETTERS = 22;
 // Writes a text at the first of these points where it covers no other label. Returns whether it was written.
 function writeLabel(text, points, colour, isForced = false) {
   const width = context.measureText(text).width;
-  for (const point of points) {
+  for (const point of isForced ? points : besideLines(points, width)) {
     const [x, y] = view.isDown ? [point[1], point[0]] : point, box = [x - 3, y - 7, x + width + 3, y + 7];
     const isApart = (other) => box[0] > other[2] || box[2] < other[0] || box[1] > other[3] || box[3] < other[1];
     const isInside = x >= (view.isDown ? area.top : area.start - 4) && box[2] <= canvas.clientWidth;
@@ -314,6 +314,14 @@ function writeLabel(text, points, colour, isForced = false) {
     return true;
   }
   return false;
+}
+
+function besideLines(points, width) {
+  if (view.isDown) {
+    const isFree = ([, across]) => !area.lanes.some((lane) => lane > across - 2 && lane < across + width + 2);
+    return [...points.filter(isFree), ...points.filter((point) => !isFree(point))];
+  }
+  return points.map(([time, across]) => [time, (area.lanes.find((lane) => Math.abs(lane - across) < 9) ?? across + 9) - 9]);
 }
 
 // The type and the values of messages stand at their arrows where there is room, and those of a lost one beside its cross. The

@@ -60,6 +60,8 @@ function inLines(json, room = 46) {
 
 const nameOf = (node) => run.nodes[node][0];
 
+const serverOf = (place) => (run.operations[place][SERVER] < 0 ? "" : `@${nameOf(run.operations[place][SERVER])}`);
+
 const textBlock = (text) => make("pre", { class: "text", tabindex: "0" }, visibleText(text, MOST_LINES_OF_TEXT));
 
 // An operation and its answer in few words: `read key=5 → 3`. The key is left out if it is `key`.
@@ -129,7 +131,8 @@ function describe(item) {
     lines(body.length > MOST_LINES_OF_TEXT ? body : inLines(body));
   } else if (kindOf(item) === AN_OPERATION) {
     const [, , begunAt, , doneAt, done] = run.operations[place];
-    line(done < 0 ? `began at ${seconds(begunAt)}` : `${seconds(begunAt)} to ${seconds(doneAt)}`);
+    const server = run.operations[place][SERVER] < 0 ? "" : `, sent to ${nameOf(run.operations[place][SERVER])}`;
+    line(`${done < 0 ? `began at ${seconds(begunAt)}` : `${seconds(begunAt)} to ${seconds(doneAt)}`}${server}`);
   } else if (kindOf(item) === A_FAULT) {
     const fault = run.faults[place], lost = lossesOf(fault).length;
     if (fault.links.length > 0) line(`${fault.kind}: ${linksInWords(fault)}`, "");
@@ -195,6 +198,7 @@ function showServers() {
   byId("in-force").hidden = faults.length === 0;
   byId("in-force").lastChild.replaceChildren(...faults.map((item) => make("li", {}, link(item, visibleText(sentence(item))))));
   for (const plot of document.querySelectorAll(".timeline-plot")) plot.style.setProperty("--cursor", `${(100 * at) / plot.dataset.end}%`);
+  followCursorInLog();
 }
 
 function showServer(node, event, marked) {
@@ -228,6 +232,9 @@ function showServer(node, event, marked) {
     const found = known(field);
     if (found) head.push(words(fieldText(field, found.value), marked(found.event)));
   }
+  const hasStore = history.keys.size > 0 || history.length.events.length > 0 || history.store.events.length > 0;
+  if (!hasStore && head.length === 1) head.push(words("running", "faint"));
+  if (!hasStore) return run.parts.size > 0 ? server(showParts(history, event, marked)) : server();
   const element = server(showParts(history, event, marked, known("length")?.value));
   const putStore = () => {
     element.querySelector(".store")?.remove();

@@ -24,7 +24,7 @@ function goToFinding(finding) {
 // A link to an operation, with its judgement. `key` is left out of the text, if it is given.
 function operationLink(place, key) {
   const judgement = run.operations[place][JUDGEMENT];
-  const text = `${JUDGEMENT_SIGNS[judgement]}${nameOf(run.operations[place][CLIENT])} ${operationInShort(place, key)}`;
+  const text = `${JUDGEMENT_SIGNS[judgement]}${nameOf(run.operations[place][CLIENT])}${serverOf(place)} ${operationInShort(place, key)}`;
   const onclick = () => { choose(operationItem(place), endOf(place)); frameEvents(run.begun[place], endOf(place)); revealDiagram(); };
   return make("button", { type: "button", class: `link text ${JUDGEMENT_CLASSES[judgement]}`, title: text, onclick }, text);
 }
@@ -73,23 +73,6 @@ function elementsFigure({ servers, lost, more }) {
   return [make("div", { class: "grid" }, make("table", {}, head, ...lost.map(row))), ...rest];
 }
 
-// Each transaction with the reason why it comes before the next. A reason that points back in time is where to look.
-function cycleFigure({ steps, real_time: realTime }) {
-  const keysOf = (place) => new Set([...run.operations[place][OPERATION].matchAll(/\["\w+",("[^"]*"|[^,]+),/g)].map(([, key]) => key));
-  const row = ([event, reason], rank) => {
-    const [place, next] = [event, steps[(rank + 1) % steps.length][0]].map(operationOf);
-    const why = make("p", { class: "faint text" }, `${rank === steps.length - 1 ? "↰" : "↓"} ${reason}`);
-    if (place === undefined) return make("li", {}, "not in the record", why);
-    const isOfTime = next !== undefined && run.done[place] >= 0 && run.done[place] < run.begun[next] && realTime.includes(rank);
-    const keys = next === undefined || isOfTime ? [] : [...keysOf(place)].filter((key) => keysOf(next).has(key));
-    if (keys.length > 0) why.append(visibleText(` (key ${keys.join(" or ")})`));
-    const isBack = next !== undefined && run.done[next] >= 0 && run.done[next] < run.begun[place];
-    if (isBack) why.append(make("b", { class: "loss" }, ", but the next one finished before this one began"));
-    return make("li", {}, operationLink(place), ` at ${seconds(run.timeOf[event])}`, why);
-  };
-  return [make("ol", { class: "cycle" }, ...steps.map(row))];
-}
-
 function expectationFigure({ expected, found }, problem) {
   const row = (name, kind, text) => [make("dt", { class: kind }, name), make("dd", { class: "text" }, visibleText(text))];
   const state = problem.text.split("\n").slice(1).map((line) => line.slice(2)).join("\n");
@@ -122,7 +105,9 @@ function causesOf(problem, finding) {
   row(kind === "elements" || wrong.length === 0 ? "written by" : "misses", ...missed.map((place) => operationLink(place)));
   let lost = missed.flatMap((place) => run.losses[place] ?? []);
   if (lost.length === 0 && missed.length === 0) lost = wrong.flatMap((place) => run.pasts[place]?.lost ?? []);
-  row("lost", ...[...new Set(lost)].map(messageLink));
+  const named = [...wrong, ...missed];
+  const last = wrong.length > 0 ? Math.max(...wrong.map(endOf)) : missed.length > 0 ? finding.event : finding.wrongAt;
+  row("lost", ...lossLinks(lost, missed.length > 0 ? Math.min(...missed.map((place) => run.begun[place])) : 0, last));
   // The steps that led to the answer may have had a message that the network held back, copied or reordered.
   const received = wrong.flatMap((place) => run.pasts[place]?.steps ?? []).map((step) => causeOf(stepItem(step)));
   const unusual = received.filter((item) => kindOf(item) === A_MESSAGE).map(placeOf).filter((place) => run.marks[place] !== 0);
@@ -130,8 +115,6 @@ function causesOf(problem, finding) {
     const times = `sent at ${seconds(run.timeOf[run.sent[place]])}, arrived at ${seconds(run.timeOf[run.ended[place]])}`;
     row(MARK_NAMES.find((_, bit) => run.marks[place] & (1 << bit)), messageLink(place), make("span", { class: "unusual" }, times));
   }
-  const named = [...wrong, ...missed];
-  const last = wrong.length > 0 ? Math.max(...wrong.map(endOf)) : missed.length > 0 ? finding.event : finding.wrongAt;
   const first = Math.min(last - 1, ...named.map((place) => run.begun[place]));
   const faultLink = (place) => link(faultItem(place), visibleText(sentence(faultItem(place))));
   const during = faultsBetween(first, last), before = faultsBetween(0, first).filter((place) => !during.includes(place));

@@ -72,6 +72,7 @@ pub struct ReplayArguments {
 #[command(after_help = "Examples:
   master show SCRIPT --node s1,s2 --from 3s
   master show SCRIPT --why 'get c1 x'         show what led to the response
+  master show SCRIPT --logs                   merge the logs of all nodes
   master show SCRIPT --html run.html          write an HTML report
   master show SCRIPT --seed 1,2               show two runs side by side")]
 pub struct ShowArguments {
@@ -89,6 +90,10 @@ pub struct ShowArguments {
     /// Write the message diagram to this SVG file. SVG is suitable for a short run, or for part of a long run.
     #[arg(long, value_name = "FILE")]
     pub svg: Option<PathBuf>,
+    /// Print the logs of all nodes instead of the diagram, merged with faults, operations and script commands in the
+    /// order of virtual time. Lines are not truncated.
+    #[arg(long, conflicts_with_all = ["other", "html", "svg", "message_type", "why"])]
+    pub logs: bool,
     /// Show only these nodes (comma-separated).
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     pub node: Vec<NodeName>,

@@ -30,18 +30,37 @@ pub(super) enum Search {
     Found,
     /// The search took more steps than [`MAX_STEPS`].
     TooLong,
-    /// Whichever of two writers of a key comes first, a cycle follows.
-    Contradiction {
-        key: usize,
-        cases: [Case; 2],
-    },
+    Contradiction(Conflict),
+}
+
+/// Whichever of two writers of a key comes first, a cycle follows.
+#[derive(Clone)]
+pub(super) struct Conflict {
+    pub key: usize,
+    pub cases: Box<[Case; 2]>,
 }
 
 /// What follows if one writer of a key comes before another.
+#[derive(Clone)]
 pub(super) struct Case {
     pub first: usize,
     /// The cycle. `None` if there is one for each order of some other writes.
     pub cycle: Option<Cycle>,
+    /// Two of those other writes, unless they are deeper than [`NESTED_CONFLICTS`].
+    pub conflict: Option<Conflict>,
+}
+
+/// How many levels of conflicts are kept below the one that ends the search. A whole proof may have exponential size.
+const NESTED_CONFLICTS: usize = 2;
+
+impl Conflict {
+    /// Drops the conflicts that are more than `levels` below this one.
+    fn pruned(mut self, levels: usize) -> Self {
+        for case in self.cases.iter_mut() {
+            case.conflict = case.conflict.take().filter(|_| levels > 0).map(|conflict| conflict.pruned(levels - 1));
+        }
+        self
+    }
 }
 
 /// How many dependencies the search may visit. A right history of a hundred thousand transactions stays below that.
@@ -67,12 +86,7 @@ pub(super) fn find_order(dependencies: &Dependencies, level: IsolationLevel, key
     match decisions.make_all() {
         Ok(()) => Search::Found,
         Err(Dead::TooLong) => Search::TooLong,
-        Err(Dead::Contradiction(pair)) => {
-            let Pair { key, writers, refuted, .. } = decisions.pairs.swap_remove(pair);
-            let [one, other] = refuted.map(|refuted| refuted.and_then(|refuted| refuted.cycle));
-            let cases = [Case { first: writers[0], cycle: one }, Case { first: writers[1], cycle: other }];
-            Search::Contradiction { key: keys[key].key, cases }
-        }
+        Err(Dead::Contradiction(pair)) => Search::Contradiction(decisions.conflict(pair)),
     }
 }
 
@@ -100,6 +114,7 @@ struct Refutation {
     /// The pairs with whose present decisions that is impossible.
     because_of: BTreeSet<usize>,
     cycle: Option<Cycle>,
+    conflict: Option<Conflict>,
 }
 
 struct Decisions<'k> {
@@ -199,6 +214,7 @@ impl Decisions<'_> {
             because_of.iter().copied().max_by_key(|reason| self.pairs[*reason].decided.map(|(_, number)| number));
         let last = last.ok_or(Dead::Contradiction(index))?;
         because_of.remove(&last);
+        let conflict = Some(self.conflict(index).pruned(NESTED_CONFLICTS - 1));
         let (first, _) = self.pairs[last].decided.take().expect("a reason is a decision that holds");
         self.graph.remove(last);
         for pair in self.refuted_by.remove(&last).unwrap_or_default() {
@@ -207,8 +223,18 @@ impl Decisions<'_> {
                 refuted.take_if(|one| one.because_of.contains(&last));
             }
         }
-        self.refute(last, first, Refutation { because_of, cycle: None });
+        self.refute(last, first, Refutation { because_of, cycle: None, conflict });
         Ok(last)
+    }
+
+    /// Returns why neither writer of a pair can come first.
+    fn conflict(&self, index: usize) -> Conflict {
+        let Pair { key, writers, refuted, .. } = &self.pairs[index];
+        let case = |first: usize| {
+            let Refutation { cycle, conflict, .. } = refuted[first].as_ref().expect("both orders are refuted");
+            Case { first: writers[first], cycle: cycle.clone(), conflict: conflict.clone() }
+        };
+        Conflict { key: self.keys[*key].key, cases: Box::new([0, 1].map(case)) }
     }
 
     /// Notes why a writer of a pair cannot come first.
@@ -232,7 +258,7 @@ impl Decisions<'_> {
                 let reasons = path.iter().filter_map(|(_, edge)| edge.pair).filter(|pair| *pair != index);
                 let because_of = reasons.filter(|pair| !self.is_certain(*pair)).collect();
                 let cycle = path.iter().map(|(from, edge)| (self.graph.transaction(*from), edge.relation)).collect();
-                return Err(Refutation { because_of, cycle: Some(cycle) });
+                return Err(Refutation { because_of, cycle: Some(cycle), conflict: None });
             }
         }
         Ok(())

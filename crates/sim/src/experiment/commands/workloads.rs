@@ -178,7 +178,7 @@ impl Command for BeginWorkload {
         experiment.workloads.started += 1;
         let (run, name) = (experiment.workloads.started, self.name.name.to_owned());
         let model = options.consistency.name.to_owned();
-        let tag = WorkloadTag { run, name, model, is_last: false };
+        let tag = WorkloadTag { run, name, model, is_last: false, timeout: None };
         let reserved = &experiment.settings.clients;
         let mut run =
             WorkloadRun::new(&mut experiment.cluster, (self.name, workload, tag), &options.servers, reserved, pace);

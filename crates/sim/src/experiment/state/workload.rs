@@ -270,7 +270,7 @@ impl WorkloadRun {
             event: cluster.next_event(),
             ..Call::of_message((name, server), request, begun)
         });
-        let tag = WorkloadTag { is_last, ..self.tag.clone() };
+        let tag = WorkloadTag { is_last, timeout: Some(timeout), ..self.tag.clone() };
         cluster.call(name, server, &body, Some(&tag))
     }
 

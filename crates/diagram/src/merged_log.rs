@@ -1,0 +1,224 @@
+//! Merges the logs of all nodes with faults, operations and the script, for `master show --logs` and the HTML report.
+//!
+//! Lines are in the order of their events, so those of one instant are in causal order. No line is clipped.
+//!
+//! Deliberately missing: messages and disk calls, and any parsing of the programs' own timestamps or levels.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::wire::program_disk::DiskLoss;
+
+use crate::columns::{TIME, Tone, View};
+use crate::words::{padded, visible};
+use crate::{Diagram, DrawnOperation, Judgement, NoteKind, RESTARTED, StepKind, TimePoint, TimedOutcome};
+
+/// A line of the merged log.
+pub(super) struct LogLine {
+    pub moment: TimePoint,
+    /// `None` for a line of the script, and for a fault of links.
+    pub node: Option<NodeName>,
+    pub source: LogSource,
+    /// The text, in which control characters are not escaped yet.
+    pub text: String,
+}
+
+/// Where a line comes from, with the index of that step, operation, fault or note in the diagram.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) enum LogSource {
+    Log(usize),
+    Invocation(usize),
+    Completion(usize),
+    NodeFault(usize),
+    LinkFault(usize),
+    Script(usize),
+}
+
+/// Returns the merged log as text. `paint` colours a text.
+#[must_use]
+pub fn log_as_text(diagram: &Diagram, view: &View, paint: &dyn Fn(Tone, &str) -> String) -> String {
+    let name_width = diagram.nodes.iter().map(|node| node.to_string().len()).fold(2, usize::max);
+    let mut out = String::new();
+    for line in merged_log(diagram).iter().filter(|line| line.is_in(diagram, view)) {
+        let time = paint(Tone::Faint, &padded(&format!("{} ", line.moment.at), TIME));
+        let name = padded(&line.node.map_or("──".to_owned(), |node| node.to_string()), name_width);
+        let mark = if matches!(line.source, LogSource::Log(_)) { "| " } else { "" };
+        let text = paint(line.tone(diagram), &visible(&line.text));
+        out += &format!("{time}{} {mark}{text}\n", paint(Tone::Command, &name));
+    }
+    if let Some(missing) = &diagram.missing {
+        out += &paint(Tone::Loss, &format!("incomplete: {missing}\n"));
+    }
+    out
+}
+
+/// Returns all lines of the merged log.
+pub(super) fn merged_log(diagram: &Diagram) -> Vec<LogLine> {
+    // The sort is stable, and a fault of links has the moment of the first event that it affects. So faults come first.
+    let mut lines = link_fault_lines(diagram);
+    lines.extend(node_fault_lines(diagram));
+    lines.extend(script_lines(diagram));
+    lines.extend(operation_lines(diagram));
+    lines.extend(log_lines(diagram));
+    lines.sort_by_key(|line| line.moment);
+    lines
+}
+
+impl LogLine {
+    fn is_in(&self, diagram: &Diagram, view: &View) -> bool {
+        let server = match self.source {
+            LogSource::Invocation(index) | LogSource::Completion(index) => diagram.operations[index].server,
+            LogSource::Log(_) | LogSource::NodeFault(_) | LogSource::LinkFault(_) | LogSource::Script(_) => None,
+        };
+        let is_of_node = self.node.is_none() || self.node.into_iter().chain(server).any(|node| view.shows_node(node));
+        is_of_node && (view.from..=view.to).contains(&self.moment.at)
+    }
+
+    fn tone(&self, diagram: &Diagram) -> Tone {
+        match self.source {
+            LogSource::Log(_) => Tone::Plain,
+            LogSource::Completion(index) if diagram.operations[index].judgement == Judgement::Wrong => Tone::Loss,
+            LogSource::Invocation(_) | LogSource::Completion(_) => Tone::Message(0),
+            LogSource::Script(index) if diagram.notes[index].kind == NoteKind::Command => Tone::Command,
+            LogSource::NodeFault(_) | LogSource::LinkFault(_) | LogSource::Script(_) => Tone::Loss,
+        }
+    }
+}
+
+/// Returns the lines that nodes have logged. A line that is written in several steps of one instant is joined.
+fn log_lines(diagram: &Diagram) -> Vec<LogLine> {
+    let mut lines: Vec<LogLine> = Vec::new();
+    // The index of each node's last line, if that has no line break yet.
+    let mut unfinished: BTreeMap<NodeName, usize> = BTreeMap::new();
+    for (index, step) in diagram.steps.iter().enumerate() {
+        for piece in step.log.split_inclusive('\n') {
+            let begun = unfinished.remove(&step.node).filter(|begun| lines[*begun].moment.at == step.moment.at);
+            let place = begun.unwrap_or_else(|| {
+                let (node, source) = (Some(step.node), LogSource::Log(index));
+                lines.push(LogLine { moment: step.moment, node, source, text: String::new() });
+                lines.len() - 1
+            });
+            lines[place].text.push_str(piece);
+            if !piece.ends_with('\n') {
+                unfinished.insert(step.node, place);
+            }
+        }
+    }
+    lines.iter_mut().for_each(|line| line.text = without_colours(line.text.trim_end()).replace('\t', "    "));
+    lines.retain(|line| !line.text.is_empty());
+    lines
+}
+
+/// Removes the SGR escape sequences, with which many programs colour their logs even in a file.
+fn without_colours(text: &str) -> String {
+    let mut parts = text.split("\x1b[");
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        match part.trim_start_matches(|letter: char| letter.is_ascii_digit() || letter == ';').strip_prefix('m') {
+            Some(rest) => plain.push_str(rest),
+            None => plain.extend(["\x1b[", part]),
+        }
+    }
+    plain
+}
+
+/// Returns a line for each invocation and each completion, with the types of events in Jepsen's histories.
+fn operation_lines(diagram: &Diagram) -> Vec<LogLine> {
+    let mut lines = Vec::new();
+    for (index, operation) in diagram.operations.iter().enumerate() {
+        let DrawnOperation { client, server, text, brief_answer, judgement, .. } = operation;
+        let request = server.map_or_else(|| text.clone(), |server| format!("@{server} {text}"));
+        let mut add = |moment, source, text| lines.push(LogLine { moment, node: Some(*client), source, text });
+        add(operation.begun, LogSource::Invocation(index), format!("invoke {request}"));
+        let outcome = match operation.outcome {
+            TimedOutcome::Succeeded => "ok",
+            TimedOutcome::Failed => "fail",
+            TimedOutcome::Unknown => "info",
+        };
+        if let Some(ended) = operation.ended {
+            let text = format!("{}{outcome} {request} → {brief_answer}", judgement.mark());
+            add(ended, LogSource::Completion(index), text);
+        }
+    }
+    lines
+}
+
+/// Returns a line where each fault of links begins and ends. A fault that only changes its links has none there.
+fn link_fault_lines(diagram: &Diagram) -> Vec<LogLine> {
+    let faults = || diagram.faults.iter().enumerate().filter(|(_, fault)| fault.node.is_none());
+    let begins: BTreeSet<_> = faults().map(|(_, fault)| (fault.begun, &fault.text)).collect();
+    let ends: BTreeSet<_> = faults().filter_map(|(_, fault)| Some((fault.ended?, &fault.text))).collect();
+    let line = |moment, index, text| LogLine { moment, node: None, source: LogSource::LinkFault(index), text };
+    let ended = faults().filter_map(|(index, fault)| {
+        let moment = fault.ended.filter(|ended| !begins.contains(&(*ended, &fault.text)))?;
+        Some(line(moment, index, format!("fault ends: {}", fault.text)))
+    });
+    let begun = faults().filter(|(_, fault)| !ends.contains(&(fault.begun, &fault.text)));
+    ended.chain(begun.map(|(index, fault)| line(fault.begun, index, format!("fault begins: {}", fault.text)))).collect()
+}
+
+fn node_fault_lines(diagram: &Diagram) -> impl Iterator<Item = LogLine> {
+    diagram.steps.iter().enumerate().filter_map(|(index, step)| {
+        let text = match &step.what {
+            StepKind::Died(how) => match diagram.disk_losses.get(&index) {
+                Some(losses) => format!("{how} and lost {}", DiskLoss::summary(losses)),
+                None => how.clone(),
+            },
+            StepKind::Started(program) if program.starts_with(RESTARTED) => "restarted".to_owned(),
+            StepKind::Paused => "paused".to_owned(),
+            StepKind::Resumed => "resumed".to_owned(),
+            StepKind::Fault(fault) => fault.clone(),
+            StepKind::Started(_) | StepKind::Init | StepKind::Message | StepKind::Timer(_) | StepKind::Control(_) => {
+                return None;
+            }
+        };
+        Some(LogLine { moment: step.moment, node: Some(step.node), source: LogSource::NodeFault(index), text })
+    })
+}
+
+/// Returns the commands, warnings and failures. The script's output would repeat results and logs.
+fn script_lines(diagram: &Diagram) -> Vec<LogLine> {
+    let mut lines = Vec::new();
+    for (index, note) in diagram.notes.iter().enumerate() {
+        let label = match note.kind {
+            NoteKind::Command => "",
+            NoteKind::Warning => "warning: ",
+            NoteKind::Finding => "✗ ",
+            NoteKind::Output | NoteKind::Partition => continue,
+        };
+        let source = LogSource::Script(index);
+        let line = |text: &str| LogLine { moment: note.moment, node: None, source, text: text.to_owned() };
+        lines.extend(format!("{label}{}", note.text).lines().map(line));
+    }
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::read_diagram;
+
+    #[test]
+    fn a_line_is_joined_within_an_instant_and_loses_only_its_colours() {
+        let steps = [
+            (0, "s1", "\x1b[1;31mone"),
+            (0, "s2", "other\r\n\n"),
+            (0, "s1", " line\x1b[0m\n\tat \x1b[2J\nwait"),
+            (5, "s1", "ing\n"),
+        ];
+        let mut trace = format!("{}\n", json!({"format": "splitbrain trace", "version": 1}));
+        for (event, (at, node, log)) in steps.iter().enumerate() {
+            trace += &format!("{}\n", json!({"event": event, "at": at, "kind": "step", "node": node, "log": log}));
+        }
+        let diagram = read_diagram(trace.as_bytes()).unwrap();
+        assert_eq!(
+            log_as_text(&diagram, &View::whole(), &|_, text| text.to_owned()),
+            "0.000000  s1 | one line\n0.000000  s2 | other\n0.000000  s1 |     at \\u{1b}[2J\n0.000000  s1 | wait\n\
+             0.000005  s1 | ing\nincomplete: the record stops before the end of the run\n"
+        );
+    }
+}
