@@ -90,7 +90,7 @@ fn a_search_warns_unless_a_check_follows_a_mark() {
         in_new_directory(&format!("cluster servers=2\n{lines}\n"), "explore --script s.txt --seeds 1 --jobs 1")
     };
     for lines in ["expect alive s1", "expect alive s1\nnemesis for 100ms", "nemesis for 100ms\nsnapshot state"] {
-        assert!(search(lines).contains("only unexpected exits can be found"), "{lines}");
+        assert!(search(lines).contains("only unexpected exits and failed assertions can be found"), "{lines}");
     }
     let checked = search("nemesis for 1s\nexpect alive s1");
     assert!(checked.starts_with("exit code: 0\n") && !checked.contains("warning"), "{checked}");

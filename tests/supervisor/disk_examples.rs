@@ -21,7 +21,7 @@ fn debian_path() -> String {
     directories.join(":")
 }
 
-fn run(directory: &Path, arguments: &[&str], script: &str) -> Output {
+pub(super) fn run(directory: &Path, arguments: &[&str], script: &str) -> Output {
     Run::begin(master_in(directory).env("PATH", debian_path()).args(arguments), script).end()
 }
 

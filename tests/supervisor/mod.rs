@@ -1,6 +1,10 @@
 //! Tests of unmodified programs in virtual time.
 
+#[cfg(target_arch = "x86_64")]
+mod adapters;
 mod any_program;
+#[cfg(target_arch = "x86_64")]
+mod assertions;
 #[cfg(target_arch = "x86_64")]
 mod clocks;
 #[cfg(target_arch = "x86_64")]

@@ -67,4 +67,4 @@ pub use scope::{Scope, ScopeEnd, ScopeOutcome, ScopeProgress, ScopeSearch, Scope
 pub use search::{FailingSchedule, FinishedSchedule, ScheduleRunner, Search, SeedRange, search};
 pub use server_invariant::ServerInvariant;
 pub use states::{StateCode, StateObserver};
-pub use tally::{NOTHING_JUDGED, Tally, TypeTally};
+pub use tally::{AssertionTally, NOTHING_JUDGED, Tally, TypeTally};

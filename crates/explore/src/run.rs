@@ -22,7 +22,7 @@ use crate::plan::SchedulePlan;
 use crate::planted::PlantedBug;
 use crate::schedule;
 use crate::states::{StateCode, StateObserver};
-use crate::tally::Tally;
+use crate::tally::{AssertionTally, Tally};
 use crate::traffic::TrafficObserver;
 
 /// The state machines to explore, either as they are or with a planted bug.
@@ -226,8 +226,14 @@ impl RunConfig<'_> {
         let failure = panic.or_else(|| catching_panics(protocol, finish));
         let checks = runner.passed_checks().map(|name| (name.to_owned(), 1)).collect();
         let (steps, uses_wall_clock) = (runner.events(), runner.cluster().goes_by_wall_clock());
-        let unjudged = u64::from(failure.is_none() && runner.judgments() == early_judgments);
-        let tally = Tally { checks, unjudged, ..Tally::default() };
+        let known = || runner.cluster().assertions.known();
+        // An SDK reports only the first evaluation, so an assertion counts as a check for the whole run.
+        let has_assertions = known().any(|it| it.kind.can_fail() && (it.has_held || !it.kind.must_hold_once()));
+        let unjudged = u64::from(failure.is_none() && runner.judgments() == early_judgments && !has_assertions);
+        let assertions = known().filter(|it| it.kind.must_hold_once());
+        let assertions =
+            assertions.map(|it| (it.message.clone(), AssertionTally { kind: it.kind, schedules: it.has_held.into() }));
+        let tally = Tally { checks, unjudged, assertions: assertions.collect(), ..Tally::default() };
         ScheduleOutcome {
             script,
             failure,
@@ -244,7 +250,8 @@ impl RunConfig<'_> {
         let (traffic, states) = (TrafficObserver::default(), StateObserver::default());
         let observers: [Box<dyn Observer>; 2] = [Box::new(traffic.clone()), Box::new(states.clone())];
         let outcome = self.drive(&mut |run| driver(run, traffic.clone()), observers.into_iter().chain(watch).collect());
-        let tally = Tally { checks: outcome.tally.checks, unjudged: outcome.tally.unjudged, ..traffic.tally() };
+        let Tally { messages, events, .. } = traffic.tally();
+        let tally = Tally { messages, events, ..outcome.tally };
         ScheduleOutcome { tally, states: states.take(), ..outcome }
     }
 }

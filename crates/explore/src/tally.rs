@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
 
 use serde::{Deserialize, Serialize};
+use splitbrain_core::wire::assertion::AssertionKind;
 
 /// How many types of messages a tally lists at most. A program may invent any number of types.
 pub(super) const MAX_TYPES: usize = 64;
@@ -26,6 +27,18 @@ pub struct Tally {
     /// In how many schedules no check of the servers had anything to judge once the faults had begun.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub unjudged: u64,
+    /// The assertions of programs that must hold in some schedule, by their messages.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub assertions: BTreeMap<String, AssertionTally>,
+}
+
+/// How often an assertion has held.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AssertionTally {
+    /// What it claims.
+    pub kind: AssertionKind,
+    /// In how many schedules it has held at least once.
+    pub schedules: u64,
 }
 
 fn is_zero(count: &u64) -> bool {
@@ -59,6 +72,10 @@ impl Tally {
             sum.deaths += counts.deaths;
         }
         self.unjudged += other.unjudged;
+        for (message, AssertionTally { kind, schedules }) in &other.assertions {
+            let none = AssertionTally { kind: *kind, schedules: 0 };
+            self.assertions.entry(message.clone()).or_insert(none).schedules += schedules;
+        }
         // The first names stay, so that the sum does not depend on the order of the schedules.
         while self.messages.len() > MAX_TYPES {
             self.messages.pop_last();
@@ -84,7 +101,13 @@ impl Display for Tally {
             row(name, [sent, lost, late, duplicated, deaths])?;
         }
         write_counts(f, "events:", &self.events)?;
-        write_counts(f, "schedules that passed each check:", &self.checks)
+        write_counts(f, "schedules that passed each check:", &self.checks)?;
+        if !self.assertions.is_empty() {
+            let never_held: Vec<_> = self.assertions.iter().filter(|(_, it)| it.schedules == 0).collect();
+            writeln!(f, "assertions that never held: {} of {}", never_held.len(), self.assertions.len())?;
+            never_held.iter().try_for_each(|(message, it)| writeln!(f, "  {} `{message}`", it.kind.name()))?;
+        }
+        Ok(())
     }
 }
 

@@ -379,8 +379,10 @@ impl Processes {
         }
         self.hosts.is_localhost = is_localhost;
         self.hosts.is_dual |= program.network == ProgramNetwork::Dual;
-        let servers = names.iter().filter(|name| name.is_server());
-        self.hosts.aliases.extend(servers.map(|server| (*server, program.names.clone())));
+        for &server in names.iter().filter(|name| name.is_server()) {
+            let aliases = program.names.iter().map(|alias| self.hosts.fill_in(alias, server, Path::new("")));
+            self.hosts.aliases.insert(server, aliases.collect());
+        }
         self.hosts.add(names, &program.outside)
     }
 
@@ -504,9 +506,12 @@ impl Processes {
                     };
                     vec![("--read", text(read)), ("--write", text(write))]
                 }
-                None => Vec::new(),
+                Some(Access::Adapter(_)) | None => Vec::new(),
             };
             place.extend(options.into_iter().flat_map(|(option, value)| [option.to_owned(), value]));
+        }
+        if let Some(Access::Adapter(words)) = &program.access {
+            place.extend(["--adapters".to_owned(), self.hosts.adapter_commands(words, &data)]);
         }
         place.extend(has_terminal.then(|| "--terminal".to_owned()));
         let log_start = launcher.log_length();

@@ -9,7 +9,7 @@ use splitbrain_core::wire::envelope::{FIRST_CLIENT, MASTER, StepHeader, add_date
 use splitbrain_core::wire::json::write_json;
 use splitbrain_core::wire::ports::{LastPacket, PORTS, PortChange, PortOrder};
 use splitbrain_core::wire::program_disk::{DiskCall, DiskOrder};
-use splitbrain_core::wire::supervisor::{SpinLoop, SupervisorEvent};
+use splitbrain_core::wire::supervisor::{Observation, SupervisorEvent};
 use splitbrain_protocols::Consistency;
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
 use splitbrain_sim::cluster::{DiskAnswer, Host, HostedProcess, LineCapture, LineProblem, ProtocolError, Quoted};
@@ -48,8 +48,8 @@ pub(super) struct ProcessHost {
     events: Option<Vec<SupervisorEvent>>,
     /// The disk calls that were not taken yet. `None` unless a supervisor simulates the disk.
     disk_calls: Option<Vec<DiskCall>>,
-    /// The spin loops that a supervisor has reported, and that were not taken yet.
-    spin_loops: Vec<SpinLoop>,
+    /// The observations that a supervisor has reported, and that were not taken yet.
+    observations: Vec<Observation>,
 }
 
 /// The lines that a node got ahead of their steps.
@@ -108,7 +108,7 @@ impl ProcessHost {
             next_run,
             events: None,
             disk_calls: None,
-            spin_loops: Vec::new(),
+            observations: Vec::new(),
         }
     }
 
@@ -231,13 +231,13 @@ impl ProcessHost {
     fn read_step(&mut self, step: u64, output: &mut StepOutput) -> Result<(), ProtocolError> {
         loop {
             let (speaker, has_speaker) = (self.speaker(), self.has_speaker());
-            let may_spin = self.is_supervised() && self.spin_loops.len() < limits::OUTPUTS_IN_A_STEP;
+            let may_observe = self.is_supervised() && self.observations.len() < limits::OUTPUTS_IN_A_STEP;
             let line = self.pipes.receive()?;
             let mut event = SupervisorEvent::parse_line(line);
-            if let Some(SupervisorEvent::SpinLoop(found)) =
-                event.take_if(|it| may_spin && matches!(it, SupervisorEvent::SpinLoop(_)))
+            if let Some(SupervisorEvent::Observed(found)) =
+                event.take_if(|it| may_observe && matches!(it, SupervisorEvent::Observed(_)))
             {
-                self.spin_loops.push(found);
+                self.observations.push(found);
                 continue;
             }
             if let (Some(events), Some(event)) = (&mut self.events, event) {
@@ -391,8 +391,8 @@ impl Host for ProcessHost {
         self.disk_calls.is_some()
     }
 
-    fn take_spin_loops(&mut self) -> Vec<SpinLoop> {
-        std::mem::take(&mut self.spin_loops)
+    fn take_observations(&mut self) -> Vec<Observation> {
+        std::mem::take(&mut self.observations)
     }
 
     fn take_disk_calls(&mut self) -> Vec<DiskCall> {

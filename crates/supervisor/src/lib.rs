@@ -32,13 +32,15 @@
 //! | `spawn.rs`, `lifecycle.rs`, `exec.rs`, `program_end.rs` | start, `clone`, exit and `execve` |
 //! | `memory.rs`, `abi.rs`, `registers.rs`, `tracing.rs` | typed access to a tracee |
 //! | `streams.rs`, `terminal.rs` | the pipes for stdin and stdout, and the terminal of a console |
-//! | `network/` | the link to the IP stack (`splitbrain-net`), interfaces, netlink, and the commands that run alongside the program |
+//! | `assertions.rs`, `growing_file.rs` | the assertions that programs report, and lines from a file that grows |
+//! | `network/` | the link to the IP stack (`splitbrain-net`), interfaces, netlink, and the commands and adapters that run alongside the program |
 //! | `spin/`, `watchdog.rs`, `symbols.rs` | find a thread that never stops, park it, and say where it is |
 
 #![cfg(target_arch = "x86_64")]
 
 mod abi;
 mod action;
+mod assertions;
 mod clock;
 mod cpu_time;
 mod descriptors;
@@ -46,6 +48,7 @@ mod disk;
 mod epolls;
 mod exec;
 mod go_runtime;
+mod growing_file;
 mod ids;
 mod instructions;
 mod kernel_signals;

@@ -12,7 +12,7 @@ use splitbrain_core::base::{Draw, NodeDate, NodeKind, NodeName, beginning, limit
 use splitbrain_core::wire::disk::DISK;
 use splitbrain_core::wire::envelope::{CLOCK, GiveUp, MASTER};
 use splitbrain_core::wire::ports::PORTS;
-use splitbrain_core::wire::supervisor::SupervisorEvent;
+use splitbrain_core::wire::supervisor::{Observation, SupervisorEvent};
 
 use crate::disk::{Disk, DiskConfig};
 use crate::ids::Fd;
@@ -117,7 +117,9 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
         let deadline = supervisor.run_until_idle(now * MICROSECOND)?;
         let calls = supervisor.disk.iter_mut().flat_map(Disk::take_calls);
         calls.for_each(|call| output.event(&SupervisorEvent::DiskCall(call)));
-        supervisor.spin.unreported_loops.drain(..).for_each(|it| output.event(&SupervisorEvent::SpinLoop(it)));
+        let loops = supervisor.spin.unreported_loops.drain(..).map(Observation::SpinLoop);
+        let observations = loops.chain(supervisor.assertions.take_observations());
+        observations.for_each(|it| output.event(&SupervisorEvent::Observed(it)));
         output.bytes.append(&mut supervisor.streams.take_output()?);
         if supervisor.has_lost_power() {
             output.take_partial_line();
@@ -132,6 +134,9 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
             supervisor.send_packets();
         }
         output.send_packets(&mut supervisor);
+        if let Err(why) = output.send_adapter_replies(&mut supervisor) {
+            return output.give_up(&why);
+        }
         if !has_started && output.bytes.len() >= MAX_STARTUP_OUTPUT_BYTES {
             return output.report_unsupported("it writes without end, and virtual time never passes");
         }

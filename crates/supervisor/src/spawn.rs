@@ -19,9 +19,11 @@ use splitbrain_container::{
 };
 use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_core::wire::DATA_FOLDER;
+use splitbrain_core::wire::assertion::ASSERTION_VARIABLES;
 use splitbrain_core::wire::supervisor::ConsoleStatus;
 use splitbrain_sys::TscTrap;
 
+use crate::assertions::AssertionFiles;
 use crate::clock::Clock;
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::instructions::trap_rdtsc;
@@ -43,7 +45,8 @@ use crate::thread::Thread;
 use crate::timers::Timers;
 use crate::watchdog::Watchdog;
 
-const NO_BYTECODE_CACHE: &str = "PYTHONDONTWRITEBYTECODE";
+/// A cache that the first run wrote would change the addresses, and so the order of sets, in the second.
+const NO_BYTECODE_CACHE: (&str, &str) = ("PYTHONDONTWRITEBYTECODE", "1");
 
 impl Supervisor {
     /// Returns the supervisor of a node, and the stdin and stdout for its program, which has not
@@ -75,6 +78,7 @@ impl Supervisor {
             kernel_signals: KernelSignals::default(),
             inodes: Inodes::new(name, incarnation),
             substitutes: Substitutes::default(),
+            assertions: AssertionFiles::default(),
             ipc_ids: IpcIds::default(),
             unknown_syscalls: BTreeSet::new(),
             streams,
@@ -164,10 +168,8 @@ pub fn exec_traced(argv: &[String], profile: Profile) -> io::Error {
     // Without this variable Python seeds its hashes with `getrandom`, and so from the run's seed.
     let mut command = Command::new(name);
     command.args(args).env_remove("PYTHONHASHSEED");
-    // A cache that the first run wrote would change the addresses, and so the order of sets, in the second.
-    if std::env::var_os(NO_BYTECODE_CACHE).is_none() {
-        command.env(NO_BYTECODE_CACHE, "1");
-    }
+    let defaults = [NO_BYTECODE_CACHE].into_iter().chain(ASSERTION_VARIABLES);
+    command.envs(defaults.filter(|(variable, _)| std::env::var_os(variable).is_none()));
     not_started(name, &command.exec())
 }
 

@@ -8,6 +8,7 @@ use splitbrain_sys::TscTrap;
 
 use crate::abi::{Address, Plain, Timespec};
 use crate::action::Resume;
+use crate::assertions::AssertionFiles;
 use crate::clock::Clock;
 use crate::disk::Disk;
 use crate::ids::{Pid, Tid, VirtualPid};
@@ -46,6 +47,7 @@ pub struct Supervisor {
     pub random: Random,
     pub inodes: Inodes,
     pub substitutes: Substitutes,
+    pub assertions: AssertionFiles,
     pub ipc_ids: IpcIds,
     /// The unknown syscalls about which the log has a warning.
     pub unknown_syscalls: BTreeSet<i64>,

@@ -121,7 +121,8 @@ fn warn_of_useless(arguments: &ExploreArguments, explored: &Explored<'_>) {
                 "put `nemesis for 10s` or a `workload` before the checks, or else the faults follow the last line"
             };
             tell(format_args!(
-                "warning: the script checks nothing after the faults, so only unexpected exits can be found; {remedy}"
+                "warning: the script checks nothing after the faults, so only unexpected exits and failed assertions \
+                 can be found; {remedy}"
             ));
         }
         Explored::Protocol { .. } | Explored::Program { .. } => {}

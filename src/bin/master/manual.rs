@@ -14,7 +14,9 @@ macro_rules! pages {
 /// The name and the Markdown text of each page. The pages for developers are left out, and so are those that are
 /// generated from the help.
 const PAGES: &[(&str, &str)] = pages![
+    "adapters",
     "any-program",
+    "assertions",
     "by-hand",
     "campaigns",
     "checking",

@@ -2,6 +2,7 @@
 //!
 //! The arguments are in a fixed order and are parsed without clap, which would take half a millisecond for each node.
 
+use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::io::{self, ErrorKind};
 use std::iter::Peekable;
@@ -114,6 +115,10 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
                     project_directory: words.optional("--project")?.map(Into::into),
                     working_directory: words.optional("--folder")?.map(Into::into),
                     access: access(&mut words)?,
+                    adapters: match words.optional("--adapters")? {
+                        Some(commands) => serde_json::from_slice(commands.as_encoded_bytes())?,
+                        None => BTreeMap::new(),
+                    },
                 }),
                 None => None,
             };

@@ -12,6 +12,7 @@ use std::rc::Rc;
 
 use serde_json::Value as Json;
 use splitbrain_core::base::{NodeKind, NodeName, SystemError};
+use splitbrain_core::gateway::SERVER_FIELD;
 use splitbrain_core::store::Operation;
 use splitbrain_core::trace::{
     Event, EventHeader, JsonLine, MessageEnd, MessageName, NodeEvent, NodeProgram, Observer, OperationEvent, Requests,
@@ -350,8 +351,10 @@ impl Observer for History {
                         self.end_message(header, *from, None)?;
                         let mut body = read();
                         let msg_id = body.as_object_mut().and_then(|fields| fields.remove("msg_id"));
+                        let named = body.as_object_mut().and_then(|fields| fields.remove(SERVER_FIELD));
+                        let server = named.and_then(|name| name.as_str()?.parse().ok()).unwrap_or(*to);
                         let request = (Request::Message(body), msg_id.unwrap_or_default());
-                        self.begin(header, (*from, Some(*to)), request, *workload)
+                        self.begin(header, (*from, Some(server)), request, *workload)
                     }
                     MessageEnd::Arrival if to.kind == NodeKind::Client => self.end_message(header, *to, Some(read())),
                     // Messages among servers and services are no calls of clients.

@@ -54,7 +54,12 @@ pub enum Access {
     Gateway(&'static Gateway, u16),
     /// By commands of the user's, which run at the server's node.
     Commands(ClientCommands),
+    /// By a long-lived program of the user's for each client, which has this command line.
+    Adapter(Vec<String>),
 }
+
+/// The field of a request that names its server, if the adapter runs at a client node.
+pub const SERVER_FIELD: &str = "adapter_server";
 
 /// The commands that read and write a key. In them `{key}` and `{value}` stand for those of the request.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,6 +5,7 @@
 //!
 //! Deliberately missing: the messages between nodes of one protocol, which that protocol defines, and any I/O.
 
+pub mod assertion;
 pub mod control;
 pub mod disk;
 pub mod envelope;

@@ -10,6 +10,7 @@ use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::wire::assertion::AssertionReport;
 use crate::wire::json::write_json;
 use crate::wire::ports::{LastPacket, PortChange};
 use crate::wire::program_disk::{DiskCall, DiskLoss};
@@ -52,8 +53,8 @@ pub enum SupervisorEvent {
     SocketsClosed,
     /// The state of the program's console has changed.
     Console(ConsoleStatus),
-    /// A thread is in a loop without a syscall.
-    SpinLoop(SpinLoop),
+    /// The supervisor has learned something about the program. Any supervised node reports these.
+    Observed(Observation),
     /// The program has made a disk call.
     DiskCall(DiskCall),
     /// A power loss has undone a change.
@@ -65,6 +66,18 @@ pub enum SupervisorEvent {
         /// Why the order has failed.
         error: Option<String>,
     },
+}
+
+/// Something about a program that its messages do not show.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Observation {
+    /// A thread is in a loop without a syscall.
+    SpinLoop(SpinLoop),
+    /// The program has declared or evaluated an assertion. Each result of an assertion is reported once.
+    Assertion(AssertionReport),
+    /// The first line in the file of assertions that had to be skipped, after the reason.
+    SkippedAssertion(String),
 }
 
 /// What tells the master whether a program has finished its response to a typed line.

@@ -2,7 +2,7 @@
 //! passes, and the identifier of a failure is derived from it.
 
 use crate::base::traceback::exception_in;
-use crate::base::{NodeName, Span, beginning, is_printable};
+use crate::base::{NodeName, Span, Time, beginning, is_printable};
 use crate::wording::listed;
 
 /// The most characters of a failed command's last line of output that a message quotes.
@@ -69,6 +69,10 @@ two_texts! {
                 "{node} exited after this line: {how}{}\n  if that is intended, add `expect exit {node}` after the line",
                 log_in_words(log)
             )
+        // `evidence` is empty, or indented lines.
+        AssertionFailed(node: NodeName, kind: &'static str, message: String, at: Time, evidence: String) =>
+            frozen("assertion `{message}` failed; {kind}, on {node}")
+            message("assertion `{message}` ({kind}) failed on {node} at {at} s{evidence}")
         NoConsole(node: NodeName) =>
             frozen("{node} has no console")
             message(
@@ -98,6 +102,9 @@ two_texts! {
         NoServers =>
             frozen("there are no servers to ask")
             message("there are no servers to send requests to")
+        NoClientNodes =>
+            frozen("no client node is running")
+            message("`at=clients` needs a running client node; add `clients=N` to the `cluster` line")
         RequestsInRealTime =>
             frozen(
                 "requests reach servers that talk TCP in virtual time only, and this run goes by the wall clock; \

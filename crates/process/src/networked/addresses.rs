@@ -88,6 +88,14 @@ impl HostsFile {
         fill_in_with_network(word, server, Servers { names: &names, address_of: self.address_of() }, data)
     }
 
+    /// Returns the command line of an adapter for each server, as a JSON object. `data` is `{data}` of the node at which
+    /// the adapters run.
+    pub fn adapter_commands(&self, words: &[String], data: &Path) -> String {
+        let command = |server: NodeName| words.iter().map(|word| self.fill_in(word, server, data)).collect();
+        let servers = self.names.iter().filter(|name| name.is_server());
+        serde_json::Value::Object(servers.map(|server| (server.to_string(), command(*server))).collect()).to_string()
+    }
+
     /// Returns the function that gives the address for the name of a node.
     fn address_of(&self) -> fn(NodeName) -> Ipv4Addr {
         if self.is_localhost { |_| Ipv4Addr::LOCALHOST } else { address_of }

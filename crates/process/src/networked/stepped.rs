@@ -8,7 +8,7 @@ use splitbrain_core::base::SystemError;
 use splitbrain_core::wire::envelope::StepHeader;
 use splitbrain_core::wire::ports::{LastPacket, PortChange};
 use splitbrain_core::wire::program_disk::{DiskCall, DiskOrder};
-use splitbrain_core::wire::supervisor::{ConsoleStatus, SpinLoop, SupervisorEvent};
+use splitbrain_core::wire::supervisor::{ConsoleStatus, Observation, SupervisorEvent};
 use splitbrain_protocols::node::{StepInput, StepOutput};
 use splitbrain_sim::cluster::{
     DiskAnswer, ExitSlot, Host, HostedProcess, NodeCommand, ProgramEnd, ProtocolError, Quoted, ReadinessProbe,
@@ -66,7 +66,7 @@ impl SteppedHost {
             | SupervisorEvent::DiskLoss(_)
             | SupervisorEvent::DiskOrderDone { .. }
             | SupervisorEvent::LastPacket(_)
-            | SupervisorEvent::SpinLoop(_)
+            | SupervisorEvent::Observed(_)
             | SupervisorEvent::SocketsClosed => {}
         }
     }
@@ -128,8 +128,8 @@ impl Host for SteppedHost {
         self.host.has_program_disk()
     }
 
-    fn take_spin_loops(&mut self) -> Vec<SpinLoop> {
-        self.host.take_spin_loops()
+    fn take_observations(&mut self) -> Vec<Observation> {
+        self.host.take_observations()
     }
 
     fn take_disk_calls(&mut self) -> Vec<DiskCall> {

@@ -38,6 +38,6 @@ pub use replay::{
 };
 pub use run_error::{LimitReached, RunError};
 pub use simulation::{
-    ClusterSettings, Conduct, ConsoleWait, DiskExit, DurableLog, LinkState, MessageStorm, NodeExit, OperationId,
-    SimulatedCluster, StartConfig, WatchId,
+    Assertions, ClusterSettings, Conduct, ConsoleWait, DiskExit, DurableLog, KnownAssertion, LinkState, MessageStorm,
+    NodeExit, OperationId, SimulatedCluster, StartConfig, WatchId,
 };

@@ -8,7 +8,7 @@ use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 use splitbrain_script as script;
 use splitbrain_script::{Diagnostic, DiagnosticReport, Source, nearest_choice};
 
-use crate::experiment::command::{Script, Statement};
+use crate::experiment::command::{RequestKinds, Script, Statement};
 use crate::experiment::commands::TABLE;
 use crate::experiment::commands::fault_periods::check_fault_periods;
 use crate::experiment::state::{DEFAULT_SEED, Settings};
@@ -36,7 +36,7 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
     let any_type = statements.iter().any(|statement| statement.action.chooses_own_program());
     let mut protocols = vec![chosen.unwrap_or(&PROTOCOLS[0])];
     let mut mistakes = Vec::new();
-    let (mut is_networked, mut takes_requests, mut tells_leader) = (false, false, false);
+    let (mut is_networked, mut takes_requests, mut tells_leader) = (false, None, false);
     for statement in statements {
         mistakes.extend(check_arguments(statement));
         if statement.action.chooses_own_program() {
@@ -146,15 +146,18 @@ fn refuse_protocol(run: &Statement, chosen: &Protocol) -> Diagnostic {
 
 /// Refuses a command that sends requests to servers, if these talk TCP or UDP and not the node protocol. With a gateway
 /// some of these commands work.
-fn check_session(statement: &Statement, takes_requests: bool) -> Option<Diagnostic> {
-    let is_refused = |one: &&Statement| one.action.asks_servers() && !(takes_requests && one.action.asks_by_requests());
+fn check_session(statement: &Statement, takes_requests: Option<RequestKinds>) -> Option<Diagnostic> {
+    let is_served = |one: &Statement| one.action.asks_by_requests().is_some_and(|asked| Some(asked) <= takes_requests);
+    let is_refused = |one: &&Statement| one.action.asks_servers() && !is_served(one);
     let asking = statement.and_nested().find(is_refused)?;
     let message = format!("this `{}` command cannot be used with `network=ip` servers", asking.typed_name);
     let mistake = Diagnostic::new(message, asking.place).label("the servers in this script use TCP or UDP");
-    let help = if asking.action.asks_by_requests() {
-        "specify how requests reach your servers: on the `run` line, add either `gateway=` or both `read=` and \
+    let help = if asking.action.asks_by_requests() == Some(RequestKinds::Any) {
+        "add `adapter=\"COMMAND\"` to the `run` line; see `master help manual adapters`"
+    } else if asking.action.asks_by_requests().is_some() {
+        "specify how requests reach your servers: on the `run` line, add `adapter=`, `gateway=`, or both `read=` and \
          `write=`; see `master help manual any-program`"
-    } else if takes_requests {
+    } else if takes_requests.is_some() {
         "send requests with `call`, `workload lin-kv` or `workload durable`, or run your program's own client: \
          exec c1 \"COMMAND\""
     } else {

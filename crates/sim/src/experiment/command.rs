@@ -15,6 +15,15 @@ use splitbrain_script::{CommandInfo, Consoles, Diagnostic, LinkSelector, SourceS
 use crate::cluster::RunError;
 use crate::experiment::state::{Experiment, Settings, StartedCommands};
 
+/// The requests that reach a program with a network. The second kind includes the first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RequestKinds {
+    /// Those of a key-value store, through a gateway or commands at the server.
+    KeyValue,
+    /// All, through an adapter at the server or at a client node.
+    Any,
+}
+
 /// A parsed and checked script.
 pub type Script = script::Script<Rc<dyn Command>>;
 
@@ -121,9 +130,9 @@ pub trait Command: fmt::Debug {
         None
     }
 
-    /// Returns whether requests of workloads reach this program although it talks TCP.
-    fn takes_requests(&self) -> bool {
-        false
+    /// Returns which requests of workloads reach this program although it talks TCP.
+    fn takes_requests(&self) -> Option<RequestKinds> {
+        None
     }
 
     /// Returns whether the command tells the master how to find the leader of servers that do not report their role.
@@ -142,9 +151,9 @@ pub trait Command: fmt::Debug {
         self.operation().is_some()
     }
 
-    /// Returns whether a gateway can take the requests to servers that do not speak the node protocol.
-    fn asks_by_requests(&self) -> bool {
-        false
+    /// Returns what servers that do not speak the node protocol must take, if the command can work with them.
+    fn asks_by_requests(&self) -> Option<RequestKinds> {
+        None
     }
 
     /// Returns the words for which the command cannot be part of another, because it must be certain to run.

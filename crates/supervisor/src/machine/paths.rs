@@ -200,7 +200,8 @@ impl Supervisor {
         let (mut rest, mut walked, mut links, mut was_virtual) = (components(path), Vec::new(), 0, false);
         let mut entry = None;
         while let Some(name) = rest.pop() {
-            if matches!(entry, Some(VirtualEntry::Virtual(Content::Text(_) | Content::Random | Content::Uuid))) {
+            if matches!(&entry, Some(VirtualEntry::Virtual(it)) if !matches!(it, Content::Directory(_) | Content::Link(_)))
+            {
                 return Err(Errno::NOTDIR);
             }
             match name.as_str() {

@@ -48,15 +48,19 @@ impl Supervisor {
 
     fn fill_substitute(&mut self, tid: Tid, fd: Fd, file: VirtualFile) -> std::io::Result<()> {
         // Opening the file again leaves the program's file offset at 0.
-        let backing = File::options().write(true).open(fd_link(tid, fd))?;
+        let backing = File::options().read(true).write(true).open(fd_link(tid, fd))?;
         match &file.content {
             Content::Text(text) => backing.write_all_at(text, 0)?,
             Content::Random => backing.write_all_at(&self.random.bytes(RANDOM_FILE_BYTES), 0)?,
             Content::Uuid => backing.write_all_at(uuid_line(&self.random.bytes(16)).as_bytes(), 0)?,
-            Content::Directory(_) | Content::Link(_) => {}
+            Content::Assertions | Content::Directory(_) | Content::Link(_) => {}
         }
         let key = InodeKey::of(&backing.metadata()?);
-        self.substitutes.by_inode.insert(key, Rc::new(Substitute { file, _backing: backing }));
+        let substitute = Rc::new(Substitute { file, backing });
+        if matches!(substitute.file.content, Content::Assertions) {
+            self.assertions.add(Rc::clone(&substitute));
+        }
+        self.substitutes.by_inode.insert(key, substitute);
         if self.substitutes.by_inode.len() > 2 * self.substitutes.open_at_last_sweep + MAX_CLOSED {
             self.drop_closed_substitutes();
         }

@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 
 use splitbrain_container::{GAI_CONF, NSSWITCH_CONF, NodeUser, RESOLV_CONF};
 use splitbrain_core::base::Draw;
+use splitbrain_core::wire::assertion::ASSERTIONS_FILE;
 
 use crate::ids::Tid;
 use crate::machine::ipc_ids::IpcKind;
@@ -30,9 +31,10 @@ enum Source {
     Link(fn(&Supervisor, Tid) -> String),
     Random,
     Uuid,
+    Assertions,
 }
 
-use Source::{Computed, Fixed, Link, Random as RandomBytes, Uuid, WithNetwork, WithUser};
+use Source::{Assertions, Computed, Fixed, Link, Random as RandomBytes, Uuid, WithNetwork, WithUser};
 
 /// The paths have no leading slash. Their directories exist implicitly.
 const FILES: &[(&str, Source)] = &[
@@ -121,6 +123,7 @@ const FILES: &[(&str, Source)] = &[
     ("proc/uptime", Computed(|it| format!("{}.00 0.00\n", it.clock.read(ClockId::MONOTONIC) / SECOND))),
     ("proc/version", Computed(|_| format!("Linux version {KERNEL_RELEASE} (splitbrain) {KERNEL_VERSION}\n"))),
     ("proc/vmstat", Fixed("nr_free_pages 1835008\npgpgin 0\npgpgout 0\npswpin 0\npswpout 0\npgfault 0\npgmajfault 0")),
+    (ASSERTIONS_FILE.split_at(1).1, Assertions),
     ("sys/block/sda/dev", Fixed("8:0")),
     ("sys/block/sda/queue/rotational", Fixed("0")),
     ("sys/block/sda/stat", Fixed("0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0")),
@@ -201,6 +204,7 @@ impl Supervisor {
             Some(Link(target)) => Content::Link(target(self, tid)),
             Some(RandomBytes) => Content::Random,
             Some(Uuid) => Content::Uuid,
+            Some(Assertions) => Content::Assertions,
             None => Content::Directory(self.system_directory(path, is_listed)?),
         };
         Some(VirtualEntry::Virtual(content))

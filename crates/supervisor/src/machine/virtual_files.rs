@@ -20,6 +20,8 @@ pub enum Content {
     Random,
     /// A new UUID at each `open`.
     Uuid,
+    /// Empty at each `open`. The supervisor reads what is written to it.
+    Assertions,
     /// The names of its entries.
     Directory(Vec<String>),
     Link(String),
@@ -36,7 +38,7 @@ pub enum VirtualEntry {
 pub struct Substitute {
     pub file: VirtualFile,
     /// Keeps the kernel from giving the inode to another file.
-    pub _backing: File,
+    pub backing: File,
 }
 
 /// The substitutes of a node.

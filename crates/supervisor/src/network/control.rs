@@ -10,13 +10,13 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use splitbrain_core::late_output::LateOutput;
 use splitbrain_core::trace::packet_body;
-use splitbrain_core::wire::envelope::MASTER;
+use splitbrain_core::wire::envelope::{GiveUp, MASTER};
 use splitbrain_core::wire::supervisor::{CommandExit, SupervisorEvent, output_files};
 
 use crate::ids::Pid;
 use crate::lockstep::Output;
 use crate::machine::inodes::InodeKey;
-use crate::network::kind_of;
+use crate::network::{Network, kind_of};
 use crate::state::{ExitReason, Supervisor};
 use crate::tracing::Signal;
 
@@ -71,10 +71,15 @@ impl Supervisor {
                 let answer = format!(r#"{{"type":"init_ok","in_reply_to":{msg_id},"lockstep":1,"network":"ip"}}"#);
                 output.line(MASTER, &answer);
             }
-            ControlMessage::Execute { number, words, errors_apart } => self.execute((number, errors_apart), &words)?,
+            ControlMessage::Execute { number, words, errors_apart } => {
+                self.execute((number, errors_apart), &words, Stdio::null())?;
+            }
             ControlMessage::End { number } => self.kill_command(number)?,
             ControlMessage::Signal { number } => self.signal_program(Signal(number))?,
             ControlMessage::Input { text } => self.type_line(&text),
+            ControlMessage::Other if !self.network().config.adapters.is_empty() => {
+                self.on_adapter_request(sender, body.get())?;
+            }
             ControlMessage::Other => self.on_request(sender, body.get())?,
         }
         Ok(())
@@ -89,13 +94,36 @@ impl Supervisor {
         }
         let network = self.network_mut();
         match network.begin_request(client, &request) {
-            Some((number, words)) => self.execute((number, true), &words),
+            Some((number, words)) => self.execute((number, true), &words, Stdio::null()),
             None => Ok(()),
         }
     }
 
+    /// Passes a client's request to its adapter, and starts or replaces that if necessary.
+    fn on_adapter_request(&mut self, client: &str, body: &str) -> io::Result<()> {
+        let network = self.network_mut();
+        let Some(request) = network.adapters.accept(client, &network.node, body) else { return Ok(()) };
+        let Some(words) = network.config.adapters.get(&request.server).cloned() else {
+            let text = format!("{} was started before {}, and has no adapter for it", network.node, request.server);
+            network.adapters.refuse(&request, &text);
+            return Ok(());
+        };
+        if let Some(number) = network.adapters.abandon_busy(&request) {
+            self.kill_command(number)?;
+        }
+        if let Some(number) = self.network_mut().adapters.id_if_missing(&request) {
+            let (reader, writer) = io::pipe()?;
+            self.execute((number, true), &words, reader.into())?;
+            let Network { adapters, config, late_output, .. } = self.network_mut();
+            let log = adapters.adopt(&request, (number, writer), &config.output_directory, &config.adapters)?;
+            late_output.insert(number, log);
+        }
+        self.network_mut().adapters.send(&request);
+        Ok(())
+    }
+
     /// Starts a command beside the program.
-    fn execute(&mut self, (number, errors_apart): (u64, bool), words: &[String]) -> io::Result<()> {
+    fn execute(&mut self, (number, errors_apart): (u64, bool), words: &[String], stdin: Stdio) -> io::Result<()> {
         let directory = self.network().config.output_directory.clone();
         let [output, errors] = output_files(number).map(|name| directory.join(name));
         let output = File::create(output)?;
@@ -104,7 +132,7 @@ impl Supervisor {
             self.note_created(InodeKey::of(&file.metadata()?));
         }
         let virtual_pid = self.tasks.allocate_virtual_pid();
-        let pid = self.spawn(words, [Stdio::null(), output.into(), errors.into()], virtual_pid, None)?;
+        let pid = self.spawn(words, [stdin, output.into(), errors.into()], virtual_pid, None)?;
         self.tasks[pid].command = Some(number);
         self.network_mut().commands.insert(pid, number);
         Ok(())
@@ -146,7 +174,9 @@ impl Supervisor {
         let files: Vec<_> = files.collect();
         let exit = CommandExit { code, output_lengths: files.iter().map(|(_, length)| *length).collect() };
         network.report(SupervisorEvent::CommandExited { number, exit });
-        network.late_output.insert(number, LateOutput::after(files));
+        // The stderr of an adapter has gone to the log from its start.
+        network.late_output.entry(number).or_insert_with(|| LateOutput::after(files));
+        network.adapters.on_exit(number, code);
         network.finish_request(number, code);
     }
 
@@ -170,6 +200,13 @@ impl Output {
         network.events.extend(console_status);
         network.report_listeners();
         network.events.drain(..).for_each(|event| self.event(&event));
+    }
+
+    /// Sends clients the replies of their adapters.
+    pub fn send_adapter_replies(&mut self, supervisor: &mut Supervisor) -> Result<(), GiveUp> {
+        let Some(network) = &mut supervisor.network else { return Ok(()) };
+        network.adapters.take_replies()?.iter().for_each(|(client, body)| self.line(client, body));
+        Ok(())
     }
 
     /// Sends the node's packets, and its responses to clients.

@@ -5,6 +5,7 @@
 //! routes packets like any message. `interfaces.rs`, `socket_table.rs` and `netlink.rs` describe all
 //! this to the program.
 
+pub mod adapters;
 mod control;
 pub mod interfaces;
 mod localhost;
@@ -31,6 +32,7 @@ use splitbrain_net::{Hop, OutgoingPacket, Stack};
 
 use crate::epolls::Epolls;
 use crate::ids::Pid;
+use crate::network::adapters::{AdapterCommands, Adapters};
 use crate::network::requests::Requests;
 use crate::network::tokens::Tokens;
 
@@ -49,8 +51,10 @@ pub struct NetworkConfig {
     pub project_directory: Option<PathBuf>,
     /// The program's working directory, if that is not the master's.
     pub working_directory: Option<PathBuf>,
-    /// How requests of workloads reach the program, if they do.
+    /// The gateway or the commands by which requests of workloads reach the program, if there are any.
     pub access: Option<Access>,
+    /// The adapters that requests start instead.
+    pub adapters: AdapterCommands,
 }
 
 impl NetworkConfig {
@@ -79,6 +83,7 @@ pub struct Network {
     /// The output of processes that commands have left in the background, by command.
     late_output: BTreeMap<u64, LateOutput>,
     requests: Requests,
+    adapters: Adapters,
     /// The events that the master gets at the end of this step.
     events: Vec<SupervisorEvent>,
 }
@@ -103,6 +108,7 @@ impl Network {
             commands: BTreeMap::new(),
             late_output: BTreeMap::new(),
             requests: Requests::default(),
+            adapters: Adapters::default(),
             events: Vec::new(),
         })
     }

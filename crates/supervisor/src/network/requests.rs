@@ -66,7 +66,7 @@ fn parse_request(body: &str, access: &Access) -> Result<Request, String> {
         Access::Commands(commands) if commands.command(&request.operation()).is_none() => {
             Err(format!("there is no command for `{kind}`"))
         }
-        Access::Commands(_) | Access::Gateway(..) => Ok(request),
+        Access::Commands(_) | Access::Gateway(..) | Access::Adapter(_) => Ok(request),
     }
 }
 
@@ -102,6 +102,7 @@ impl Network {
                 self.requests.commands += 1;
                 (Transport::Command(id), Some((id, commands.command(&operation)?)))
             }
+            Access::Adapter(_) => return None,
         };
         self.requests.open.insert(client.to_owned(), OpenRequest { msg_id, operation, transport });
         command

@@ -14,6 +14,7 @@ use crate::descriptors::{FileKind, fd_link};
 use crate::disk::syncs::SyncEnd;
 use crate::ids::{Fd, Tid};
 use crate::machine::inodes::InodeKey;
+use crate::machine::virtual_files::Content;
 use crate::process::shared_mappings_in;
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -21,12 +22,13 @@ use crate::state::Supervisor;
 /// `fsync`, `fdatasync`, `syncfs` and `sync_file_range`. The last one promises nothing about a power loss.
 pub fn fsync(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let file = supervisor.descriptor(tid, syscall.fd())?;
-    match file.kind {
+    match &file.kind {
         _ if syscall.number() == libc::SYS_syncfs => supervisor.sync_everything().action(0),
         FileKind::Regular | FileKind::Directory | FileKind::Unknown => match syscall.number() {
             libc::SYS_sync_file_range => Ok(Return(0)),
             _ => supervisor.sync_open_file(tid, &file).action(0),
         },
+        FileKind::Substitute(it) if matches!(it.file.content, Content::Assertions) => Ok(Return(0)),
         FileKind::Substitute(_) => Err(Errno::INVAL),
         _ => Ok(PassThrough),
     }

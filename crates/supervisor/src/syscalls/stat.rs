@@ -279,6 +279,7 @@ impl Supervisor {
         let (mode, size) = match &file.content {
             Content::Text(text) if *mount == ROOT => (libc::S_IFREG | 0o644, text.len()),
             Content::Text(_) | Content::Uuid => (libc::S_IFREG | 0o444, 0),
+            Content::Assertions => (libc::S_IFREG | 0o666, 0),
             Content::Random => (libc::S_IFCHR | 0o666, 0),
             Content::Directory(_) => (libc::S_IFDIR | 0o555, 0),
             Content::Link(target) => (libc::S_IFLNK | 0o777, target.len()),

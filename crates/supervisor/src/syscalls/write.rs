@@ -38,7 +38,11 @@ pub fn write(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
                 Ok(PassThrough)
             },
         ),
-        FileKind::Substitute(substitute) if !matches!(substitute.file.content, Content::Random) => Err(Errno::BADF),
+        FileKind::Substitute(substitute)
+            if !matches!(substitute.file.content, Content::Random | Content::Assertions) =>
+        {
+            Err(Errno::BADF)
+        }
         FileKind::Socket { .. } => write_to_socket(supervisor, tid, syscall, file),
         kind if kind.can_block() => write_to_stream(supervisor, tid, syscall, file),
         _ => Ok(PassThrough),

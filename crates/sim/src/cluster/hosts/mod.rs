@@ -40,7 +40,7 @@ use splitbrain_core::trace::NodeProgram;
 use splitbrain_core::wire::control::{Inspect, InspectOk};
 use splitbrain_core::wire::envelope::StepHeader;
 use splitbrain_core::wire::program_disk::{DiskCall, DiskLoss, DiskOrder, DiskSetup};
-use splitbrain_core::wire::supervisor::SpinLoop;
+use splitbrain_core::wire::supervisor::Observation;
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput, refusal_of_message};
 use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 
@@ -96,8 +96,8 @@ pub trait Host {
         false
     }
 
-    /// Returns the spin loops that a supervisor has reported since the last call.
-    fn take_spin_loops(&mut self) -> Vec<SpinLoop> {
+    /// Returns the observations that a supervisor has reported since the last call.
+    fn take_observations(&mut self) -> Vec<Observation> {
         Vec::new()
     }
 

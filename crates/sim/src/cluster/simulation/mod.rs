@@ -15,6 +15,7 @@
 //! - `operations.rs` has the operations of clients. `endpoints.rs` has the clients and services that the master is
 //!   itself.
 //! - `consoles.rs` types lines at programs, and follows their output.
+//! - `assertions.rs` keeps what programs report about their own assertions.
 //! - `conduct.rs` watches programs of the user's for common mistakes.
 //! - `inspection.rs` reads the state of a node, `recovery.rs` what would be left of it after a crash, and
 //!   `leadership.rs` finds the leader.
@@ -32,6 +33,7 @@
 //! second is checked when time advances, and the fourth when a timer is due.
 
 mod ahead;
+mod assertions;
 mod conduct;
 mod consoles;
 mod dates;
@@ -60,6 +62,7 @@ mod wall_clock_run;
 mod wall_programs;
 mod watches;
 
+pub use assertions::{Assertions, KnownAssertion};
 pub use conduct::{Conduct, MessageStorm};
 pub use consoles::ConsoleWait;
 pub use lifecycle::StartConfig;

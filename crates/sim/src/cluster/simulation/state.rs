@@ -15,6 +15,7 @@ use crate::cluster::hosts::{Host, Interruption, Spawner};
 use crate::cluster::protocol_error::{NodeFailure, ProtocolError};
 use crate::cluster::queue::EventQueue;
 use crate::cluster::run_error::{LimitReached, RunError};
+use crate::cluster::simulation::assertions::Assertions;
 use crate::cluster::simulation::conduct::Conduct;
 use crate::cluster::simulation::endpoints::Endpoints;
 use crate::cluster::simulation::held::HeldMessages;
@@ -71,6 +72,8 @@ pub struct SimulatedCluster {
     pub(super) held: HeldMessages,
     pub(super) endpoints: Endpoints,
     pub(super) conduct: Conduct,
+    /// The assertions that programs have reported.
+    pub assertions: Assertions,
     /// The TCP connections between programs in virtual time.
     pub(super) connections: Connections,
     /// The TCP connections that `reset` can end, in virtual and real time.
@@ -159,6 +162,7 @@ impl SimulatedCluster {
             held: HeldMessages::default(),
             endpoints: Endpoints::default(),
             conduct: Conduct::default(),
+            assertions: Assertions::default(),
             connections: Connections::default(),
             open_connections: OpenConnections::default(),
             ports: PortTable::default(),
@@ -199,7 +203,10 @@ impl SimulatedCluster {
     /// that yet.
     #[must_use]
     pub fn has_news(&self) -> bool {
-        !self.exits.is_empty() || self.has_completions() || self.watches.has_triggered()
+        !self.exits.is_empty()
+            || self.has_completions()
+            || self.watches.has_triggered()
+            || self.assertions.has_unreported_failures()
     }
 
     /// Returns whether the run was interrupted or has reached its limit of wall time, or the command is cancelled.

@@ -12,6 +12,7 @@ use splitbrain_core::wire::StateChange;
 use splitbrain_core::wire::control::Control;
 use splitbrain_core::wire::disk::DiskOutput;
 use splitbrain_core::wire::envelope::StepHeader;
+use splitbrain_core::wire::supervisor::Observation;
 use splitbrain_protocols::node::{NodeOutput, StepInput, StepOutput};
 
 use crate::cluster::disk::{DelayedEffect, DiskError, NodeState};
@@ -175,8 +176,12 @@ impl SimulatedCluster {
         let node = self.node(name);
         let host = node.host.as_mut().expect("only nodes that are alive take steps");
         let stepped = take_step(host, header, input, &mut output);
-        for found in host.take_spin_loops() {
-            self.conduct.note_spin_loop(name, found);
+        for observation in host.take_observations() {
+            match observation {
+                Observation::SpinLoop(found) => self.conduct.note_spin_loop(name, found),
+                Observation::Assertion(report) => self.assertions.note((name, now), report),
+                Observation::SkippedAssertion(why) => self.assertions.note_skipped(name, why),
+            }
         }
         self.note_port_changes(name);
         if state == NodeState::Starting {

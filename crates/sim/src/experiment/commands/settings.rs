@@ -1,5 +1,8 @@
 //! Commands for a whole run: `protocol`, `seed`, `run` and `exit`.
 
+use std::path::Path;
+
+use splitbrain_core::addresses::address_of;
 use splitbrain_core::base::{NodeName, OutsideService, ServerPort};
 use splitbrain_core::gateway::{Access, ClientCommands, GATEWAYS, Gateway};
 use splitbrain_core::wire::program_disk::DiskModel;
@@ -9,8 +12,11 @@ use splitbrain_script::{
     Seed, SourceSpan, Text, Variables, arguments,
 };
 
-use crate::cluster::{ConsoleKind, NetworkedProgram, ProgramNetwork, RunError, ServerProgram, WorkingDirectory};
-use crate::experiment::command::{Command, Statement};
+use crate::cluster::{
+    ConsoleKind, NetworkedProgram, ProgramNetwork, RunError, ServerProgram, Servers, WorkingDirectory,
+    fill_in_with_network,
+};
+use crate::experiment::command::{Command, RequestKinds, Statement};
 use crate::experiment::placeholders::misspelt;
 use crate::experiment::state::{Experiment, Settings};
 
@@ -93,7 +99,7 @@ pub const RUN: &str = "run";
 arguments! {
     /// `run "COMMAND" [agreement AGREEMENT] [network=NETWORK] [port=PORT] [ready="TEXT"] [folder="PATH"]
     /// [user="NAME"] [env="NAME=VALUE"] [outside="[NAME=]HOST:PORT"]
-    /// [names="NAME..."] [gateway=GATEWAY] [read="COMMAND"] [write="COMMAND"] [disk=MODEL]
+    /// [names="NAME..."] [adapter="COMMAND"] [gateway=GATEWAY] [read="COMMAND"] [write="COMMAND"] [disk=MODEL]
     /// [client="COMMAND"] [console=CONSOLE]`
     pub struct RunProgram {
         command: CommandLine,
@@ -106,6 +112,7 @@ arguments! {
         environment: Option<Variables> => key_and_name("env", "NAME=VALUE"),
         outside: Option<OutsideServices> => key_and_name("outside", "[NAME=]HOST:PORT"),
         names: Option<Text> => key_and_name("names", "NAME..."),
+        adapter: Option<CommandLine> => key_and_name("adapter", "COMMAND"),
         gateway: Option<GatewayChoice> => key_and_name("gateway", "GATEWAY"),
         read: Option<CommandLine> => key_and_name("read", "COMMAND"),
         write: Option<CommandLine> => key_and_name("write", "COMMAND"),
@@ -203,7 +210,10 @@ impl RunProgram {
     fn access(&self) -> Option<Access> {
         let commands = self.read.clone().zip(self.write.clone());
         let commands = commands.map(|(read, write)| Access::Commands(ClientCommands { read, write }));
-        self.gateway.map(|gateway| Access::Gateway(gateway, gateway.port)).or(commands)
+        self.gateway
+            .map(|gateway| Access::Gateway(gateway, gateway.port))
+            .or(commands)
+            .or(self.adapter.clone().map(Access::Adapter))
     }
 }
 
@@ -240,7 +250,10 @@ impl Command for RunProgram {
                       With `network=ip`, nodes can reach each other, but can reach an external \
                       service only if the `outside` option lists it. Nodes must address such a service by hostname. \
                       The `names` option adds hostnames, such as `db`. Each of these hostnames resolves to the \
-                      addresses of all servers that run this program. The `gateway` option selects a built-in adapter \
+                      addresses of all servers that run this program, unless it contains `{id}`. The `adapter` option \
+                      connects any workload to the servers: it names a program that reads requests as JSON lines and \
+                      performs them with the system's own driver; see `master help manual adapters`. \
+                      The `gateway` option selects built-in code \
                       that translates the requests of `workload lin-kv`, `workload durable` and `call` into the servers' \
                       own protocol. \
                       Instead of using a gateway, you can supply two commands: one that reads a key (the `read` \
@@ -311,8 +324,8 @@ impl Command for RunProgram {
         self.client.as_deref()
     }
 
-    fn takes_requests(&self) -> bool {
-        self.access().is_some()
+    fn takes_requests(&self) -> Option<RequestKinds> {
+        self.access().map(|_| if self.adapter.is_some() { RequestKinds::Any } else { RequestKinds::KeyValue })
     }
 
     fn mistake(&self, place: SourceSpan) -> Option<Diagnostic> {
@@ -323,6 +336,7 @@ impl Command for RunProgram {
             ("env", self.environment.is_some()),
             ("outside", self.outside.is_some()),
             ("names", self.names.is_some()),
+            ("adapter", self.adapter.is_some()),
             ("read", self.read.is_some()),
             ("write", self.write.is_some()),
         ];
@@ -356,13 +370,20 @@ impl Command for RunProgram {
                 let text = "`read` and `write` must be given together, and cannot be combined with `gateway`";
                 return Some(Diagnostic::new(text, place).label("give either both `read` and `write`, or `gateway`"));
             }
+            if self.adapter.is_some() && (self.read.is_some() || self.gateway.is_some()) {
+                let text = "`adapter` cannot be combined with `gateway`, `read` or `write`";
+                return Some(Diagnostic::new(text, place).label("give only one way for requests to reach the servers"));
+            }
             let is_host = |name: &String| {
+                let servers = Servers { names: &[NodeName::server(1), NodeName::server(2)], address_of };
+                let name = fill_in_with_network(name, NodeName::server(1), servers, Path::new("/"));
                 let is_letter = |letter: char| letter.is_ascii_alphanumeric() || ['-', '.'].contains(&letter);
                 name.chars().all(is_letter) && name != "localhost" && name.parse::<NodeName>().is_err()
             };
             if let Some(name) = self.names().iter().find(|name| !is_host(name)) {
                 let text = format!("invalid hostname `{name}` in `names`");
-                let help = "use only letters, digits, `-` and `.`; `localhost` and node names such as s1 are reserved";
+                let help =
+                    "use only letters, digits, `-`, `.` and `{id}`; `localhost` and node names such as s1 are reserved";
                 return Some(Diagnostic::new(text, place).label("in the `names` option of this command").help(help));
             }
             if let Some(name) = self.user.as_ref().filter(|name| !is_user_name(name)) {
@@ -379,7 +400,7 @@ impl Command for RunProgram {
                 let text = "`read` must contain `{key}`, and `write` must contain both `{key}` and `{value}`";
                 return Some(Diagnostic::new(text, place).label("a placeholder is missing"));
             }
-            let clients = self.read.iter().chain(&self.write).chain(&self.client).flatten();
+            let clients = self.read.iter().chain(&self.write).chain(&self.client).chain(&self.adapter).flatten();
             return misspelt(self.command.iter().chain(&self.folder).chain(values).chain(clients), place);
         }
         let (key, _) = given.into_iter().find(|(_, is_given)| *is_given)?;

@@ -14,7 +14,7 @@ use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{Choice, Choices, CommandInfo, Count, Decimal, Duration, Object, Phase, Server, arguments};
 
 use crate::cluster::{RunError, ServerProgram, SimulatedCluster};
-use crate::experiment::command::{Command, Statement};
+use crate::experiment::command::{Command, RequestKinds, Statement};
 use crate::experiment::commands::verification::has_late_messages;
 use crate::experiment::execution::{advance, wait};
 use crate::experiment::state::{
@@ -45,6 +45,22 @@ arguments! {
         keys: Option<Count> => key_and_name("keys", "KEYS"),
         length: Option<Count> => key_and_name("length", "LENGTH"),
         writes: Option<Count> => key_and_name("writes", "WRITES"),
+        at: Option<AdapterPlace> => key_and_name("at", "PLACE"),
+    }
+}
+
+/// The nodes at which the adapters of a workload run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AdapterPlace {
+    Servers,
+    Clients,
+}
+
+impl Choices for AdapterPlace {
+    type Chosen = Self;
+
+    fn choices() -> Vec<Choice<Self>> {
+        vec![Choice::word("servers", Self::Servers), Choice::word("clients", Self::Clients)]
     }
 }
 
@@ -94,9 +110,13 @@ impl Command for BeginWorkload {
         true
     }
 
-    fn asks_by_requests(&self) -> bool {
-        // Requests of other workloads have no meaning there.
-        matches!(self.name.name, "lin-kv" | "durable")
+    fn asks_by_requests(&self) -> Option<RequestKinds> {
+        let is_key_value = matches!(self.name.name, "lin-kv" | "durable") && self.at != Some(AdapterPlace::Clients);
+        Some(if is_key_value { RequestKinds::KeyValue } else { RequestKinds::Any })
+    }
+
+    fn needs_network(&self) -> bool {
+        self.at.is_some()
     }
 
     fn info() -> CommandInfo {
@@ -114,7 +134,9 @@ impl Command for BeginWorkload {
                       workload sends to the servers. MODEL is the consistency model that transactions must satisfy \
                       (strict-serializable by default). The transaction workloads and the kafka workload use KEYS keys \
                       at a time. Once a key has been written WRITES times, they replace it with a new key. A \
-                      transaction has at most LENGTH micro-operations.",
+                      transaction has at most LENGTH micro-operations. If the `run` line has an `adapter`, PLACE says where the \
+                      adapters run: at their servers (by default), or at the client nodes, where network faults can \
+                      separate them from their servers.",
             glossary: WORKLOADS.iter().map(|kind| (kind.name, kind.summary)).collect(),
             example: "workload lin-kv rate=10 time=20s",
             is_check: true,
@@ -136,6 +158,13 @@ impl Command for BeginWorkload {
         }
         if !takes_requests(experiment) {
             return experiment.report_finding(&CommandFailure::RequestsInRealTime);
+        }
+        let at_clients = self.at == Some(AdapterPlace::Clients);
+        let client_nodes = experiment.settings.clients.iter().copied();
+        let client_nodes: Vec<_> =
+            client_nodes.filter(|node| at_clients && experiment.cluster.is_alive(*node)).collect();
+        if at_clients && client_nodes.is_empty() {
+            return experiment.report_finding(&CommandFailure::NoClientNodes);
         }
         let clients = self.clients.map_or(servers.len(), |clients| usize::try_from(clients).unwrap_or(usize::MAX));
         let clients = clients.clamp(1, limits::CLUSTER_CLIENTS as usize);
@@ -183,6 +212,7 @@ impl Command for BeginWorkload {
         let mut run =
             WorkloadRun::new(&mut experiment.cluster, (self.name, workload, tag), &options.servers, reserved, pace);
         run.command = experiment.current().cloned();
+        run.client_nodes = client_nodes;
         experiment.workloads.running = Some(run);
         Ok(())
     }
@@ -297,7 +327,9 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
         report.problems.insert(0, Problem::from(text).identified_as(frozen));
     }
     let is_excused = |server: &NodeName| {
-        is_hindered(experiment, &*run.workload, *server) || damaged_disk(experiment, &*run.workload, *server).is_some()
+        are_adapters_hindered(&experiment.cluster, &run.client_nodes)
+            || is_hindered(experiment, &*run.workload, *server)
+            || damaged_disk(experiment, &*run.workload, *server).is_some()
     };
     if report.problems.is_empty() {
         let never = what_never_succeeded(&run.operations);
@@ -398,18 +430,27 @@ fn is_hindered(experiment: &Experiment, workload: &dyn Workload, server: NodeNam
         return is_disturbed(server);
     }
     // A server may wait for any other one. Delays explain no silence: the clients wait for at least ten of them.
-    let stops_messages = |rule: &FaultRule| {
-        matches!(
-            rule.fault,
-            LinkFault::Cut(_) | LinkFault::Filter(FilterAction::Drop | FilterAction::Hold) | LinkFault::Loss(_)
-        )
-    };
     experiment.servers.iter().any(|other| is_disturbed(*other))
         || cluster
             .link_states()
             .iter()
             .any(|((from, to), state)| from.is_server() && to.is_server() && state.faults.iter().any(stops_messages))
         || has_late_messages(experiment)
+}
+
+/// Returns whether a fault may keep the adapters at these client nodes from answering.
+fn are_adapters_hindered(cluster: &SimulatedCluster, nodes: &[NodeName]) -> bool {
+    nodes.iter().any(|node| !can_answer(cluster, *node))
+        || cluster.link_states().iter().any(|((from, to), state)| {
+            (nodes.contains(from) || nodes.contains(to)) && state.faults.iter().any(stops_messages)
+        })
+}
+
+fn stops_messages(rule: &FaultRule) -> bool {
+    matches!(
+        rule.fault,
+        LinkFault::Cut(_) | LinkFault::Filter(FilterAction::Drop | FilterAction::Hold) | LinkFault::Loss(_)
+    )
 }
 
 /// Returns a server whose damaged disk may keep `server` from answering this workload. No command undoes such damage.
@@ -624,8 +665,8 @@ impl Command for CallServer {
         true
     }
 
-    fn asks_by_requests(&self) -> bool {
-        true
+    fn asks_by_requests(&self) -> Option<RequestKinds> {
+        Some(RequestKinds::KeyValue)
     }
 
     fn info() -> CommandInfo {

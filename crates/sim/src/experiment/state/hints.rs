@@ -48,6 +48,7 @@ pub struct Hints {
     told_loops: BTreeSet<SpinLoop>,
     told_losses: BTreeSet<NodeName>,
     has_told_answer: bool,
+    has_told_assertion: bool,
     has_told_date: bool,
     has_told_silence: bool,
     has_told_storm: bool,
@@ -136,6 +137,10 @@ impl Hints {
                 hints.push(Hint { text: format!("{server} logged an exception: {exception}"), cause: None });
             }
         }
+        let skipped = cluster.assertions.skipped().filter(|_| !std::mem::replace(&mut self.has_told_assertion, true));
+        hints.extend(
+            skipped.map(|(node, why)| Hint { text: format!("skipped an assertion of {node}: {why}"), cause: None }),
+        );
         let answer = cluster.conduct().unmatched_answer();
         let answer = answer.filter(|_| !std::mem::replace(&mut self.has_told_answer, true));
         hints.extend(answer.map(|(text, body)| Hint { text: format!("{text}: {body}"), cause: Some(text.clone()) }));

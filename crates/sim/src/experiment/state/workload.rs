@@ -11,6 +11,7 @@ use serde_json::Value as Json;
 use splitbrain_checker::history::{Call, CallOutcome, Moment};
 use splitbrain_checker::workload::{Figure, Workload, WorkloadKind, outcome_of};
 use splitbrain_core::base::{Dice, Draw, NodeName, Span, Time};
+use splitbrain_core::gateway::SERVER_FIELD;
 use splitbrain_core::trace::{Problem, WorkloadTag};
 
 use crate::cluster::{RunError, SimulatedCluster};
@@ -43,6 +44,8 @@ pub struct WorkloadRun {
     pub workload: Box<dyn Workload>,
     tag: WorkloadTag,
     pub clients: Vec<WorkloadClient>,
+    /// The client nodes among which the adapters of the clients are spread. Empty if requests go to the servers.
+    pub client_nodes: Vec<NodeName>,
     /// The number of clients that make requests before the end. `clients` may have more, because each server needs at
     /// least one client for the final requests.
     busy: usize,
@@ -137,6 +140,7 @@ impl WorkloadRun {
             workload,
             tag,
             clients,
+            client_nodes: Vec::new(),
             busy: pace.clients,
             operations: Vec::new(),
             until: now + pace.time,
@@ -271,7 +275,11 @@ impl WorkloadRun {
             ..Call::of_message((name, server), request, begun)
         });
         let tag = WorkloadTag { is_last, timeout: Some(timeout), ..self.tag.clone() };
-        cluster.call(name, server, &body, Some(&tag))
+        let client_node = client.checked_rem(self.client_nodes.len()).map(|index| self.client_nodes[index]);
+        if client_node.is_some() {
+            body[SERVER_FIELD] = server.to_string().into();
+        }
+        cluster.call(name, client_node.unwrap_or(server), &body, Some(&tag))
     }
 
     /// Begins the requests that are due, as long as clients are free. Returns whether there were any.

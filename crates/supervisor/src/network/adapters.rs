@@ -1,0 +1,225 @@
+//! Runs the adapters of a node: long-lived programs of the user's that perform the requests of workloads with the
+//! system's own driver. `docs/adapters.md` defines their protocol, which is Maelstrom's.
+//!
+//! Each client has its own adapter, so a blocked request holds up no other client. An adapter has at most one open
+//! request. If the client sends another, the first has timed out, and the adapter is replaced.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, PipeWriter, Write as _};
+use std::path::Path;
+
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use serde_json::{Value as Json, json};
+use splitbrain_core::base::{beginning, limits};
+use splitbrain_core::gateway::SERVER_FIELD;
+use splitbrain_core::late_output::{LateOutput, read_part};
+use splitbrain_core::wire::envelope::GiveUp;
+use splitbrain_core::wire::printed::on_one_line;
+use splitbrain_core::wire::supervisor::output_files;
+use splitbrain_core::wire::{ErrorBody, ErrorCode, Response};
+use splitbrain_core::wording::last_output;
+
+use crate::growing_file::LineCursor;
+
+/// The id of the first adapter among the node's commands.
+const FIRST_COMMAND_ID: u64 = 1 << 33;
+/// The `msg_id` of `init`. Those of clients count from 1.
+const INIT_ID: u64 = 0;
+/// The capacity that is requested for an adapter's stdin, which must hold a whole request.
+const STDIN_PIPE_BYTES: i32 = 1 << 20;
+/// How much of the end of its stderr is searched for the reason of an exit.
+const ERROR_TAIL_BYTES: u64 = 1 << 13;
+
+/// The command line of the adapter for each server, by the server's name.
+pub type AdapterCommands = BTreeMap<String, Vec<String>>;
+
+/// The adapters of a node.
+#[derive(Default)]
+pub(super) struct Adapters {
+    /// By client and server: the client of `call` asks several servers.
+    running: BTreeMap<(String, String), Adapter>,
+    /// The `msg_id` of each client's last request. A request that the network duplicates must be performed only once.
+    last_ids: BTreeMap<String, u64>,
+    started: u64,
+    /// The bodies that have not been sent yet, with their clients.
+    replies: Vec<(String, String)>,
+    /// The first line of an adapter that breaks the protocol, and how.
+    violation: Option<GiveUp>,
+}
+
+struct Adapter {
+    command_id: u64,
+    stdin: PipeWriter,
+    stdout: File,
+    stderr: File,
+    cursor: LineCursor,
+    /// The `msg_id` of the request that it has not answered.
+    open_request: Option<u64>,
+}
+
+/// A request of a client, as the adapter gets it.
+pub(super) struct AdapterRequest {
+    client: String,
+    pub server: String,
+    msg_id: u64,
+    body: Json,
+}
+
+#[derive(Deserialize)]
+struct ReplyLine<'a> {
+    #[serde(borrow)]
+    body: &'a RawValue,
+}
+
+#[derive(Deserialize)]
+struct ReplyBody {
+    #[serde(rename = "type")]
+    _kind: String,
+    in_reply_to: u64,
+}
+
+impl AdapterRequest {
+    fn key(&self) -> (String, String) {
+        (self.client.clone(), self.server.clone())
+    }
+
+    fn line_with(&self, body: &Json) -> String {
+        format!("{}\n", json!({"src": self.client, "dest": self.server, "body": body}))
+    }
+}
+
+impl Adapters {
+    /// Parses a message to `node`. Returns `None` unless it is a new request.
+    pub fn accept(&mut self, client: &str, node: &str, body: &str) -> Option<AdapterRequest> {
+        let mut body: Json = serde_json::from_str(body).ok()?;
+        let msg_id = body["msg_id"].as_u64()?;
+        let last_id = self.last_ids.entry(client.to_owned()).or_insert(INIT_ID);
+        if msg_id <= *last_id {
+            return None;
+        }
+        *last_id = msg_id;
+        let server = body.as_object_mut()?.remove(SERVER_FIELD);
+        let server = server.as_ref().and_then(Json::as_str).unwrap_or(node).to_owned();
+        Some(AdapterRequest { client: client.to_owned(), server, msg_id, body })
+    }
+
+    /// Forgets the adapter of a request if it is still busy with an earlier one. Returns the id of its command, which
+    /// the caller must kill.
+    pub fn abandon_busy(&mut self, request: &AdapterRequest) -> Option<u64> {
+        self.running.get(&request.key())?.open_request?;
+        self.running.remove(&request.key()).map(|adapter| adapter.command_id)
+    }
+
+    /// Returns a command id for the adapter of a request, unless that is running.
+    pub fn id_if_missing(&mut self, request: &AdapterRequest) -> Option<u64> {
+        (!self.running.contains_key(&request.key())).then(|| {
+            self.started += 1;
+            FIRST_COMMAND_ID + self.started
+        })
+    }
+
+    /// Takes over an adapter that has just been started, and sends it `init`. Returns its stderr, for the node's log.
+    pub fn adopt(
+        &mut self,
+        request: &AdapterRequest,
+        (command_id, mut stdin): (u64, PipeWriter),
+        output_directory: &Path,
+        commands: &AdapterCommands,
+    ) -> io::Result<LateOutput> {
+        let [stdout, stderr] = output_files(command_id).map(|name| File::open(output_directory.join(name)));
+        let (stdout, stderr) = (stdout?, stderr?);
+        let log = LateOutput::after(vec![(stderr.try_clone()?, 0)]);
+        // If this fails, only very large requests are refused.
+        let _ = fcntl(&stdin, FcntlArg::F_SETPIPE_SZ(STDIN_PIPE_BYTES));
+        fcntl(&stdin, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
+        let mut servers: Vec<_> = commands.keys().collect();
+        servers.sort_by_key(|name| name.len());
+        let init = json!({"type": "init", "msg_id": INIT_ID, "node_id": request.server, "node_ids": servers});
+        stdin.write_all(request.line_with(&init).as_bytes())?;
+        let adapter = Adapter { command_id, stdin, stdout, stderr, cursor: LineCursor::default(), open_request: None };
+        self.running.insert(request.key(), adapter);
+        Ok(log)
+    }
+
+    /// Writes a request to its adapter, which is running.
+    pub fn send(&mut self, request: &AdapterRequest) {
+        let adapter = self.running.get_mut(&request.key()).expect("the adapter has been started");
+        // If the write fails, the next request replaces the adapter.
+        adapter.open_request = Some(request.msg_id);
+        if adapter.stdin.write_all(request.line_with(&request.body).as_bytes()).is_err() {
+            let text = "the adapter has closed its standard input, or the request is too large for a pipe";
+            self.reply_with_error(&request.client, request.msg_id, ErrorCode::CRASH, text);
+        }
+    }
+
+    pub fn refuse(&mut self, request: &AdapterRequest, text: &str) {
+        self.reply_with_error(&request.client, request.msg_id, ErrorCode::NOT_SUPPORTED, text);
+    }
+
+    fn reply_with_error(&mut self, client: &str, msg_id: u64, code: ErrorCode, text: &str) {
+        let error = Response::Error(ErrorBody::new(msg_id, code, text));
+        self.replies.push((client.to_owned(), serde_json::to_string(&error).expect("an error can be written as JSON")));
+    }
+
+    /// Handles the exit of a command. If that was an adapter, the outcome of its open request is unknown.
+    pub fn on_exit(&mut self, command_id: u64, code: i32) {
+        self.read_replies();
+        let key = self.running.iter().find(|(_, adapter)| adapter.command_id == command_id).map(|(key, _)| key.clone());
+        let exited = key.and_then(|key| self.running.remove_entry(&key));
+        let Some(((client, _), Adapter { stderr, open_request: Some(msg_id), .. })) = exited else { return };
+        let length = stderr.metadata().map_or(0, |file| file.len());
+        let tail = read_part(&stderr, length.saturating_sub(ERROR_TAIL_BYTES)..length).unwrap_or_default();
+        let text = format!("the adapter exited with code {code}{}", last_output(&String::from_utf8_lossy(&tail)));
+        self.reply_with_error(&client, msg_id, ErrorCode::CRASH, &text);
+    }
+
+    /// Takes the bodies for clients.
+    ///
+    /// # Errors
+    /// An adapter has written a line that is not a reply to its open request.
+    pub fn take_replies(&mut self) -> Result<Vec<(String, String)>, GiveUp> {
+        self.read_replies();
+        self.violation.take().map_or_else(|| Ok(std::mem::take(&mut self.replies)), Err)
+    }
+
+    fn read_replies(&mut self) {
+        for ((client, _), adapter) in self.running.iter_mut().filter(|(_, adapter)| adapter.open_request.is_some()) {
+            for line in adapter.cursor.take_lines(&adapter.stdout) {
+                match adapter.accept_line(&line) {
+                    Ok(body) => self.replies.extend(body.map(|body| (client.clone(), body))),
+                    Err(problem) => {
+                        self.violation.get_or_insert_with(|| GiveUp {
+                            reason: format!("has an adapter that wrote {problem}"),
+                            advice: format!("line: {}", on_one_line(&beginning(&line, limits::QUOTED_BYTES))),
+                            may_run_otherwise: false,
+                        });
+                    }
+                }
+            }
+        }
+    }
+}
+
+impl Adapter {
+    /// Returns the body of a line if it answers the open request. The error describes the line.
+    fn accept_line(&mut self, line: &str) -> Result<Option<String>, String> {
+        if line.trim().is_empty() {
+            return Ok(None);
+        }
+        let ReplyLine { body } = serde_json::from_str(line)
+            .map_err(|_| "a line that is not a JSON object with a `body`; write other output to standard error")?;
+        let ReplyBody { in_reply_to, .. } =
+            serde_json::from_str(body.get()).map_err(|_| "a reply without `type` or `in_reply_to` in its `body`")?;
+        match self.open_request {
+            _ if in_reply_to == INIT_ID => Ok(None),
+            Some(msg_id) if msg_id == in_reply_to => {
+                self.open_request = None;
+                Ok(Some(body.get().to_owned()))
+            }
+            _ => Err("a reply to no open request; reply once, with the request's `msg_id` as `in_reply_to`".to_owned()),
+        }
+    }
+}

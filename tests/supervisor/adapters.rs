@@ -1,0 +1,87 @@
+//! Tests adapters: the programs that perform the requests of workloads. Also runs those of `examples/adapters` that
+//! CI has the packages for.
+
+use std::path::Path;
+
+use insta::assert_snapshot;
+use test_needs::needs;
+
+use super::disk_examples::run as run_with_debian_path;
+use crate::support::binary::{Run, golden};
+
+const RUN: &str = "run \"python3 server.py\" port=80 adapter=\"python3 adapter.py {name} {data}\"\n";
+
+fn run(script: &str) -> String {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/supervisor/adapters");
+    let output = golden(&Run::start_in(&directory, &[], script).end());
+    output.replace(directory.to_str().unwrap(), "DIRECTORY")
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+fn an_adapter_lives_on_and_is_replaced_after_a_timeout_an_exit_or_a_restart() {
+    let script = r#"cluster servers=2
+call s1 {"type":"who"}
+call s1 {"type":"who"}
+call s2 {"type":"who"}
+! call s1 {"type":"hang"}
+call s1 {"type":"who"}
+call s1 {"type":"die"}
+call s1 {"type":"who"}
+call s2 {"type":"who"}
+kill s2
+restart s2
+call s2 {"type":"who"}
+"#;
+    assert_snapshot!(run(&format!("{RUN}{script}")));
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+fn a_line_that_is_no_reply_stops_the_run() {
+    let lines = ["connected", r#"{"body":{"type":"x"}}"#, r#"{"body":{"type":"x","in_reply_to":7}}"#];
+    let outputs = lines.map(|text| {
+        run(&format!("{RUN}cluster servers=1\ncall s1 {}\n", serde_json::json!({"type": "print", "text": text})))
+    });
+    assert_snapshot!(outputs.join("\n"));
+}
+
+/// With one adapter for both clients, the one that waits for s1 would hold up the requests to s2.
+#[needs(python3, namespaces, ptrace)]
+#[test]
+fn adapters_at_client_nodes_are_behind_the_faults_and_do_not_wait_for_each_other() {
+    let script = |place: &str| {
+        let count = "exec s1,s2,c1 \"sh -c 'touch {data}/asked; sort {data}/asked | uniq -c'\"";
+        format!(
+            "{RUN}cluster servers=2 clients=1\ncut c1 s1\nworkload echo at={place} rate=10 time=2s\nwait 2s\n{count}\n"
+        )
+    };
+    assert_snapshot!(["servers", "clients"].map(|place| run(&script(place))).join("\n"));
+}
+
+#[test]
+fn wrong_uses_are_refused() {
+    let scripts = [
+        "run x adapter=y\n",
+        "run x gateway=redis adapter=y\n",
+        "run x network=ip adapter=\"y {nam}\"\n",
+        "run x gateway=redis\ncluster servers=1\nworkload g-set\n",
+        "run x gateway=redis\ncluster servers=1\nworkload lin-kv at=clients\n",
+        "cluster servers=1\nworkload lin-kv at=clients\n",
+    ];
+    assert_snapshot!(scripts.map(run).join("\n"));
+}
+
+// `needs` cannot declare python3-psycopg2, which has no executable.
+#[needs("/usr/bin/python3", pg_ctlcluster, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn postgresql_has_write_skew_unless_it_is_serializable() {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/adapters");
+    let script = std::fs::read_to_string(directory.join("postgres.txt")).unwrap();
+    let run = |script: &str| golden(&run_with_debian_path(&directory, &[], script));
+    let serializable = run(&script);
+    assert!(serializable.starts_with("exit code: 0") && serializable.contains(": valid"), "{serializable}");
+    let repeatable = run(&script.replace("{name} serializable", "{name} 'repeatable read'"));
+    assert!(repeatable.starts_with("exit code: 1") && repeatable.contains("G2-item"), "{repeatable}");
+}

@@ -1,0 +1,29 @@
+"""Misbehaves as a request says, and connects to its server for `echo`. Usage: adapter.py SERVER DATA"""
+
+import json
+import os
+import socket
+import sys
+import time
+
+count = 0
+for message in map(json.loads, sys.stdin):
+    request = message["body"]
+    reply = {"type": request["type"] + "_ok", "in_reply_to": request["msg_id"]}
+    count += 1
+    if request["type"] == "init":
+        servers = request["node_ids"]
+    elif request["type"] == "who":
+        reply |= {"server": sys.argv[1], "host": socket.gethostname(), "servers": servers, "lines": count}
+    elif request["type"] == "hang":
+        time.sleep(1000)
+    elif request["type"] == "die":
+        raise ValueError("no such table")
+    elif request["type"] == "print":
+        print(request["text"])
+    elif request["type"] == "echo":
+        with open(os.path.join(sys.argv[2], "asked"), "a") as file:
+            print(sys.argv[1], file=file)
+        socket.create_connection((sys.argv[1], 80)).close()
+        reply["echo"] = request["echo"]
+    print(json.dumps({"src": message["dest"], "dest": message["src"], "body": reply}))

@@ -1,0 +1,74 @@
+//! Tests the assertions that programs report in the format of the Antithesis SDKs.
+
+use std::fs;
+
+use insta::assert_snapshot;
+use test_needs::needs;
+
+use crate::support::binary::{Run, golden};
+
+/// Usage: report.sh MESSAGE ASSERT_TYPE MUST_HIT HIT CONDITION. It truncates the file, as some SDKs do.
+const REPORT: &str = r#"printf '{"antithesis_assert":{"id":"%s","message":"%s","assert_type":"%s","must_hit":%s,"hit":%s,
+"condition":%s,"location":{"file":"/src/a.c","begin_line":7,"function":"f"},"details":{"n":1}}}' "$1" "$@" |
+{ tr -d '\n'; echo; } > "$ANTITHESIS_SDK_LOCAL_OUTPUT"
+"#;
+
+fn run(arguments: &[&str], server: &str, script: &str) -> String {
+    let directory = tempfile::tempdir().unwrap();
+    for (name, text) in [("report.sh", REPORT), ("server.sh", server), ("script.txt", script)] {
+        fs::write(directory.path().join(name), text).unwrap();
+    }
+    golden(&Run::start_in(directory.path(), &[arguments, &["script.txt"]].concat(), "").end())
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn a_violation_fails_the_run_once_at_its_time() {
+    let server = "sh report.sh sorted always true false false; sh report.sh sorted always true true true
+sh report.sh rare sometimes true true false; sleep 1; sh report.sh sorted always true true false; sleep 100";
+    let script = r#"run "sh server.sh" network=ip
+cluster servers=2 clients=1
+wait 500ms
+wait 1s
+exec c1 "sh report.sh 'no default case' reachability false true false"
+! exec c1 "sh report.sh expected always false true false"
+exec c1 "sh -c 'echo junk >> $ANTITHESIS_OUTPUT_DIR/sdk.jsonl'"
+"#;
+    assert_snapshot!(run(&[], server, script));
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn the_last_line_before_an_exit_or_after_many_opens_is_not_lost() {
+    let server = r#"for i in $(seq 200); do echo '{"event":1}' >> "$ANTITHESIS_SDK_LOCAL_OUTPUT"; done
+sleep 1; sh report.sh last always true true false; exit 1"#;
+    let output = run(&[], server, "run \"sh server.sh\" network=ip\ncluster servers=1\nwait 2s\n");
+    let [assertion, exit] = ["assertion `last` (always) failed", "exited unexpectedly"].map(|text| output.find(text));
+    assert!(assertion.is_some() && assertion < exit, "{output}");
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn a_search_lists_the_assertions_that_never_held() {
+    let server = "sh report.sh holds always true true true; sh report.sh unused always true false false
+sh report.sh rare sometimes true true false; sh report.sh common sometimes true true true
+sh report.sh deep reachability true false false; sh report.sh optional always false false false; sleep 100";
+    let script = "run \"sh server.sh\" network=ip\ncluster servers=2\nnemesis for 1s\n";
+    let output = run(&["explore", "--seeds", "1..2", "--jobs", "1", "--script"], server, script);
+    let list = "assertions that never held: 3 of 5\n  reachable `deep`\n  sometimes `rare`\n  always `unused`\n";
+    assert!(output.starts_with("exit code: 0") && output.contains(list), "{output}");
+}
+
+/// The server asserts that it has never been restarted.
+#[needs(namespaces, ptrace)]
+#[test]
+fn a_search_shrinks_the_faults_that_violate_an_assertion() {
+    let server = r#"mkdir "$1/started" || sh report.sh 'starts once' always true true false; sleep 1000"#;
+    let script = "run \"sh server.sh {data}\" network=ip\ncluster servers=2\nnemesis for 5s\nwait 1s\n";
+    let output = run(&["explore", "--seeds", "1..20", "--jobs", "1", "--script"], server, script);
+    assert!(
+        output.starts_with("exit code: 1") && output.contains("assertion `starts once` (always) failed"),
+        "{output}"
+    );
+    assert_eq!(output.lines().filter(|line| line.starts_with("restart ")).count(), 1, "{output}");
+}
