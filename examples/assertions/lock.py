@@ -1,7 +1,7 @@
 """A lease service with a planted bug. s1 grants a lease, and s2 and s3 compete for it. Usage: lock.py NAME
 
-The holder writes to s1 with each renewal. The bug: it counts its lease from the arrival of the grant, not from its
-request, so a late grant makes it write after the lease has passed to another server.
+The holder writes to s1 before each renewal. The bug: it gives up the lock only when a renewal is denied, and not when
+its lease expires. So after a network fault it writes although the lock has passed to the other server.
 """
 
 import socket
@@ -25,18 +25,19 @@ def serve(endpoint: socket.socket) -> None:
             sometimes(owner not in ("", name), "the lock changes its owner", {})
             owner, expiry = name, time.monotonic() + LEASE_SECONDS
             endpoint.sendto(b"granted", address)
+        else:
+            endpoint.sendto(b"denied", address)
 
 
 def compete(endpoint: socket.socket, name: str) -> None:
     endpoint.settimeout(0.2)
-    expiry = 0.0
+    is_holder = False
     while True:
-        if time.monotonic() < expiry:
+        if is_holder:
             endpoint.sendto(f"write {name}".encode(), ("s1", PORT))
         endpoint.sendto(f"acquire {name}".encode(), ("s1", PORT))
         try:
-            endpoint.recv(100)
-            expiry = time.monotonic() + LEASE_SECONDS
+            is_holder = endpoint.recv(100) == b"granted"
             time.sleep(0.2)
         except OSError:
             continue

@@ -62,14 +62,14 @@ fn adapters_at_client_nodes_are_behind_the_faults_and_do_not_wait_for_each_other
 #[test]
 fn wrong_uses_are_refused() {
     let scripts = [
-        "run x adapter=y\n",
-        "run x gateway=redis adapter=y\n",
-        "run x network=ip adapter=\"y {nam}\"\n",
-        "run x gateway=redis\ncluster servers=1\nworkload g-set\n",
-        "run x gateway=redis\ncluster servers=1\nworkload lin-kv at=clients\n",
+        "run 'x' adapter='y'\n",
+        "run 'x' gateway=redis adapter='y'\n",
+        "run 'x' network=ip adapter='y {nam}'\n",
+        "run 'x' gateway=redis\ncluster servers=1\nworkload g-set\n",
+        "run 'x' gateway=redis\ncluster servers=1\nworkload lin-kv at=clients\n",
         "cluster servers=1\nworkload lin-kv at=clients\n",
     ];
-    assert_snapshot!(scripts.map(run).join("\n"));
+    assert_snapshot!(scripts.map(|script| run(&script.replace('\'', "\""))).join("\n"));
 }
 
 // `needs` cannot declare python3-psycopg2, which has no executable.
@@ -83,5 +83,5 @@ fn postgresql_has_write_skew_unless_it_is_serializable() {
     let serializable = run(&script);
     assert!(serializable.starts_with("exit code: 0") && serializable.contains(": valid"), "{serializable}");
     let repeatable = run(&script.replace("{name} serializable", "{name} 'repeatable read'"));
-    assert!(repeatable.starts_with("exit code: 1") && repeatable.contains("G2-item"), "{repeatable}");
+    assert!(repeatable.starts_with("exit code: 1") && repeatable.contains("G2: "), "{repeatable}");
 }

@@ -88,3 +88,15 @@ fn servers_have_names_of_the_users_choice() {
     let said = [script, wrong].map(|script| golden(&Run::start(&[], script).end()));
     insta::assert_snapshot!(said.join("\n"));
 }
+
+#[needs(getent, namespaces, ptrace)]
+#[test]
+fn names_take_placeholders() {
+    let script = "run \"sleep 60\" network=ip names=\"db{id} node-{id-1}\"\ncluster servers=2 clients=1\n\
+                  expect exec c1 \"getent ahostsv4 db2\" contains 10.0.0.2\n\
+                  expect exec c1 \"getent ahostsv4 node-0\" contains 10.0.0.1\n";
+    let output = golden(&Run::start(&[], script).end());
+    assert!(output.starts_with("exit code: 0"), "{output}");
+    let refused = golden(&Run::start(&[], "run \"sleep 60\" network=ip names=\"{data}\"\n").end());
+    assert!(refused.contains("invalid hostname `{data}`"), "{refused}");
+}
