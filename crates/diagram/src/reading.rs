@@ -12,6 +12,7 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use splitbrain_checker::history::error_code;
 use splitbrain_core::base::{NodeName, Span, Time};
+use splitbrain_core::gateway::SERVER_FIELD;
 use splitbrain_core::store;
 use splitbrain_core::trace::{Exhibit, FailureKind, FaultChange, Problem, SavedTrace, TraceError, upgrade_finding};
 use splitbrain_core::wire::control::InvokeOk;
@@ -570,7 +571,9 @@ impl Reader {
                 && let Some(id) = fields("msg_id")?
             {
                 let index = self.begin_operation(moment, from, request_in_words(kind, body.get())?);
-                self.diagram.operations[index].server = Some(to);
+                let request = serde_json::from_str::<Json>(body.get())?;
+                let named = request[SERVER_FIELD].as_str().and_then(|name| name.parse().ok());
+                self.diagram.operations[index].server = named.or(Some(to));
                 if let Some(WorkloadRequest { timeout }) = line.workload {
                     let deadline = timeout.map(|timeout| Time(moment.at.0.saturating_add(timeout.0)));
                     self.diagram.operations[index].deadline = deadline;
@@ -681,6 +684,6 @@ fn answer_in_brief(kind: &str, body: &str) -> serde_json::Result<String> {
 /// Returns the fields of a body, without those that only match answers to requests.
 fn content_of(body: &str) -> serde_json::Result<serde_json::Map<String, Json>> {
     let Json::Object(mut fields) = serde_json::from_str(body)? else { return Ok(serde_json::Map::new()) };
-    fields.retain(|name, _| !["type", "msg_id", "in_reply_to"].contains(&name.as_str()));
+    fields.retain(|name, _| !["type", "msg_id", "in_reply_to", SERVER_FIELD].contains(&name.as_str()));
     Ok(fields)
 }
