@@ -33,7 +33,7 @@ async def main(host: str, verb: str = "serve") -> None:
             continue
         try:
             reply = await perform(stream, request)
-        except (nats.errors.Error, asyncio.TimeoutError) as error:
+        except (TimeoutError, nats.errors.Error) as error:
             reply = {"type": "error", "code": UNKNOWN, "text": type(error).__name__}
         reply["in_reply_to"] = request["msg_id"]
         print(json.dumps({"src": message["dest"], "dest": message["src"], "body": reply}), flush=True)

@@ -6,11 +6,9 @@ import socket
 import sys
 import time
 
-count = 0
-for message in map(json.loads, sys.stdin):
+for count, message in enumerate(map(json.loads, sys.stdin), start=1):
     request = message["body"]
     reply = {"type": request["type"] + "_ok", "in_reply_to": request["msg_id"]}
-    count += 1
     if request["type"] == "init":
         servers = request["node_ids"]
     elif request["type"] == "who":
