@@ -59,6 +59,20 @@ fn adapters_at_client_nodes_are_behind_the_faults_and_do_not_wait_for_each_other
     assert_snapshot!(["servers", "clients"].map(|place| run(&script(place))).join("\n"));
 }
 
+#[needs(python3, namespaces, ptrace)]
+#[test]
+fn a_final_request_is_repeated_and_an_adapter_that_keeps_failing_is_reported() {
+    let with_flag = |flag: &str| RUN.replace("{data}", &format!("{{data}} {flag}"));
+    let workload = "workload echo rate=4 time=1s";
+    let scripts = [
+        format!("{}cluster servers=1\n{workload}\n", with_flag("--stale")),
+        format!("{}cluster servers=1\n{workload}\n", with_flag("--wedged")),
+        format!("{}cluster servers=1\n{workload}\n", RUN.replace("python3 adapter.py", "no-such-adapter")),
+        format!("{RUN}cluster servers=1 clients=1\njoinServer 2\n{workload} at=clients\n"),
+    ];
+    assert_snapshot!(scripts.map(|script| run(&script)).join("\n"));
+}
+
 #[test]
 fn wrong_uses_are_refused() {
     let scripts = [

@@ -7,10 +7,11 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
 
-/// Usage: report.sh MESSAGE ASSERT_TYPE MUST_HIT HIT CONDITION. It truncates the file, as some SDKs do.
+/// Usage: report.sh MESSAGE ASSERT_TYPE MUST_HIT HIT CONDITION. It truncates the file, as some SDKs do, and
+/// writes no newline.
 const REPORT: &str = r#"printf '{"antithesis_assert":{"id":"%s","message":"%s","assert_type":"%s","must_hit":%s,"hit":%s,
 "condition":%s,"location":{"file":"/src/a.c","begin_line":7,"function":"f"},"details":{"n":1}}}' "$1" "$@" |
-{ tr -d '\n'; echo; } > "$ANTITHESIS_SDK_LOCAL_OUTPUT"
+tr -d '\n' > "$ANTITHESIS_SDK_LOCAL_OUTPUT"
 "#;
 
 fn run(arguments: &[&str], server: &str, script: &str) -> String {
@@ -31,7 +32,7 @@ cluster servers=2 clients=1
 wait 500ms
 wait 1s
 exec c1 "sh report.sh 'no default case' reachability false true false"
-! exec c1 "sh report.sh expected always false true false"
+! exec c1 "sh -c 'sh report.sh unexcused always false true false; false'"
 exec c1 "sh -c 'echo junk >> $ANTITHESIS_OUTPUT_DIR/sdk.jsonl'"
 "#;
     assert_snapshot!(run(&[], server, script));

@@ -1,7 +1,9 @@
-//! Reads the lines that a program appends to a regular file. Unlike a pipe, a file never blocks the writer.
+//! Reads the JSON lines that a program appends to a regular file. Unlike a pipe, a file never blocks the writer.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
+
+use serde::de::IgnoredAny;
 
 /// A longer line is cut here, and so fails to parse.
 const MAX_LINE_BYTES: usize = 1 << 24;
@@ -15,9 +17,11 @@ pub struct LineCursor {
 }
 
 impl LineCursor {
-    /// Returns the lines that have been completed since the last call, without their newlines.
+    /// Returns the lines that have been completed since the last call, without their newlines. A whole JSON
+    /// object at the end counts as a line.
     pub fn take_lines(&mut self, file: &File) -> Vec<String> {
         let (mut lines, mut chunk) = (Vec::new(), [0; CHUNK_BYTES]);
+        let start = self.offset;
         while let Ok(length @ 1..) = file.read_at(&mut chunk, self.offset) {
             self.offset += length as u64;
             for piece in chunk[..length].split_inclusive(|byte| *byte == b'\n') {
@@ -29,6 +33,10 @@ impl LineCursor {
                     lines.push(String::from_utf8_lossy(&std::mem::take(&mut self.partial_line)).into_owned());
                 }
             }
+        }
+        let may_be_whole = self.offset > start && self.partial_line.ends_with(b"}");
+        if may_be_whole && serde_json::from_slice::<IgnoredAny>(&self.partial_line).is_ok() {
+            lines.push(String::from_utf8_lossy(&std::mem::take(&mut self.partial_line)).into_owned());
         }
         lines
     }

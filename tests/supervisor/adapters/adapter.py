@@ -1,4 +1,4 @@
-"""Misbehaves as a request says, and connects to its server for `echo`. Usage: adapter.py SERVER DATA"""
+"""Misbehaves as a request says, and connects to its server for `echo`. Usage: adapter.py SERVER DATA [FLAG]"""
 
 import json
 import os
@@ -10,7 +10,7 @@ for count, message in enumerate(map(json.loads, sys.stdin), start=1):
     request = message["body"]
     reply = {"type": request["type"] + "_ok", "in_reply_to": request["msg_id"]}
     if request["type"] == "init":
-        servers = request["node_ids"]
+        servers, started = request["node_ids"], time.monotonic()
     elif request["type"] == "who":
         reply |= {"server": sys.argv[1], "host": socket.gethostname(), "servers": servers, "lines": count}
     elif request["type"] == "hang":
@@ -22,6 +22,10 @@ for count, message in enumerate(map(json.loads, sys.stdin), start=1):
     elif request["type"] == "echo":
         with open(os.path.join(sys.argv[2], "asked"), "a") as file:
             print(sys.argv[1], file=file)
+        if "--stale" in sys.argv and time.monotonic() > started + 5:
+            raise ConnectionResetError("idle for too long")
+        if "--wedged" in sys.argv and os.path.getsize(file.name) > 6:
+            raise TimeoutError("no leader")
         socket.create_connection((sys.argv[1], 80)).close()
         reply["echo"] = request["echo"]
     print(json.dumps({"src": message["dest"], "dest": message["src"], "body": reply}))

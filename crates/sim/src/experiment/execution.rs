@@ -167,7 +167,10 @@ pub fn collect_answers(experiment: &mut Experiment) -> Result<bool, RunError> {
 /// Handles the exits of nodes since the last call: removes dead servers from their clients, and warns of what was lost
 /// with the nodes. Failed assertions are reported first, because they may explain an exit.
 pub fn handle_node_exits(experiment: &mut Experiment) -> Result<(), RunError> {
-    experiment.cluster.assertions.take_failures().iter().try_for_each(|failure| experiment.report_finding(failure))?;
+    for failure in experiment.cluster.assertions.take_failures() {
+        // A `!` is meant for the command's own failure, and must not hide a violation that happens meanwhile.
+        experiment.on_behalf_of(experiment.current().cloned(), |experiment| experiment.report_finding(&failure))?;
+    }
     for NodeExit { node, unused_faults, unreported_writes, disk_exit, surprise } in experiment.cluster.take_exits() {
         // Under consensus a client switches to another server by itself.
         if experiment.consistency() == Consistency::Eventual {

@@ -151,16 +151,17 @@ impl Adapters {
         adapter.open_request = Some(request.msg_id);
         if adapter.stdin.write_all(request.line_with(&request.body).as_bytes()).is_err() {
             let text = "the adapter has closed its standard input, or the request is too large for a pipe";
-            self.reply_with_error(&request.client, request.msg_id, ErrorCode::CRASH, text);
+            self.reply_with_error(&request.client, request.msg_id, text);
         }
     }
 
     pub fn refuse(&mut self, request: &AdapterRequest, text: &str) {
-        self.reply_with_error(&request.client, request.msg_id, ErrorCode::NOT_SUPPORTED, text);
+        self.reply_with_error(&request.client, request.msg_id, text);
     }
 
-    fn reply_with_error(&mut self, client: &str, msg_id: u64, code: ErrorCode, text: &str) {
-        let error = Response::Error(ErrorBody::new(msg_id, code, text));
+    /// Reports an unknown outcome, which a workload does not count as a sign of life from the server.
+    fn reply_with_error(&mut self, client: &str, msg_id: u64, text: &str) {
+        let error = Response::Error(ErrorBody::new(msg_id, ErrorCode::CRASH, text));
         self.replies.push((client.to_owned(), serde_json::to_string(&error).expect("an error can be written as JSON")));
     }
 
@@ -173,7 +174,7 @@ impl Adapters {
         let length = stderr.metadata().map_or(0, |file| file.len());
         let tail = read_part(&stderr, length.saturating_sub(ERROR_TAIL_BYTES)..length).unwrap_or_default();
         let text = format!("the adapter exited with code {code}{}", last_output(&String::from_utf8_lossy(&tail)));
-        self.reply_with_error(&client, msg_id, ErrorCode::CRASH, &text);
+        self.reply_with_error(&client, msg_id, &text);
     }
 
     /// Takes the bodies for clients.

@@ -313,6 +313,12 @@ impl ServerProgram {
         matches!(self, Self::Networked(NetworkedProgram { access: Some(Access::Commands(_)), .. }))
     }
 
+    /// Returns whether adapters perform the requests of workloads.
+    #[must_use]
+    pub fn has_adapter(&self) -> bool {
+        matches!(self, Self::Networked(NetworkedProgram { access: Some(Access::Adapter(_)), .. }))
+    }
+
     /// Returns whether its nodes share one machine: `network=localhost`.
     #[must_use]
     pub fn is_on_localhost(&self) -> bool {

@@ -7,9 +7,10 @@ use splitbrain_checker::workload::{
     WorkloadOptions, WriteEvidence, common_figures, is_conclusive, number_above, what_never_succeeded,
     workload_of_request,
 };
-use splitbrain_core::base::{NodeName, Span, Time, Verdict, counted, limits};
+use splitbrain_core::base::{NodeName, Span, Time, Verdict, beginning, counted, limits};
 use splitbrain_core::fault::{FaultRule, FilterAction, LinkFault};
 use splitbrain_core::trace::{FailureKind, Problem, WorkloadTag};
+use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{Choice, Choices, CommandInfo, Count, Decimal, Duration, Object, Phase, Server, arguments};
 
@@ -28,6 +29,8 @@ const TIME: Span = Span::seconds(10);
 const RATE: u64 = 5_000;
 /// The time in which the cluster can recover before the final requests.
 const RECOVERY: Span = Span::seconds(10);
+/// How often a final request is repeated if its adapter fails, which may only have had a broken connection.
+const ADAPTER_RETRIES: usize = 3;
 /// How many clients read back from each server at once, unless the workload has more.
 const READERS: usize = 4;
 /// What to do about a workload that had too little to check.
@@ -213,6 +216,7 @@ impl Command for BeginWorkload {
             WorkloadRun::new(&mut experiment.cluster, (self.name, workload, tag), &options.servers, reserved, pace);
         run.command = experiment.current().cloned();
         run.client_nodes = client_nodes;
+        run.has_adapters = experiment.settings.server_program.has_adapter();
         experiment.workloads.running = Some(run);
         Ok(())
     }
@@ -302,10 +306,18 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     await_answers(experiment)?;
     let messages_before = experiment.cluster.server_messages();
     for round in 0.. {
+        let first = experiment.workloads.running.as_ref().map_or(0, |run| run.operations.len());
         if !ask_last(experiment, round)? {
             break;
         }
         await_answers(experiment)?;
+        for _ in 0..ADAPTER_RETRIES {
+            let run = experiment.workloads.running.as_mut().expect("nothing else ends it");
+            if !run.repeat_failed(&mut experiment.cluster, first)? {
+                break;
+            }
+            await_answers(experiment)?;
+        }
     }
     read_back(experiment)?;
     let mut run = experiment.workloads.running.take().expect("nothing else ends it");
@@ -354,6 +366,11 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     }
     if !report.problems.is_empty() {
         report.problems.extend(possible_causes(experiment, &run).map(Problem::from));
+        let failure = run.clients.iter().find_map(|client| Some((client.server, &client.adapter_failure.as_ref()?.1)));
+        report.problems.extend(failure.map(|(server, text)| {
+            let text = on_one_line(&beginning(text, 2 * limits::QUOTED_BYTES)).into_owned();
+            Problem::from(format!("the last request for {server} failed in its adapter: {text}"))
+        }));
     }
     let writes = WriteEvidence::of(&*run.workload, &run.operations, &others);
     if report.unknown.is_empty() && writes == WriteEvidence::NoneAcknowledged {

@@ -8,11 +8,12 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
-use splitbrain_checker::history::{Call, CallOutcome, Moment};
+use splitbrain_checker::history::{Call, CallOutcome, Moment, error_code};
 use splitbrain_checker::workload::{Figure, Workload, WorkloadKind, outcome_of};
 use splitbrain_core::base::{Dice, Draw, NodeName, Span, Time};
 use splitbrain_core::gateway::SERVER_FIELD;
 use splitbrain_core::trace::{Problem, WorkloadTag};
+use splitbrain_core::wire::ErrorCode;
 
 use crate::cluster::{RunError, SimulatedCluster};
 
@@ -46,6 +47,8 @@ pub struct WorkloadRun {
     pub clients: Vec<WorkloadClient>,
     /// The client nodes among which the adapters of the clients are spread. Empty if requests go to the servers.
     pub client_nodes: Vec<NodeName>,
+    /// Whether adapters perform the requests. These answer even if their server does not.
+    pub has_adapters: bool,
     /// The number of clients that make requests before the end. `clients` may have more, because each server needs at
     /// least one client for the final requests.
     busy: usize,
@@ -82,12 +85,14 @@ pub struct WorkloadClient {
     requests: u64,
     /// Whether the server sent any answer to the last request, be it an error.
     pub is_answered: bool,
+    /// The last request if its adapter has reported an unknown outcome, with the text of that error.
+    pub adapter_failure: Option<(Json, String)>,
 }
 
 impl WorkloadClient {
     /// Returns a client of this server that has sent nothing yet.
     pub fn new(name: NodeName, server: NodeName) -> Self {
-        Self { name, server, pending: None, requests: 0, is_answered: true }
+        Self { name, server, pending: None, requests: 0, is_answered: true, adapter_failure: None }
     }
 }
 
@@ -141,6 +146,7 @@ impl WorkloadRun {
             tag,
             clients,
             client_nodes: Vec::new(),
+            has_adapters: false,
             busy: pace.clients,
             operations: Vec::new(),
             until: now + pace.time,
@@ -200,8 +206,12 @@ impl WorkloadRun {
         if answer.is_none() && !is_late {
             return false;
         }
-        let is_answered = answer.is_some();
         let call = &self.operations[index];
+        let is_unknown = |body: &&Json| body["type"] == "error" && error_code(body) == Some(ErrorCode::CRASH);
+        let failure = answer.as_ref().map(|(_, body)| body).filter(is_unknown).filter(|_| self.has_adapters);
+        let failure = failure.map(|body| (call.body().clone(), body["text"].as_str().unwrap_or_default().to_owned()));
+        let is_answered = answer.is_some() && failure.is_none();
+        self.clients[client].adapter_failure = failure;
         // A wrong answer does not show whether the request took effect, so its outcome is unknown.
         let outcome = outcome_of(&*self.workload, call.body(), answer.map(|(_, body)| body)).unwrap_or_else(|reason| {
             self.wrong_count += 1;
@@ -244,6 +254,18 @@ impl WorkloadRun {
         // A last request may ask for everything at once, and a server may need other nodes for each piece of that.
         let timeout = self.timeout.times(if is_last { 12 } else { 1 });
         self.send(cluster, client, (request, is_last), timeout)
+    }
+
+    /// Repeats the final requests since `operations[first]` whose adapters have failed. Returns whether there were any.
+    pub fn repeat_failed(&mut self, cluster: &mut SimulatedCluster, first: usize) -> Result<bool, RunError> {
+        let has_asked =
+            |client: &WorkloadClient| self.operations[first..].iter().any(|call| call.client == client.name);
+        let failed = self.clients.iter().enumerate().filter(|(_, client)| has_asked(client));
+        let failed: Vec<_> =
+            failed.filter_map(|(index, client)| Some((index, client.adapter_failure.clone()?.0))).collect();
+        let were_any = !failed.is_empty();
+        failed.into_iter().try_for_each(|(client, request)| self.ask(cluster, client, request, true))?;
+        Ok(were_any)
     }
 
     /// Sends a final read of one key, which has the usual timeout because it can be repeated. Returns its index in
