@@ -91,7 +91,10 @@ fn seeds_calls_and_shards_select_points_and_numbered_files_form_one_group() {
     let calls = |options: &[&str]| project.report(options)["groups"][0]["calls"].clone();
     let report = project.report(&[]);
     let text = report["groups"][0]["first"]["text"].as_str().unwrap();
-    assert!(text.starts_with("state.txt:7: ") && text.ends_with("code 1\n  | 5\n  | 6\n  | 7\n  | 8\n  | 9"), "{text}");
+    assert!(
+        text.starts_with("state.txt:7: ") && text.ends_with("output: 9\n  | 5\n  | 6\n  | 7\n  | 8\n  | 9"),
+        "{text}"
+    );
     assert_eq!(report["groups"][0]["calls"], json!([{"seed": 9, "ranges": [[1, 3]]}]));
     assert_eq!((&report["groups"][0]["before"], &report["groups"][0]["line"]), (&json!("create *"), &json!(7)));
     assert_eq!((&report["groups"][1]["before"], &report["failed"]), (&Value::Null, &json!(4)));
