@@ -480,7 +480,8 @@ fn damaged_disk(experiment: &Experiment, workload: &dyn Workload, server: NodeNa
 /// Returns what the script has done that may explain the violations of a workload.
 fn possible_causes(experiment: &Experiment, run: &WorkloadRun) -> impl Iterator<Item = String> {
     let servers = || run.clients.iter().map(|client| client.server);
-    let has_faults = servers().any(|server| is_hindered(experiment, &*run.workload, server));
+    let has_faults = are_adapters_hindered(&experiment.cluster, &run.client_nodes)
+        || servers().any(|server| is_hindered(experiment, &*run.workload, server));
     let faults = has_faults
         .then(|| "faults were still active when the workload ended; clear them earlier, then `wait`".to_owned());
     let damaged = servers().find_map(|server| damaged_disk(experiment, &*run.workload, server));
