@@ -27,7 +27,7 @@ pub struct MarkedLines {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Part {
-    /// A line of the user's.
+    /// A line from the user's script.
     Line(String),
     /// A place for faults between two lines of a period.
     Gap {

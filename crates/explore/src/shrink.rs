@@ -298,7 +298,7 @@ impl<L: ShrinkableLine> Shrinker<'_, L> {
 impl Shrinker<'_, PlacedFault> {
     /// Shrinks the faults of a script with periods.
     fn shrink_periods(mut self) -> Vec<PlacedFault> {
-        // The script may fail by itself.
+        // The script may fail without any injected fault.
         self.take_if_failing(Vec::new());
         self.repeat_steps(&[Self::drop_lines, Self::simplify_lines, Self::move_to_script_lines]);
         self.lines

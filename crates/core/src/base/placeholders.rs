@@ -1,4 +1,4 @@
-//! Replaces the placeholders for a node's name and number in a text of the user's.
+//! Replaces the placeholders for a node's name and number in a user's text.
 //!
 //! Other text in braces stays as it is, because shells, awk and JSON use braces as well.
 

@@ -54,7 +54,7 @@ pub enum Access {
     Gateway(&'static Gateway, u16),
     /// By commands of the user's, which run at the server's node.
     Commands(ClientCommands),
-    /// By a long-lived program of the user's for each client, which has this command line.
+    /// By a long-lived user program for each client, which has this command line.
     Adapter(Vec<String>),
 }
 

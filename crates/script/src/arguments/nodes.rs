@@ -52,7 +52,7 @@ parameter_kinds! {
     Servers: Vec<Target>, Nodes => |reader, _, word| {
         reader.listed_targets(Some(NodeKind::Server), word).map(|targets| several(targets, ","))
     };
-    /// Servers separated by commas, by name or by role, and also clients if these run a program of the user's.
+    /// Servers separated by commas, by name or by role, and also clients if these run a user program.
     Programs: Vec<Target>, Nodes => |reader, _, word| {
         let kind = (reader.known.consoles.clients == LineReader::BuiltIn).then_some(NodeKind::Server);
         reader.listed_targets(kind, word).map(|targets| several(targets, ","))

@@ -274,7 +274,7 @@ impl Experiment {
     /// Tells a client which servers it may use.
     pub fn send_servers(&mut self, client: NodeName) -> Result<(), RunError> {
         let servers = self.servers_of(client);
-        // A client with a program of the user's may have been killed.
+        // A client that runs a user program may have been killed.
         if self.cluster.is_alive(client) { self.cluster.control(client, &Control::Attach { servers }) } else { Ok(()) }
     }
 

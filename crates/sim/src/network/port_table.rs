@@ -13,7 +13,7 @@ type SocketKey = (NodeName, u64);
 /// The ports of the machine that the nodes share.
 #[derive(Debug, Default)]
 pub struct PortTable {
-    /// The claims, each with the time at which it ends by itself.
+    /// The claims, each with the time at which it expires.
     claims: BTreeMap<SocketKey, (PortClaim, Option<Time>)>,
     expiries: BTreeSet<(Time, SocketKey)>,
     /// For each live node, the sockets that have changed since its last step, and whether it knows an older claim of

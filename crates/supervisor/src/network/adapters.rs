@@ -1,4 +1,4 @@
-//! Runs the adapters of a node: long-lived programs of the user's that perform the requests of workloads with the
+//! Runs the adapters of a node: long-lived user programs that perform the requests of workloads with the
 //! system's own driver. `docs/adapters.md` defines their protocol, which is Maelstrom's.
 //!
 //! Each client has its own adapter, so a blocked request holds up no other client. An adapter has at most one open

@@ -1,6 +1,6 @@
 //! The part of a program's output that checks can see.
 //!
-//! It starts anew when a line is typed at the program, so that a check sees the response to that line. After a line
+//! It is reset when a line is typed at the program, so that a check sees the response to that line. After a line
 //! that is typed at another program, what a check has seen is *old*, so that a second check cannot pass on it.
 
 use splitbrain_core::base::limits::CONSOLE_BYTES;
