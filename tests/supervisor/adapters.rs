@@ -67,8 +67,20 @@ fn a_final_request_is_repeated_and_an_adapter_that_keeps_failing_is_reported() {
     let scripts = [
         format!("{}cluster servers=1\n{workload}\n", with_flag("--stale")),
         format!("{}cluster servers=1\n{workload}\n", with_flag("--wedged")),
-        format!("{}cluster servers=1\n{workload}\n", RUN.replace("python3 adapter.py", "no-such-adapter")),
-        format!("{RUN}cluster servers=1 clients=1\njoinServer 2\n{workload} at=clients\n"),
+    ];
+    assert_snapshot!(scripts.map(|script| run(&script)).join("\n"));
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+fn an_adapter_that_never_works_gives_no_verdict_on_the_servers() {
+    let with_adapter = |command: &str| RUN.replace("python3 adapter.py", command);
+    let rest = "cluster servers=1 clients=1\nworkload g-set rate=4 time=1s";
+    let scripts = [
+        format!("{}{rest}\n", with_adapter("no-such-adapter")),
+        format!("{}{rest}\n", with_adapter("python3 -c 'import no_such_driver'")),
+        format!("{RUN}{rest} at=clients\ncut c1 s1\n"),
+        format!("{RUN}cluster servers=1 clients=1\nworkload durable time=1s at=clients\njoinServer 2\n"),
     ];
     assert_snapshot!(scripts.map(|script| run(&script)).join("\n"));
 }
@@ -82,6 +94,9 @@ fn wrong_uses_are_refused() {
         "run 'x' gateway=redis\ncluster servers=1\nworkload g-set\n",
         "run 'x' gateway=redis\ncluster servers=1\nworkload lin-kv at=clients\n",
         "cluster servers=1\nworkload lin-kv at=clients\n",
+        "run 'x' network=ip adapter='y'\ncluster servers=1\nworkload lin-kv at=clients\n",
+        "run 'x' network=ip adapter='y'\ncluster servers=1 clients=1\njoinServer 2\nworkload lin-kv at=clients\n",
+        "run 'x' network=ip adapter='y' outside='db:5432'\ncluster servers=1\n",
     ];
     assert_snapshot!(scripts.map(|script| run(&script.replace('\'', "\""))).join("\n"));
 }

@@ -630,7 +630,8 @@ fn option_for_supervisor(program: &NetworkedProgram) -> Option<&'static str> {
     let copy = matches!(program.folder, WorkingDirectory::Copy(_)).then_some("folder={copy}");
     let terminal = (program.console == ConsoleKind::Terminal).then_some("console=terminal");
     let localhost = (program.network == ProgramNetwork::Localhost).then_some(LOCALHOST);
-    localhost.or((!program.client.is_empty()).then_some("client")).or(terminal).or(copy)
+    let adapter = matches!(program.access, Some(Access::Adapter(_))).then_some("adapter");
+    localhost.or((!program.client.is_empty()).then_some("client")).or(terminal).or(copy).or(adapter)
 }
 
 fn make_folder(path: &Path) -> Result<(), SystemError> {

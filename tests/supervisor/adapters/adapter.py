@@ -1,4 +1,4 @@
-"""Misbehaves as a request says, and connects to its server for `echo`. Usage: adapter.py SERVER DATA [FLAG]"""
+"""Misbehaves as a request says, and connects to its server for workloads. Usage: adapter.py SERVER DATA [FLAG]"""
 
 import json
 import os
@@ -19,6 +19,9 @@ for count, message in enumerate(map(json.loads, sys.stdin), start=1):
         raise ValueError("no such table")
     elif request["type"] == "print":
         print(request["text"])
+    elif request["type"] in ("add", "read"):
+        socket.create_connection((sys.argv[1], 80)).close()
+        reply["value"] = []
     elif request["type"] == "echo":
         with open(os.path.join(sys.argv[2], "asked"), "a") as file:
             print(sys.argv[1], file=file)

@@ -409,6 +409,13 @@ pub struct WorkloadReport {
 }
 
 impl WorkloadReport {
+    /// Makes it undecided, and no violation, that no final read was answered. For runs in which the reads may not have
+    /// reached the servers.
+    pub fn excuse_final_silence(&mut self) {
+        let excused = self.problems.extract_if(.., |problem| problem.text == NOTHING_AT_THE_END);
+        self.unknown.extend(excused.map(|problem| problem.text));
+    }
+
     /// Adds a violation that consists in the answer to one call. `frozen` [identifies](Problem::identified_as) it.
     fn wrong_answer(&mut self, call: &Call, text: String, frozen: String) {
         self.problems.push(Problem::of([call.event], text).identified_as(frozen));

@@ -63,7 +63,32 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
         }
     }
     mistakes.extend(check_fault_periods(statements));
+    if mistakes.is_empty() {
+        mistakes.extend(check_client_nodes(statements));
+    }
     mistakes
+}
+
+/// Refuses adapters at client nodes if there are none, or if one does not know all servers: a node learns the
+/// commands of its adapters when it starts.
+fn check_client_nodes(statements: &[Statement]) -> Option<Diagnostic> {
+    let (mut joined, mut late_server) = (Settings::new(None, None), None);
+    for statement in statements {
+        let known = (!joined.clients.is_empty()).then(|| joined.members.clone());
+        statement.action.prepare(&mut joined);
+        late_server = late_server.or_else(|| joined.members.difference(&known?).next().copied());
+        let Some(needing) = statement.and_nested().find(|one| one.action.needs_client_nodes()) else { continue };
+        if joined.clients.is_empty() {
+            let error = Diagnostic::new("`at=clients` needs a client node", needing.place);
+            return Some(error.label("no client has joined here").help("add `clients=1` to the `cluster` line"));
+        }
+        if let Some(server) = late_server {
+            let error = Diagnostic::new(format!("client nodes have no adapter for {server}"), needing.place);
+            let label = format!("{server} has joined after a client node");
+            return Some(error.label(label).help("join all servers before the first client"));
+        }
+    }
+    None
 }
 
 /// Returns the mistake in the arguments of a command, or of a command that is nested in it.

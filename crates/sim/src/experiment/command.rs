@@ -145,6 +145,11 @@ pub trait Command: fmt::Debug {
         false
     }
 
+    /// Returns whether the command runs adapters at client nodes.
+    fn needs_client_nodes(&self) -> bool {
+        false
+    }
+
     /// Returns whether the master or one of its clients sends requests to servers, which must then speak the node
     /// protocol.
     fn asks_servers(&self) -> bool {

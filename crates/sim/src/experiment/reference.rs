@@ -187,9 +187,8 @@ pub fn nearest_command(name: &str) -> Option<&'static str> {
 /// Returns the full help of a command.
 fn describe(command: &CommandInfo, width: usize) -> String {
     let mut text = format!("{}\n\n{}", command.usage(), paragraph(command.summary, "", width));
-    if !command.details.is_empty() {
-        text.push_str(&paragraph(command.details, "", width));
-    }
+    let details = command.details.split_terminator("\n\n").map(|details| paragraph(details, "", width));
+    text.push_str(&details.collect::<Vec<_>>().join("\n"));
     let longest = command.glossary.iter().map(|(word, _)| word.len()).max().unwrap_or(0);
     for (word, meaning) in &command.glossary {
         text.push_str(&format!("  {word:longest$}  {meaning}\n"));

@@ -13,6 +13,7 @@ use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
+use splitbrain_container::NOT_STARTED;
 use splitbrain_core::base::{beginning, limits};
 use splitbrain_core::gateway::SERVER_FIELD;
 use splitbrain_core::late_output::{LateOutput, read_part};
@@ -46,8 +47,8 @@ pub(super) struct Adapters {
     started: u64,
     /// The bodies that have not been sent yet, with their clients.
     replies: Vec<(String, String)>,
-    /// The first line of an adapter that breaks the protocol, and how.
-    violation: Option<GiveUp>,
+    /// The first error that ends the run.
+    fatal_error: Option<GiveUp>,
 }
 
 struct Adapter {
@@ -155,8 +156,9 @@ impl Adapters {
         }
     }
 
-    pub fn refuse(&mut self, request: &AdapterRequest, text: &str) {
-        self.reply_with_error(&request.client, request.msg_id, text);
+    /// Ends the run, because an error in its setup must not read like a verdict on the servers.
+    pub fn give_up(&mut self, reason: String, advice: String) {
+        self.fatal_error.get_or_insert(GiveUp { reason, advice, may_run_otherwise: false });
     }
 
     /// Reports an unknown outcome, which a workload does not count as a sign of life from the server.
@@ -173,17 +175,22 @@ impl Adapters {
         let Some(((client, _), Adapter { stderr, open_request: Some(msg_id), .. })) = exited else { return };
         let length = stderr.metadata().map_or(0, |file| file.len());
         let tail = read_part(&stderr, length.saturating_sub(ERROR_TAIL_BYTES)..length).unwrap_or_default();
-        let text = format!("the adapter exited with code {code}{}", last_output(&String::from_utf8_lossy(&tail)));
+        let tail = String::from_utf8_lossy(&tail);
+        if tail.starts_with(NOT_STARTED) {
+            return self
+                .give_up("could not start its adapter".to_owned(), "check `adapter=` in the `run` line".to_owned());
+        }
+        let text = format!("the adapter exited with code {code}{}", last_output(&tail));
         self.reply_with_error(&client, msg_id, &text);
     }
 
     /// Takes the bodies for clients.
     ///
     /// # Errors
-    /// An adapter has written a line that is not a reply to its open request.
+    /// An adapter cannot be started, or has written a line that is not a reply to its open request.
     pub fn take_replies(&mut self) -> Result<Vec<(String, String)>, GiveUp> {
         self.read_replies();
-        self.violation.take().map_or_else(|| Ok(std::mem::take(&mut self.replies)), Err)
+        self.fatal_error.take().map_or_else(|| Ok(std::mem::take(&mut self.replies)), Err)
     }
 
     fn read_replies(&mut self) {
@@ -192,7 +199,7 @@ impl Adapters {
                 match adapter.accept_line(&line) {
                     Ok(body) => self.replies.extend(body.map(|body| (client.clone(), body))),
                     Err(problem) => {
-                        self.violation.get_or_insert_with(|| GiveUp {
+                        self.fatal_error.get_or_insert_with(|| GiveUp {
                             reason: format!("has an adapter that wrote {problem}"),
                             advice: format!("line: {}", on_one_line(&beginning(&line, limits::QUOTED_BYTES))),
                             may_run_otherwise: false,

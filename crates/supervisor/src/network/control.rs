@@ -104,8 +104,8 @@ impl Supervisor {
         let network = self.network_mut();
         let Some(request) = network.adapters.accept(client, &network.node, body) else { return Ok(()) };
         let Some(words) = network.config.adapters.get(&request.server).cloned() else {
-            let text = format!("{} was started before {}, and has no adapter for it", network.node, request.server);
-            network.adapters.refuse(&request, &text);
+            let reason = format!("has no adapter for {}, which joined after it", request.server);
+            network.adapters.give_up(reason, "join all servers before the first client".to_owned());
             return Ok(());
         };
         if let Some(number) = network.adapters.abandon_busy(&request) {

@@ -222,49 +222,47 @@ impl Command for RunProgram {
         CommandInfo {
             name: RUN,
             summary: "Run your own program on all servers started after this command.",
-            details: "By default, the program exchanges JSON messages on standard input and output; this is called the \
+            details: "COMMAND is split into words by shell rules, but no shell is started. `{id}` and `{name}` expand to \
+                      the server's number and name, such as `0` and `s0`. `{id-1}` and `{id+5000}` expand to sums.\n\n\
+                      By default, the program exchanges JSON messages on standard input and output; this is called the \
                       node protocol. The program must support lockstep mode, in which splitbrain controls the \
-                      program's clock. See `master help manual node-protocol`. COMMAND is split into words by shell \
-                      rules, but no shell is started. `{id}` and `{name}` expand to the server's number and name, such \
-                      as `0` and `s0`. The option `agreement consensus` declares that the program is a consensus \
-                      system. A client may then send its requests to any server, not only to the server that it \
-                      joined. The client tries the next server if the current server does not respond or returns error \
-                      11 (the error that a non-leader returns). Instead of relying on the `agreement` option, the \
-                      program can declare `\"agreement\":\"consensus\"` in its `init_ok` message. With `network=ip`, \
-                      the program uses TCP or UDP instead of the node protocol. Each server and client then gets its \
-                      own IP address and hostname (such as s1), and `exec` can run commands on these hosts. \
-                      `network=dual` adds IPv6 addresses. With `network=localhost`, all nodes share one hostname and \
-                      its ports, like the processes of one machine, and traffic to a port goes to the node that has \
-                      bound it. The `port` option makes the `cluster` command wait until the \
-                      servers listen on TCP port PORT, which may depend on the server, as in `port={id+7000}`. Without \
-                      `network`, it implies `network=ip`. The `ready` option makes \
-                      `cluster` wait until the servers write TEXT to standard output or standard error. `folder` sets \
-                      the working directory, and `env` sets environment variables. In `folder`, `env` and COMMAND, \
-                      `{address}` expands to the server's address, and `{data}` expands to the server's persistent \
-                      data directory. `{servers:PATTERN}` expands to a comma-separated list with one copy of PATTERN \
-                      per server. In each copy, the words NAME, ADDRESS and ID are replaced with that server's name, \
-                      address and number. For example, with two servers, `{servers:NAME:2380}` expands to \
-                      `s1:2380,s2:2380`. Two options make a run in virtual time the same on every host: with \
+                      program's clock. See `master help manual node-protocol`. The option `agreement consensus` \
+                      declares that the program is a consensus system. A client may then send its requests to any \
+                      server, not only to the server that it joined. The client tries the next server if the current \
+                      server does not respond or returns error 11 (the error that a non-leader returns). Instead of \
+                      relying on the `agreement` option, the program can declare `\"agreement\":\"consensus\"` in its \
+                      `init_ok` message.\n\n\
+                      With `network=ip`, the program uses TCP or UDP instead of the node protocol. Each server and \
+                      client then gets its own IP address and hostname (such as s1), and `exec` can run commands on \
+                      these hosts. `network=dual` adds IPv6 addresses. With `network=localhost`, all nodes share one \
+                      hostname and its ports, like the processes of one machine, and traffic to a port goes to the \
+                      node that has bound it. Nodes can reach an external service only if the `outside` option lists \
+                      it, and only by hostname. The `names` option adds hostnames. `db` resolves to the addresses of \
+                      all servers that run this program, and `db{id}` gives each server its own: db1, db2.\n\n\
+                      The `port` option makes the `cluster` command wait until the servers listen on TCP port PORT, \
+                      which may depend on the server, as in `port={id+7000}`. Without `network`, it implies \
+                      `network=ip`. The `ready` option makes `cluster` wait until the servers write TEXT to standard \
+                      output or standard error.\n\n\
+                      `folder` sets the working directory, and `env` sets environment variables. In `folder`, `env` \
+                      and COMMAND, `{address}` expands to the server's address, and `{data}` expands to the server's \
+                      persistent data directory. `{servers:PATTERN}` expands to a comma-separated list with one copy \
+                      of PATTERN per server. In each copy, the words NAME, ADDRESS and ID are replaced with that \
+                      server's name, address and number. For example, with two servers, `{servers:NAME:2380}` expands \
+                      to `s1:2380,s2:2380`. Two options make a run in virtual time the same on every host: with \
                       `folder={project}`, servers and `exec` commands see your working directory under a fixed path, \
-                      and with `user`, they run as the user NAME, whoever runs `master`. \
-                      With `network=ip`, nodes can reach each other, but can reach an external \
-                      service only if the `outside` option lists it. Nodes must address such a service by hostname. \
-                      The `names` option adds hostnames, such as `db`. Each of these hostnames resolves to the \
-                      addresses of all servers that run this program, unless it contains `{id}`. The `adapter` option \
-                      connects any workload to the servers: it names a program that reads requests as JSON lines and \
-                      performs them with the system's own driver; see `master help manual adapters`. \
-                      The `gateway` option selects built-in code \
-                      that translates the requests of `workload lin-kv`, `workload durable` and `call` into the servers' \
-                      own protocol. \
-                      Instead of using a gateway, you can supply two commands: one that reads a key (the `read` \
-                      option) and one that writes a key (the `write` option). In those commands, `{key}` and `{value}` \
-                      expand to the request's key and value. `disk=posix` lets `crash` take everything that POSIX does not \
-                      protect, instead of what ext4 and XFS can lose; see `master help manual disks`. \
-                      With `folder={copy}`, the default for `network=localhost`, each node works in its own copy of your \
-                      working directory. `{id-1}` and `{id+5000}` expand to sums. \
+                      and with `user`, they run as the user NAME, whoever runs `master`. With `folder={copy}`, the \
+                      default for `network=localhost`, each node works in its own copy of your working directory.\n\n\
+                      `disk=posix` lets `crash` take everything that POSIX does not protect, instead of what ext4 and \
+                      XFS can lose; see `master help manual disks`.\n\n\
                       `client` gives each client a program, too. With `console=terminal`, which `client` and \
                       `network=localhost` imply, programs run on a terminal, and `master` prints their output; see \
-                      `master help manual consoles`. The `gateway` option accepts these values:",
+                      `master help manual consoles`.\n\n\
+                      The `adapter` option connects any workload to the servers: it names a program that reads \
+                      requests as JSON lines and performs them with the system's own driver; see \
+                      `master help manual adapters`. For `workload lin-kv`, `workload durable` and `call` there are two more ways. You can \
+                      supply a command that reads a key (the `read` option) and one that writes a key (the `write` \
+                      option), in which `{key}` and `{value}` expand to the request's key and value. Or the `gateway` \
+                      option selects built-in code that speaks the servers' own protocol. It accepts these values:",
             glossary: GATEWAYS.iter().map(|gateway| (gateway.name, gateway.summary)).collect(),
             example: "run \"python3 server.py\"",
             ..CommandInfo::default()

@@ -122,6 +122,10 @@ impl Command for BeginWorkload {
         self.at.is_some()
     }
 
+    fn needs_client_nodes(&self) -> bool {
+        self.at == Some(AdapterPlace::Clients)
+    }
+
     fn info() -> CommandInfo {
         CommandInfo {
             name: "workload",
@@ -162,7 +166,7 @@ impl Command for BeginWorkload {
         if !takes_requests(experiment) {
             return experiment.report_finding(&CommandFailure::RequestsInRealTime);
         }
-        let at_clients = self.at == Some(AdapterPlace::Clients);
+        let at_clients = self.needs_client_nodes();
         let client_nodes = experiment.settings.clients.iter().copied();
         let client_nodes: Vec<_> =
             client_nodes.filter(|node| at_clients && experiment.cluster.is_alive(*node)).collect();
@@ -329,7 +333,10 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     let others = calls_of_others(experiment);
     run.workload.note_others(&others);
     let mut report = run.workload.check(&run.operations);
-    let figures = common_figures(&*run.workload, &run.operations, messages).into_iter().chain(report.figures).collect();
+    let figures = common_figures(&*run.workload, &run.operations, messages)
+        .into_iter()
+        .chain(std::mem::take(&mut report.figures))
+        .collect();
     let name = run.kind.name;
     // The first wrong answers were reported when they arrived.
     if run.wrong_count > 0 {
@@ -338,8 +345,14 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
         let frozen = format!("{} {answers} wrong, the first as told above", run.wrong_count);
         report.problems.insert(0, Problem::from(text).identified_as(frozen));
     }
+    // An adapter that has never had an answer for us may be broken itself, so it proves nothing about the servers.
+    let is_silence_unproven = are_adapters_hindered(&experiment.cluster, &run.client_nodes)
+        || run.has_adapters && run.operations.iter().all(|call| call.outcome == CallOutcome::Unknown);
+    if is_silence_unproven {
+        report.excuse_final_silence();
+    }
     let is_excused = |server: &NodeName| {
-        are_adapters_hindered(&experiment.cluster, &run.client_nodes)
+        is_silence_unproven
             || is_hindered(experiment, &*run.workload, *server)
             || damaged_disk(experiment, &*run.workload, *server).is_some()
     };
@@ -366,11 +379,9 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     }
     if !report.problems.is_empty() {
         report.problems.extend(possible_causes(experiment, &run).map(Problem::from));
-        let failure = run.clients.iter().find_map(|client| Some((client.server, &client.adapter_failure.as_ref()?.1)));
-        report.problems.extend(failure.map(|(server, text)| {
-            let text = on_one_line(&beginning(text, 2 * limits::QUOTED_BYTES)).into_owned();
-            Problem::from(format!("the last request for {server} failed in its adapter: {text}"))
-        }));
+        report.problems.extend(last_adapter_failure(&run).map(Problem::from));
+    } else if !report.unknown.is_empty() {
+        report.unknown.extend(last_adapter_failure(&run));
     }
     let writes = WriteEvidence::of(&*run.workload, &run.operations, &others);
     if report.unknown.is_empty() && writes == WriteEvidence::NoneAcknowledged {
@@ -486,6 +497,13 @@ fn possible_causes(experiment: &Experiment, run: &WorkloadRun) -> impl Iterator<
         .then(|| "faults were still active when the workload ended; clear them earlier, then `wait`".to_owned());
     let damaged = servers().find_map(|server| damaged_disk(experiment, &*run.workload, server));
     faults.into_iter().chain(damaged.map(|server| format!("the script destroyed data on the disk of {server}")))
+}
+
+fn last_adapter_failure(run: &WorkloadRun) -> Option<String> {
+    let (server, (_, text)) =
+        run.clients.iter().find_map(|client| Some((client.server, client.adapter_failure.as_ref()?)))?;
+    let text = on_one_line(&beginning(text, 2 * limits::QUOTED_BYTES)).into_owned();
+    Some(format!("the last request for {server} failed in its adapter: {text}"))
 }
 
 /// Returns whether a server runs, and is not paused.
