@@ -123,10 +123,20 @@ fn cause_of_failure(finding: &ScriptFinding, script: &Path) -> RunCause {
     let is_bare_check = finding.kind != FailureKind::Command && !finding.text.contains(": ");
     let lacks_cause = cause.lines.len() == 1 && (is_bare_check || finding.text.ends_with(':'));
     if let Some(problem) = finding.evidence.first().filter(|_| lacks_cause) {
-        cause.text = format!("{}: {}", cause.text.trim_end_matches(':'), problem.trim().trim_end_matches(':'));
+        cause.text = format!("{}: {}", cause.text.trim_end_matches(':'), on_its_own(problem, &finding.evidence[1..]));
         cause.lines.push(format!("  {problem}"));
     }
     cause
+}
+
+/// Returns the first line of a problem for a place where nothing follows it. If it refers to the last of the indented
+/// lines below it, it quotes that line.
+fn on_its_own(problem: &str, rest: &[String]) -> String {
+    let problem = problem.trim().trim_end_matches(':');
+    match (problem.strip_suffix(" below"), rest.iter().take_while(|line| line.starts_with(' ')).last()) {
+        (Some(start), Some(last)) => format!("{start}, {}", last.split_whitespace().collect::<Vec<_>>().join(" ")),
+        _ => problem.to_owned(),
+    }
 }
 
 /// Makes a cause from a reason, whose first line follows `label` on standard error. If the reason contains the log of a
@@ -232,6 +242,17 @@ mod tests {
             let cause = cause_of_failure(&finding, Path::new("a.txt"));
             assert_eq!(with_cause_first(&format!("failed: a.txt:4: {finding}\n"), &cause), expected);
         }
+    }
+
+    #[test]
+    fn a_cause_quotes_the_result_that_its_problem_refers_to() {
+        let rest =
+            ["  1 s  c1: write 2: ok", "  2 s  c2: read: 1", "key 1 is wrong", "  3 s  c1: read: 4"].map(String::from);
+        assert_eq!(
+            on_its_own("nothing explains the last result below", &rest),
+            "nothing explains the last result, 2 s c2: read: 1"
+        );
+        assert_eq!(on_its_own("2 writes are lost:", &rest), "2 writes are lost");
     }
 
     fn outcome() -> ScriptOutcome {
