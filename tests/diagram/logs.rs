@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use serde_json::json;
+use splitbrain_diagram::{View, log_as_text, read_diagram};
 use test_needs::needs;
 
 use super::show::shown;
@@ -51,4 +53,52 @@ fn the_panel_follows_the_cursor_and_has_the_lines_of_the_terminal() {
     let printed: BTreeSet<_> = printed.map(|line| line.replacen("  ", " ", 1).replacen(" | ", " ", 1)).collect();
     assert!(printed.len() > 400, "{said}");
     assert_eq!(in_panel.map(str::to_owned).collect::<BTreeSet<_>>(), printed);
+}
+
+#[test]
+fn a_fault_has_one_line_which_quotes_a_command_that_says_more() {
+    let script =
+        "cluster servers=2 clients=1\ncut s1 s2\nput c1 a 1\nnetwork reset\npause s2\nresume s2\nkill s2\nwait 1s\n";
+    let said = shown(script, &["--logs"]);
+    let lines: Vec<_> = said.lines().filter_map(|line| Some(line.split_once("000  ")?.1)).collect();
+    let faults: Vec<_> = lines.into_iter().filter(|line| !line.contains("put") && !line.contains("cluster")).collect();
+    let ends = "── fault ends: cut s1 s2 (`network reset`)";
+    assert_eq!(faults, ["── fault begins: cut s1 s2", ends, "s2 paused", "s2 resumed", "s2 killed", "── wait 1s"]);
+}
+
+#[test]
+fn an_error_has_its_text() {
+    for (code, expected) in [
+        (13, "info @s1 read → error 13: disk full"),
+        (11, "fail @s1 read → error 11 (TEMPORARILY_UNAVAILABLE): disk full"),
+        (20, "fail @s1 read → error 20 (KEY_DOES_NOT_EXIST)"),
+    ] {
+        let error = json!({"in_reply_to": 1, "code": code, "text": "disk full"});
+        let trace = [
+            json!({"format": "splitbrain trace", "version": 1}),
+            json!({"event": 0, "kind": "sent", "from": "c1", "to": "s1", "type": "read", "body": {"msg_id": 1}}),
+            json!({"event": 1, "kind": "received", "from": "s1", "to": "c1", "type": "error", "body": error}),
+        ];
+        let diagram = read_diagram(trace.map(|line| format!("{line}\n")).concat().as_bytes()).expect("a trace");
+        let log = log_as_text(&diagram, &View::whole(), &|_, text| text.to_owned());
+        assert!(log.contains(&format!("c1 {expected}\n")), "{log}");
+    }
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn a_violated_assertion_is_printed_once() {
+    let assertion = json!({"antithesis_assert": {
+        "hit": true, "must_hit": true, "assert_type": "always", "display_type": "Always",
+        "message": "one owner", "id": "one owner", "condition": false,
+    }});
+    let folder = tempfile::tempdir().expect("a folder");
+    let program = folder.path().join("node.sh");
+    let text = format!("echo '{assertion}' >> \"$ANTITHESIS_SDK_LOCAL_OUTPUT\"; sleep 9\n");
+    std::fs::write(&program, text).expect("our own folder");
+    let script = format!("run \"sh '{}'\" network=ip\ncluster servers=1\nwait 1s\n", program.display());
+    let said = shown(&script, &["--logs"]);
+    let (printed, _) = said.split_once("stderr:").expect("both streams");
+    assert_eq!(printed.matches("`one owner`").count(), 1, "{said}");
+    assert!(!shown(&script, &[]).contains(" s (at "), "the verdict has its time once");
 }

@@ -268,6 +268,49 @@ fn marks_are_only_on_operations_that_were_judged() {
 }
 
 #[test]
+fn a_failed_expectation_names_the_write_that_its_read_missed() {
+    for (commands, missed) in [
+        ("put c1 a 1\nput c1 b 1\nexpect get c2 a == 1", Some("put a 1")),
+        ("put c2 a 1\nput c1 a 2\nget c1 a\nexpect get c2 a == 2", Some("put a 2")),
+        ("put c1 b 1\nexpect get c2 a == 1", None),
+        ("put c2 a 1\nput c2 a 2\nexpect get c2 a == 1", None),
+        ("put c2 a 1\nexpect get c2 a == ERR_KEY", None),
+    ] {
+        let diagram = diagram_of(&format!("cluster servers=2 clients=2\ncut s1 s2\n{commands}\n"));
+        let witness = diagram.findings[0].problems[0].witnesses.first().and_then(|event| diagram.operation_of(*event));
+        assert_eq!(witness.map(|index| diagram.operations[index].text.as_str()), missed, "{commands}");
+    }
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn the_missed_write_of_a_command_is_found_by_its_words() {
+    for (expectation, is_missed) in [
+        (r#"exec s1 "sh -c 'echo red' get color --quiet" == blue"#, true),
+        (r#"exec s1 "sh -c 'echo color; echo red' get color" contains blue within 1s"#, true),
+        (r#"exec s1 "sh -c 'echo red' get size" == blue"#, false),
+        (r#"not exec s1 "sh -c 'echo blue' get color" == blue"#, false),
+    ] {
+        let script = "run \"sleep 9\" network=ip\ncluster servers=1\nexec s1 \"true put color blue\"\n";
+        let diagram = diagram_of(&format!("{script}expect {expectation}\n"));
+        let write = is_missed.then_some(diagram.operations[0].begun.event);
+        assert_eq!(diagram.findings[0].problems[0].witnesses, write.as_slice(), "{expectation}");
+    }
+}
+
+#[needs(python3)]
+#[test]
+#[ignore = "slow"]
+fn the_verdict_on_lost_elements_names_the_servers_that_died() {
+    let program = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/maelstrom/workloads.py");
+    let script = format!(
+        "run \"python3 '{program}' g-set\"\nnodes 2\nworkload g-set rate=20 time=2s\nwait 1s\nkill n1\nrestart n1\n"
+    );
+    let said = shown(&script, &["--to", "0s"]);
+    assert!(said.contains("missing from n1; n1 was killed after it was added"), "{said}");
+}
+
+#[test]
 fn a_run_with_an_undecided_check_has_not_passed() {
     let verdict = diagram_of("cluster servers=1 clients=1\nverify linearizable\n").verdict();
     assert_eq!(verdict, "? no verdict: linearizable: undecided: no client has invoked an operation");

@@ -100,6 +100,22 @@ fn a_stale_read_is_drawn_among_the_operations_on_its_key() {
     insta::assert_snapshot!(seen);
 }
 
+#[needs("chromium|chromium-browser|google-chrome")]
+#[test]
+#[ignore = "slow"]
+fn the_page_opens_on_a_read_and_the_write_that_it_missed_with_labels_off_the_lines() {
+    let filler = "put c1 other 1\n".repeat(20);
+    let script = format!(
+        "cluster servers=3 clients=3\npartition s1 c1 | s2 s3 c2 c3\nput c1 color red\n{filler}expect get c2 color == red\n"
+    );
+    let seen = seen_of(&script, &[], include_str!("show_page/labels.js"));
+    for axis in ["across", "down"] {
+        let written = seen[axis]["all"].as_str().expect("a text");
+        assert!(written.contains("@s1 put color red") && written.contains("✗ @s2 get color"), "{axis}: {written}");
+        assert_eq!(seen[axis]["misplaced"], json!([]), "{axis}");
+    }
+}
+
 const LOST_ELEMENTS: &str = "run \"python3 workloads.py broadcast never-retries\"\nnodes 3\n\
     workload broadcast rate=40 time=4s\nwait 500ms\nisolate n2\nwait 150ms\nheal\n";
 
@@ -130,7 +146,8 @@ fn a_cycle_that_depends_on_the_order_of_two_writes_is_drawn_for_both_orders() {
          wait 1s\npartition n0 | n1\nwait 1s\nheal\n"
     );
     let seen = seen_of(&script, &[], include_str!("show_page/cycles.js"));
-    insta::assert_snapshot!(seen["lines"].as_str().expect("a text").replace('\u{a0}', " "));
+    let lines = seen["lines"].as_str().expect("a text").replace(program, "last_write_wins.py");
+    insta::assert_snapshot!(lines.replace('\u{a0}', " "));
 }
 
 #[needs("chromium|chromium-browser|google-chrome")]

@@ -1,10 +1,12 @@
 //! The verdict of a run: its findings, the operation that each is about, and one sentence for each.
 
-use splitbrain_core::base::{Time, counted};
-use splitbrain_core::trace::{Exhibit, Problem};
+use std::collections::{BTreeMap, BTreeSet};
+
+use splitbrain_core::base::{NodeName, Time, counted};
+use splitbrain_core::trace::{Exhibit, LostElement, Problem, WriteConflict};
 
 use crate::words::visible;
-use crate::{Diagram, DrawnOperation, Note, NoteKind, TimePoint, TimedOutcome};
+use crate::{Diagram, DrawnOperation, Note, NoteKind, StepKind, TimePoint, TimedOutcome};
 
 /// A check that failed, or the reason why the run could not continue.
 #[derive(Clone, Debug)]
@@ -63,14 +65,19 @@ impl DrawnFinding {
                 let lacking: Vec<_> = lost[0].lacking.iter().map(ToString::to_string).collect();
                 let count = counted((lost.len() + more) as u64, "element");
                 format!(
-                    "{count} missing at the end; the first is {}, missing from {}",
+                    "{count} missing at the end; the first is {}, missing from {}{}",
                     lost[0].element,
-                    lacking.join(", ")
+                    lacking.join(", "),
+                    self.deaths_since(diagram, &lost[0]).unwrap_or_default()
                 )
             }
             (Some(Exhibit::Cycle { steps, anomaly, conflict: None, .. }), _) => {
-                let count = steps.len();
-                format!("{anomaly}: a cycle of {count} transactions, each of which must come before the next")
+                let (name, meaning) = anomaly_in_words(anomaly);
+                let term = if anomaly.is_empty() { String::new() } else { format!(" ({anomaly})") };
+                format!("{name}{term}: {meaning}, in a cycle of {} transactions", steps.len())
+            }
+            (Some(Exhibit::Cycle { anomaly, conflict: Some(WriteConflict { key, .. }), .. }), _) => {
+                format!("conflicting writes ({anomaly}): two writes to key {key} cause a cycle in either order")
             }
             // The script's own words for an expectation say what should be, and would read as its opposite behind `✗`.
             (Some(Exhibit::Expectation { expected, found, message: Some(message) }), _) => {
@@ -84,12 +91,51 @@ impl DrawnFinding {
         })
     }
 
+    /// Returns a clause about the servers that died since an element was added, of those that accepted it or lack it.
+    fn deaths_since(&self, diagram: &Diagram, lost: &LostElement) -> Option<String> {
+        let acceptor = diagram.operation_of(lost.added).and_then(|index| diagram.operations[index].server);
+        let since = diagram.steps.iter().filter(|step| (lost.added..self.moment.event).contains(&step.moment.event));
+        let mut dead: BTreeMap<&str, BTreeSet<NodeName>> = BTreeMap::new();
+        for step in since.filter(|step| acceptor == Some(step.node) || lost.lacking.contains(&step.node)) {
+            if let StepKind::Died(how) = &step.what {
+                dead.entry(how).or_default().insert(step.node);
+            }
+        }
+        let clause = |(how, nodes): (&&str, &BTreeSet<NodeName>)| {
+            let verb = match (*how, nodes.len()) {
+                ("killed", 1) => "was killed",
+                ("killed", _) => "were killed",
+                ("crashed", _) => "crashed",
+                _ => "exited",
+            };
+            format!("{} {verb}", nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "))
+        };
+        let clauses: Vec<_> = dead.iter().map(clause).collect();
+        (!clauses.is_empty()).then(|| format!("; {} after it was added", clauses.join(" and ")))
+    }
+
     /// Returns the index of the problem that is shown first: one that can be drawn, or else one that names a call.
     #[must_use]
     pub fn main_problem(&self) -> usize {
         let names_call = |problem: &Problem| !problem.wrong.is_empty() || !problem.witnesses.is_empty();
         let drawn = self.problems.iter().position(|problem| problem.exhibit.is_some());
         drawn.or_else(|| self.problems.iter().position(names_call)).unwrap_or(0)
+    }
+}
+
+/// Returns the common name of an anomaly in Adya's notation, and what it means.
+fn anomaly_in_words(anomaly: &str) -> (&'static str, &'static str) {
+    match anomaly {
+        "G0" => ("write cycle", "transactions overwrite each other's writes"),
+        "G1c" => ("circular information flow", "transactions depend on each other's writes"),
+        "G-single" => ("read skew or lost update", "a transaction does not see a write that must precede it"),
+        "G-nonadjacent" => ("long fork", "transactions see writes in contradictory orders"),
+        "G2" => ("write skew", "transactions do not see each other's writes"),
+        "G0-realtime" => ("reordered writes", "the order of writes contradicts real time"),
+        "G1c-realtime" => ("read from the future", "what transactions see contradicts their order in real time"),
+        "G-single-realtime" => ("stale read", "a transaction does not see a write that must precede it in real time"),
+        _ if anomaly.ends_with("-realtime") => ("stale reads", "what transactions miss contradicts real time"),
+        _ => ("no serial order", "each transaction must precede the next"),
     }
 }
 

@@ -14,6 +14,8 @@ use crate::columns::{TIME, Tone, View};
 use crate::words::{padded, visible};
 use crate::{Diagram, DrawnOperation, Judgement, NoteKind, RESTARTED, StepKind, TimePoint, TimedOutcome};
 
+const FAULT_BEGINS: &str = "fault begins: ";
+
 /// A line of the merged log.
 pub(super) struct LogLine {
     pub moment: TimePoint,
@@ -63,7 +65,38 @@ pub(super) fn merged_log(diagram: &Diagram) -> Vec<LogLine> {
     lines.extend(operation_lines(diagram));
     lines.extend(log_lines(diagram));
     lines.sort_by_key(|line| line.moment);
-    lines
+    without_fault_commands(lines, diagram)
+}
+
+/// The commands whose whole effect the lines of faults show: those that end faults of links, and those about nodes.
+const HEALING_COMMANDS: [&str; 2] = ["heal", "network"];
+const NODE_COMMANDS: [&str; 7] = ["kill", "crash", "restart", "pause", "resume", "disk", "clock"];
+
+/// Removes each command that the line of its fault repeats. If the command says more, that line quotes it.
+fn without_fault_commands(mut lines: Vec<LogLine>, diagram: &Diagram) -> Vec<LogLine> {
+    let mut repeated = BTreeSet::new();
+    for index in 0..lines.len() {
+        let (until, later) = lines.split_at_mut(index + 1);
+        let LogLine { moment, source: LogSource::Script(note), text: command, .. } = &until[index] else { continue };
+        if diagram.notes[*note].kind != NoteKind::Command {
+            continue;
+        }
+        let words: Vec<_> = command.split(' ').collect();
+        let is_fault = |line: &&mut LogLine| matches!(line.source, LogSource::LinkFault(_) | LogSource::NodeFault(_));
+        let is_effect = |line: &&mut LogLine| match (line.node, line.text.strip_prefix(FAULT_BEGINS)) {
+            (Some(node), _) => NODE_COMMANDS.contains(&words[0]) && words.contains(&&*node.to_string()),
+            (None, Some(fault)) => fault == command,
+            (None, None) => HEALING_COMMANDS.contains(&words[0]),
+        };
+        let mut faults = later.iter_mut().take_while(|line| line.moment.at == moment.at && is_fault(line));
+        let Some(fault) = faults.find(is_effect) else { continue };
+        let said = format!("{} {}", fault.node.map(|node| node.to_string()).unwrap_or_default(), fault.text);
+        if !words[1..].iter().all(|word| said.split(' ').any(|other| other == *word)) {
+            fault.text = format!("{} (`{command}`)", fault.text);
+        }
+        repeated.insert(index);
+    }
+    lines.into_iter().enumerate().filter(|(index, _)| !repeated.contains(index)).map(|(_, line)| line).collect()
 }
 
 impl LogLine {
@@ -156,7 +189,7 @@ fn link_fault_lines(diagram: &Diagram) -> Vec<LogLine> {
         Some(line(moment, index, format!("fault ends: {}", fault.text)))
     });
     let begun = faults().filter(|(_, fault)| !ends.contains(&(fault.begun, &fault.text)));
-    ended.chain(begun.map(|(index, fault)| line(fault.begun, index, format!("fault begins: {}", fault.text)))).collect()
+    ended.chain(begun.map(|(index, fault)| line(fault.begun, index, format!("{FAULT_BEGINS}{}", fault.text)))).collect()
 }
 
 fn node_fault_lines(diagram: &Diagram) -> impl Iterator<Item = LogLine> {
@@ -189,10 +222,35 @@ fn script_lines(diagram: &Diagram) -> Vec<LogLine> {
             NoteKind::Output | NoteKind::Partition => continue,
         };
         let source = LogSource::Script(index);
-        let line = |text: &str| LogLine { moment: note.moment, node: None, source, text: text.to_owned() };
-        lines.extend(format!("{label}{}", note.text).lines().map(line));
+        let line = |text| LogLine { moment: note.moment, node: None, source, text };
+        lines.extend(without_repetitions(&format!("{label}{}", note.text), &diagram.nodes).into_iter().map(line));
     }
     lines
+}
+
+/// Returns the lines of a text. Consecutive lines that differ at most in the first node that they name become one.
+fn without_repetitions(text: &str, nodes: &[NodeName]) -> Vec<String> {
+    let parts = |line: &str| {
+        let words: Vec<_> = line.split(' ').collect();
+        match words
+            .iter()
+            .position(|word| word.parse().is_ok_and(|node| nodes.contains(&node)) && word.contains(char::is_alphabetic))
+        {
+            Some(place) => {
+                let start = words[..place].iter().map(|word| word.len() + 1).sum();
+                [&line[..start], words[place], &line[start + words[place].len()..]].map(str::to_owned)
+            }
+            None => [line, "", ""].map(str::to_owned),
+        }
+    };
+    let lines: Vec<_> = text.lines().map(parts).collect();
+    let merged = |equal: &[[String; 3]]| {
+        let mut seen = BTreeSet::new();
+        let names: Vec<_> = equal.iter().map(|[_, name, _]| name.as_str()).filter(|name| seen.insert(*name)).collect();
+        let count = if equal.len() > names.len() { format!(" ({} times)", equal.len()) } else { String::new() };
+        format!("{}{}{}{count}", equal[0][0], names.join(", "), equal[0][2])
+    };
+    lines.chunk_by(|one, other| (&one[0], &one[2]) == (&other[0], &other[2])).map(merged).collect()
 }
 
 #[cfg(test)]
@@ -201,6 +259,19 @@ mod tests {
 
     use super::*;
     use crate::read_diagram;
+
+    #[test]
+    fn lines_that_differ_only_in_their_node_become_one() {
+        let nodes = ["n0", "n1"].map(|name| name.parse().unwrap());
+        for (text, expected) in [
+            ("bad:\n  from n0 came 2\n  from n1 came 2", &["bad:", "  from n0, n1 came 2"][..]),
+            ("from n0 came 2\nfrom n1 came 2\nfrom n0 came 2", &["from n0, n1 came 2 (3 times)"]),
+            ("from n0 came 2\nfrom n1 came 3", &["from n0 came 2", "from n1 came 3"]),
+            ("key 0 is bad\nkey 1 is bad\nkey 1 is bad", &["key 0 is bad", "key 1 is bad (2 times)"]),
+        ] {
+            assert_eq!(without_repetitions(text, &nodes), expected);
+        }
+    }
 
     #[test]
     fn a_line_is_joined_within_an_instant_and_loses_only_its_colours() {

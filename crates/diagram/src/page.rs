@@ -55,6 +55,8 @@ const SCRIPT: &str = concat!(
     include_str!("page/drawing.js"),
     include_str!("page/faults.js"),
     include_str!("page/text.js"),
+    include_str!("page/transactions.js"),
+    include_str!("page/labels.js"),
     include_str!("page/disks.js"),
     include_str!("page/log.js"),
     include_str!("page/cycles.js"),

@@ -21,6 +21,7 @@ use splitbrain_core::wire::program_disk::DiskCall;
 use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode, StateChange, printed};
 use splitbrain_protocols::multi_paxos;
 
+use crate::causes::missed_write;
 use crate::disk_calls::DiskCallReader;
 use crate::faults::LinkFaultReader;
 use crate::findings::drop_partial_cycle;
@@ -329,6 +330,10 @@ impl Reader {
             };
             let operation = named.map(|index| &self.diagram.operations[index]).filter(is_wrong);
             problems[0].wrong.extend(operation.map(|operation| operation.begun.event));
+            if let (Some(read), Some(Exhibit::Expectation { expected, .. })) = (operation, &problems[0].exhibit) {
+                let write = missed_write(&self.diagram.operations, read, expected);
+                problems[0].witnesses.extend(write.map(|write| write.begun.event));
+            }
         }
         self.expectation = None;
         self.begun_by_command.clear();
@@ -655,7 +660,10 @@ impl Reader {
             Completion::Ok(_) => "success".to_owned(),
             Completion::Error(error) => error.code.err_name(),
         };
-        operation.brief_answer.clone_from(&operation.answer);
+        operation.brief_answer = match &completion {
+            Completion::Error(error) if name_of(error.code).is_none() => error_in_words(error.code, &error.text),
+            Completion::Error(_) | Completion::Ok(_) => operation.answer.clone(),
+        };
         Ok(())
     }
 }
@@ -674,11 +682,25 @@ fn answer_in_brief(kind: &str, body: &str) -> serde_json::Result<String> {
     let content = content_of(body)?;
     let code = error_code(&Json::Object(content.clone())).filter(|_| kind == "error");
     Ok(match (code, &content.values().collect::<Vec<_>>()[..]) {
-        (Some(code), _) => format!("error {} ({})", code.0, code.name()),
+        (Some(code), _) => error_in_words(code, content.get("text").and_then(Json::as_str).unwrap_or_default()),
         (None, []) if kind.ends_with("_ok") => "ok".to_owned(),
         (None, [value]) if kind.ends_with("_ok") => value.to_string(),
         (None, _) => request_in_words(kind, body)?,
     })
+}
+
+/// Returns an error with its name and its text. The text is omitted where the code is a regular result that says it all.
+fn error_in_words(code: ErrorCode, text: &str) -> String {
+    let name = name_of(code).map(|name| format!(" ({name})")).unwrap_or_default();
+    if text.is_empty() || [ErrorCode::KEY_DOES_NOT_EXIST, ErrorCode::PRECONDITION_FAILED].contains(&code) {
+        return format!("error {}{name}", code.0);
+    }
+    format!("error {}{name}: {}", code.0, printed::on_one_line(text.trim_end()))
+}
+
+/// Returns the name of a code, unless that only repeats its number.
+fn name_of(code: ErrorCode) -> Option<String> {
+    Some(code.name()).filter(|name| !name.ends_with(&code.0.to_string()))
 }
 
 /// Returns the fields of a body, without those that only match answers to requests.

@@ -109,7 +109,7 @@ fn show_one(
         let length = if io::stdout().is_terminal() { DiagramLength::Screens } else { DiagramLength::Whole };
         let text =
             if arguments.logs { log_as_text(diagram, &view, paint) } else { columns(diagram, &view, length, paint) };
-        print_for_reader(with_verdict(text, diagram, &view, paint) + errors)?;
+        print_for_reader(with_verdict((text, arguments.logs), diagram, &view, paint) + errors)?;
     }
     Ok(*verdict)
 }
@@ -124,7 +124,12 @@ fn too_high(height: impl std::fmt::Display) -> Failure {
 
 /// Adds the verdict of a failed run to its text, where the reader looks first: at the end on a terminal, and at the
 /// beginning in a pager or a file.
-fn with_verdict(body: String, diagram: &Diagram, view: &View, paint: &dyn Fn(Tone, &str) -> String) -> String {
+fn with_verdict(
+    (body, is_log): (String, bool),
+    diagram: &Diagram,
+    view: &View,
+    paint: &dyn Fn(Tone, &str) -> String,
+) -> String {
     let is_terminal = io::stdout().is_terminal();
     let wrap = |text: &str| wrapped(text, view.width);
     if let Some(past) = &view.past {
@@ -139,7 +144,13 @@ fn with_verdict(body: String, diagram: &Diagram, view: &View, paint: &dyn Fn(Ton
     let operation = finding.operation(diagram).map(|index| &diagram.operations[index]);
     let why = operation.map(|one| ShellCommand::new("").option("--why", format!("{} {}", one.client, one.text)));
     let why = why.map(|why| format!("what led to it: {why}\n")).unwrap_or_default();
-    let verdict = wrap(&format!("{} (at {})", diagram.verdict(), finding.wrong_moment(diagram).at));
+    let (verdict, at) = (diagram.verdict(), finding.wrong_moment(diagram).at);
+    // Such a verdict would only repeat a line of the log, as that of an assertion does.
+    if is_log && why.is_empty() && body.contains(&verdict) {
+        return body;
+    }
+    let verdict =
+        wrap(&if verdict.contains(&format!(" at {at} s")) { verdict } else { format!("{verdict} (at {at})") });
     let verdict = format!("{}\n{why}", paint(Tone::Loss, &verdict));
     if is_terminal { body + &verdict } else { verdict + &body }
 }

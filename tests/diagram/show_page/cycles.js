@@ -6,8 +6,10 @@ drive(async (seen) => {
   }
   const edges = (graph) => [...graph.querySelectorAll(".edge")].map((edge) => edge.textContent + (edge.matches(".assumed") ? " (dashed)" : ""));
   const graphs = all("#evidence .graph").map((graph) => `graph ${graph.getAttribute("aria-label")}: ${edges(graph).join(", ")}`);
+  const opening = `opens with ${text("#range")}`;
   element("#evidence .vertex").dispatchEvent(new MouseEvent("click"));
-  const chosen = `click ${text("#evidence .vertex")}: ${text("#event p")}`;
+  await settle();
+  const chosen = `click ${text("#evidence .vertex")}: ${text("#event p")}, shows ${text("#range")}`;
   for (const graph of all("#evidence .graph")) graph.remove();
-  seen.lines = [text("#verdict"), element("#evidence").innerText.replace(/\n+/g, "\n"), ...graphs, chosen].join("\n");
+  seen.lines = [text("#verdict"), element("#evidence").innerText.replace(/\n+/g, "\n"), ...graphs, opening, chosen].join("\n");
 });

@@ -55,10 +55,10 @@ function showNodeOf(item) {
   if (lane < area.top + area.lane || lane > area.bottom - area.lane) view.shift += lane - (area.top + area.bottom) / 2;
 }
 
-// Shows the events from `first` to `last` with some before them, or the last of them if all cannot be told apart.
-function frameEvents(first, last) {
+// Shows the events from `first` to `last` with some before them, or the last of them if an event would get fewer than `least` pixels.
+function frameEvents(first, last, least = LEAST_UNIT) {
   const length = area.end - area.start;
-  view.unit = Math.max(LEAST_UNIT, Math.min(2.5 * LEAST_UNIT, (0.6 * length) / (view.scale[last] - view.scale[first])));
+  view.unit = Math.max(least, Math.min(2.5 * LEAST_UNIT, (0.6 * length) / (view.scale[last] - view.scale[first])));
   if (view.isTrueTime) view.unit = (0.3 * length) / Math.max(1, view.scale[last] - view.scale[first]);
   zoom(1);
   moveTo(view.scale[last] - (0.75 * length) / view.unit);

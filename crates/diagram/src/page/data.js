@@ -1,8 +1,8 @@
 "use strict";
 // Shows a run: what went wrong, who said what to whom, what was lost, and what each server held. The data stand at the end of
 // the page, as `page.rs` describes them. The files of this script, in reading order: `data.js`, `states.js` (what servers
-// held), `scale.js`, `drawing.js`, `faults.js`, `text.js`, `disks.js`, `log.js`, `cycles.js`, `losses.js`, `verdict.js` and
-// `controls.js`.
+// held), `scale.js`, `drawing.js`, `faults.js`, `text.js`, `transactions.js`, `labels.js`, `disks.js`, `log.js`, `cycles.js`,
+// `losses.js`, `verdict.js` and `controls.js`.
 //
 // 1. What users wrote reaches the page as text only, with what cannot be seen as escapes.
 // 2. Everything is found by the number of its event; times may be equal, these are not.
@@ -84,6 +84,7 @@ function readRun(data) {
   run.servers = data.nodes.flatMap(([, kind], node) => (kind === "server" ? [node] : []));
   readLog();
   readLinks();
+  readNamedOperations();
   readDiskCalls();
   readHistories();
 }

@@ -103,9 +103,11 @@ function draw() {
   drawLives(first, last);
   const messages = findMessages(first, last);
   if (view.isDense) drawCounts(first, last);
-  view.labels = [];
+  Object.assign(view, { labels: [], barLabels: [] });
   drawMessages(view.visible);
-  drawOperations(first, last);
+  for (const bar of drawOperations(first, last)) labelNamedOperation(...bar);
+  // The label of a named operation may cover that of another bar, and the label of a message may not.
+  view.labels.push(...view.barLabels);
   drawLifeEvents(first, last);
   drawDiskCalls(first, last);
   drawLabels(view.visible);
@@ -122,6 +124,7 @@ function draw() {
   byId("range").textContent = `${rounded(from.at)} to ${rounded(to.at)}: ${count}`;
 }
 
+const firstLane = () => area.lanes.find((lane) => lane >= area.top) ?? area.top;
 const laneTop = (node) => area.lanes[node] - area.lane * (view.isDown ? 0.3 : 0.42);
 
 // The line of each node: thick while it leads, dashed while it stands still, none while it is dead.
@@ -170,46 +173,52 @@ function stroke(points) {
   context.stroke();
 }
 
-// A bar for each operation, with its answer. Its colour and mark say whether a check found the answer right or wrong.
+// A bar for each operation, with its answer. Its colour and mark say whether a check found the answer right or wrong. Returns the
+// bars of the operations that findings name, which still lack their labels.
 function drawOperations(first, last) {
   const [start, end] = between(run.operationReach, first, last);
-  const drawn = new Float32Array(run.nodes.length).fill(-Infinity), wrong = [];
+  const drawn = new Float32Array(run.nodes.length).fill(-Infinity), named = [];
   for (let place = start; place < end; place++) {
-    const [client, , , begun, , done, , , judgement] = run.operations[place];
+    const [client, , , begun, , done] = run.operations[place];
     const [from, to] = [Math.max(area.start - 4, alongEvent(begun)), done < 0 ? area.end + 10 : alongEvent(done)];
-    if (Number.isNaN(area.lanes[client]) || to < area.start - 4) continue;
-    // A wrong answer is drawn last, and however little room it has.
-    if (judgement === WRONG) wrong.push([place, from, Math.max(to, from + 4)]);
+    if (Number.isNaN(area.lanes[client]) || to < area.start - 4 || from > area.end + 10) continue;
+    // These are drawn last, and however little room they have.
+    if (isNamed(place)) named.push([place, from, Math.max(to, from + 4)]);
     else if (to >= drawn[client] + 0.7) drawOperation(place, from, (drawn[client] = to));
   }
-  wrong.forEach((bar) => drawOperation(...bar));
+  named.forEach((bar) => drawOperation(...bar));
+  return named;
+}
+
+// The distance of the bar of an operation from the line of its client, and its thickness.
+const barOf = () => (view.isDown ? [4, 5] : [3, Math.min(17, area.lane * 0.58 - 1)]);
+
+function operationLabel(place) {
+  const server = `${serverOf(place)} `.trimStart();
+  return `${nameInCycle(place)}${JUDGEMENT_SIGNS[run.operations[place][JUDGEMENT]]}${server}${operationInShort(place)}`;
 }
 
 function drawOperation(place, from, to) {
   const [client, , , , , , , isKnown, judgement] = run.operations[place];
-  const lane = area.lanes[client], isWrong = judgement === WRONG, isFaint = isFaded(operationItem(place)) && !isWrong;
+  const lane = area.lanes[client], isMarked = isNamed(place), isFaint = isFaded(operationItem(place)) && !isMarked;
   const colour = [colours.faint, colours.good, colours.loss][judgement];
-  const [bar, depth] = view.isDown ? [4, 5] : [3, Math.min(17, area.lane * 0.58 - 1)], length = Math.max(1, to - from - 1);
-  Object.assign(context, { fillStyle: colour, strokeStyle: colour, lineWidth: isWrong ? 2 : 1 });
+  const [bar, depth] = barOf(), length = Math.max(1, to - from - 1);
+  Object.assign(context, { fillStyle: colour, strokeStyle: colour, lineWidth: isMarked ? 2 : 1 });
   context.globalAlpha = (view.isDown ? 0.7 : 0.2) * (isFaint ? 0.6 : 1);
   if (isKnown) context.fillRect(from, lane + bar, length, depth);
   context.globalAlpha = isFaint ? 0.6 : 1;
   context.setLineDash(isKnown ? [] : [3, 3]);
-  if (isWrong || !isKnown) context.strokeRect(from, lane + bar, length, depth);
+  if (isMarked || !isKnown) context.strokeRect(from, lane + bar, length, depth);
   context.setLineDash([]);
-  const text = `${JUDGEMENT_SIGNS[judgement]}${`${serverOf(place)} `.trimStart()}${operationInShort(place)}`, width = context.measureText(text).width;
-  if (isWrong) {
-    // The text of a wrong answer is whole. If it is longer than the bar it ends at the answer, below the bar where there is room.
-    const below = width + 8 > to - from && area.lane > 2 * depth + 12 ? depth : 0;
-    const [time, across] = view.isDown ? [to + 10, Math.max(area.top, Math.min(lane, area.bottom - width))]
-      : [Math.max(area.start, Math.min(from + 4, to - width - 4)), lane + bar + depth / 2 + below];
-    writeLabel(text, [[time, across]], colours.loss, true);
+  if (isMarked) {
+    view.labels.push(view.isDown ? [lane + bar, from, lane + bar + depth, to] : [from, lane + bar, to, lane + bar + depth]);
   } else if (view.isDown && !view.isDense) {
-    const lines = text.split(" ").slice(0, Math.floor((to - from) / LINE));
+    const lines = operationLabel(place).split(" ").slice(0, Math.floor((to - from) / LINE));
     lines.forEach((word, line) => write(word, [from + LINE * (line + 0.5), lane + 12], colours.ink, area.lane * 0.7 - 14));
   } else if (to - from > 30 && !view.isDense && depth > 10) {
+    const text = operationLabel(place), width = context.measureText(text).width;
     write(text, [from + 4, lane + bar + depth / 2], colours.ink, to - from - 8);
-    view.labels.push([from, lane + bar, Math.min(to, from + width + 4), lane + bar + depth]);
+    view.barLabels.push([from, lane + bar, Math.min(to, from + width + 4), lane + bar + depth]);
   }
   context.globalAlpha = 1;
 }
@@ -301,14 +310,16 @@ function drawLosses(lost) {
 // The most labels of messages, and the most characters of the values in one.
 const MOST_LABELS = 120, LABEL_LETTERS = 22;
 
+// Whether a box on the screen covers no label.
+const isFree = (box) => view.labels.every((other) => box[0] > other[2] || box[2] < other[0] || box[1] > other[3] || box[3] < other[1]);
+
 // Writes a text at the first of these points where it covers no other label. Returns whether it was written.
 function writeLabel(text, points, colour, isForced = false) {
   const width = context.measureText(text).width;
   for (const point of isForced ? points : besideLines(points, width)) {
     const [x, y] = view.isDown ? [point[1], point[0]] : point, box = [x - 3, y - 7, x + width + 3, y + 7];
-    const isApart = (other) => box[0] > other[2] || box[2] < other[0] || box[1] > other[3] || box[3] < other[1];
     const isInside = x >= (view.isDown ? area.top : area.start - 4) && box[2] <= canvas.clientWidth;
-    if (!isForced && !(isInside && view.labels.every(isApart))) continue;
+    if (!isForced && !(isInside && isFree(box))) continue;
     view.labels.push(box);
     write(text, point, colour, Infinity, colours.paper);
     return true;
@@ -317,10 +328,7 @@ function writeLabel(text, points, colour, isForced = false) {
 }
 
 function besideLines(points, width) {
-  if (view.isDown) {
-    const isFree = ([, across]) => !area.lanes.some((lane) => lane > across - 2 && lane < across + width + 2);
-    return [...points.filter(isFree), ...points.filter((point) => !isFree(point))];
-  }
+  if (view.isDown) return points.filter(([, across]) => !area.lanes.some((lane) => lane > across - 2 && lane < across + width + 2));
   return points.map(([time, across]) => [time, (area.lanes.find((lane) => Math.abs(lane - across) < 9) ?? across + 9) - 9]);
 }
 
@@ -335,7 +343,7 @@ function drawLabels(visible) {
   const written = new Map();
   for (const place of ranked.slice(0, 3 * MOST_LABELS)) {
     const [start, from, end, to] = endsOf(place), isLost = run.fate[place] === LOST;
-    const type = visibleText(run.types[run.type[place]]), text = type + visibleText(valuesOf(run.messages[place][BODY], LABEL_LETTERS));
+    const type = visibleText(run.types[run.type[place]]), text = type + visibleText(contentOf(type, run.messages[place][BODY], LABEL_LETTERS));
     // A message to several nodes has one label, and one more for those that are lost.
     const name = `${isLost} ${text}`;
     if (view.labels.length > MOST_LABELS || Math.abs(written.get(name) - start) < 90) continue;
@@ -404,7 +412,8 @@ function drawLifeEvents(first, last) {
     const words = what === "started" ? "restarted" : what === "died" || what === "fault" ? visibleText(text) + lost : what;
     if (time < written[node]) continue;
     written[node] = time + (view.isDown ? LINE : context.measureText(words).width + 8);
-    writeLabel(words, [view.isDown ? [time + 12, lane + 3] : [time + 4, lane - 12]], colour, true);
+    if (view.isDown) writeRows(rowsBesideLine(words, lane), time + 12, colour);
+    else writeLabel(words, [[time + 4, lane - 12]], colour, true);
   }
 }
 
@@ -424,22 +433,23 @@ function drawScript(first, last) {
     places[rank].push([time, place]);
   }
   const rows = view.isDown ? [[]] : [[], []];
-  const room = view.isDown ? area.bottom - area.top - 8 : 260;
+  const room = 260;
   let unplaced = 0;
   for (const [time, place] of places.flat()) {
     if (unplaced > 200) break;
     const [, , kind, text] = run.notes[place];
     const words = (kind > WARNING ? "✗ " : "") + visibleText(text.split("\n")[0]);
-    const length = view.isDown ? LINE : Math.min(room, context.measureText(words).width) + 12;
+    const label = view.isDown ? rowsBesideLine(words, firstLane()) : undefined;
+    const length = label ? LINE * label.rows.length : Math.min(room, context.measureText(words).width) + 12;
     const row = rows.findIndex((taken) => taken.every(([start, end]) => time + length <= start || time >= end));
     if (row < 0) {
       unplaced++;
       continue;
     }
     rows[row].push([time, time + length]);
-    const point = view.isDown ? [time, area.top + 4] : [time, LINE * (row + 0.5) + 3];
     const colour = kind > WARNING ? colours.loss : kind === WARNING ? colours.wait : colours.ink;
-    write(words, point, colour, view.isDown ? room : Math.min(room, area.end + 10 - time), colours.paper);
+    if (label) writeRows(label, time, colour);
+    else write(words, [time, LINE * (row + 0.5) + 3], colour, Math.min(room, area.end + 10 - time), colours.paper);
   }
   drawTimes();
 }

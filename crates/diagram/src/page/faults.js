@@ -145,8 +145,9 @@ function drawFaultBars(first, last) {
     if (!view.isDown) write(text, [start + 5, across + depth / 2], colours.ink, end - start - 8);
     // With time down, the command at the beginning of a fault names it as long as that is in sight.
     else if (start < area.start && written + LINE < end) {
-      written += LINE;
-      write(text, [written, area.top + 4], colours.wait, area.bottom - area.top - 8, colours.paper);
+      const label = rowsBesideLine(text, firstLane());
+      writeRows(label, written + LINE, colours.wait);
+      written += LINE * label.rows.length;
     }
   }
   if (unnamed > 0 && !view.isDown) write(`+${unnamed}`, [4, area.top - depth / 2], colours.wait);

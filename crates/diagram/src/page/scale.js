@@ -15,6 +15,7 @@ const view = {
   showsEachDiskCall: false, diskItems: [], diskRuns: new Map(), // the calls of each run, by the first of them
   isDense: false, visible: [], // are there too many to draw each, and which are drawn
   labels: [], // the boxes of the texts that are drawn between the lines of nodes
+  barLabels: [], // the boxes of the texts in the bars of operations
 };
 
 // A heartbeat that the network has held, copied or reordered is seldom and often the cause, so it is not hidden with the others.

@@ -69,7 +69,8 @@ function operationInShort(place, key) {
   const text = run.operations[place][OPERATION], answer = run.operations[place][BRIEF];
   const clipped = (words, most) => visibleText(words.length > most ? `${words.slice(0, most).replace(/[^\s,]*$/, "")}…` : words);
   // The answer to a transaction repeats its steps.
-  if (text.startsWith("txn ") && answer.startsWith("[[")) return `txn ${clipped(answer.replaceAll('"', "").slice(1, -1).replaceAll("],[", "] ["), 200)}`;
+  const steps = stepsInWords(stepsOfOperation(place));
+  if (steps !== "") return clipped(steps, 200) + (answer.startsWith("[[") ? "" : ` → ${clipped(answer, 40)}`);
   const request = key === undefined ? text : text.replace(` key=${key}`, "").replace(/ (value|from|to)=/g, " ");
   return `${clipped(request, 80)} → ${clipped(answer, 40)}`;
 }
@@ -82,12 +83,14 @@ function sentence(item) {
       const [from, to, type, body, , , , , fate, reason] = run.messages[place];
       const end = fate === LOST ? `, lost: ${reason}` : fate === OPEN ? ", still in flight at the end" : "";
       // A packet without data is shown only if it was lost. It would have opened, closed or confirmed.
-      const values = body === "{}" ? " (connection setup, teardown or acknowledgment)" : valuesOf(body, 40);
+      const values = body === "{}" ? " (connection setup, teardown or acknowledgment)" : contentOf(run.types[type], body, 40);
       return `${nameOf(from)} → ${nameOf(to)} ${run.types[type]}${values}${end}`;
     }
     case AN_OPERATION: {
-      const [client, text, , , , , answer, , judgement] = run.operations[place];
-      return `${JUDGEMENT_SIGNS[judgement]}${nameOf(client)} ${text} → ${answer}`;
+      const [client, text, , , , , answer, , judgement, brief] = run.operations[place];
+      const steps = stepsInWords(stepsOfOperation(place));
+      const whole = steps === "" ? `${text} → ${answer}` : `txn ${steps}${brief.startsWith("[[") ? "" : ` → ${answer}`}`;
+      return `${nameInCycle(place)}${JUDGEMENT_SIGNS[judgement]}${nameOf(client)} ${whole}`;
     }
     case A_FAULT: {
       const { text, first, last } = run.faults[place];

@@ -13,25 +13,52 @@ function operationOf(event) {
 const operationsOf = (events = []) => events.flatMap((event) => operationOf(event) ?? []);
 const endOf = (place) => (run.done[place] < 0 ? run.begun[place] : run.done[place]);
 
-// Chooses the operation that a finding is about, or else the finding itself, and brings it into sight.
+// The operations that the main problem of a finding names: the wrong answers, and what they contradict.
+function namedOperations({ problems, main }) {
+  const problem = problems?.[main] ?? {};
+  // The final reads of a set come long after the loss.
+  return problem.exhibit?.kind === "elements" ? [] : operationsOf([...(problem.wrong ?? []), ...(problem.witnesses ?? [])]);
+}
+
+// Finds the operations that stand out in the diagram, and names the transactions of all cycles, in the order of their beginnings.
+function readNamedOperations() {
+  run.named = new Set(run.findings.flatMap(namedOperations));
+  run.cycleNames = new Map();
+  const cycles = run.findings.flatMap(({ problems }) => problems).filter(({ exhibit }) => exhibit?.kind === "cycle");
+  for (const event of cycles.flatMap(({ wrong = [] }) => wrong.toSorted((one, other) => one - other))) {
+    if (!run.cycleNames.has(event)) run.cycleNames.set(event, `T${run.cycleNames.size + 1}`);
+  }
+}
+const isNamed = (place) => run.operations[place][JUDGEMENT] === WRONG || run.named.has(place);
+const nameInCycle = (place) => (run.cycleNames.has(run.begun[place]) ? `${run.cycleNames.get(run.begun[place])} ` : "");
+
+// Chooses the operation that a finding is about, or else the finding itself. All operations that it names come into sight, even if
+// the messages between them can then not be told apart.
 function goToFinding(finding) {
-  const place = finding.operation;
+  const place = finding.operation, named = namedOperations(finding);
   if (place === null) choose(itemOf(finding.event, A_NOTE, firstAtLeast(run.noteEvent, finding.event)), finding.wrongAt);
   else choose(operationItem(place), endOf(place));
-  frameEvents(place === null ? finding.wrongAt : run.begun[place], view.cursor.event);
+  if (named.length > 1) frameEvents(Math.min(...named.map((one) => run.begun[one])), view.cursor.event, 0);
+  else frameEvents(place === null ? finding.wrongAt : run.begun[place], view.cursor.event);
+}
+
+function goToOperation(place) {
+  choose(operationItem(place), endOf(place));
+  frameEvents(run.begun[place], endOf(place));
+  revealDiagram();
 }
 
 // A link to an operation, with its judgement. `key` is left out of the text, if it is given.
 function operationLink(place, key) {
   const judgement = run.operations[place][JUDGEMENT];
-  const text = `${JUDGEMENT_SIGNS[judgement]}${nameOf(run.operations[place][CLIENT])}${serverOf(place)} ${operationInShort(place, key)}`;
-  const onclick = () => { choose(operationItem(place), endOf(place)); frameEvents(run.begun[place], endOf(place)); revealDiagram(); };
+  const text = `${nameInCycle(place)}${JUDGEMENT_SIGNS[judgement]}${nameOf(run.operations[place][CLIENT])}${serverOf(place)} ${operationInShort(place, key)}`;
+  const onclick = () => goToOperation(place);
   return make("button", { type: "button", class: `link text ${JUDGEMENT_CLASSES[judgement]}`, title: text, onclick }, text);
 }
 
 const messageLink = (place) => link(messageItem(place), visibleText(sentence(messageItem(place))));
 
-// The operations on one key as bars in the order of their events. Numbers on the bars are an order in which the operations
+// The operations on one key as bars in the order of their events. Numbers before the bars are an order in which the operations
 // can have taken effect; the wrong answer has no place in any.
 function registerFigure({ calls, order, possible }, problem) {
   const places = operationsOf(calls), [wrong] = operationsOf(problem.wrong);
@@ -40,19 +67,13 @@ function registerFigure({ calls, order, possible }, problem) {
   const events = places.flatMap((place) => (isOpen(place) ? [run.begun[place]] : [run.begun[place], run.done[place]]));
   events.sort((one, other) => one - other);
   const percent = (event) => (100 * firstAtLeast(events, event)) / (events.length - 0.5);
-  const points = new Map();
-  operationsOf(order).reduce((earliest, place, rank) => {
-    points.set(place, [rank + 1, Math.max(earliest, percent(run.begun[place])) + 40 / events.length]);
-    return Math.max(earliest, percent(run.begun[place]));
-  }, 0);
+  const ranks = new Map(operationsOf(order).map((place, rank) => [place, rank + 1]));
   const key = /\bkey=(\S+)/.exec(run.operations[wrong][OPERATION])?.[1];
   const rows = places.flatMap((place) => {
     const [left, right] = [percent(run.begun[place]), isOpen(place) ? 100 : percent(run.done[place])];
     const bar = make("i", { class: `${JUDGEMENT_CLASSES[run.operations[place][JUDGEMENT]]} ${isOpen(place) ? "open" : ""}` });
     Object.assign(bar.style, { left: `${left}%`, width: `${right - left}%` });
-    const track = make("div", { class: "track" }, bar);
-    if (points.has(place)) track.appendChild(make("b", {}, points.get(place)[0])).style.left = `${points.get(place)[1]}%`;
-    return [operationLink(place, key), track];
+    return [operationLink(place, key), make("b", {}, ranks.get(place) ?? ""), make("div", { class: "track" }, bar)];
   });
   const held = possible.length === 0 ? [] : [make("p", { class: "text" }, "Possible values: ", make("b", { class: "good" }, visibleText(possible.join(", "))))];
   const caption = `The last operations on ${key === undefined ? "the key" : `key ${key}`}. The numbers show an order that is consistent with all earlier responses.`;
@@ -103,11 +124,18 @@ function causesOf(problem, finding) {
   if (kind === undefined || kind === "expectation") row("incorrect", ...wrong.map((place) => operationLink(place)));
   if (kind !== "elements" && kind !== "cycle") row("answered by", ...wrong.flatMap((place) => answerOf(place) ?? []).map(messageLink));
   row(kind === "elements" || wrong.length === 0 ? "written by" : "misses", ...missed.map((place) => operationLink(place)));
-  let lost = missed.flatMap((place) => run.losses[place] ?? []);
-  if (lost.length === 0 && missed.length === 0) lost = wrong.flatMap((place) => run.pasts[place]?.lost ?? []);
   const named = [...wrong, ...missed];
   const last = wrong.length > 0 ? Math.max(...wrong.map(endOf)) : missed.length > 0 ? finding.event : finding.wrongAt;
-  row("lost", ...lossLinks(lost, missed.length > 0 ? Math.min(...missed.map((place) => run.begun[place])) : 0, last));
+  const first = Math.min(last - 1, ...named.map((place) => run.begun[place]));
+  const faultLink = (place) => link(faultItem(place), visibleText(sentence(faultItem(place))));
+  const during = faultsBetween(first, last), before = faultsBetween(0, first).filter((place) => !during.includes(place));
+  const none = run.faults.length === 0 ? "none: the run has no recorded fault" : "none";
+  row(kind === "elements" ? "faults since" : "active faults", ...(during.length > 0 ? during.slice(0, MOST_CAUSES).map(faultLink) : [none]));
+  row("earlier faults", ...before.slice(-MOST_CAUSES / 2).map(faultLink));
+  let lost = missed.flatMap((place) => run.losses[place] ?? []), since = Math.min(...missed.map((place) => run.begun[place]));
+  // Binary packets do not show which write they carry.
+  if (lost.length === 0 && (missed.length === 0 || kind === "expectation")) [lost, since] = [wrong.flatMap((place) => run.pasts[place]?.lost ?? []), 0];
+  row("lost", ...lossLinks(lost, since, last));
   // The steps that led to the answer may have had a message that the network held back, copied or reordered.
   const received = wrong.flatMap((place) => run.pasts[place]?.steps ?? []).map((step) => causeOf(stepItem(step)));
   const unusual = received.filter((item) => kindOf(item) === A_MESSAGE).map(placeOf).filter((place) => run.marks[place] !== 0);
@@ -115,23 +143,32 @@ function causesOf(problem, finding) {
     const times = `sent at ${seconds(run.timeOf[run.sent[place]])}, arrived at ${seconds(run.timeOf[run.ended[place]])}`;
     row(MARK_NAMES.find((_, bit) => run.marks[place] & (1 << bit)), messageLink(place), make("span", { class: "unusual" }, times));
   }
-  const first = Math.min(last - 1, ...named.map((place) => run.begun[place]));
-  const faultLink = (place) => link(faultItem(place), visibleText(sentence(faultItem(place))));
-  const during = faultsBetween(first, last), before = faultsBetween(0, first).filter((place) => !during.includes(place));
   row("lost on disk", ...lossyCrashes(last).slice(-MOST_CAUSES / 2).map(stepItem).map((item) => link(item, visibleText(sentence(item)))));
-  row("active faults", ...during.slice(0, MOST_CAUSES).map(faultLink));
-  row("earlier faults", ...before.slice(-MOST_CAUSES / 2).map(faultLink));
   const leaders = leadersAt(last);
   if (leaders.length > 0) row(leaders.length > 1 ? "leaders" : "leader", leaders.join(", "));
   if (kind === "elements") row("final read", ...wrong.map((place) => operationLink(place)));
   return make("dl", { class: "causes" }, ...rows);
 }
 
+// The commands that start the system and the workload. An anomaly without a fault is often a matter of their isolation levels.
+function setupOfRun() {
+  const rows = run.notes.map(([, , kind, text]) => kind === COMMAND && /^(run|workload) (.*)/.exec(text)).filter(Boolean).slice(0, MOST_CAUSES);
+  return make("dl", { class: "causes" }, ...rows.flatMap(([, name, rest]) => [make("dt", {}, name), make("dd", { class: "text" }, visibleText(rest))]));
+}
+
+// One line about a problem whose evidence is folded.
+function summaryOf(problem) {
+  const [wrong] = problem.exhibit?.kind === "register" ? operationsOf(problem.wrong) : [];
+  return visibleText(wrong === undefined ? problem.text.split("\n")[0] : `not linearizable: ${sentence(operationItem(wrong))}`);
+}
+
 function showProblem(problem, finding) {
   const figure = FIGURES[problem.exhibit?.kind]?.(problem.exhibit, problem) ?? [];
   // The heading of a finding has its first line already.
   const isTold = figure.length === 0 && finding.problems.length === 1 && problem.text === finding.headline;
-  return [...(figure.length > 0 || isTold ? figure : [textBlock(problem.text)]), causesOf(problem, finding)];
+  const parts = figure.length > 0 || isTold ? figure : [textBlock(problem.text)], causes = causesOf(problem, finding);
+  // A cycle is long, and would push the faults out of view.
+  return problem.exhibit?.kind === "cycle" ? [causes, ...parts, setupOfRun()] : [...parts, causes];
 }
 
 // A part that is made when it is opened: a run may have many findings, and each problem visits all faults.
@@ -143,8 +180,9 @@ function folded(summary, content) {
 
 function showFinding(finding) {
   const main = finding.problems[finding.main];
-  const others = finding.problems.filter((problem) => problem !== main);
-  const parts = others.map((problem) => folded(visibleText(problem.text.split("\n")[0]), () => showProblem(problem, finding)));
+  const isNew = (problem, index, all) => problem.text !== main.text && all.findIndex(({ text }) => text === problem.text) === index;
+  const others = finding.problems.filter(isNew);
+  const parts = others.map((problem) => folded(summaryOf(problem), () => showProblem(problem, finding)));
   const text = finding.text === main.text ? [] : [folded("Full failure message", () => [textBlock(finding.text)])];
   return [...showProblem(main, finding), ...parts, ...text];
 }
