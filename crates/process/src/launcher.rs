@@ -114,11 +114,11 @@ impl Launcher {
     /// With stalls only the supervisor counts as known, so that a first start refuses any other way.
     pub fn known_timekeeping(&self) -> Option<Timekeeping> {
         let known = self.user_program().map_or(Some(Timekeeping::Lockstep), |command| self.timekeeping.get(command));
-        known.filter(|way| *way == Timekeeping::Supervised || !self.has_stalls())
+        known.filter(|way| *way == Timekeeping::Supervised || !self.has_threads_option())
     }
 
     /// Returns whether the script has the option `threads` for this node.
-    pub fn has_stalls(&self) -> bool {
+    pub fn has_threads_option(&self) -> bool {
         self.program.threads_of(self.name).is_some()
     }
 

@@ -49,7 +49,7 @@ fn ways_of(launcher: &Launcher) -> Vec<Timekeeping> {
     let may_work = |way: &Timekeeping| match way {
         Lockstep => !is_of_maelstrom,
         Supervised => cfg!(target_arch = "x86_64"),
-        Shim | WallClock => !launcher.has_stalls(),
+        Shim | WallClock => !launcher.has_threads_option(),
     };
     ways.iter().copied().filter(may_work).collect()
 }
@@ -176,7 +176,7 @@ fn next_may_work(way: Timekeeping, error: &ProtocolError, host: &mut ProcessHost
 impl Launcher {
     /// Refuses stalls for a program that has started without a supervisor.
     fn check_stalls(&self, way: Timekeeping) -> Result<(), ProtocolError> {
-        if way == Timekeeping::Supervised || !self.has_stalls() {
+        if way == Timekeeping::Supervised || !self.has_threads_option() {
             return Ok(());
         }
         Err(ProtocolError::GaveUp(GiveUp {
@@ -189,7 +189,7 @@ impl Launcher {
     /// Returns the place in which the process may wait for the next run.
     fn place_in(&self, idle: Option<&Rc<IdleNodes>>) -> Option<IdlePlace> {
         // A supervisor gets its stalls only when it starts.
-        idle.filter(|_| !self.has_stalls())
+        idle.filter(|_| !self.has_threads_option())
             .zip(self.user_program())
             .map(|(idle, words)| idle.place(self.name, words, hash_seed(self.name, self.beginning)))
     }

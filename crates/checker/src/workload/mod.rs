@@ -335,17 +335,17 @@ pub fn what_never_succeeded(operations: &[Call]) -> NeverSucceeded {
     let done: BTreeSet<_> = operations.iter().filter(is_done).map(Call::kind).collect();
     let mut asked: BTreeMap<&str, usize> = BTreeMap::new();
     let failed = |operation: &&Call| !operation.is_last && !done.contains(operation.kind());
-    let is_for_good = |operation: &Call| operation.outcome == CallOutcome::Refused(ErrorCode::NOT_SUPPORTED);
+    let is_unsupported = |operation: &Call| operation.outcome == CallOutcome::Refused(ErrorCode::NOT_SUPPORTED);
     for operation in operations.iter().filter(failed) {
-        // A few requests may all have met faults, but no fault makes a server refuse one for good.
-        *asked.entry(operation.kind()).or_default() += if is_for_good(operation) { MANY_REQUESTS } else { 1 };
+        // A few requests may all have met faults, but no fault makes a server call one unsupported.
+        *asked.entry(operation.kind()).or_default() += if is_unsupported(operation) { MANY_REQUESTS } else { 1 };
     }
     let met_outage = |kind: &str| {
         let is_of_kind = |operation: &Call| operation.kind() == kind && !operation.is_last;
         let ends = operations.iter().position(is_of_kind).zip(operations.iter().rposition(is_of_kind));
         let meanwhile = ends.map(|(first, last)| &operations[first..=last]).unwrap_or_default();
         meanwhile.iter().any(|operation| done.contains(operation.kind()))
-            && meanwhile.iter().all(|operation| !is_done(&operation) && !is_for_good(operation))
+            && meanwhile.iter().all(|operation| !is_done(&operation) && !is_unsupported(operation))
     };
     let missing = asked.into_iter().filter(|(_, count)| *count >= MANY_REQUESTS).map(|(kind, _)| kind);
     let (in_outage, missing): (Vec<_>, Vec<_>) = missing.partition(|kind| met_outage(kind));
