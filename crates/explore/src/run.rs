@@ -9,7 +9,7 @@ use splitbrain_core::base::{SystemError, Time, Verdict};
 use splitbrain_core::trace::{Observer, Sink};
 use splitbrain_core::wording::identifies_exit;
 use splitbrain_protocols::Protocol;
-use splitbrain_sim::cluster::{InMemory, Interruption, Spawner};
+use splitbrain_sim::cluster::{InMemory, Interruption, ProtocolError, RunError, Spawner};
 use splitbrain_sim::experiment::{
     OnFinding, OutputForm, RunOptions, Runner, ScriptOutcome, SnapshotOutput, run_script_with_promises,
 };
@@ -127,6 +127,9 @@ pub struct ScheduleOutcome {
     pub uses_wall_clock: bool,
     /// Whether `--faults power` applies to the servers of a program.
     pub supports_power_loss: bool,
+    /// Whether a supervised node reached the step limit. Its steps repeat, so a second run shows whether a busy machine
+    /// was the cause.
+    pub is_supervised_timeout: bool,
 }
 
 /// The outcome if a file or process of this machine has failed.
@@ -210,6 +213,7 @@ impl RunConfig<'_> {
         });
         let (early_judgments, supports_power_loss) = (run.early_judgments(), run.supports_power_loss);
         let (mut runner, script) = run.finish();
+        let mut is_supervised_timeout = false;
         let finish = || {
             let result = match end {
                 Ok(()) => runner.end(),
@@ -219,6 +223,10 @@ impl RunConfig<'_> {
                 Err(RunEnd::Error(error)) => Err(error),
                 Err(RunEnd::Invalid(text)) => return Some(Flaw::script_error(text)),
             };
+            if let Err(RunError::Node(failure)) = &result {
+                let is_timeout = matches!(failure.error, ProtocolError::StepTimeout { .. });
+                is_supervised_timeout = is_timeout && runner.cluster().is_supervised(failure.node);
+            }
             let outcome = runner.outcome(result);
             let failure = judged(&outcome, &script, interruption)?;
             Some(recorder.iter().fold(failure, |failure, recorder| failure.with_headline(&outcome, recorder)))
@@ -241,6 +249,7 @@ impl RunConfig<'_> {
             tally,
             uses_wall_clock,
             supports_power_loss,
+            is_supervised_timeout,
             ..ScheduleOutcome::default()
         }
     }

@@ -99,15 +99,15 @@ impl ProgramRunner {
         self.confirm_on_new_processes(&|run| run.drive(&mut |run| replay_prefix(run, text, tail), Vec::new())).failure
     }
 
-    /// Calls `execute`. A failure counts only if it also occurs with newly started processes.
+    /// Calls `execute`, and calls it again with new processes if the failure may have a cause outside the schedule.
     fn confirm_on_new_processes(&mut self, execute: &dyn Fn(RunConfig<'_>) -> ScheduleOutcome) -> ScheduleOutcome {
         if self.interruption.early_end().is_some() {
             return ScheduleOutcome::default();
         }
         let outcome = self.next_run().map_or_else(ScheduleOutcome::from, execute);
-        // A program may say that it can begin anew, and then its processes are used for several runs. If it has kept
+        // The processes of a program that supports being reset are used for several runs. If it has kept
         // something from an earlier run, the failure would not be one of this schedule.
-        if outcome.failure.is_some() && self.processes.forget_idle_nodes() {
+        if outcome.failure.is_some() && (self.processes.forget_idle_nodes() || outcome.is_supervised_timeout) {
             return self.next_run().map_or_else(ScheduleOutcome::from, execute);
         }
         outcome
@@ -122,5 +122,33 @@ impl ProgramRunner {
             spawner,
             interruption: &self.interruption,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn a_timeout_of_a_supervised_node_counts_only_if_it_repeats() {
+        let (nodes, interruption) = (tempfile::tempdir().unwrap(), Interruption::default());
+        let limit = Duration::from_secs(1);
+        let processes = Processes::on_this_processor("unused".into(), nodes.path().into(), limit, interruption.clone());
+        let mut runner = ProgramRunner::new(processes, &interruption);
+        for (is_supervised_timeout, failing_runs, expected) in
+            [(true, 1, (false, 2)), (true, 9, (true, 2)), (false, 1, (true, 1))]
+        {
+            let runs = Cell::new(0);
+            let outcome = runner.confirm_on_new_processes(&|_| {
+                runs.set(runs.get() + 1);
+                let flaw = Flaw { kind: KIND_NODE_FAULT.to_owned(), text: String::new() };
+                let failure = (runs.get() <= failing_runs).then_some(flaw);
+                ScheduleOutcome { failure, is_supervised_timeout, ..Default::default() }
+            });
+            assert_eq!((outcome.failure.is_some(), runs.get()), expected);
+        }
     }
 }
