@@ -71,6 +71,18 @@ fn a_search_finds_nothing_in_the_fixed_program() {
 
 #[needs(namespaces, ptrace, cc)]
 #[test]
+fn stalls_need_no_fault_period_but_other_faults_do() {
+    let (directory, script) = (bank(), BANK.replace("./bank", "./bank fixed").replace("nemesis for 1ms\n", ""));
+    let output = search(&directory, &script, "1..2");
+    assert!(output.starts_with("exit code: 0") && !output.contains("warning"), "{output}");
+    let output = run(&directory, &["explore", "--faults", "all,threads", "--seeds", "1..2", "--script"], &script);
+    assert!(output.starts_with("exit code: 5") && output.contains("checks nothing after the faults"), "{output}");
+    let output = search(&directory, "run \"sleep 1000\" network=ip\ncluster servers=1\n", "1..2");
+    assert!(output.starts_with("exit code: 5") && output.contains("checks nothing after the faults"), "{output}");
+}
+
+#[needs(namespaces, ptrace, cc)]
+#[test]
 fn a_stripped_program_has_places_too() {
     let transcript = transcript_of_finding(&built("cc -s -pthread -o bank \"$0\"", "examples/races/bank.c"));
     assert!(transcript.contains(" in bank:0x"), "{transcript}");

@@ -11,7 +11,7 @@ use splitbrain_sim::experiment::{Statement, TABLE, client_programs, joined_serve
 use crate::action::{Action, ClusterSetup, SelectedServers, ServerAction, SetupAction, WorkloadSetup, script_of};
 use crate::live::{LiveRun, RunEnd, parse_source};
 use crate::nemesis::Nemesis;
-use crate::periods::{MarkedLines, PlacedFault};
+use crate::periods::{self, MarkedLines, PlacedFault};
 use crate::plan::SchedulePlan;
 use crate::recovery::recovery_actions;
 use crate::stalls::{RANDOM_THREADS, SCRIPTED_THREADS, has_random_stalls};
@@ -63,6 +63,12 @@ pub struct ProgramFaults {
 
 impl ProgramFaults {
     const DEFAULT: Self = Self { network: true, processes: true, resets: false, power: false, threads: false };
+
+    /// Stalls begin with the first line of a script, unlike the faults of the nemesis.
+    fn has_only_stalls(self) -> bool {
+        let Self { network, processes, resets, power, threads } = self;
+        threads && !(network || processes || resets || power)
+    }
 }
 
 /// What all schedules of a search have in common. The nemesis adds the faults of one seed.
@@ -87,7 +93,10 @@ pub struct ProgramSchedule {
     /// Whether the servers talk TCP, so that their messages are packets.
     has_packets: bool,
     faults: ProgramFaults,
+    /// Whether a check can see the faults of the nemesis.
     has_check: bool,
+    /// Whether a check precedes them.
+    has_early_check: bool,
 }
 
 impl ProgramSchedule {
@@ -116,6 +125,7 @@ impl ProgramSchedule {
             client_hosts: Vec::new(),
             servers,
             has_check: true,
+            has_early_check: false,
             has_packets: has_gateway,
             faults: ProgramFaults::DEFAULT,
         }
@@ -168,6 +178,7 @@ impl ProgramSchedule {
             client_hosts: if has_client_hosts { joined_clients(&lines) } else { Vec::new() },
             has_check: statements.iter().flat_map(Statement::and_nested).any(is_check)
                 || marked.as_ref().is_some_and(MarkedLines::has_check),
+            has_early_check: statements.iter().flat_map(Statement::and_nested).any(|it| periods::is_check(it, false)),
             marked,
             has_packets,
             faults: ProgramFaults::DEFAULT,
@@ -249,7 +260,7 @@ impl ProgramSchedule {
     /// Returns whether anything but the end of a server can fail a schedule.
     #[must_use]
     pub fn has_check(&self) -> bool {
-        self.has_check
+        self.has_check || self.has_early_check && self.faults.has_only_stalls()
     }
 
     /// Returns whether the script marks periods for the faults.
@@ -262,10 +273,9 @@ impl ProgramSchedule {
     /// have none, because stalls make a run slower.
     #[must_use]
     pub fn for_seed(&self, seed: u64) -> Self {
-        let ProgramFaults { network, processes, resets, power, threads } = self.faults;
-        let has_stalls = !(network || processes || resets || power) || Draw::of(seed).named("threads").below(2) == 0;
+        let has_stalls = self.faults.has_only_stalls() || Draw::of(seed).named("threads").below(2) == 0;
         let mut schedule = self.clone();
-        if !(threads && has_stalls) {
+        if !(self.faults.threads && has_stalls) {
             return schedule;
         }
         let Self { start, before, marked, .. } = &mut schedule;
@@ -327,7 +337,9 @@ impl ProgramSchedule {
         }
         run.perform_all(head)?;
         self.check_power_loss(run)?;
-        run.begin_faults();
+        if !self.faults.has_only_stalls() {
+            run.begin_faults();
+        }
         if let Some(marked) = &self.marked {
             let target = self.target(&mut dice);
             return marked.drive(Nemesis::new(Testbed::new(run, target, traffic, dice)));
