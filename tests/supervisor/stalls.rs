@@ -153,6 +153,30 @@ fn random_stalls_repeat_and_leave_a_correct_program_correct() {
     assert!(transcripts.iter().any(|transcript| transcript.contains(" in add, before pthread_mutex_")));
 }
 
+#[needs(namespaces, ptrace)]
+#[test]
+fn recorded_stalls_repeat_a_run_whose_node_starts_several_times_at_one_instant() {
+    let directory = tempfile::tempdir().unwrap();
+    let start = "run \"sh -c 'while cat /etc/passwd; do sleep 1; done >/dev/null'\" network=ip";
+    let rest = format!("cluster servers=1\n{}wait 3s\n", "kill s1\nrestart s1\n".repeat(6));
+    let stalls_of = |name: &str, seed: &str, options: &str| -> Vec<(u64, String)> {
+        let output = run(&directory, &["--seed", seed, "--out", name], &format!("{start} {options}{rest}"));
+        assert!(output.starts_with("exit code: 0") && !output.contains("warning"), "{output}");
+        let trace = fs::read_to_string(directory.path().join(name).join("trace.jsonl")).unwrap();
+        let events = trace.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
+        let stalls = events.filter(|event| event["kind"] == "stalled");
+        stalls.map(|event| (event["at"].as_u64().unwrap(), event["command"].as_str().unwrap().to_owned())).collect()
+    };
+    let mut later = 0;
+    for seed in ["1", "2", "3", "4"] {
+        let random = stalls_of(&format!("random-{seed}"), seed, "threads=random\n");
+        let lines: String = random.iter().map(|(_, command)| format!("{command}\n")).collect();
+        assert_eq!(stalls_of(&format!("scripted-{seed}"), seed, &format!("threads=scripted\n{lines}")), random);
+        later += lines.matches(" incarnation 6").count();
+    }
+    assert!(later > 0);
+}
+
 #[needs(namespaces, ptrace, cc)]
 #[test]
 fn a_signal_without_a_handler_leaves_a_held_thread_intact() {

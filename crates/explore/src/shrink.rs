@@ -21,7 +21,7 @@ use crate::search::FailingSchedule;
 use crate::simplification::{
     renumbered, simpler_actions, single_faults, with_leader, without_beginning, without_commands,
 };
-use crate::stalls::{fewest_stalls, has_random_stalls, with_stalls};
+use crate::stalls::{fewest_stalls, has_random_stalls, with_stalls, without_incarnations};
 
 /// How many shorter scripts are tried at most in memory.
 const MAX_TRIES: usize = 12_000;
@@ -120,10 +120,9 @@ impl FailingSchedule {
         let owners = schedule.stalled_runs();
         let scripted =
             |script: &str, stalls: &[StallCommand]| with_stalls(script, stalls, &|node| owners.get(&node).copied());
-        let Some(stalls) = fewest_stalls(stalls_of(&found.script), &|stalls| fails(&scripted(&found.script, stalls)))
-        else {
-            return found;
-        };
+        let fails_with = |stalls: &[StallCommand]| fails(&scripted(&found.script, stalls));
+        let Some(stalls) = fewest_stalls(stalls_of(&found.script), &fails_with) else { return found };
+        let stalls = without_incarnations(stalls, &fails_with);
         let found = found.shrink_faults(&schedule, tries / 2, &|script| run(&scripted(script, &stalls)));
         Self { script: scripted(&found.script, &stalls), ..found }
     }

@@ -98,6 +98,15 @@ pub(super) fn fewest_stalls(
     }
 }
 
+/// Removes the incarnations from the commands if a run still `fails`, so that earlier restarts can be removed too.
+pub(super) fn without_incarnations(
+    commands: Vec<StallCommand>,
+    fails: &dyn Fn(&[StallCommand]) -> bool,
+) -> Vec<StallCommand> {
+    let simpler: Vec<_> = commands.iter().map(|it| StallCommand { incarnation: None, ..it.clone() }).collect();
+    if simpler != commands && fails(&simpler) { simpler } else { commands }
+}
+
 struct StallShrinker<'f> {
     fails: &'f dyn Fn(&[StallCommand]) -> bool,
     left: usize,
@@ -176,7 +185,14 @@ mod tests {
 
     fn command(index: u64) -> StallCommand {
         let (node, place) = (NodeName::server(1 + index as u32 % 2), format!("f+{:#x}", 1 + index % 37));
-        StallCommand { node, after: Time(index * 1_000), place, hit: 1, duration: Span(1 + index % 11) }
+        StallCommand {
+            node,
+            after: Time(index * 1_000),
+            place,
+            hit: 1,
+            duration: Span(1 + index % 11),
+            incarnation: None,
+        }
     }
 
     #[test]
@@ -187,6 +203,13 @@ mod tests {
             assert_eq!(fewest_stalls((0..1_000).map(command).collect(), &fails), Some(needed.clone()));
         }
         assert_eq!(fewest_stalls((0..50).map(command).collect(), &|_| false), None);
+    }
+
+    #[test]
+    fn incarnations_remain_only_if_the_failure_needs_them() {
+        let exact = vec![StallCommand { incarnation: Some(2), ..command(0) }];
+        assert_eq!(without_incarnations(exact.clone(), &|_| true), [command(0)]);
+        assert_eq!(without_incarnations(exact.clone(), &|commands| commands == exact), exact);
     }
 
     #[test]

@@ -45,17 +45,23 @@ pub struct StallCommand {
     pub hit: u64,
     /// How long it is held.
     pub duration: Span,
+    /// The only start of the node to which it applies, from 0. A time cannot tell apart two starts at one instant.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub incarnation: Option<u64>,
 }
 
 /// Writes the command.
 impl fmt::Display for StallCommand {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { node, after, place, hit, duration } = self;
+        let Self { node, after, place, hit, duration, incarnation } = self;
         write!(formatter, "stall {node} for {duration} at \"{place}\"")?;
         if after.0 > 0 {
             write!(formatter, " after {}", Span(after.0))?;
         }
-        if *hit > 1 { write!(formatter, " hit {hit}") } else { Ok(()) }
+        if *hit > 1 {
+            write!(formatter, " hit {hit}")?;
+        }
+        incarnation.iter().try_for_each(|incarnation| write!(formatter, " incarnation {incarnation}"))
     }
 }
 

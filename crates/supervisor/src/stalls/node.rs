@@ -15,9 +15,8 @@ pub struct Stalls {
 }
 
 impl Stalls {
-    pub fn new(node: NodeName, plan: &ThreadPlan, key: Draw, (incarnation, start): (u64, Time)) -> Self {
-        let not_before = if incarnation == 0 { Time(0) } else { start };
-        let policy = StallPolicy::new(node, plan, key, [not_before, start]);
+    pub fn new(node: NodeName, plan: &ThreadPlan, key: Draw, start: (u64, Time)) -> Self {
+        let policy = StallPolicy::new(node, plan, key, start);
         Self { policy, files: CodeFiles::default(), unreported: Vec::new() }
     }
 }

@@ -62,14 +62,18 @@ pub enum SiteDensity {
 }
 
 impl StallPolicy {
-    /// `start` is the time of the first step. Commands from before `not_before` were for an earlier incarnation.
-    pub fn new(node: NodeName, plan: &ThreadPlan, key: Draw, [not_before, start]: [Time; 2]) -> Self {
+    /// `start` is the time of the incarnation's first step.
+    pub fn new(node: NodeName, plan: &ThreadPlan, key: Draw, (incarnation, start): (u64, Time)) -> Self {
+        // Commands with an earlier time were for an earlier incarnation, unless they name this one.
+        let not_before = if incarnation == 0 { Time(0) } else { start };
+        let applies = |it: &&StallCommand| it.incarnation.map_or(it.after >= not_before, |only| only == incarnation);
         let mut commands = BTreeMap::<PlaceName, Vec<_>>::new();
-        for command in plan.commands.iter().filter(|command| command.after >= not_before) {
+        for command in plan.commands.iter().filter(applies) {
             commands.entry(command.place.as_str().into()).or_default().push((command.clone(), 0));
         }
         commands.values_mut().for_each(|commands| commands.sort_unstable());
-        Self { node, now: start, commands, random: plan.is_random.then(|| RandomStalls::new(key, not_before, start)) }
+        let random = plan.is_random.then(|| RandomStalls::new(key, incarnation, not_before, start));
+        Self { node, now: start, commands, random }
     }
 
     /// Begins a step. Returns the places of the commands that have become due.
@@ -134,6 +138,7 @@ struct RandomStalls {
     /// No stall lasts longer than two to this power, in microseconds.
     longest_exponent: u64,
     plain_bytes: u64,
+    incarnation: u64,
     /// The earliest time that a command for this incarnation can name.
     not_before: Time,
     /// The time for which threads are held. Without a limit a server would make no progress.
@@ -153,12 +158,13 @@ struct PlaceState {
 }
 
 impl RandomStalls {
-    fn new(key: Draw, not_before: Time, start: Time) -> Self {
+    fn new(key: Draw, incarnation: u64, not_before: Time, start: Time) -> Self {
         Self {
             key,
             sparseness: one_of(key.named("sparseness"), &[1, 1, 2, 4]),
             longest_exponent: one_of(key.named("longest"), &[7, 12, 15, 17, 17]),
             plain_bytes: one_of(key.named("plain"), &[0, 0, one_of(key.named("plain bytes"), &PLAIN_BYTES)]),
+            incarnation,
             not_before,
             held: TokenBucket::new(HELD_PER_NODE, start),
             hits: TokenBucket::new(HITS_PER_NODE, start),
@@ -202,7 +208,8 @@ impl RandomStalls {
             return HitDecision::Pass;
         }
         let after = roundest(state.quiet_since, now);
-        HitDecision::Random(StallCommand { node, after, place: place.to_string(), hit, duration })
+        let incarnation = Some(self.incarnation);
+        HitDecision::Random(StallCommand { node, after, place: place.to_string(), hit, duration, incarnation })
     }
 }
 
@@ -272,7 +279,7 @@ mod tests {
 
     /// Lets three threads hit five places for ten seconds, and returns each stall with the number of its hit.
     fn stalls_of(plan: &ThreadPlan, seed: u64) -> Vec<(usize, StallCommand)> {
-        let mut policy = StallPolicy::new(NodeName::server(1), plan, Draw::of(seed), [Time(0); 2]);
+        let mut policy = StallPolicy::new(NodeName::server(1), plan, Draw::of(seed), (0, Time(0)));
         let (mut now, mut stalls) = (Time(0), Vec::new());
         for index in 0..4_000 {
             let draw = Draw::of(0).numbered(index as u64);

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use splitbrain_core::base::{NodeName, Span, Time, limits};
 use splitbrain_core::fault::{STALLED_SYSCALLS, SYSCALL_PREFIX, StallCommand, ThreadPlan};
-use splitbrain_script::{Choice, Choices, CommandInfo, Count, Diagnostic, Duration, Name, SourceSpan, Text, arguments};
+use splitbrain_script::{
+    Choice, Choices, CommandInfo, Count, Diagnostic, Duration, Name, Number, SourceSpan, Text, arguments,
+};
 
 use crate::cluster::RunError;
 use crate::experiment::command::{Command, Statement};
@@ -32,13 +34,14 @@ impl ThreadMode {
 }
 
 arguments! {
-    /// `stall NODE for TIME at "PLACE" [after START] [hit N]`
+    /// `stall NODE for TIME at "PLACE" [after START] [hit N] [incarnation RESTARTS]`
     pub struct StallThread {
         node: Name,
         time: Duration => behind("for"),
         place: Text => behind("at"),
         start: Option<Duration> => behind("after"),
         n: Option<Count> => behind("hit"),
+        restarts: Option<Number> => behind("incarnation"),
     }
 }
 
@@ -68,7 +71,8 @@ impl Command for StallThread {
                       a function (`transfer`), an instruction in it (`transfer+0x2c`), or a syscall (`syscall write`). \
                       The Nth time that any thread of the node reaches PLACE at or after the time START, it is held \
                       for TIME. A function needs a process with several threads. \
-                      By default N is 1 and START is 0s. `master explore --faults threads` writes these \
+                      By default N is 1 and START is 0s. With `incarnation`, the command applies only after exactly \
+                      RESTARTS restarts of the node. `master explore --faults threads` writes these \
                       commands. See `master help manual threads`.",
             example: "stall s1 for 12ms at \"transfer+0x2c\" after 1s hit 2",
             ..CommandInfo::default()
@@ -98,6 +102,7 @@ impl Command for StallThread {
             place: self.canonical_place(),
             hit: self.n.unwrap_or(1),
             duration: self.time,
+            incarnation: self.restarts,
         })
     }
 
