@@ -4,8 +4,7 @@
 use std::cell::RefCell;
 use std::fs;
 use std::rc::Rc;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use splitbrain_core::base::{NodeName, SystemError, Time, Verdict};
 use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer};
@@ -454,8 +453,7 @@ fn a_program_that_saves_nothing_is_found_and_one_that_saves_passes_the_script() 
     assert_eq!(right.status.code(), Some(0), "{script}{}", golden(&right));
 }
 
-/// The signal arrives while one schedule is being shortened, and another is executed. The first schedule fails at once,
-/// and is soon shortened.
+/// The signal arrives while the first schedule is being shrunk, and the second job runs another.
 #[needs(python3)]
 #[test]
 #[ignore = "slow"]
@@ -463,11 +461,8 @@ fn an_interrupted_search_keeps_what_it_has_found() {
     let folder = tempfile::tempdir().expect("a folder");
     let (program, out) = ("python3 tests/maelstrom/workloads.py broadcast never-retries", folder.path().join("found"));
     let search = ["explore", "--run", program, "--workload", "broadcast", "--findings", "1000", "--jobs", "2", "--out"];
-    let run = Run::start(&[&search[..], &[out.to_str().expect("UTF-8")]].concat(), "");
-    let begin = Instant::now();
-    while !out.exists() && begin.elapsed() < Duration::from_secs(15) {
-        sleep(Duration::from_millis(20));
-    }
+    let mut run = Run::start(&[&search[..], &[out.to_str().expect("UTF-8")]].concat(), "");
+    run.skip_stderr_until("found: seed 1: ");
     kill(run.process(), "INT");
     let output = run.end();
     assert_eq!(output.status.code(), Some(1), "{}", golden(&output));

@@ -1,6 +1,6 @@
 //! The real `master` under test: how it is started, what it leaves behind, and what of it is golden.
 
-use std::io::Write as _;
+use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::mpsc::channel;
@@ -49,6 +49,25 @@ impl Run {
     /// The process id of master.
     pub fn process(&self) -> i32 {
         i32::try_from(self.master.id()).expect("a process id")
+    }
+
+    /// Waits until standard error has shown `text`, and discards everything up to its end.
+    pub fn skip_stderr_until(&mut self, text: &'static str) {
+        let mut stderr = self.master.stderr.take().expect("a pipe");
+        let (sender, receiver) = channel();
+        thread::spawn(move || {
+            let (mut seen, mut byte) = (Vec::new(), [0]);
+            while !seen.ends_with(text.as_bytes()) && stderr.read_exact(&mut byte).is_ok() {
+                seen.extend(byte);
+            }
+            sender.send((stderr, seen))
+        });
+        let Ok((stderr, seen)) = receiver.recv_timeout(BOUND) else {
+            kill(self.process(), "KILL");
+            panic!("master has not printed {text:?} within {BOUND:?}");
+        };
+        assert!(seen.ends_with(text.as_bytes()), "master ended without {text:?}: {}", String::from_utf8_lossy(&seen));
+        self.master.stderr = Some(stderr);
     }
 
     /// What it said in the end. It has left no file behind, but for what it may leave, and has told so.
