@@ -1,11 +1,10 @@
 //! Tests workloads for servers that talk TCP, and the search for schedules that such servers do not survive.
 
 use std::fs;
-use std::process::Command;
 
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden};
+use crate::support::binary::{Run, golden, python_interpreter};
 
 const STORE: &str = "run \"python3 tests/sockets/store.py {data}/store\" gateway=redis\n";
 
@@ -68,11 +67,9 @@ fn faults_are_drawn_within_a_script_of_the_user() {
 fn a_store_that_forgets_is_found() {
     let folder = tempfile::tempdir().expect("a folder");
     let out = folder.path().to_str().expect("UTF-8");
-    // The search starts Python hundreds of times, and a launcher such as that of pyenv would multiply its cost.
-    let python = Command::new("python3").args(["-c", "import sys; print(sys.executable)"]).output().expect("Python");
-    let python = String::from_utf8(python.stdout).expect("UTF-8");
+    let python = python_interpreter();
     let explore = |program: &str, seeds: &str| {
-        let program = &program.replacen("python3", python.trim(), 1);
+        let program = &program.replacen("python3", &python, 1);
         let search =
             ["explore", "--run", program, "--gateway", "redis", "--servers", "1", "--seeds", seeds, "--out", out];
         Run::start(&search, "").end()

@@ -2,7 +2,7 @@
 //! run is the same.
 //!
 //! The programs in `tests/maelstrom` are stores that send each write to the other servers until these have it, in
-//! several styles of programming. If an interpreter is missing, its tests print that and pass.
+//! several styles of programming.
 
 use test_needs::needs;
 use test_series::one_of;
