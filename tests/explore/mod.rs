@@ -3,5 +3,6 @@
 mod periods;
 mod planted;
 mod power;
+mod readiness;
 mod scope;
 mod search;

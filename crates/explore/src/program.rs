@@ -97,6 +97,8 @@ pub struct ProgramSchedule {
     has_check: bool,
     /// Whether a check precedes them.
     has_early_check: bool,
+    /// See [`Self::without_restarts_from`].
+    restarts_end: Option<usize>,
 }
 
 impl ProgramSchedule {
@@ -126,6 +128,7 @@ impl ProgramSchedule {
             servers,
             has_check: true,
             has_early_check: false,
+            restarts_end: None,
             has_packets: has_gateway,
             faults: ProgramFaults::DEFAULT,
         }
@@ -180,6 +183,7 @@ impl ProgramSchedule {
                 || marked.as_ref().is_some_and(MarkedLines::has_check),
             has_early_check: statements.iter().flat_map(Statement::and_nested).any(|it| periods::is_check(it, false)),
             marked,
+            restarts_end: None,
             has_packets,
             faults: ProgramFaults::DEFAULT,
         })
@@ -211,7 +215,7 @@ impl ProgramSchedule {
     #[must_use]
     pub fn omitted_faults(&self) -> ProgramFaults {
         let ProgramFaults { network, processes, resets, power, .. } = self.faults;
-        let has_links = self.servers.len() + self.client_hosts.len() > 1;
+        let has_links = self.has_links();
         ProgramFaults {
             network: !network && has_links,
             processes: !processes,
@@ -220,6 +224,10 @@ impl ProgramSchedule {
             // Stalls test a program's threads and not its fault tolerance, so nobody is reminded of them.
             threads: false,
         }
+    }
+
+    fn has_links(&self) -> bool {
+        self.servers.len() + self.client_hosts.len() > 1
     }
 
     /// Returns the schedules for a single server of a program, if the command line and not a script says how many there
@@ -295,10 +303,7 @@ impl ProgramSchedule {
     pub(super) fn stalled_runs(&self) -> BTreeMap<NodeName, usize> {
         let (mut parser, mut owners) = (LineParser::new(&TABLE), BTreeMap::new());
         let (mut runs, mut current) = (0, None);
-        let marked = self.marked.iter().flat_map(|marked| marked.with_faults(&[]));
-        for (number, action) in
-            (1..).zip([&self.start[..], &self.before, &self.after].concat().into_iter().chain(marked))
-        {
+        for (number, action) in (1..).zip(self.lines_without_faults()) {
             let line = action.to_string();
             drop(parser.parse_line(number, &line));
             if line.starts_with("run ") {
@@ -308,6 +313,38 @@ impl ProgramSchedule {
             parser.joined().for_each(|node| _ = owners.entry(node).or_insert(current));
         }
         owners.into_iter().filter_map(|(node, owner)| Some((node, owner?))).collect()
+    }
+
+    fn lines_without_faults(&self) -> Vec<Action> {
+        let marked = self.marked.as_ref().map(|marked| marked.with_faults(&[])).unwrap_or_default();
+        [&self.start[..], &self.before, &self.after, &marked].concat()
+    }
+
+    /// Returns whether a line of a schedule, counted from 1, is a restart by the nemesis of a server that has peers.
+    /// The server may need them to become ready, so it has to do so only at the restart that ends the faults.
+    #[must_use]
+    pub fn is_restart_among_faults(&self, script: &str, line: usize) -> bool {
+        let own = self.lines_without_faults();
+        let is_added_stall = |action: &Action| action.command() == "stall" && !own.contains(action);
+        let restarts = |lines: usize| {
+            let mut actions: Vec<_> = script.lines().take(lines).map(Action::parse).collect();
+            actions.retain(|action| !is_added_stall(action));
+            let faults = match self.placed_faults(&actions) {
+                Some(placed) => placed.into_iter().map(|fault| fault.action).collect(),
+                None => {
+                    let [_, faults] = self.changeable(&actions);
+                    faults
+                }
+            };
+            faults.iter().filter(|fault| matches!(fault, Action::Server(ServerAction::Restart(_)))).count()
+        };
+        self.has_links() && restarts(line) > restarts(line.saturating_sub(1))
+    }
+
+    /// Returns the same schedules up to this line. From there on, dead servers stay down until the faults end.
+    #[must_use]
+    pub fn without_restarts_from(&self, line: usize) -> Self {
+        Self { restarts_end: Some(line), ..self.clone() }
     }
 
     /// Executes the schedule of a seed.
@@ -341,17 +378,23 @@ impl ProgramSchedule {
             run.begin_faults();
         }
         if let Some(marked) = &self.marked {
-            let target = self.target(&mut dice);
-            return marked.drive(Nemesis::new(Testbed::new(run, target, traffic, dice)));
+            return marked.drive(self.nemesis(run, traffic, dice));
         }
         // The end of a workload takes most of the time, and adds little to the answers that it has judged already.
         let ends_early =
             self.after.is_empty() && run.runner().judges_workload_so_far() && !seed.is_multiple_of(WHOLE_EVERY);
-        let (first_fault, target) = (run.actions().len(), self.target(&mut dice));
-        self.take_turns(Nemesis::new(Testbed::new(run, target, traffic, dice)))?;
+        let first_fault = run.actions().len();
+        self.take_turns(self.nemesis(run, traffic, dice))?;
         let recovery = recovery_actions(&run.actions()[first_fault..]);
         run.perform_all([Action::RESET_NETWORK].into_iter().chain(recovery).chain(self.after.iter().cloned()))?;
         if ends_early { judge_tail(run, TAILS[1]) } else { Ok(()) }
+    }
+
+    fn nemesis<'r>(&self, run: &'r mut LiveRun, traffic: TrafficObserver, mut dice: Dice) -> Nemesis<'r> {
+        let target = self.target(&mut dice);
+        let mut testbed = Testbed::new(run, target, traffic, dice);
+        testbed.restarts_end = self.restarts_end;
+        Nemesis::new(testbed)
     }
 
     /// Notes whether the servers, which have started, can lose power. Ends the run if they must and cannot.
@@ -542,6 +585,29 @@ fn judge_tail(run: &mut LiveRun, tail: Span) -> Result<(), RunEnd> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_restarts_by_the_nemesis_before_the_recovery_are_among_the_faults() {
+        let (start, stall) = ("run \"store\" port=1\ncluster servers=3\n", "stall s1 for 1ms at \"main\"\n");
+        for (own, executed) in [
+            ("kill s1\nrestart s1\n", "kill s1\nrestart s1\nkill all\n*restart s2\nnetwork reset\nrestart all\n"),
+            (
+                "nemesis begin\nwait 1s\nrestart s3\nnemesis end\nrestart s1\n",
+                "nemesis begin\nkill all\n*restart s1\nwait 1s\nrestart s3\n*restart s2\nnetwork reset\nrestart all\n\
+                 nemesis end\nrestart s1\n",
+            ),
+        ] {
+            let source = Source::from_bytes("s.txt", format!("{start}{own}").into_bytes()).unwrap();
+            let schedule = ProgramSchedule::of_script(&source).unwrap();
+            for stalls in ["", stall] {
+                let starred = format!("seed 1\n{}{executed}", start.replace("cluster", &format!("{stalls}cluster")));
+                for (number, line) in (1..).zip(starred.lines()) {
+                    let is_among = schedule.is_restart_among_faults(&starred.replace('*', ""), number);
+                    assert_eq!(is_among, line.starts_with('*'), "line {number} of\n{starred}");
+                }
+            }
+        }
+    }
 
     #[test]
     fn a_schedule_without_a_crash_keeps_its_simulated_disks() {

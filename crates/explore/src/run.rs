@@ -7,7 +7,7 @@ use std::{fmt, io};
 
 use splitbrain_core::base::{SystemError, Time, Verdict};
 use splitbrain_core::trace::{Observer, Sink};
-use splitbrain_core::wording::identifies_exit;
+use splitbrain_core::wording::{identifies_exit, identifies_unready_server};
 use splitbrain_protocols::Protocol;
 use splitbrain_sim::cluster::{InMemory, Interruption, ProtocolError, RunError, Spawner};
 use splitbrain_sim::experiment::{
@@ -130,6 +130,8 @@ pub struct ScheduleOutcome {
     /// Whether a supervised node reached the step limit. Its steps repeat, so a second run shows whether a busy machine
     /// was the cause.
     pub is_supervised_timeout: bool,
+    /// The line that waited in vain for a server to become ready, if that is the failure.
+    pub unready_line: Option<usize>,
 }
 
 /// The outcome if a file or process of this machine has failed.
@@ -186,15 +188,16 @@ impl RunConfig<'_> {
         let RunConfig { protocol, plan, interruption, .. } = self;
         let script = match parse_schedule(text, protocol) {
             Ok(script) => script,
-            Err(errors) => return Replay { failure: Some(Flaw::script_error(errors)), has_passed: false },
+            Err(errors) => return Replay::failed(Flaw::script_error(errors)),
         };
-        let (recorder, mut has_passed) = (HeadlineRecorder::attach(&mut observers), false);
+        let (recorder, mut has_passed, mut unready_line) = (HeadlineRecorder::attach(&mut observers), false, None);
         let failure = catching_panics(protocol, || {
             let outcome = run_script_with_promises(&script, self.options(), observers, plan.promises());
             has_passed = outcome.verdict == Verdict::Passed;
+            unready_line = unready_line_of(&outcome);
             judged(&outcome, text, interruption).map(|failure| failure.with_headline(&outcome, &recorder))
         });
-        Replay { failure, has_passed }
+        Replay { failure, has_passed, unready_line }
     }
 
     /// Executes the lines that `driver` chooses.
@@ -213,7 +216,7 @@ impl RunConfig<'_> {
         });
         let (early_judgments, supports_power_loss) = (run.early_judgments(), run.supports_power_loss);
         let (mut runner, script) = run.finish();
-        let mut is_supervised_timeout = false;
+        let (mut is_supervised_timeout, mut unready_line) = (false, None);
         let finish = || {
             let result = match end {
                 Ok(()) => runner.end(),
@@ -228,6 +231,7 @@ impl RunConfig<'_> {
                 is_supervised_timeout = is_timeout && runner.cluster().is_supervised(failure.node);
             }
             let outcome = runner.outcome(result);
+            unready_line = unready_line_of(&outcome);
             let failure = judged(&outcome, &script, interruption)?;
             Some(recorder.iter().fold(failure, |failure, recorder| failure.with_headline(&outcome, recorder)))
         };
@@ -250,6 +254,7 @@ impl RunConfig<'_> {
             uses_wall_clock,
             supports_power_loss,
             is_supervised_timeout,
+            unready_line,
             ..ScheduleOutcome::default()
         }
     }
@@ -275,6 +280,19 @@ pub struct Replay {
     pub failure: Option<Flaw>,
     /// Whether the run has passed. One without a failure may be undecided.
     pub has_passed: bool,
+    /// See [`ScheduleOutcome::unready_line`].
+    pub unready_line: Option<usize>,
+}
+
+impl Replay {
+    fn failed(failure: Flaw) -> Self {
+        Self { failure: Some(failure), has_passed: false, unready_line: None }
+    }
+}
+
+fn unready_line_of(outcome: &ScriptOutcome) -> Option<usize> {
+    let finding = outcome.findings.first().filter(|_| outcome.verdict == Verdict::Failed)?;
+    identifies_unready_server(&finding.identifier).then_some(finding.line)
 }
 
 /// Returns the failure of a run of `script`, unless the servers are not to blame.
@@ -351,7 +369,7 @@ pub fn run_watched_schedule(
 ) -> Replay {
     let seen = FirstFailure::default();
     let replay = servers.into().config(InMemory, interruption).run_script(text, Vec::from_iter(watch(&seen)));
-    seen.take().map_or(replay, |failure| Replay { failure: Some(failure), has_passed: false })
+    seen.take().map_or(replay, Replay::failed)
 }
 
 /// Executes the lines that `driver` chooses with servers in memory. Returns these as a script, and the failure of the

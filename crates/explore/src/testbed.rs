@@ -64,13 +64,24 @@ pub struct Testbed<'r> {
     pub pending_heals: Vec<Action>,
     /// The message in flight that the next command is about.
     pub focus: Option<MessageHeader>,
+    /// The line from which on dead servers stay down until the faults end.
+    pub restarts_end: Option<usize>,
     /// Whether a script can name each type of messages, by index.
     is_nameable: Vec<bool>,
 }
 
 impl<'r> Testbed<'r> {
     pub fn new(run: &'r mut LiveRun, target: ClusterShape, traffic: TrafficObserver, dice: Dice) -> Self {
-        Self { run, target, traffic, dice, pending_heals: Vec::new(), focus: None, is_nameable: Vec::new() }
+        Self {
+            run,
+            target,
+            traffic,
+            dice,
+            pending_heals: Vec::new(),
+            focus: None,
+            restarts_end: None,
+            is_nameable: Vec::new(),
+        }
     }
 
     pub fn cluster(&self) -> &SimulatedCluster {
@@ -118,6 +129,9 @@ impl<'r> Testbed<'r> {
                     self.perform(heal)?;
                 }
             }
+        }
+        if self.restarts_end.is_some_and(|line| self.run.actions().len() + 1 >= line) {
+            return Ok(());
         }
         self.perform(ServerAction::Restart(servers))
     }

@@ -44,7 +44,9 @@ macro_rules! two_texts {
 mod failures;
 mod warnings;
 
-pub use failures::{CommandFailure, Disagreement, identifier_of, identifies_exit, last_output, log_in_words};
+pub use failures::{
+    CommandFailure, Disagreement, identifier_of, identifies_exit, identifies_unready_server, last_output, log_in_words,
+};
 pub use warnings::{DiskExitCause, NoEffect, RunWarning, UnchangedLink, UnreportedWrite};
 
 /// Returns the items, separated by commas. Frozen texts depend on this form.

@@ -6,8 +6,8 @@ use splitbrain_core::base::{Span, SystemError};
 use splitbrain_core::fault::StallCommand;
 use splitbrain_core::trace::{Observer, TraceHash};
 use splitbrain_explore::{
-    FailingSchedule, Flaw, KIND_NODE_FAULT, KIND_PANIC, ProgramSchedule, RunConfig, ScheduleOutcome, SchedulePlan,
-    ServersUnderTest, StallRecorder, replay_prefix,
+    FailingSchedule, Flaw, KIND_NODE_FAULT, KIND_PANIC, ProgramSchedule, Replay, RunConfig, ScheduleOutcome,
+    SchedulePlan, ServersUnderTest, StallRecorder, replay_prefix,
 };
 use splitbrain_process::Processes;
 use splitbrain_sim::cluster::{InMemory, Interruption};
@@ -49,18 +49,22 @@ impl ProgramRunner {
         Self { processes, interruption: interruption.clone() }
     }
 
-    /// Executes the random schedule of a seed.
+    /// Executes the random schedule of a seed. If a server does not become ready while other faults may prevent that,
+    /// the result is that of a second run, in which it stays down until the faults end.
     pub fn draw(&mut self, schedule: &ProgramSchedule, seed: u64) -> ScheduleOutcome {
-        self.confirm_on_new_processes(&|run| run.draw(&|run, traffic| schedule.drive(run, seed, traffic), None))
+        let mut draw = |schedule: &ProgramSchedule| {
+            self.confirm_on_new_processes(&|run| run.draw(&|run, traffic| schedule.drive(run, seed, traffic), None))
+        };
+        let outcome = draw(schedule);
+        match outcome.unready_line.filter(|line| schedule.is_restart_among_faults(&outcome.script, *line)) {
+            Some(line) => draw(&schedule.without_restarts_from(line)),
+            None => outcome,
+        }
     }
 
     /// Executes a script.
     pub fn run(&mut self, text: &str) -> Option<Flaw> {
-        let run = |run: RunConfig<'_>| ScheduleOutcome {
-            failure: run.run_script(text, Vec::new()).failure,
-            ..Default::default()
-        };
-        self.confirm_on_new_processes(&run).failure
+        self.run_until(text, None).failure
     }
 
     /// Shrinks a failing schedule, and calls `on_attempt` before each run. Returns `None` if it does not fail again.
@@ -73,15 +77,13 @@ impl ProgramRunner {
         let runner = RefCell::new(self);
         let run = |script: &str, tail| {
             on_attempt();
-            match tail {
-                Some(tail) => runner.borrow_mut().run_prefix(script, tail),
-                None => runner.borrow_mut().run(script),
-            }
+            let ScheduleOutcome { failure, unready_line, .. } = runner.borrow_mut().run_until(script, tail);
+            failure.filter(|_| unready_line.is_none_or(|line| !schedule.is_restart_among_faults(script, line)))
         };
         found.shrunk_for_program(schedule, &run, &|script, tail| runner.borrow_mut().random_stalls(script, tail))
     }
 
-    /// Executes a script, whole or as [`Self::run_prefix`] does, and returns its random stalls.
+    /// Executes a script, as [`Self::run_until`] does, and returns its random stalls.
     fn random_stalls(&mut self, text: &str, tail: Option<Span>) -> Vec<StallCommand> {
         let recorder = StallRecorder::default();
         let observers: Vec<Box<dyn Observer>> = vec![Box::new(recorder.clone())];
@@ -94,9 +96,15 @@ impl ProgramRunner {
         recorder.take()
     }
 
-    /// Executes a script up to the first answer that is impossible, and at most until `tail` after its last line.
-    pub fn run_prefix(&mut self, text: &str, tail: Span) -> Option<Flaw> {
-        self.confirm_on_new_processes(&|run| run.drive(&mut |run| replay_prefix(run, text, tail), Vec::new())).failure
+    /// Executes a script. With `tail`, it ends at the first impossible answer, or that long after its last line.
+    fn run_until(&mut self, text: &str, tail: Option<Span>) -> ScheduleOutcome {
+        self.confirm_on_new_processes(&|run| match tail {
+            Some(tail) => run.drive(&mut |run| replay_prefix(run, text, tail), Vec::new()),
+            None => {
+                let Replay { failure, unready_line, .. } = run.run_script(text, Vec::new());
+                ScheduleOutcome { failure, unready_line, ..Default::default() }
+            }
+        })
     }
 
     /// Calls `execute`, and calls it again with new processes if the failure may have a cause outside the schedule.

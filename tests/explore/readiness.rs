@@ -1,0 +1,64 @@
+//! Tests searches for servers that need their peers to become ready, as etcd does.
+
+use std::fs;
+
+use test_needs::needs;
+
+use crate::support::binary::{Run, golden, python_interpreter};
+
+/// The ways in which a script can say when faults happen.
+const ENDINGS: [&str; 2] = ["", "nemesis for 3s\nexpect alive s1\n"];
+
+/// Runs `master` on a script for three servers of `quorum.py`. Returns its report, and the scripts that it saved.
+fn master(script: &str, arguments: &str) -> (String, Vec<String>) {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("quorum.py"), include_str!("quorum.py")).unwrap();
+    fs::write(directory.path().join("s.txt"), script).unwrap();
+    let output = Run::start_in(directory.path(), &arguments.split(' ').collect::<Vec<_>>(), "").end();
+    let saved = fs::read_dir(directory.path().join("scripts/found")).into_iter().flatten();
+    (golden(&output), saved.map(|file| fs::read_to_string(file.unwrap().path()).unwrap()).collect())
+}
+
+fn script(variant: &str, ending: &str) -> String {
+    let command = format!("{} -S quorum.py {{id}} {{data}} {variant}", python_interpreter());
+    format!("run \"{command}\" network=ip ready=\"ready\"\ncluster servers=3\n{ending}")
+}
+
+#[needs(python3, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_server_need_not_become_ready_while_its_peers_are_unreachable() {
+    for ending in ENDINGS {
+        let (report, saved) =
+            master(&script("sound", ending), "explore --script s.txt --faults all,power --seeds 1..12");
+        assert!(report.contains("schedules: 12, found: 0") && saved.is_empty(), "{report}");
+    }
+}
+
+/// Shrinking could turn this failure into that of a server without peers, which no fix would remove.
+#[needs(python3, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_server_that_never_becomes_ready_is_found_and_the_saved_script_passes_after_the_fix() {
+    for ending in ENDINGS {
+        let (report, saved) =
+            master(&script("stale-lock", ending), "explore --script s.txt --seeds 1..30 --findings 4");
+        assert_eq!(saved.len(), 4, "{report}");
+        for script in saved {
+            let (repeated, _) = master(&script, "s.txt");
+            assert!(repeated.contains("s2 is not ready"), "{script}{repeated}");
+            let (fixed, _) = master(&script.replace("stale-lock", "sound"), "s.txt");
+            assert!(fixed.starts_with("exit code: 0\n"), "{script}{fixed}");
+        }
+    }
+}
+
+#[needs(python3, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_restart_in_the_script_remains_a_check() {
+    let ending = "nemesis for 1s\nkill all\nrestart s1\n";
+    let (report, saved) = master(&script("sound", ending), "explore --script s.txt --seeds 1..3");
+    assert!(report.starts_with("exit code: 1\n") && report.contains("s1 is not ready"), "{report}");
+    assert_eq!(saved[0].matches("restart").count(), 1, "{report}");
+}
