@@ -40,14 +40,13 @@ fn a_server_need_not_become_ready_while_its_peers_are_unreachable() {
 #[test]
 #[ignore = "slow"]
 fn a_server_that_never_becomes_ready_is_found_and_the_saved_script_passes_after_the_fix() {
-    for ending in ENDINGS {
-        let (report, saved) =
-            master(&script("stale-lock", ending), "explore --script s.txt --seeds 1..30 --findings 4");
-        assert_eq!(saved.len(), 4, "{report}");
+    for (bug, ending) in [("stale-lock", ENDINGS[0]), ("stale-lock", ENDINGS[1]), ("gives-up", ENDINGS[0])] {
+        let (report, saved) = master(&script(bug, ending), "explore --script s.txt --seeds 1..60 --findings 2");
+        assert_eq!(saved.len(), 2, "{report}");
         for script in saved {
             let (repeated, _) = master(&script, "s.txt");
-            assert!(repeated.contains("s2 is not ready"), "{script}{repeated}");
-            let (fixed, _) = master(&script.replace("stale-lock", "sound"), "s.txt");
+            assert!(repeated.contains(" is not ready"), "{script}{repeated}");
+            let (fixed, _) = master(&script.replace(bug, "sound"), "s.txt");
             assert!(fixed.starts_with("exit code: 0\n"), "{script}{fixed}");
         }
     }
@@ -61,4 +60,18 @@ fn a_restart_in_the_script_remains_a_check() {
     let (report, saved) = master(&script("sound", ending), "explore --script s.txt --seeds 1..3");
     assert!(report.starts_with("exit code: 1\n") && report.contains("s1 is not ready"), "{report}");
     assert_eq!(saved[0].matches("restart").count(), 1, "{report}");
+}
+
+#[needs(python3, ptrace)]
+#[test]
+fn a_restart_without_a_wait_leaves_the_wait_to_the_next_restart() {
+    for (lines, code, message) in [
+        ("restart s1 wait=none\nwait 30s\nrestart all", 0, ""),
+        ("restart s1 wait=none\nisolate s1\nrestart all", 1, "s.txt:6: s1 is not ready"),
+        ("restart s1 wait=ready", 1, "s.txt:4: s1 is not ready"),
+        ("restart s1 within 1s wait=none", 2, "`within` has no effect with `wait=none`"),
+    ] {
+        let (report, _) = master(&script("sound", &format!("kill all\n{lines}\n")), "s.txt");
+        assert!(report.starts_with(&format!("exit code: {code}\n")) && report.contains(message), "{lines}\n{report}");
+    }
 }

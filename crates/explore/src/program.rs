@@ -97,8 +97,8 @@ pub struct ProgramSchedule {
     has_check: bool,
     /// Whether a check precedes them.
     has_early_check: bool,
-    /// See [`Self::without_restarts_from`].
-    restarts_end: Option<usize>,
+    /// See [`Self::without_waits_from`].
+    no_waits_from_line: Option<usize>,
 }
 
 impl ProgramSchedule {
@@ -128,7 +128,7 @@ impl ProgramSchedule {
             servers,
             has_check: true,
             has_early_check: false,
-            restarts_end: None,
+            no_waits_from_line: None,
             has_packets: has_gateway,
             faults: ProgramFaults::DEFAULT,
         }
@@ -183,7 +183,7 @@ impl ProgramSchedule {
                 || marked.as_ref().is_some_and(MarkedLines::has_check),
             has_early_check: statements.iter().flat_map(Statement::and_nested).any(|it| periods::is_check(it, false)),
             marked,
-            restarts_end: None,
+            no_waits_from_line: None,
             has_packets,
             faults: ProgramFaults::DEFAULT,
         })
@@ -215,7 +215,7 @@ impl ProgramSchedule {
     #[must_use]
     pub fn omitted_faults(&self) -> ProgramFaults {
         let ProgramFaults { network, processes, resets, power, .. } = self.faults;
-        let has_links = self.has_links();
+        let has_links = self.servers.len() + self.client_hosts.len() > 1;
         ProgramFaults {
             network: !network && has_links,
             processes: !processes,
@@ -224,10 +224,6 @@ impl ProgramSchedule {
             // Stalls test a program's threads and not its fault tolerance, so nobody is reminded of them.
             threads: false,
         }
-    }
-
-    fn has_links(&self) -> bool {
-        self.servers.len() + self.client_hosts.len() > 1
     }
 
     /// Returns the schedules for a single server of a program, if the command line and not a script says how many there
@@ -320,11 +316,12 @@ impl ProgramSchedule {
         [&self.start[..], &self.before, &self.after, &marked].concat()
     }
 
-    /// Returns whether a line of a schedule, counted from 1, is a restart by the nemesis of a server that has peers.
-    /// The server may need them to become ready, so it has to do so only at the restart that ends the faults.
+    /// Returns whether a line of a schedule, counted from 1, is a restart by the nemesis. Other faults may then
+    /// keep the server from reaching its peers, so it is no failure if the server does not become ready.
     #[must_use]
     pub fn is_restart_among_faults(&self, script: &str, line: usize) -> bool {
         let own = self.lines_without_faults();
+        // Faults are found by their position, which the `stall` lines from shrinking would shift.
         let is_added_stall = |action: &Action| action.command() == "stall" && !own.contains(action);
         let restarts = |lines: usize| {
             let mut actions: Vec<_> = script.lines().take(lines).map(Action::parse).collect();
@@ -338,13 +335,15 @@ impl ProgramSchedule {
             };
             faults.iter().filter(|fault| matches!(fault, Action::Server(ServerAction::Restart(_)))).count()
         };
-        self.has_links() && restarts(line) > restarts(line.saturating_sub(1))
+        // The user's lines may be restarts too, but do not add to this count.
+        self.servers.len() > 1 && restarts(line) > restarts(line.saturating_sub(1))
     }
 
-    /// Returns the same schedules up to this line. From there on, dead servers stay down until the faults end.
+    /// Returns the same schedules up to this line. From there on, only the restart that ends the faults waits
+    /// until servers are ready.
     #[must_use]
-    pub fn without_restarts_from(&self, line: usize) -> Self {
-        Self { restarts_end: Some(line), ..self.clone() }
+    pub fn without_waits_from(&self, line: usize) -> Self {
+        Self { no_waits_from_line: Some(line), ..self.clone() }
     }
 
     /// Executes the schedule of a seed.
@@ -393,7 +392,7 @@ impl ProgramSchedule {
     fn nemesis<'r>(&self, run: &'r mut LiveRun, traffic: TrafficObserver, mut dice: Dice) -> Nemesis<'r> {
         let target = self.target(&mut dice);
         let mut testbed = Testbed::new(run, target, traffic, dice);
-        testbed.restarts_end = self.restarts_end;
+        testbed.no_waits_from_line = self.no_waits_from_line;
         Nemesis::new(testbed)
     }
 
@@ -511,7 +510,7 @@ impl ProgramSchedule {
         // A program that talks TCP takes time to start.
         let start = if self.has_packets { Span::seconds(1) } else { Span(0) };
         let duration = |action: &Action| {
-            let is_restart = matches!(action, Action::Server(ServerAction::Restart(_)));
+            let is_restart = action.command() == "restart";
             if is_restart { start } else { action.wait_time().unwrap_or_default() }
         };
         let time = faults.iter().map(duration).fold(Span(0), |sum, time| sum + time).min(self.time) + RECOVERY;

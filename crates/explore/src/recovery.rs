@@ -9,7 +9,9 @@ use crate::action::{Action, SelectedServers, ServerAction};
 
 /// Returns the actions that bring back the servers which these faults leave paused, slow or dead.
 pub fn recovery_actions(faults: &[Action]) -> Vec<Action> {
-    use ServerAction::{CancelCrash, Clock, Crash, CrashAt, Disk, Kill, Nominate, Pause, Restart, Resume};
+    use ServerAction::{
+        CancelCrash, Clock, Crash, CrashAt, Disk, Kill, Nominate, Pause, Restart, RestartWithoutWait, Resume,
+    };
     let [mut paused, mut dead, mut slow, mut doomed]: [StoppedServers; 4] = Default::default();
     for fault in faults {
         let Action::Server(action) = fault else { continue };
@@ -18,6 +20,8 @@ pub fn recovery_actions(faults: &[Action]) -> Vec<Action> {
             Resume(servers) => paused.remove(servers),
             Kill(servers) | Crash(servers) => dead.add(servers),
             Restart(servers) => dead.remove(servers),
+            // The final `restart` waits until these servers are ready.
+            RestartWithoutWait(servers) => dead.add(servers),
             // A script does not tell whether a scheduled crash has happened, so both cases are healed.
             CrashAt(server, _) => doomed.add(&(*server).into()),
             CancelCrash(servers) => {
@@ -82,6 +86,7 @@ mod tests {
         assert_eq!(recovery("disk s1 torn\ncrash s1\nrestart s1\n"), "");
         assert_eq!(recovery("disk s1 slow 20ms\ncrash all\nrestart s1\n"), "disk all heal\nrestart all\n");
         assert_eq!(recovery("crash s1 after 2 calls\nrestart s1\n"), "crash all off\nrestart all\n");
+        assert_eq!(recovery("kill s1\nrestart s1 wait=none\n"), "restart all\n");
         assert_eq!(recovery("crash s1 after 2 calls\nwait 1s\ncrash s1 off\n"), "restart all\n");
     }
 }

@@ -133,10 +133,13 @@ fn heal_all(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 /// Returns whether [`heal_all`] must execute a pending heal, because none of its actions for the whole cluster covers
 /// it.
 fn is_needed_at_end(heal: &Action) -> bool {
-    use ServerAction::{CancelCrash, Clock, Crash, CrashAt, Disk, Kill, Nominate, Pause, Restart, Resume};
+    use ServerAction::{
+        CancelCrash, Clock, Crash, CrashAt, Disk, Kill, Nominate, Pause, Restart, RestartWithoutWait, Resume,
+    };
     match heal {
         Action::Server(Clock(..)) => true,
-        Action::Link(_) | Action::Server(CancelCrash(_) | Disk(..) | Resume(_) | Restart(_)) => false,
+        Action::Link(_)
+        | Action::Server(CancelCrash(_) | Disk(..) | Resume(_) | Restart(_) | RestartWithoutWait(_)) => false,
         // These heal nothing.
         Action::Server(Crash(_) | CrashAt(..) | Kill(_) | Pause(_) | Nominate(_))
         | Action::Setup(_)

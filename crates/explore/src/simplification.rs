@@ -115,12 +115,15 @@ fn simpler_link_actions(action: &LinkAction) -> Vec<LinkAction> {
 }
 
 fn simpler_server_actions(action: &ServerAction) -> Vec<ServerAction> {
-    use ServerAction::{CancelCrash, Clock, Crash, CrashAt, Disk, Kill, Nominate, Pause, Restart, Resume};
+    use ServerAction::{
+        CancelCrash, Clock, Crash, CrashAt, Disk, Kill, Nominate, Pause, Restart, RestartWithoutWait, Resume,
+    };
     match action {
         Crash(servers) => fewer_servers(servers).map(Crash).collect(),
         CancelCrash(servers) => fewer_servers(servers).map(CancelCrash).collect(),
         Kill(servers) => fewer_servers(servers).map(Kill).collect(),
         Restart(servers) => fewer_servers(servers).map(Restart).collect(),
+        RestartWithoutWait(servers) => fewer_servers(servers).map(RestartWithoutWait).collect(),
         Pause(servers) => fewer_servers(servers).map(Pause).collect(),
         Resume(servers) => fewer_servers(servers).map(Resume).collect(),
         CrashAt(server, trigger) => {
@@ -257,14 +260,16 @@ fn may_be_fault(action: &Action) -> bool {
         Cut, Delay, Deliver, DeliverNext, Drop, DropNext, Duplicate, DuplicateNext, Hold, HoldNext, Loss, Mend,
         Release, Reset, ResetConnections,
     };
-    use ServerAction::{CancelCrash, Clock, Crash, CrashAt, Disk, Kill, Nominate, Pause, Restart, Resume};
+    use ServerAction::{
+        CancelCrash, Clock, Crash, CrashAt, Disk, Kill, Nominate, Pause, Restart, RestartWithoutWait, Resume,
+    };
     match action {
         Action::Link(Cut(_) | Drop(_) | DropNext(_) | Hold(_) | HoldNext(_) | ResetConnections(_))
         | Action::Link(Loss { .. } | Duplicate { .. } | DuplicateNext { .. } | Delay { .. })
         | Action::Server(Crash(_) | CrashAt(..) | Kill(_) | Pause(_) | Nominate(_) | Clock(..))
         | Action::Opaque(_) => true,
         Action::Link(Mend(_) | Deliver(_) | DeliverNext { .. } | Release(_) | Reset)
-        | Action::Server(CancelCrash(_) | Restart(_) | Resume(_) | Disk(..))
+        | Action::Server(CancelCrash(_) | Restart(_) | RestartWithoutWait(_) | Resume(_) | Disk(..))
         | Action::Setup(_)
         | Action::Wait(_)
         | Action::Client(_)

@@ -64,8 +64,8 @@ pub struct Testbed<'r> {
     pub pending_heals: Vec<Action>,
     /// The message in flight that the next command is about.
     pub focus: Option<MessageHeader>,
-    /// The line from which on dead servers stay down until the faults end.
-    pub restarts_end: Option<usize>,
+    /// The line from which on a restart does not wait until its servers are ready.
+    pub no_waits_from_line: Option<usize>,
     /// Whether a script can name each type of messages, by index.
     is_nameable: Vec<bool>,
 }
@@ -79,7 +79,7 @@ impl<'r> Testbed<'r> {
             dice,
             pending_heals: Vec::new(),
             focus: None,
-            restarts_end: None,
+            no_waits_from_line: None,
             is_nameable: Vec::new(),
         }
     }
@@ -130,10 +130,9 @@ impl<'r> Testbed<'r> {
                 }
             }
         }
-        if self.restarts_end.is_some_and(|line| self.run.actions().len() + 1 >= line) {
-            return Ok(());
-        }
-        self.perform(ServerAction::Restart(servers))
+        let next_line = self.run.actions().len() + 1;
+        let waits = self.no_waits_from_line.is_none_or(|line| next_line < line);
+        self.perform(if waits { ServerAction::Restart(servers) } else { ServerAction::RestartWithoutWait(servers) })
     }
 
     /// Returns those of these messages that faults can aim at.

@@ -160,6 +160,7 @@ fn server(words: &[&str]) -> Option<ServerAction> {
         ("crash", trigger) => ServerAction::CrashAt(node()?, crash_trigger(trigger)?),
         ("kill", []) => ServerAction::Kill(servers()?),
         ("restart", []) => ServerAction::Restart(servers()?),
+        ("restart", ["wait=none"]) => ServerAction::RestartWithoutWait(servers()?),
         ("pause", []) => ServerAction::Pause(servers()?),
         ("resume", []) => ServerAction::Resume(servers()?),
         ("nominate", []) => ServerAction::Nominate(node()?),

@@ -21,6 +21,8 @@ pub enum ServerAction {
     Kill(SelectedServers),
     /// `restart s1`
     Restart(SelectedServers),
+    /// `restart s1 wait=none`
+    RestartWithoutWait(SelectedServers),
     /// `pause s1`
     Pause(SelectedServers),
     /// `resume s1`
@@ -47,7 +49,11 @@ impl ServerAction {
                 // Nothing restores lost data.
                 DiskFault::Flip { .. } | DiskFault::Wipe | DiskFault::Heal => None,
             },
-            Self::CancelCrash(_) | Self::Restart(_) | Self::Resume(_) | Self::Nominate(_) => None,
+            Self::CancelCrash(_)
+            | Self::Restart(_)
+            | Self::RestartWithoutWait(_)
+            | Self::Resume(_)
+            | Self::Nominate(_) => None,
         }
     }
 
@@ -55,7 +61,7 @@ impl ServerAction {
         match self {
             Self::Crash(_) | Self::CrashAt(..) | Self::CancelCrash(_) => "crash",
             Self::Kill(_) => "kill",
-            Self::Restart(_) => "restart",
+            Self::Restart(_) | Self::RestartWithoutWait(_) => "restart",
             Self::Pause(_) => "pause",
             Self::Resume(_) => "resume",
             Self::Nominate(_) => "nominate",
@@ -82,6 +88,7 @@ impl Display for ServerAction {
             | Self::Restart(servers)
             | Self::Pause(servers)
             | Self::Resume(servers) => write!(f, " {servers}"),
+            Self::RestartWithoutWait(servers) => write!(f, " {servers} wait=none"),
             Self::CrashAt(server, trigger) => write!(f, " {server} {trigger}"),
             Self::CancelCrash(servers) => write!(f, " {servers} off"),
             Self::Nominate(server) => write!(f, " {server}"),

@@ -50,14 +50,14 @@ impl ProgramRunner {
     }
 
     /// Executes the random schedule of a seed. If a server does not become ready while other faults may prevent that,
-    /// the result is that of a second run, in which it stays down until the faults end.
+    /// the result is that of a second run, in which it has until the end of the faults.
     pub fn draw(&mut self, schedule: &ProgramSchedule, seed: u64) -> ScheduleOutcome {
         let mut draw = |schedule: &ProgramSchedule| {
             self.confirm_on_new_processes(&|run| run.draw(&|run, traffic| schedule.drive(run, seed, traffic), None))
         };
         let outcome = draw(schedule);
         match outcome.unready_line.filter(|line| schedule.is_restart_among_faults(&outcome.script, *line)) {
-            Some(line) => draw(&schedule.without_restarts_from(line)),
+            Some(line) => draw(&schedule.without_waits_from(line)),
             None => outcome,
         }
     }
@@ -78,6 +78,7 @@ impl ProgramRunner {
         let run = |script: &str, tail| {
             on_attempt();
             let ScheduleOutcome { failure, unready_line, .. } = runner.borrow_mut().run_until(script, tail);
+            // A script that merely isolates a restarted server would still fail after the bug is fixed.
             failure.filter(|_| unready_line.is_none_or(|line| !schedule.is_restart_among_faults(script, line)))
         };
         found.shrunk_for_program(schedule, &run, &|script, tail| runner.borrow_mut().random_stalls(script, tail))

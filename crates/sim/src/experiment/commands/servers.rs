@@ -5,7 +5,10 @@ use splitbrain_core::trace::Death;
 use splitbrain_core::wire::control::{Control, Part};
 use splitbrain_core::wire::printed;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
-use splitbrain_script::{CommandInfo, ConsoleForm, ConsoleShape, Duration, NewServer, Programs, Servers, arguments};
+use splitbrain_script::{
+    Choice, Choices, CommandInfo, ConsoleForm, ConsoleShape, Diagnostic, Duration, NewServer, Programs, Servers,
+    SourceSpan, arguments,
+};
 
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::beginnings::await_signs;
@@ -138,8 +141,27 @@ impl Command for Kill {
 }
 
 arguments! {
-    /// `restart SERVERS [within TIME]`
-    pub struct Restart { servers: Programs, time: Option<Duration> => behind("within") }
+    /// `restart SERVERS [within TIME] [wait=ready|none]`
+    pub struct Restart {
+        servers: Programs,
+        time: Option<Duration> => behind("within"),
+        wait: Option<RestartWait> => key_and_name("wait", "WAIT"),
+    }
+}
+
+/// What `restart` waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RestartWait {
+    Ready,
+    Nothing,
+}
+
+impl Choices for RestartWait {
+    type Chosen = Self;
+
+    fn choices() -> Vec<Choice<Self>> {
+        vec![Choice::word("ready", Self::Ready), Choice::word("none", Self::Nothing)]
+    }
 }
 
 impl Command for Restart {
@@ -152,7 +174,9 @@ impl Command for Restart {
                       the gossip protocol, clients use the restarted server only after `joinClient` or \
                       `createConnection` reconnects them. Under a consensus protocol, the server recovers the \
                       committed blocks (log entries) from its disk, and receives any missing blocks from the leader. \
-                      If the server runs your own program, the command waits up to TIME for it to become ready.",
+                      If the server runs your own program, the command waits up to TIME for it to become ready. With \
+                      `wait=none` it returns at once, and the next `restart` or `joinServer` waits for that server \
+                      too. Use it for a server that needs a quorum to become ready.",
             example: "restart 1",
             scripts: &["process/restart-lifts-nothing-and-joinServer-lifts-cuts"],
             ..CommandInfo::default()
@@ -169,7 +193,14 @@ impl Command for Restart {
                 introduce_again(experiment, server)?;
             }
         }
-        await_signs(experiment, self.time)
+        if self.wait == Some(RestartWait::Nothing) { Ok(()) } else { await_signs(experiment, self.time) }
+    }
+
+    fn mistake(&self, place: SourceSpan) -> Option<Diagnostic> {
+        (self.wait == Some(RestartWait::Nothing) && self.time.is_some()).then(|| {
+            let error = Diagnostic::new("`within` has no effect with `wait=none`".to_owned(), place);
+            error.label("in this command").help("remove one of them")
+        })
     }
 }
 
