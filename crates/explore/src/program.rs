@@ -316,14 +316,14 @@ impl ProgramSchedule {
         [&self.start[..], &self.before, &self.after, &marked].concat()
     }
 
-    /// Returns whether a line of a schedule, counted from 1, is a restart by the nemesis. Other faults may then
-    /// keep the server from reaching its peers, so it is no failure if the server does not become ready.
+    /// Returns whether a line of a schedule, counted from 1, is a restart by the nemesis in a cluster of several
+    /// servers. Other faults may cut the server off from its peers, so it need not become ready there.
     #[must_use]
     pub fn is_restart_among_faults(&self, script: &str, line: usize) -> bool {
-        let own = self.lines_without_faults();
+        let user_lines = self.lines_without_faults();
         // Faults are found by their position, which the `stall` lines from shrinking would shift.
-        let is_added_stall = |action: &Action| action.command() == "stall" && !own.contains(action);
-        let restarts = |lines: usize| {
+        let is_added_stall = |action: &Action| action.command() == "stall" && !user_lines.contains(action);
+        let restarts_up_to = |lines: usize| {
             let mut actions: Vec<_> = script.lines().take(lines).map(Action::parse).collect();
             actions.retain(|action| !is_added_stall(action));
             let faults = match self.placed_faults(&actions) {
@@ -336,7 +336,7 @@ impl ProgramSchedule {
             faults.iter().filter(|fault| matches!(fault, Action::Server(ServerAction::Restart(_)))).count()
         };
         // The user's lines may be restarts too, but do not add to this count.
-        self.servers.len() > 1 && restarts(line) > restarts(line.saturating_sub(1))
+        self.servers.len() > 1 && restarts_up_to(line) > restarts_up_to(line.saturating_sub(1))
     }
 
     /// Returns the same schedules up to this line. From there on, only the restart that ends the faults waits

@@ -106,7 +106,7 @@ fn link_action() -> impl Strategy<Value = LinkAction> {
 fn server_action() -> impl Strategy<Value = ServerAction> {
     use ServerAction::*;
     let of_servers: Vec<fn(SelectedServers) -> ServerAction> =
-        vec![Crash, CancelCrash, Kill, Restart, ServerAction::RestartWithoutWait, Pause, Resume];
+        vec![Crash, CancelCrash, Kill, Restart, RestartWithoutWait, Pause, Resume];
     let trigger = prop_oneof![
         (1..5_u64).prop_map(CrashTrigger::AfterOutputs),
         Just(CrashTrigger::AfterFirstOutput),

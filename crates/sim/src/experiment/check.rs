@@ -95,7 +95,7 @@ fn check_client_nodes(statements: &[Statement]) -> Option<Diagnostic> {
 
 /// Returns the mistake in the arguments of a command, or of a command that is nested in it.
 pub(super) fn check_arguments(statement: &Statement) -> Option<Diagnostic> {
-    statement.and_nested().find_map(|one| one.action.mistake(one.place)).or_else(|| {
+    statement.and_nested().find_map(|one| one.action.argument_error(one.place)).or_else(|| {
         let (words, place) =
             statement.and_nested().skip(1).find_map(|one| Some((one.action.needs_own_line()?, one.place)))?;
         let text = format!("a command with `{words}` cannot be part of `{}`", statement.typed_name);
@@ -206,7 +206,7 @@ fn check_leader_command(statement: &Statement) -> Option<Diagnostic> {
 /// Returns whether a command needs to know who leads. The command that is nested in it does not count.
 pub(super) fn needs_leader(statement: &Statement) -> bool {
     let names_one = statement.roles.iter().any(|role| role.needs_a_leader());
-    names_one || statement.action.mistake_without_leader("").is_some()
+    names_one || statement.action.error_without_leader("").is_some()
 }
 
 /// Refuses a command that needs nodes with a network of their own, if there are none.
@@ -230,7 +230,7 @@ fn check_leadership(statement: &Statement, protocol: &Protocol, listed: &[&Proto
     let role = roles.find(|role| role.needs_a_leader());
     let message = match role {
         Some(role) => format!("the role `{}` does not exist in {name}", role.word()),
-        None => statement.and_nested().find_map(|statement| statement.action.mistake_without_leader(name))?,
+        None => statement.and_nested().find_map(|statement| statement.action.error_without_leader(name))?,
     };
     let leading = PROTOCOLS.iter().filter(|protocol| protocol.consistency == Consistency::Consensus);
     let leading: Vec<_> = leading.map(|protocol| format!("`protocol {}`", protocol.name)).collect();

@@ -177,14 +177,14 @@ pub trait Command: fmt::Debug {
         None
     }
 
-    /// Returns the mistake in a combination of arguments that are valid one by one. `place` is the place of the
+    /// Returns the error in a combination of arguments that are valid one by one. `place` is the place of the
     /// command.
-    fn mistake(&self, _place: SourceSpan) -> Option<Diagnostic> {
+    fn argument_error(&self, _place: SourceSpan) -> Option<Diagnostic> {
         None
     }
 
-    /// Returns the mistake of using the command under `protocol`, which has no leader.
-    fn mistake_without_leader(&self, _protocol: &str) -> Option<String> {
+    /// Returns the error of using the command under `protocol`, which has no leader.
+    fn error_without_leader(&self, _protocol: &str) -> Option<String> {
         None
     }
 

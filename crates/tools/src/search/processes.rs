@@ -50,7 +50,7 @@ impl ProgramRunner {
     }
 
     /// Executes the random schedule of a seed. If a server does not become ready while other faults may prevent that,
-    /// the result is that of a second run, in which it has until the end of the faults.
+    /// the result is that of a second run, in which the server must be ready only after the faults.
     pub fn draw(&mut self, schedule: &ProgramSchedule, seed: u64) -> ScheduleOutcome {
         let mut draw = |schedule: &ProgramSchedule| {
             self.confirm_on_new_processes(&|run| run.draw(&|run, traffic| schedule.drive(run, seed, traffic), None))

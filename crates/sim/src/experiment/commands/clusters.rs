@@ -119,7 +119,7 @@ impl Command for Cluster {
         self.protocols.as_deref().unwrap_or_default()
     }
 
-    fn mistake_without_leader(&self, protocol: &str) -> Option<String> {
+    fn error_without_leader(&self, protocol: &str) -> Option<String> {
         let chooses = self.reads.is_some() || self.prevote.is_some();
         chooses.then(|| format!("`reads` and `prevote` do not apply to {protocol}, which has no leader"))
     }

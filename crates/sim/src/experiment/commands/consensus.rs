@@ -64,7 +64,7 @@ impl Command for Nominate {
         Ok(())
     }
 
-    fn mistake_without_leader(&self, protocol: &str) -> Option<String> {
+    fn error_without_leader(&self, protocol: &str) -> Option<String> {
         Some(format!("`nominate` does not apply to {protocol}, which has no leader"))
     }
 
@@ -96,7 +96,7 @@ impl Command for PrintLeader {
         experiment.print(&leader)
     }
 
-    fn mistake_without_leader(&self, protocol: &str) -> Option<String> {
+    fn error_without_leader(&self, protocol: &str) -> Option<String> {
         Some(format!("`printLeader` does not apply to {protocol}, which has no leader"))
     }
 }
@@ -147,7 +147,7 @@ impl Command for PrintRole {
         })
     }
 
-    fn mistake_without_leader(&self, protocol: &str) -> Option<String> {
+    fn error_without_leader(&self, protocol: &str) -> Option<String> {
         Some(format!("`printRole` does not apply to {protocol}, which has no leader"))
     }
 

@@ -140,7 +140,7 @@ impl Command for Crash {
         matches!(self.point, Some(CrashOrder::AtCall(_))).then_some("at call")
     }
 
-    fn mistake(&self, place: SourceSpan) -> Option<Diagnostic> {
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
         let is_at_call = matches!(self.point, Some(CrashOrder::AtCall(_)));
         (is_at_call && !matches!(self.servers[..], [Target::Node(_)])).then(|| {
             Diagnostic::new("`at call` needs exactly one server, by its name", place)

@@ -115,7 +115,7 @@ impl Command for Disk {
         }
     }
 
-    fn mistake(&self, place: SourceSpan) -> Option<Diagnostic> {
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
         let file = self.file.as_ref()?;
         if !matches!(self.fault, DiskFault::Flip { .. } | DiskFault::Fail(_)) {
             let text = "`in` applies only to the faults `flip` and `fail`";

@@ -90,12 +90,12 @@ impl Command for Expect {
         expect(experiment, statement, &self.that, (self.time, self.message.as_deref()))
     }
 
-    fn mistake(&self, place: SourceSpan) -> Option<Diagnostic> {
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
         let Claim::Exec { command: (_, words), .. } = &self.that.claim else { return None };
         misspelt(words, place)
     }
 
-    fn mistake_without_leader(&self, protocol: &str) -> Option<String> {
+    fn error_without_leader(&self, protocol: &str) -> Option<String> {
         let is_about_leaders = self.that.claim.is_about_leaders();
         is_about_leaders.then(|| format!("cannot use `expect leader` with {protocol}"))
     }

@@ -58,7 +58,7 @@ impl Command for Exec {
         self.start(experiment, statement).map(Some)
     }
 
-    fn mistake(&self, place: SourceSpan) -> Option<Diagnostic> {
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
         misspelt(&self.command, place)
     }
 }
@@ -172,7 +172,7 @@ impl Command for FindLeader {
         Ok(())
     }
 
-    fn mistake(&self, place: SourceSpan) -> Option<Diagnostic> {
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
         misspelt(&self.command, place)
     }
 

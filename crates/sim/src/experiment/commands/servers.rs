@@ -196,7 +196,7 @@ impl Command for Restart {
         if self.wait == Some(RestartWait::Nothing) { Ok(()) } else { await_signs(experiment, self.time) }
     }
 
-    fn mistake(&self, place: SourceSpan) -> Option<Diagnostic> {
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
         (self.wait == Some(RestartWait::Nothing) && self.time.is_some()).then(|| {
             let error = Diagnostic::new("`within` has no effect with `wait=none`".to_owned(), place);
             error.label("in this command").help("remove one of them")

@@ -50,7 +50,7 @@ impl Command for AllowServices {
         Ok(())
     }
 
-    fn mistake(&self, place: SourceSpan) -> Option<Diagnostic> {
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
         let is_mixed = self.name.len() > 1 && self.name.iter().any(|name| !matches!(name, AllowedService::One(_)));
         is_mixed.then(|| {
             Diagnostic::new("`all` and `none` cannot be combined with other names", place)

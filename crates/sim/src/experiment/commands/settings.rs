@@ -336,7 +336,7 @@ impl Command for RunProgram {
         self.access().map(|_| if self.adapter.is_some() { RequestKinds::Any } else { RequestKinds::KeyValue })
     }
 
-    fn mistake(&self, place: SourceSpan) -> Option<Diagnostic> {
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
         let given = [
             ("ready", self.ready.is_some()),
             ("folder", self.folder.is_some()),

@@ -110,7 +110,7 @@ impl Command for StallThread {
         Some("stall")
     }
 
-    fn mistake(&self, place: SourceSpan) -> Option<Diagnostic> {
+    fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
         let error = |text: String, help: &str| Some(Diagnostic::new(text, place).label("in this command").help(help));
         if self.node().is_none() {
             return error(format!("`{}` is not the name of a node", self.node), "write a name such as s1, n0 or c1");
