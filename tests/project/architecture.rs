@@ -16,6 +16,7 @@ const LAYERS: &[(&str, Layers)] = &[
         "crates/core/src",
         &[
             &["base"],
+            &["gap"],
             &["wording", "store"],
             &["fault", "ip", "ledger"],
             &["wire"],

@@ -5,6 +5,8 @@
 
 pub mod base;
 
+pub mod gap;
+
 pub mod wording;
 
 pub mod fault;

@@ -11,6 +11,7 @@ use std::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 
 use crate::fault::Stall;
+use crate::gap::Gap;
 use crate::wire::assertion::AssertionReport;
 use crate::wire::json::write_json;
 use crate::wire::ports::{LastPacket, PortChange};
@@ -81,6 +82,8 @@ pub enum Observation {
     SkippedAssertion(String),
     /// A thread is being held.
     Stall(Stall),
+    /// Something could not be simulated or read.
+    Gap(Gap),
 }
 
 /// What tells the master whether a program has finished its response to a typed line.

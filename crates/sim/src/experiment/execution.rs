@@ -167,6 +167,7 @@ pub fn collect_answers(experiment: &mut Experiment) -> Result<bool, RunError> {
 /// Handles the exits of nodes since the last call: removes dead servers from their clients, and warns of what was lost
 /// with the nodes. Failed assertions are reported first, because they may explain an exit.
 pub fn handle_node_exits(experiment: &mut Experiment) -> Result<(), RunError> {
+    experiment.report_cluster_gaps()?;
     for failure in experiment.cluster.assertions.take_failures() {
         // A `!` is meant for the command's own failure, and must not hide a violation that happens meanwhile.
         experiment.on_behalf_of(experiment.current().cloned(), |experiment| experiment.report_finding(&failure))?;

@@ -7,6 +7,7 @@
 
 mod client_links;
 mod evidence;
+mod gaps;
 mod hints;
 mod node_commands;
 mod operations;

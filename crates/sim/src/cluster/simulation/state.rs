@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{Date, Incarnation, NodeMap, NodeName, Span, SystemError, Time};
+use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::{Connections, Event, Leader, MessageCounts, Observer, Trace};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_core::wire::{Digest, ServerRole};
@@ -77,6 +78,8 @@ pub struct SimulatedCluster {
     pub assertions: Assertions,
     /// The stalls of threads.
     pub stalls: StallLog,
+    /// The gaps that the script has yet to report.
+    pub unreported_gaps: Vec<Gap>,
     /// The TCP connections between programs in virtual time.
     pub(super) connections: Connections,
     /// The TCP connections that `reset` can end, in virtual and real time.
@@ -167,6 +170,7 @@ impl SimulatedCluster {
             conduct: Conduct::default(),
             assertions: Assertions::default(),
             stalls: StallLog::default(),
+            unreported_gaps: Vec::new(),
             connections: Connections::default(),
             open_connections: OpenConnections::default(),
             ports: PortTable::default(),
@@ -211,6 +215,7 @@ impl SimulatedCluster {
             || self.has_completions()
             || self.watches.has_triggered()
             || self.assertions.has_unreported_failures()
+            || !self.unreported_gaps.is_empty()
     }
 
     /// Returns whether the run was interrupted or has reached its limit of wall time, or the command is cancelled.

@@ -184,6 +184,7 @@ impl SimulatedCluster {
                 Observation::Assertion(report) => self.assertions.note((name, now), report),
                 Observation::SkippedAssertion(why) => self.assertions.note_skipped(name, why),
                 Observation::Stall(stall) => stalls.push(stall),
+                Observation::Gap(gap) => self.unreported_gaps.push(gap),
             }
         }
         self.note_port_changes(name);
