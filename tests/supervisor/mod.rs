@@ -18,6 +18,8 @@ mod consoles;
 #[cfg(target_arch = "x86_64")]
 mod disk_examples;
 #[cfg(target_arch = "x86_64")]
+mod disk_model;
+#[cfg(target_arch = "x86_64")]
 mod disks;
 #[cfg(target_arch = "x86_64")]
 mod host_independence;

@@ -7,7 +7,9 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
+use crate::page_set::{WHOLE_FILE, overlap};
 use crate::pages::{PAGE_BYTES, Pages, split};
+use crate::tree::HostInode;
 
 /// The position of a change among all changes of the directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -58,6 +60,7 @@ pub enum EditKind {
 
 /// A file with a shared, writable mapping. Stores need no syscall, so they are found by comparison.
 pub struct MappedFile {
+    pub inode: HostInode,
     pub file: File,
     /// The content without the stores that are not in the log yet.
     pub known: Pages,
@@ -71,6 +74,12 @@ impl Edit {
 
     pub fn is_resize(&self) -> bool {
         matches!(self.kind, EditKind::Resize(_))
+    }
+
+    /// Returns the part of a write that is in a range.
+    fn part(&self, range: &Range<u64>) -> Option<Self> {
+        let part = overlap(&self.range(), range);
+        (!part.is_empty()).then(|| Self { old: self.old.part(part.clone()), kind: EditKind::Write(part), ..*self })
     }
 
     /// Shortens a write to a file that was truncated later. Returns whether anything is left.
@@ -91,6 +100,10 @@ impl FileLog {
         self.edits.iter().any(|edit| !edit.is_resize())
     }
 
+    pub fn has_unsynced_writes_in(&self, range: &Range<u64>) -> bool {
+        self.edits.iter().any(|edit| !overlap(&edit.range(), range).is_empty())
+    }
+
     pub fn all_edits(&self) -> impl Iterator<Item = &Edit> {
         self.edits.iter().chain(self.dropped.values().flatten())
     }
@@ -109,6 +122,39 @@ impl FileLog {
                 EditKind::Resize(length) => self.cut_dropped(length),
             }
         }
+    }
+
+    /// Makes the writes to some pages durable, up to `last`.
+    pub fn sync_pages(&mut self, pages: &Range<u64>, last: Position) {
+        if *pages == WHOLE_FILE {
+            return self.sync(last);
+        }
+        for edit in self.take_writes(pages, last) {
+            self.save_dropped(edit.range());
+        }
+    }
+
+    /// Removes the writes to some pages up to `last`, and makes the length durable that is needed to read them.
+    fn take_writes(&mut self, pages: &Range<u64>, last: Position) -> Vec<Edit> {
+        if pages.is_empty() {
+            return Vec::new();
+        }
+        self.sync_length(last);
+        let (mut taken, mut rest) = (Vec::new(), Vec::new());
+        for edit in self.take_up_to(last) {
+            if let Some(inside) = edit.part(pages) {
+                taken.push(inside);
+                rest.extend(edit.part(&(0..pages.start)));
+                rest.extend(edit.part(&(pages.end..WHOLE_FILE.end)));
+            } else {
+                rest.push(edit);
+            }
+        }
+        let length = taken.iter().map(|edit| edit.range().end).max().unwrap_or(0);
+        for edit in rest.into_iter().rev() {
+            self.edits.push_front(Edit { old_length: edit.old_length.max(length), ..edit });
+        }
+        taken
     }
 
     /// Writeback saves whole pages, and so what a failed sync has left in them.
@@ -140,10 +186,9 @@ impl FileLog {
         self.cut_dropped(shortest);
     }
 
-    /// Marks the writes up to `last` clean without saving them, as Linux does when writeback fails.
-    pub fn drop_writes(&mut self, last: Position) {
-        self.sync_length(last);
-        for edit in self.take_up_to(last) {
+    /// Marks the writes to some pages up to `last` clean without saving them, as Linux does when writeback fails.
+    pub fn drop_writes(&mut self, pages: &Range<u64>, last: Position) {
+        for edit in self.take_writes(pages, last) {
             for piece in split(edit.range(), PAGE_BYTES) {
                 let (page, old) = (piece.start / PAGE_BYTES, edit.old.part(piece.clone()));
                 self.dropped.entry(page).or_default().push(Edit { kind: EditKind::Write(piece), old, ..edit });
@@ -151,16 +196,21 @@ impl FileLog {
         }
     }
 
-    /// Logs the stores into the mapping since the last call, page by page. Returns how many pages have changed.
-    pub fn find_stores(&mut self, last: &mut Position, limit: u64) -> io::Result<u64> {
-        let Some(MappedFile { file, known }) = &mut self.mapping else { return Ok(0) };
+    /// Logs the new stores into some pages of the mapping. Returns how many pages have changed.
+    pub fn find_stores(&mut self, pages: &Range<u64>, last: &mut Position, limit: u64) -> io::Result<u64> {
+        let Some(MappedFile { file, known, .. }) = &mut self.mapping else { return Ok(0) };
+        // The copy must not outgrow the limit by many small steps.
+        let pages = if known.size_at_most() > limit { &WHOLE_FILE } else { pages };
         let length = file.metadata()?.len();
-        let old = std::mem::replace(known, Pages::read(file, 0..length, limit)?);
-        let starts: BTreeSet<_> = old.ranges().chain(known.ranges()).map(|range| range.start).collect();
+        let new = Pages::read(file, overlap(pages, &(0..length)), limit)?;
+        known.truncate(length);
+        let starts: BTreeSet<_> = known.ranges_near(pages).chain(new.ranges()).map(|range| range.start).collect();
         let count = self.edits.len();
         for page in starts.into_iter().map(|start| start..length.min(start + PAGE_BYTES)) {
-            if !page.is_empty() && old.bytes(&page) != known.bytes(&page) {
-                let (position, old) = (last.take_next(), old.part(page.clone()));
+            let bytes = new.bytes(&page);
+            if bytes != known.bytes(&page) {
+                let (position, old) = (last.take_next(), known.part(page.clone()));
+                known.insert(page.start, &bytes);
                 self.edits.push_back(Edit {
                     position,
                     call: None,

@@ -9,10 +9,13 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use splitbrain_core::wire::program_disk::DiskModel;
 
-use crate::file_log::{Edit, EditKind, FileLog, MappedFile, Position};
+use crate::file_log::{Edit, EditKind, FileLog, Position};
+use crate::kept::{KeptChange, KeptLog, LogLimit, Moment, Subject};
 use crate::names::{NameChange, NameEntry, NameLog, Removed, Slot};
+use crate::page_set::{WHOLE_FILE, pages_around};
 use crate::pages::{PAGE_BYTES, Pages};
-use crate::tree::{Attributes, DeletedFile, FileId, HostInode};
+use crate::tree::{Attributes, DeletedFile, FileId, HostInode, Tree};
+use crate::uncopied::UncopiedMapping;
 
 /// How much of the latest changes the log keeps. Older ones count as written back, as a kernel does under memory
 /// pressure. A change counts as the bytes that it has replaced, and at least as a page.
@@ -33,11 +36,15 @@ pub struct UndoLog {
     /// The files that were truncated to zero, and not closed since.
     truncated: BTreeMap<FileId, HostInode>,
     last_id: u64,
-    last_position: Position,
+    /// Counts down, so that it stays above `last_id`.
+    last_provisional_id: u64,
+    pub(crate) last_position: Position,
     /// The size when it was last measured, plus what was added since.
-    size_at_most: u64,
-    /// The mapped files whose stores are no longer found, until the caller takes them.
-    abandoned_mappings: Vec<String>,
+    pub(crate) size_at_most: u64,
+    pub(crate) kept: KeptLog,
+    /// The mapped files that are too large to copy, or unreadable.
+    #[serde(skip)]
+    pub(crate) uncopied: BTreeMap<FileId, UncopiedMapping>,
 }
 
 /// A change that is about to happen. The paths are those by which this process reaches the files.
@@ -69,8 +76,6 @@ pub enum FileChange<'a> {
         to: &'a Path,
     },
     Exchange(&'a Path, &'a Path),
-    /// A change that cannot be undone, such as a move into or out of the directory.
-    Irreversible,
 }
 
 /// How a loss names a change.
@@ -95,7 +100,11 @@ enum Prepared {
     },
     Nothing,
     /// Later changes may depend on this one, so it and all earlier ones count as written back.
-    Irreversible,
+    Irreversible {
+        subject: Subject,
+        range: Range<u64>,
+        limit: LogLimit,
+    },
 }
 
 /// What a sync saves.
@@ -103,6 +112,12 @@ enum Prepared {
 #[allow(missing_docs, reason = "the names say it")]
 pub enum SyncTarget {
     File(HostInode),
+    /// Under [`DiskModel::Posix`] the pages around these bytes, and otherwise the whole file.
+    FileRange {
+        file: HostInode,
+        start: u64,
+        end: u64,
+    },
     Directory(HostInode),
     Everything,
 }
@@ -114,13 +129,32 @@ pub struct StartedSync {
     /// The inode may belong to another file when the sync ends.
     id: Option<FileId>,
     last: Position,
+    start: Moment,
+}
+
+impl SyncTarget {
+    /// Returns the regular file that is synced.
+    #[must_use]
+    pub fn file(self) -> Option<HostInode> {
+        match self {
+            Self::File(file) | Self::FileRange { file, .. } => Some(file),
+            Self::Directory(_) | Self::Everything => None,
+        }
+    }
+
+    fn pages(self, model: DiskModel) -> Range<u64> {
+        match (self, model) {
+            (Self::FileRange { start, end, .. }, DiskModel::Posix) => pages_around(&(start..end)),
+            _ => WHOLE_FILE,
+        }
+    }
 }
 
 impl PreparedChange {
     /// Returns whether recording the change will make everything durable, because it cannot be undone.
     #[must_use]
     pub fn is_irreversible(&self) -> bool {
-        matches!(self.0, Prepared::Irreversible)
+        matches!(self.0, Prepared::Irreversible { .. })
     }
 
     /// Shortens a write to the bytes that the kernel has written.
@@ -148,10 +182,18 @@ impl UndoLog {
             removals: BTreeMap::new(),
             truncated: BTreeMap::new(),
             last_id: 0,
+            last_provisional_id: u64::MAX,
             last_position: Position::default(),
             size_at_most: 0,
-            abandoned_mappings: Vec::new(),
+            kept: KeptLog::default(),
+            uncopied: BTreeMap::new(),
         }
+    }
+
+    /// Returns what survives a power loss.
+    #[must_use]
+    pub fn model(&self) -> DiskModel {
+        self.model
     }
 
     /// Returns an empty log with the same model.
@@ -162,8 +204,37 @@ impl UndoLog {
 
     /// Reads what a change is about to replace. Nothing else may change the directory until [`UndoLog::record`].
     pub fn prepare(&mut self, change: FileChange<'_>) -> PreparedChange {
-        // The program may use a file that this process cannot read, or replace more than the log can hold.
-        PreparedChange(self.try_prepare(change).unwrap_or(Prepared::Irreversible))
+        match self.try_prepare(change.clone()) {
+            Ok(prepared) => PreparedChange(prepared),
+            Err(error) if error.kind() == io::ErrorKind::FileTooLarge => {
+                self.prepare_irreversible(change, LogLimit::Size)
+            }
+            Err(_) => self.prepare_irreversible(change, LogLimit::Unreadable),
+        }
+    }
+
+    /// Prepares a change that cannot be undone.
+    pub fn prepare_irreversible(&mut self, change: FileChange<'_>, limit: LogLimit) -> PreparedChange {
+        let (subject, range) = match change {
+            FileChange::Write { metadata, range, .. } | FileChange::PunchHole { metadata, range, .. } => {
+                (Subject::Data(self.provisional_id_of(metadata)), range)
+            }
+            FileChange::Resize { metadata, .. } => (Subject::Inode(self.provisional_id_of(metadata)), WHOLE_FILE),
+            FileChange::Create(path) | FileChange::Link(path) | FileChange::Remove(path) => {
+                (self.names_at(path, path), WHOLE_FILE)
+            }
+            FileChange::Rename { from, to } | FileChange::Exchange(from, to) => (self.names_at(from, to), WHOLE_FILE),
+        };
+        PreparedChange(Prepared::Irreversible { subject, range, limit })
+    }
+
+    fn names_at(&mut self, first: &Path, second: &Path) -> Subject {
+        match [first, second].map(|path| fs::metadata(path.parent()?).ok()) {
+            [Some(first), Some(second)] => {
+                Subject::Names([self.provisional_id_of(&first), self.provisional_id_of(&second)])
+            }
+            _ => Subject::Unknown,
+        }
     }
 
     fn try_prepare(&mut self, change: FileChange<'_>) -> io::Result<Prepared> {
@@ -205,7 +276,6 @@ impl UndoLog {
             FileChange::Exchange(first, second) => {
                 name(NameChange::Exchange(self.slot(first)?, self.slot(second)?), None)
             }
-            FileChange::Irreversible => Prepared::Irreversible,
         })
     }
 
@@ -220,10 +290,28 @@ impl UndoLog {
         Ok(Prepared::Name { change, created: None, deleted })
     }
 
-    fn id_of(&mut self, file: &Metadata) -> FileId {
+    pub(crate) fn id_of(&mut self, file: &Metadata) -> FileId {
+        let known = self.ids.get(&HostInode::of(file)).copied();
+        if let Some(id) = known.filter(|id| id.0 <= self.last_id) {
+            return id;
+        }
+        self.last_id += 1;
+        let id = FileId(self.last_id);
+        self.ids.insert(HostInode::of(file), id);
+        if let Some(provisional) = known {
+            self.kept.replace_id(provisional, id);
+            if let Some(mapping) = self.uncopied.remove(&provisional) {
+                self.uncopied.insert(id, mapping);
+            }
+        }
+        id
+    }
+
+    /// Returns an id for a kept change. It uses up no regular id, because those decide what a seed tears.
+    pub(crate) fn provisional_id_of(&mut self, file: &Metadata) -> FileId {
         *self.ids.entry(HostInode::of(file)).or_insert_with(|| {
-            self.last_id += 1;
-            FileId(self.last_id)
+            self.last_provisional_id -= 1;
+            FileId(self.last_provisional_id)
         })
     }
 
@@ -239,12 +327,14 @@ impl UndoLog {
 
     fn copy_before_removal(&mut self, path: &Path, file: &Metadata) -> io::Result<(HostInode, Option<DeletedFile>)> {
         let id = self.id_of(file);
-        self.find_stores(id);
+        self.find_stores(id, &WHOLE_FILE);
         Ok((HostInode::of(file), (!file.is_dir()).then(|| DeletedFile::copy(path, file, self.limit)).transpose()?))
     }
 
     fn read_old(&mut self, path: &Path, file: &Metadata, range: Range<u64>) -> io::Result<(FileId, Pages)> {
-        let (id, range) = (self.id_of(file), range.start..range.end.min(file.len()));
+        let id = self.id_of(file);
+        self.find_kept_stores(id, &range);
+        let range = range.start..range.end.min(file.len());
         let old = match self.files.get(&id).and_then(|log| log.mapping.as_ref()) {
             _ if range.is_empty() => Pages::default(),
             // Stores in this range are lost or saved together with the change.
@@ -273,9 +363,10 @@ impl UndoLog {
                 self.push_name(position, change, label);
             }
             Prepared::Nothing => {}
-            Prepared::Irreversible => {
+            Prepared::Irreversible { subject, range, limit } => {
                 self.find_all_stores();
-                self.write_back(Position::END);
+                self.write_back(Position::END, limit);
+                self.note_kept(subject, &range, &label.path, limit);
             }
         }
         self.keep_bounded();
@@ -287,6 +378,7 @@ impl UndoLog {
         if copy.as_ref().is_none_or(|copy| copy.is_gone) {
             self.ids.remove(&inode);
             self.files.entry(id).and_modify(|log| log.mapping = None);
+            self.uncopied.remove(&id);
             self.truncated.remove(&id);
         }
         self.size_at_most += copy.as_ref().map_or(0, |copy| copy.content.size());
@@ -307,17 +399,9 @@ impl UndoLog {
         if edit.is_resize() && self.model == DiskModel::Journal {
             self.push_name(edit.position, NameChange::Resize(id), label.clone());
         }
+        self.update_mapping(id, &edit);
         let log = self.files.entry(id).or_default();
         log.path.clone_from(&label.path);
-        if let Some(MappedFile { file, known }) = &mut log.mapping {
-            match &edit.kind {
-                EditKind::Resize(length) => known.truncate(*length),
-                EditKind::Write(range) => match Pages::read(file, range.clone(), self.limit) {
-                    Ok(written) => known.update(range.clone(), &written),
-                    Err(_) => self.abandoned_mappings.extend(log.mapping.take().map(|_| label.path.clone())),
-                },
-            }
-        }
         log.edits.push_back(edit);
     }
 
@@ -340,70 +424,48 @@ impl UndoLog {
     }
 }
 
-/// Mapped files.
+/// Changes that a power loss keeps.
 impl UndoLog {
-    /// Notes that a file can be changed through a mapping from now on.
-    pub fn note_mapping(&mut self, file: &Path, path: &str) {
-        if self.copy_mapped_file(file, path).is_err() {
-            self.abandoned_mappings.push(path.to_owned());
+    /// Notes that a file has unsynced data of which the log has not heard.
+    pub fn note_unlogged_data(&mut self, file: &Metadata, path: &str, limit: LogLimit) {
+        let id = self.provisional_id_of(file);
+        self.note_kept(Subject::Data(id), &(0..file.len()), path, limit);
+    }
+
+    /// Notes a change of an extended attribute.
+    pub fn note_extended_attribute(&mut self, file: &Metadata, path: &str) {
+        let id = self.provisional_id_of(file);
+        self.note_kept(Subject::Inode(id), &WHOLE_FILE, path, LogLimit::ExtendedAttribute);
+    }
+
+    /// Notes that anything may have changed.
+    pub fn note_unknown_change(&mut self, limit: LogLimit) {
+        self.note_kept(Subject::Unknown, &WHOLE_FILE, "", limit);
+    }
+
+    fn note_kept(&mut self, subject: Subject, range: &Range<u64>, path: &str, limit: LogLimit) {
+        let now = self.kept.now(self.last_position);
+        self.kept.add(subject, range, now, path, limit);
+    }
+
+    /// Returns, for each limit, one of the unsynced changes below `root` that a power loss would keep now.
+    ///
+    /// # Errors
+    /// If the directory cannot be read.
+    pub fn kept_changes(&mut self, root: &Path) -> io::Result<Vec<KeptChange>> {
+        self.find_all_stores();
+        if self.kept.is_empty() {
+            return Ok(Vec::new());
         }
-    }
-
-    /// Returns the mapped files that have turned out to be unreadable or larger than [`LOG_BYTES`]. Their stores survive.
-    pub fn take_abandoned_mappings(&mut self) -> Vec<String> {
-        std::mem::take(&mut self.abandoned_mappings)
-    }
-
-    /// Frees the copies of the files that are no longer mapped.
-    pub fn forget_mappings(&mut self, is_still_mapped: impl Fn(HostInode) -> bool) {
-        let is_unmapped =
-            |mapped: &MappedFile| mapped.file.metadata().is_ok_and(|it| !is_still_mapped(HostInode::of(&it)));
-        let unmapped = self.files.iter().filter(|(_, log)| log.mapping.as_ref().is_some_and(is_unmapped));
-        for id in unmapped.map(|(id, _)| *id).collect::<Vec<_>>() {
-            self.find_stores(id);
-            self.change_file(id, |log| log.mapping = None);
+        let (tree, mut changes) = (Tree::scan(root, &self.ids)?, BTreeMap::new());
+        for (subject, change) in self.kept.iter() {
+            // The content of a file does not matter if it has no name, and cannot get one back.
+            if subject.file().is_none_or(|id| tree.path_of(id).is_some() || self.deleted.contains_key(&id)) {
+                changes.entry(change.limit).or_insert_with(|| change.clone());
+            }
         }
-        self.keep_bounded();
-    }
-
-    /// Notes that the lowest bit of a byte has flipped on the disk, so that a power loss does not take it for a store.
-    pub fn note_flip(&mut self, file: HostInode, offset: u64) {
-        let log = self.ids.get(&file).and_then(|id| self.files.get_mut(id));
-        let Some(MappedFile { known, .. }) = log.and_then(|log| log.mapping.as_mut()) else { return };
-        let (range, mut flipped) = (offset..offset + 1, Pages::default());
-        flipped.insert(offset, &[known.bytes(&range)[0] ^ 1]);
-        known.update(range, &flipped);
-    }
-
-    fn copy_mapped_file(&mut self, file: &Path, path: &str) -> io::Result<()> {
-        let file = File::open(file)?;
-        let metadata = file.metadata()?;
-        if self.is_mapped(HostInode::of(&metadata)) {
-            return Ok(());
-        }
-        let known = Pages::read(&file, 0..metadata.len(), self.limit)?;
-        let id = self.id_of(&metadata);
-        let log = self.files.entry(id).or_default();
-        (log.mapping, log.path) = (Some(MappedFile { file, known }), path.to_owned());
-        Ok(())
-    }
-
-    /// Returns whether a file may have a writable mapping.
-    #[must_use]
-    pub fn is_mapped(&self, file: HostInode) -> bool {
-        self.ids.get(&file).and_then(|id| self.files.get(id)).is_some_and(|log| log.mapping.is_some())
-    }
-
-    fn find_stores(&mut self, id: FileId) {
-        let Some(log) = self.files.get_mut(&id) else { return };
-        match log.find_stores(&mut self.last_position, self.limit) {
-            Ok(pages) => self.size_at_most += pages * PAGE_BYTES,
-            Err(_) => self.abandoned_mappings.extend(log.mapping.take().map(|_| log.path.clone())),
-        }
-    }
-
-    pub(crate) fn find_all_stores(&mut self) {
-        self.files.keys().copied().collect::<Vec<_>>().into_iter().for_each(|id| self.find_stores(id));
+        tree.finish()?;
+        Ok(changes.into_values().collect())
     }
 }
 
@@ -412,22 +474,28 @@ impl UndoLog {
     /// Begins a sync, which has no effect until it is finished.
     pub fn start_sync(&mut self, target: SyncTarget) -> StartedSync {
         let id = match target {
-            SyncTarget::File(inode) | SyncTarget::Directory(inode) => self.ids.get(&inode).copied(),
+            SyncTarget::File(inode) | SyncTarget::FileRange { file: inode, .. } | SyncTarget::Directory(inode) => {
+                self.ids.get(&inode).copied()
+            }
             SyncTarget::Everything => None,
         };
-        match target {
-            SyncTarget::Everything => self.find_all_stores(),
-            SyncTarget::File(_) | SyncTarget::Directory(_) => id.into_iter().for_each(|id| self.find_stores(id)),
+        if let Some(id) = id {
+            self.find_stores(id, &target.pages(self.model));
+        } else if target == SyncTarget::Everything {
+            self.find_all_stores();
         }
         self.keep_bounded();
-        StartedSync { target, id, last: self.last_position }
+        StartedSync { target, id, last: self.last_position, start: self.kept.now(self.last_position) }
     }
 
     /// Returns whether a sync has data of its file to write, or names of its directory.
     #[must_use]
     pub fn has_writes_for(&self, sync: StartedSync) -> bool {
         match sync.target {
-            SyncTarget::File(_) => sync.id.and_then(|id| self.files.get(&id)).is_some_and(FileLog::has_unsynced_writes),
+            SyncTarget::File(_) | SyncTarget::FileRange { .. } => {
+                let log = sync.id.and_then(|id| self.files.get(&id));
+                log.is_some_and(|log| log.has_unsynced_writes_in(&sync.target.pages(self.model)))
+            }
             SyncTarget::Directory(_) => sync.id.is_some_and(|id| self.names.0.iter().any(|it| it.change.is_in(id))),
             SyncTarget::Everything => !self.names.0.is_empty() || self.files.values().any(FileLog::has_unsynced_writes),
         }
@@ -442,17 +510,27 @@ impl UndoLog {
     }
 
     /// Makes durable what a sync covers.
-    pub fn finish_sync(&mut self, StartedSync { target, id, last }: StartedSync) {
+    pub fn finish_sync(&mut self, StartedSync { target, id, last, start }: StartedSync) {
+        let is_total = target == SyncTarget::Everything;
+        let saves_all_metadata = is_total || self.model == DiskModel::Journal;
+        self.kept.sync(start, |subject| match subject {
+            Subject::Data(_) | Subject::Unknown => is_total,
+            Subject::DroppedData(_) => false,
+            Subject::Inode(file) => saves_all_metadata || id == Some(file),
+            Subject::Names(directories) => saves_all_metadata || id.is_some_and(|id| directories.contains(&id)),
+        });
         match (target, self.model) {
             (SyncTarget::Everything, _) => return self.sync_all(last),
             (_, DiskModel::Journal) => self.sync_names(last),
             (SyncTarget::Directory(_), DiskModel::Posix) => {
                 self.keep_names(|entry| entry.position <= last && id.is_some_and(|id| entry.change.is_in(id)));
             }
-            (SyncTarget::File(_), DiskModel::Posix) => {}
+            (SyncTarget::File(_) | SyncTarget::FileRange { .. }, DiskModel::Posix) => {}
         }
         if let Some(id) = id {
-            self.change_file(id, |log| log.sync(last));
+            let pages = target.pages(self.model);
+            self.change_file(id, |log| log.sync_pages(&pages, last));
+            self.kept.sync_data(id, &pages, start);
             // A program that syncs a file does not rely on the flush at its close.
             self.truncated.remove(&id);
         }
@@ -460,10 +538,12 @@ impl UndoLog {
 
     /// Ends the sync of a file with an error, as Linux does: the data stays readable, and later syncs succeed without
     /// saving it. A directory keeps its unsynced names.
-    pub fn fail_sync(&mut self, StartedSync { target, id, last }: StartedSync) {
-        let (SyncTarget::File(_), Some(id)) = (target, id) else { return };
+    pub fn fail_sync(&mut self, StartedSync { target, id, last, .. }: StartedSync) {
+        let (Some(_), Some(id)) = (target.file(), id) else { return };
+        let pages = target.pages(self.model);
+        self.kept.fail_sync(id);
         self.change_file(id, |log| {
-            log.drop_writes(last);
+            log.drop_writes(&pages, last);
             log.has_unreported_error = true;
         });
         if self.model == DiskModel::Journal {
@@ -477,7 +557,7 @@ impl UndoLog {
         log.is_some_and(|log| std::mem::take(&mut log.has_unreported_error))
     }
 
-    fn change_file(&mut self, id: FileId, change: impl FnOnce(&mut FileLog)) {
+    pub(crate) fn change_file(&mut self, id: FileId, change: impl FnOnce(&mut FileLog)) {
         if self.files.get_mut(&id).is_some_and(|log| {
             change(log);
             log.is_empty()
@@ -503,7 +583,10 @@ impl UndoLog {
         for entry in entries {
             match (&entry.change, entry.change.removed()) {
                 (NameChange::Resize(id), _) => _ = last_resizes.insert(*id, entry.position),
-                (NameChange::Flush(id), _) => self.change_file(*id, |log| log.sync(entry.position)),
+                (NameChange::Flush(id), _) => {
+                    self.change_file(*id, |log| log.sync(entry.position));
+                    self.kept.sync_data(*id, &WHOLE_FILE, Moment::at(entry.position));
+                }
                 (_, Some(Removed::File(id))) => self.note_durable_removal(*id),
                 (_, Some(Removed::Directory(..)) | None) => {}
             }
@@ -531,14 +614,25 @@ impl UndoLog {
 
 /// The bound, and the end of an incarnation.
 impl UndoLog {
-    fn write_back(&mut self, last: Position) {
-        for log in self.files.values_mut() {
+    fn write_back(&mut self, last: Position, limit: LogLimit) {
+        for (id, log) in &mut self.files {
+            for edit in log.edits.iter().take_while(|edit| edit.position <= last) {
+                let subject = if edit.is_resize() { Subject::Inode(*id) } else { Subject::Data(*id) };
+                self.kept.add(subject, &edit.range(), Moment::at(edit.position), &log.path, limit);
+            }
+            let dropped_pages = log.dropped.len();
             log.dropped.retain(|_, edits| edits.iter().any(|edit| edit.position > last));
+            if log.dropped.len() < dropped_pages {
+                self.kept.add(Subject::DroppedData(*id), &WHOLE_FILE, Moment::at(last), &log.path, limit);
+            }
+        }
+        for entry in self.names.0.iter().take_while(|entry| entry.position <= last) {
+            self.kept.add(entry.change.subject(), &WHOLE_FILE, Moment::at(entry.position), &entry.path, limit);
         }
         self.sync_all(last);
     }
 
-    fn keep_bounded(&mut self) {
+    pub(crate) fn keep_bounded(&mut self) {
         // Measuring takes linear time, so the log may grow by a quarter in between.
         if self.size_at_most <= self.limit + self.limit / 4 {
             return;
@@ -553,7 +647,7 @@ impl UndoLog {
         self.size_at_most = 0;
         for (position, size) in sizes.into_iter().rev() {
             if self.size_at_most + size > self.limit {
-                return self.write_back(position);
+                return self.write_back(position, LogLimit::Size);
             }
             self.size_at_most += size;
         }

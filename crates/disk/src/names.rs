@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use splitbrain_core::wire::program_disk::DiskModel;
 
 use crate::file_log::Position;
+use crate::kept::Subject;
 use crate::tree::{Attributes, FileId};
 
 /// A name in a directory.
@@ -61,6 +62,14 @@ impl NameChange {
             Self::Resize(_) | Self::Flush(_) => [None, None],
         };
         slots.into_iter().flatten()
+    }
+
+    pub fn subject(&self) -> Subject {
+        match self {
+            Self::Create(slot) | Self::Remove(slot, _) => Subject::Names([slot.directory; 2]),
+            Self::Rename { from, to, .. } | Self::Exchange(from, to) => Subject::Names([from.directory, to.directory]),
+            Self::Resize(id) | Self::Flush(id) => Subject::Inode(*id),
+        }
     }
 
     pub fn is_in(&self, directory: FileId) -> bool {

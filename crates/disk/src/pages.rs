@@ -25,30 +25,45 @@ pub fn split(Range { start, end }: Range<u64>, unit: u64) -> impl DoubleEndedIte
     units.map(move |index| (index * unit).max(start)..((index + 1) * unit).min(end))
 }
 
+/// Passes `accept` the offset and the bytes of each page in a range of a file. It may skip holes. Fails with
+/// `FileTooLarge` if a page is not accepted.
+pub fn read_pieces(file: &File, range: Range<u64>, mut accept: impl FnMut(u64, &[u8]) -> bool) -> io::Result<()> {
+    let mut next = range.start;
+    let mut buffer = vec![0; READ_BYTES.min(range.end.saturating_sub(range.start)) as usize];
+    while next < range.end {
+        if range.end - next > READ_BYTES {
+            match seek(file, SeekFrom::Data(next)) {
+                Ok(data) if data < range.end => next = next.max(data - data % PAGE_BYTES),
+                Ok(_) | Err(rustix::io::Errno::NXIO) => break,
+                Err(_) => {}
+            }
+        }
+        let end = range.end.min(next - next % PAGE_BYTES + READ_BYTES);
+        file.read_exact_at(&mut buffer[..(end - next) as usize], next)?;
+        for piece in split(next..end, PAGE_BYTES) {
+            if !accept(piece.start, &buffer[(piece.start - next) as usize..(piece.end - next) as usize]) {
+                return Err(io::ErrorKind::FileTooLarge.into());
+            }
+        }
+        next = end;
+    }
+    Ok(())
+}
+
 impl Pages {
     /// Copies a range that is within the file. Fails if that takes more than `limit` bytes.
     pub fn read(file: &File, range: Range<u64>, limit: u64) -> io::Result<Self> {
-        let (mut pages, mut size, mut next) = (Self::default(), 0, range.start);
-        let mut buffer = vec![0; READ_BYTES.min(range.end.saturating_sub(range.start)) as usize];
-        while next < range.end {
-            if range.end - next > READ_BYTES {
-                match seek(file, SeekFrom::Data(next)) {
-                    Ok(data) if data < range.end => next = next.max(data - data % PAGE_BYTES),
-                    Ok(_) | Err(rustix::io::Errno::NXIO) => break,
-                    Err(_) => {}
-                }
-            }
-            let end = range.end.min(next - next % PAGE_BYTES + READ_BYTES);
-            file.read_exact_at(&mut buffer[..(end - next) as usize], next)?;
-            for piece in split(next..end, PAGE_BYTES) {
-                size += pages.insert(piece.start, &buffer[(piece.start - next) as usize..(piece.end - next) as usize]);
-            }
-            if size > limit {
-                return Err(io::ErrorKind::FileTooLarge.into());
-            }
-            next = end;
-        }
+        let (mut pages, mut size) = (Self::default(), 0);
+        read_pieces(file, range, |offset, bytes| {
+            size += pages.insert(offset, bytes);
+            size <= limit
+        })?;
         Ok(pages)
+    }
+
+    /// Returns at most how many bytes the pieces take, without visiting them.
+    pub fn size_at_most(&self) -> u64 {
+        self.0.len() as u64 * PAGE_BYTES
     }
 
     /// Replaces the piece of a page, and returns the bytes that it takes.
@@ -110,7 +125,8 @@ impl Pages {
         self.ranges_near(&(0..u64::MAX))
     }
 
-    fn ranges_near(&self, range: &Range<u64>) -> impl Iterator<Item = Range<u64>> + use<'_> {
+    /// Returns the ranges of the pieces in the pages that a range overlaps.
+    pub fn ranges_near(&self, range: &Range<u64>) -> impl Iterator<Item = Range<u64>> + use<'_> {
         let first = range.start - range.start % PAGE_BYTES;
         self.0.range(first..range.end.max(first)).map(|(offset, piece)| *offset..offset + piece.len() as u64)
     }

@@ -2,6 +2,9 @@
 //!
 //! The reference works the other way round: it keeps every version of every file in memory, and undoes nothing.
 
+mod ranges;
+mod space;
+
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::os::unix::fs::{FileExt as _, PermissionsExt as _, symlink};
@@ -267,7 +270,11 @@ fn change_a_file(disk: &mut Disk, reference: &mut Reference, dice: &mut Dice) {
 
 /// Under `Posix` the reference knows only syncs of everything. `other_syncs` allows the others all the same.
 fn run_program(model: DiskModel, seed: u64, other_syncs: bool) -> (Disk, Reference) {
-    let (mut disk, mut dice) = (Disk::new(model), Dice::new(Draw::of(seed)));
+    run_program_on(Disk::new(model), seed, other_syncs)
+}
+
+fn run_program_on(mut disk: Disk, seed: u64, other_syncs: bool) -> (Disk, Reference) {
+    let mut dice = Dice::new(Draw::of(seed));
     let mut reference = Reference { history: vec![(Names::new(), None)], versions: Vec::new(), durable: Vec::new() };
     for _ in 0..10 + dice.below(70) {
         let name = dice.one_of(&NAMES);

@@ -400,18 +400,19 @@ impl Host for ProcessHost {
     }
 
     fn order_disk(&mut self, order: &DiskOrder) -> Result<Result<DiskAnswer, SystemError>, ProtocolError> {
-        let (mut line, mut losses) = (Vec::new(), Vec::new());
+        let (mut line, mut losses, mut gaps) = (Vec::new(), Vec::new(), Vec::new());
         write_line(&mut line, DISK, self.name, |out| write_json(out, order));
         self.pipes.send(&line)?;
         loop {
             let line = self.pipes.receive()?;
             match SupervisorEvent::parse_line(line) {
                 Some(SupervisorEvent::DiskLoss(loss)) => losses.push(loss),
+                Some(SupervisorEvent::Observed(Observation::Gap(gap))) => gaps.push(gap),
                 Some(SupervisorEvent::DiskOrderDone { had_unsynced_changes, error }) => {
                     self.pipes.finish()?;
                     let attempt = format!("simulate the disk of {}", self.name);
                     let failed = |error| Err(SystemError { attempt, source: std::io::Error::other(error) });
-                    return Ok(error.map_or(Ok(DiskAnswer { losses, had_unsynced_changes }), failed));
+                    return Ok(error.map_or(Ok(DiskAnswer { losses, had_unsynced_changes, gaps }), failed));
                 }
                 _ => return Err(malformed(line, "the supervisor did not answer an order for the disk")),
             }

@@ -123,7 +123,8 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
         calls.for_each(|call| output.event(&SupervisorEvent::DiskCall(call)));
         let loops = supervisor.spin.unreported_loops.drain(..).map(Observation::SpinLoop);
         let stalls = supervisor.stalls.iter_mut().flat_map(|it| it.unreported.drain(..)).map(Observation::Stall);
-        let observations = loops.chain(stalls).chain(supervisor.assertions.take_observations());
+        let gaps = supervisor.disk.iter_mut().flat_map(Disk::take_gaps).map(Observation::Gap);
+        let observations = loops.chain(stalls).chain(gaps).chain(supervisor.assertions.take_observations());
         observations.for_each(|it| output.event(&SupervisorEvent::Observed(it)));
         output.bytes.append(&mut supervisor.streams.take_output()?);
         if supervisor.has_lost_power() {
@@ -194,7 +195,7 @@ fn start(node: &SupervisedNode, rng_seed: Draw) -> io::Result<Supervisor> {
     supervisor.clock.set_initial_date(node.date);
     supervisor.clock.advance_to(node.now * MICROSECOND);
     supervisor.adopt_files(&node.file_times);
-    supervisor.disk = node.disk.clone().map(|config| Disk::open(config, rng_seed.named("disk"))).transpose()?;
+    supervisor.disk = node.disk.clone().map(|config| Disk::open(*name, config, rng_seed.named("disk"))).transpose()?;
     let start = (*incarnation, Time(node.now));
     supervisor.stalls = node.threads.as_ref().map(|plan| Stalls::new(*name, plan, rng_seed.named("threads"), start));
     if let Some(config) = network {

@@ -1,15 +1,18 @@
 //! The simulated disk of a node: numbers the calls in the data directory, applies faults to them, and keeps the undo log.
 //!
 //! The handlers of file syscalls pass their calls to `writes.rs`, `names.rs`, `mappings.rs` and `syncs.rs`. `orders.rs` serves the master.
+//! `outside.rs` watches the other files, and `gaps.rs` words what a crash could not test.
 //! A node has a disk only if the script can use it, and these functions do nothing otherwise.
 
+mod gaps;
 mod mappings;
 pub mod names;
 mod orders;
+mod outside;
 pub mod syncs;
 pub mod writes;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::os::fd::AsRawFd as _;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -17,20 +20,26 @@ use std::{fs, io};
 
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
-use splitbrain_core::base::Draw;
+use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_core::fault::DiskAccess;
+use splitbrain_core::gap::Gap;
 use splitbrain_core::wire::DATA_FOLDER;
 use splitbrain_core::wire::program_disk::{ActiveDiskFaults, CallFault, DiskCall, DiskOperation, DiskSetup};
-use splitbrain_disk::{CallLabel, PreparedChange, StartedSync, UndoLog};
+use splitbrain_disk::{
+    CallLabel, FileNotes, HostInode, LogLimit, OutsideUse, PreparedChange, Space, StartedSync, UndoLog,
+};
 
 use crate::descriptors::{Descriptor, FileKind, fd_link};
 use crate::ids::Tid;
+use crate::machine::inodes::InodeKey;
 use crate::time::Nanoseconds;
 
 /// The name of the data directory itself.
 const ROOT: &str = ".";
 /// The end of the path of a file from `O_TMPFILE`.
 const UNNAMED: char = '#';
+/// The file of the [`FileNotes`], next to that of the undo log.
+const NOTES_FILE: &str = "notes";
 
 /// How the master starts the disk of a node.
 #[derive(Clone, Debug)]
@@ -42,16 +51,20 @@ pub struct DiskConfig {
 }
 
 pub struct Disk {
+    node: NodeName,
     /// The data directory, as the kernel writes it in `/proc`.
     root: PathBuf,
     log_file: PathBuf,
     log: UndoLog,
+    notes: FileNotes,
     faults: ActiveDiskFaults,
     pub may_fail_reads: bool,
     /// The number of the last call.
     calls: u64,
     /// The calls of this step, for the master.
     unreported_calls: Vec<DiskCall>,
+    unreported_gaps: Vec<Gap>,
+    reported_uses: BTreeSet<OutsideUse>,
     /// The syncs of a slow disk, by their ends. One that saves nothing still takes its time.
     running_syncs: VecDeque<(Nanoseconds, Option<StartedSync>)>,
     /// How often a file was mapped for writing.
@@ -68,6 +81,10 @@ fn call_on(operation: DiskOperation, file: &str) -> DiskCall {
     DiskCall { number: None, operation, file: file.to_owned(), to: None, offset: None, bytes: None, fault: None }
 }
 
+fn inode_of(file: &Descriptor) -> HostInode {
+    HostInode(file.inode.device, file.inode.inode)
+}
+
 /// Returns the path that the kernel has for a file.
 fn real_path(path: &Path) -> Option<PathBuf> {
     let file = rustix::fs::open(path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty()).ok()?;
@@ -80,20 +97,38 @@ fn shown(path: &Path) -> String {
 }
 
 impl Disk {
-    pub fn open(DiskConfig { setup, log_file }: DiskConfig, tearing: Draw) -> io::Result<Self> {
+    pub fn open(node: NodeName, DiskConfig { setup, log_file }: DiskConfig, tearing: Draw) -> io::Result<Self> {
         let DiskSetup { model, may_fail_reads, calls, continues_log, faults } = setup;
         let data = std::env::var_os(DATA_FOLDER).ok_or_else(|| io::Error::other("the node has no data directory"))?;
-        // A log is missing if a supervisor could not save it. The writes in it then survive.
-        let saved = fs::read(&log_file).ok().filter(|_| continues_log);
-        let _ = fs::remove_file(&log_file);
+        let mut log = UndoLog::new(model);
+        if continues_log {
+            match fs::read(&log_file) {
+                Ok(bytes) => log = UndoLog::load(&bytes)?,
+                Err(_) => log.note_unknown_change(LogLimit::MissingLog),
+            }
+        }
+        let notes_file = log_file.with_file_name(NOTES_FILE);
+        let mut notes =
+            fs::read(&notes_file).map_or_else(|_| Ok(FileNotes::default()), |bytes| FileNotes::load(&bytes))?;
+        if fs::read_dir(&data).is_ok_and(|mut entries| entries.next().is_none()) {
+            // The directory may have been wiped.
+            notes.space = Space::default();
+        }
+        for file in [&log_file, &notes_file] {
+            let _ = fs::remove_file(file);
+        }
         Ok(Self {
+            node,
             root: fs::canonicalize(&data).unwrap_or_else(|_| data.into()),
             log_file,
-            log: saved.map_or_else(|| Ok(UndoLog::new(model)), |bytes| UndoLog::load(&bytes))?,
+            log,
+            notes,
             faults,
             may_fail_reads,
             calls,
             unreported_calls: Vec::new(),
+            unreported_gaps: Vec::new(),
+            reported_uses: BTreeSet::new(),
             running_syncs: VecDeque::new(),
             mappings: 0,
             renames: 0,
@@ -107,6 +142,7 @@ impl Disk {
         if self.has_lost_power {
             return Err(Errno::IO);
         }
+        self.notes.outside.note_disk_call(&call);
         self.calls += 1;
         call.number = Some(self.calls);
         if self.faults.crash_at.is_some_and(|number| number <= self.calls) {
@@ -135,10 +171,16 @@ impl Disk {
 
     /// Ends a step, and returns its calls.
     pub fn take_calls(&mut self) -> Vec<DiskCall> {
-        for file in self.log.take_abandoned_mappings() {
-            eprintln!("warning: splitbrain cannot copy the mapped file {file}, so a crash keeps stores into it");
-        }
         std::mem::take(&mut self.unreported_calls)
+    }
+
+    pub fn take_gaps(&mut self) -> Vec<Gap> {
+        std::mem::take(&mut self.unreported_gaps)
+    }
+
+    /// Notes that the inode of a new file, anywhere, may have belonged to another one.
+    pub fn note_new_inode(&mut self, InodeKey { device, inode }: InodeKey) {
+        self.notes.forget(HostInode(device, inode));
     }
 
     fn fails(&self, access: DiskAccess, file: &str) -> bool {

@@ -5,14 +5,24 @@ use std::path::Path;
 
 use rustix::io::Errno;
 use splitbrain_core::wire::program_disk::{CallFault, DiskCall, DiskOperation};
-use splitbrain_disk::{CallLabel, FileChange, PreparedChange};
+use splitbrain_disk::{CallLabel, FileChange, HostInode, LogLimit, PreparedChange, SpaceChange};
 
 use crate::disk::{Disk, ROOT, call_on};
 use crate::state::Supervisor;
 
 /// A disk call that has begun, or nothing. It is logged only if the kernel carries it out.
 #[derive(Default)]
-pub struct DiskChange(Vec<(PreparedChange, CallLabel)>);
+pub struct DiskChange {
+    changes: Vec<(PreparedChange, CallLabel)>,
+    /// With the earlier state of the file.
+    space: Option<(SpaceChange, Metadata)>,
+}
+
+impl DiskChange {
+    pub(super) fn with_space(self, change: SpaceChange, before: &Metadata) -> Self {
+        Self { space: Some((change, before.clone())), ..self }
+    }
+}
 
 impl Disk {
     pub(super) fn begin_change<const N: usize>(
@@ -21,7 +31,18 @@ impl Disk {
         changes: [FileChange<'_>; N],
     ) -> Result<DiskChange, Errno> {
         let label = self.begin_call(call)?;
-        Ok(DiskChange(changes.into_iter().map(|change| (self.log.prepare(change), label.clone())).collect()))
+        let changes = changes.into_iter().map(|change| (self.log.prepare(change), label.clone())).collect();
+        Ok(DiskChange { changes, space: None })
+    }
+
+    pub(super) fn begin_irreversible(
+        &mut self,
+        call: DiskCall,
+        change: FileChange<'_>,
+        limit: LogLimit,
+    ) -> Result<DiskChange, Errno> {
+        let label = self.begin_call(call)?;
+        Ok(DiskChange { changes: vec![(self.log.prepare_irreversible(change, limit), label)], space: None })
     }
 
     /// Returns the call of a change in the data directory, and whether the change stays inside it.
@@ -43,10 +64,7 @@ impl Disk {
                 let call = call_on(DiskOperation::Rename, from.as_ref().or(to.as_ref())?);
                 Some((DiskCall { to: to.filter(|_| can_be_undone), ..call }, can_be_undone))
             }
-            FileChange::Write { .. }
-            | FileChange::PunchHole { .. }
-            | FileChange::Resize { .. }
-            | FileChange::Irreversible => None,
+            FileChange::Write { .. } | FileChange::PunchHole { .. } | FileChange::Resize { .. } => None,
         }
     }
 }
@@ -61,14 +79,34 @@ impl Supervisor {
         let Some(disk) = self.disk_at_present() else { return Ok(DiskChange::default()) };
         disk.renames += u64::from(call.operation == DiskOperation::Rename);
         // The entry of the data directory itself is outside of it.
-        let can_be_undone = can_be_undone && call.file != ROOT;
-        disk.begin_change(call, [if can_be_undone { change } else { FileChange::Irreversible }])
+        if can_be_undone && call.file != ROOT {
+            disk.begin_change(call, [change])
+        } else {
+            disk.begin_irreversible(call, change, LogLimit::Boundary)
+        }
     }
 
     /// Logs a change that the kernel has executed.
-    pub fn finish_change(&mut self, DiskChange(changes): DiskChange) {
+    pub fn finish_change(&mut self, DiskChange { changes, space }: DiskChange) {
         let Some(disk) = &mut self.disk else { return };
-        changes.into_iter().for_each(|(change, label)| disk.record(change, label));
+        for (change, label) in changes {
+            disk.record(change, label);
+        }
+        if let Some((change, before)) = space {
+            disk.notes.space.record(&change, &before);
+            if matches!(change, SpaceChange::Truncate(0)) {
+                disk.notes.outside.note_emptied(HostInode::of(&before));
+            }
+        }
+    }
+
+    /// Notes a change of an extended attribute, which is no disk call.
+    pub fn note_extended_attribute(&mut self, path: &Path, file: &Metadata) {
+        if let Some(disk) = self.disk_at_present()
+            && let Some(name) = disk.name_at(path)
+        {
+            disk.log.note_extended_attribute(file, &name);
+        }
     }
 
     /// Notes a new file that has no name yet.

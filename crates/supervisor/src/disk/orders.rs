@@ -2,11 +2,12 @@
 
 use std::{fs, io};
 
+use splitbrain_core::gap::Gap;
 use splitbrain_core::wire::program_disk::DiskOrder;
-use splitbrain_core::wire::supervisor::SupervisorEvent;
+use splitbrain_core::wire::supervisor::{Observation, SupervisorEvent};
 use splitbrain_disk::{HostInode, UndoLog};
 
-use crate::disk::Disk;
+use crate::disk::{Disk, NOTES_FILE, gaps};
 use crate::machine::inodes::InodeKey;
 use crate::state::Supervisor;
 use crate::time::Nanoseconds;
@@ -22,7 +23,23 @@ impl Disk {
     pub fn save(&mut self, now: Nanoseconds) -> io::Result<()> {
         self.finish_syncs(now);
         let bytes = self.take_log().save();
-        fs::write(&self.log_file, bytes)
+        fs::write(&self.log_file, bytes)?;
+        self.save_notes()
+    }
+
+    fn save_notes(&self) -> io::Result<()> {
+        fs::write(self.log_file.with_file_name(NOTES_FILE), self.notes.save()?)
+    }
+
+    /// Returns what the power loss that comes next cannot test. It ends the processes `pids`.
+    fn gaps_of_power_loss(&mut self, pids: &[i32]) -> io::Result<Vec<Gap>> {
+        for change in self.log.kept_changes(&self.root)? {
+            self.unreported_gaps.push(gaps::of_kept_change(self.node, &change));
+        }
+        if let Some((usage, path)) = self.notes.outside.lose_power(self.has_lost_power, pids) {
+            self.report_outside_file(usage, &path);
+        }
+        Ok(self.take_gaps())
     }
 }
 
@@ -40,6 +57,7 @@ impl Supervisor {
     fn execute_disk_order(&mut self, order: DiskOrder, answer: &mut Vec<SupervisorEvent>) -> io::Result<bool> {
         self.note_closed_files();
         let now = self.clock.now();
+        let pids: Vec<_> = self.tasks.processes().map(|(_, process)| process.virtual_pid.0).collect();
         let disk = self.disk_at_present().ok_or_else(|| io::Error::other("the node has no simulated disk"))?;
         match order {
             DiskOrder::Begin(setup) => disk.faults = setup.faults,
@@ -52,12 +70,15 @@ impl Supervisor {
             }
             DiskOrder::Forget => drop(disk.take_log()),
             DiskOrder::LosePower { is_torn } => {
+                let gaps = disk.gaps_of_power_loss(&pids)?;
+                answer.extend(gaps.into_iter().map(Observation::Gap).map(SupervisorEvent::Observed));
                 let tearing = is_torn.then(|| disk.tearing.numbered(disk.calls));
                 let loss = disk.take_log().lose_power(&disk.root, tearing)?;
                 loss.restored
                     .into_iter()
                     .for_each(|HostInode(device, inode)| self.note_created(InodeKey { device, inode }));
                 self.inodes.end_step();
+                self.disk.as_ref().map_or(Ok(()), Disk::save_notes)?;
                 answer.extend(loss.losses.into_iter().map(SupervisorEvent::DiskLoss));
                 return Ok(loss.had_unsynced_changes);
             }

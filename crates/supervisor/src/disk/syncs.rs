@@ -1,6 +1,7 @@
 //! Syncs, which may lie, fail or take time. None reaches the host's disk.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 
 use rustix::io::Errno;
 use splitbrain_core::fault::DiskAccess;
@@ -10,9 +11,11 @@ use splitbrain_disk::{HostInode, StartedSync, SyncTarget};
 use crate::action::Handled;
 use crate::action::SyscallAction::{Block, Return};
 use crate::descriptors::{Descriptor, FileKind, fd_link, open_fds};
-use crate::disk::{Disk, ROOT, UNNAMED, call_on};
+use crate::disk::mappings::is_mapped_by;
+use crate::disk::{Disk, ROOT, UNNAMED, call_on, inode_of};
 use crate::ids::{Fd, Tid};
 use crate::machine::inodes::InodeKey;
+use crate::machine::mounts::{self, Mount};
 use crate::registers::failure;
 use crate::state::Supervisor;
 use crate::time::{MICROSECOND, Nanoseconds};
@@ -84,7 +87,7 @@ impl Disk {
             let sync = self.log.start_sync(*failed);
             self.log.fail_sync(sync);
         }
-        let had_error = matches!(target, SyncTarget::File(inode) if self.log.take_error(inode));
+        let had_error = target.file().is_some_and(|inode| self.log.take_error(inode));
         let saves = !self.faults.lies && !failing.contains(&target);
         // Syncs run one at a time, also those that come when the disk is no longer slow.
         let start = self.running_syncs.back().map_or(now, |(end, _)| *end);
@@ -116,10 +119,13 @@ impl Supervisor {
 
     pub fn sync_disk(&mut self, target: SyncTarget, name: &str) -> SyncEnd {
         self.note_closed_files();
+        if let Some(disk) = &mut self.disk {
+            disk.log.forget_uncopied_mappings(is_mapped_by(&self.tasks));
+        }
         let now = self.clock.now();
         let (end, failed) = self.disk_at_present().map(|disk| disk.sync(target, name, now)).unwrap_or_default();
         for target in failed {
-            if let SyncTarget::File(inode) = target {
+            if let Some(inode) = target.file() {
                 self.tell_open_files(inode);
             }
         }
@@ -127,20 +133,54 @@ impl Supervisor {
     }
 
     pub fn sync_everything(&mut self) -> SyncEnd {
-        self.sync_disk(SyncTarget::Everything, ROOT)
+        let end = self.sync_disk(SyncTarget::Everything, ROOT);
+        if end.error.is_none() {
+            self.note_outside_sync(SyncTarget::Everything);
+        }
+        end
+    }
+
+    /// Syncs the file system of a file. The node's own mount table decides which that is.
+    pub fn sync_file_system(&mut self, tid: Tid, file: &Descriptor) -> SyncEnd {
+        let is_memfd =
+            || fs::read_link(fd_link(tid, file.fd)).is_ok_and(|path| path.to_string_lossy().starts_with("/memfd:"));
+        let mount = match &file.kind {
+            FileKind::Unknown => return self.sync_everything(),
+            FileKind::Substitute(substitute) => Mount::of_path(&substitute.file.path),
+            FileKind::Regular | FileKind::Directory | FileKind::Pipe if !is_memfd() => {
+                self.inodes.mounts.of_device(file.inode.device)
+            }
+            _ => return SyncEnd::default(),
+        };
+        let data = self.disk.as_ref().and_then(|disk| fs::metadata(&disk.root).ok());
+        if mount == data.map_or(&mounts::ROOT, |data| self.inodes.mounts.of_device(data.dev())) {
+            return self.sync_everything();
+        }
+        if mount.is_persistent() {
+            self.note_outside_sync(SyncTarget::Everything);
+        }
+        SyncEnd::default()
     }
 
     pub fn sync_open_file(&mut self, tid: Tid, file: &Descriptor) -> SyncEnd {
-        let inode = HostInode(file.inode.device, file.inode.inode);
+        let inode = inode_of(file);
+        let is_directory = matches!(file.kind, FileKind::Directory);
+        self.sync_through(tid, file, if is_directory { SyncTarget::Directory(inode) } else { SyncTarget::File(inode) })
+    }
+
+    /// Syncs an open file, or a part of it.
+    pub(super) fn sync_through(&mut self, tid: Tid, file: &Descriptor, target: SyncTarget) -> SyncEnd {
         match (&file.kind, self.disk.as_ref().and_then(|disk| disk.name_of_open(tid, file))) {
             // A sync that is missed would make a correct program lose data.
             (FileKind::Unknown, _) => self.sync_everything(),
-            (FileKind::Directory, Some(name)) => self.sync_disk(SyncTarget::Directory(inode), &name),
             (_, Some(name)) => {
-                let end = self.sync_disk(SyncTarget::File(inode), &name);
+                let end = self.sync_disk(target, &name);
                 end.and(SyncEnd { error: file.has_sync_error.take().then_some(Errno::IO), time: None })
             }
-            (_, None) => SyncEnd::default(),
+            (_, None) => {
+                self.note_outside_sync(target);
+                SyncEnd::default()
+            }
         }
     }
 

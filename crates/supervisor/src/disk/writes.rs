@@ -10,14 +10,14 @@ use rustix::fs::{OFlags, fcntl_getfl, tell};
 use rustix::io::Errno;
 use splitbrain_core::fault::DiskAccess;
 use splitbrain_core::wire::program_disk::{CallFault, DiskCall, DiskOperation};
-use splitbrain_disk::{CallLabel, FileChange, HostInode, PreparedChange};
+use splitbrain_disk::{CallLabel, FileChange, HostInode, LogLimit, PreparedChange, SpaceChange, SyncTarget};
 
 use crate::action::SyscallAction::{Execute, PassThrough};
 use crate::action::{Handled, OnExit, execute};
-use crate::descriptors::{Descriptor, fd_link};
-use crate::disk::call_on;
+use crate::descriptors::{Descriptor, FileKind, fd_link};
 use crate::disk::names::DiskChange;
 use crate::disk::syncs::SyncEnd;
+use crate::disk::{Disk, call_on, inode_of};
 use crate::ids::{Fd, Tid};
 use crate::process::fdinfo_field;
 use crate::registers::Registers;
@@ -37,13 +37,21 @@ pub struct RequestedWrite {
     pub flags: i32,
 }
 
+impl RequestedWrite {
+    pub(super) fn asks_for_sync(&self) -> bool {
+        self.flags & (libc::RWF_SYNC | libc::RWF_DSYNC) != 0
+    }
+}
+
 /// A write to the disk that has begun.
 pub struct DiskWrite {
     /// `None` if the file is deleted.
     change: Option<PreparedChange>,
     label: CallLabel,
     writer: (Tid, Fd),
-    inode: HostInode,
+    /// The earlier state of the file.
+    metadata: Metadata,
+    start: u64,
     length: u64,
     is_synchronous: bool,
 }
@@ -53,6 +61,12 @@ pub struct OpenFile {
     pub metadata: Metadata,
     pub position: u64,
     flags: OFlags,
+}
+
+impl Disk {
+    fn lacks_space(&self, change: &SpaceChange, file: &Path, metadata: &Metadata) -> bool {
+        self.faults.is_full && self.notes.space.is_needed_for(change, file, metadata)
+    }
 }
 
 impl Supervisor {
@@ -78,7 +92,7 @@ impl Supervisor {
         handler: impl FnOnce(&mut Self) -> Handled,
     ) -> Handled {
         let Some(write) = self.begin_disk_write(tid, file, request)? else { return handler(self) };
-        let is_mapped = self.disk.as_ref().is_some_and(|disk| disk.log.is_mapped(write.inode));
+        let is_mapped = self.disk.as_ref().is_some_and(|disk| disk.log.is_mapped(HostInode::of(&write.metadata)));
         let (rewritten, on_exit): (_, OnExit) = match handler(self)? {
             Execute(rewritten, on_exit) => (rewritten, on_exit),
             PassThrough if write.is_synchronous || is_mapped => {
@@ -112,6 +126,12 @@ impl Supervisor {
         file: &Descriptor,
         request: impl FnOnce(&Self) -> Option<RequestedWrite>,
     ) -> Result<Option<DiskWrite>, Errno> {
+        if self.follows_outside(inode_of(file)) && self.name_on_disk(tid, file).is_none() {
+            if let Some(request) = request(self) {
+                self.note_outside_write(tid, file, &request);
+            }
+            return Ok(None);
+        }
         let facts = || Some((self.name_on_disk(tid, file)?, request(self)?, self.open_file(tid, file)?));
         let Some((name, request, OpenFile { metadata, position, flags })) = facts() else { return Ok(None) };
         let appends = flags.contains(OFlags::APPEND) && request.flags & RWF_NOAPPEND == 0;
@@ -121,48 +141,65 @@ impl Supervisor {
         let is_valid = length > 0 && flags & OFlags::ACCMODE != OFlags::RDONLY && metadata.is_file();
         let end = start.checked_add(length).filter(|end| is_valid && i64::try_from(*end).is_ok());
         let (Some(end), Some(disk)) = (end, self.disk_at_present()) else { return Ok(None) };
+        let link = fd_link(tid, file.fd);
         let fault = match disk.fails(DiskAccess::Writes, &name) {
             true => Some(CallFault::Fail),
-            false => (disk.faults.is_full && end > metadata.len()).then_some(CallFault::Full),
+            false => {
+                disk.lacks_space(&SpaceChange::Fill(start..end), link.as_ref(), &metadata).then_some(CallFault::Full)
+            }
         };
         let call = DiskCall { offset: Some(start), bytes: Some(length), fault, ..call_on(DiskOperation::Write, &name) };
         let label = disk.begin_call(call)?;
-        let link = fd_link(tid, file.fd);
         let change = (metadata.nlink() > 0 || flags.contains(OFlags::TMPFILE)).then(|| {
             disk.log.prepare(FileChange::Write { file: link.as_ref(), metadata: &metadata, range: start..end })
         });
         // `O_SYNC` includes this bit.
-        let is_synchronous =
-            flags.bits().cast_signed() & libc::O_DSYNC != 0 || request.flags & (libc::RWF_SYNC | libc::RWF_DSYNC) != 0;
-        Ok(Some(DiskWrite {
-            change,
-            label,
-            writer: (tid, file.fd),
-            inode: HostInode::of(&metadata),
-            length,
-            is_synchronous,
-        }))
+        let is_synchronous = flags.bits().cast_signed() & libc::O_DSYNC != 0 || request.asks_for_sync();
+        Ok(Some(DiskWrite { change, label, writer: (tid, file.fd), metadata, start, length, is_synchronous }))
     }
 
     /// Logs a write. Returns the end of its sync, if it is synchronous.
     pub fn finish_disk_write(&mut self, write: DiskWrite, written: u64) -> Option<SyncEnd> {
-        let DiskWrite { change, label, writer: (tid, fd), is_synchronous, .. } = write;
+        let DiskWrite { change, label, writer: (tid, fd), metadata, start, is_synchronous, .. } = write;
+        let (disk, end) = (self.disk.as_mut()?, start + written);
+        disk.notes.space.record(&SpaceChange::Fill(start..end), &metadata);
         if let Some(mut change) = change {
             change.limit_to(written);
-            self.disk.as_mut()?.record(change, label);
+            disk.record(change, label);
         }
         let file = is_synchronous.then(|| self.descriptor(tid, fd))?.ok()?;
-        Some(self.sync_open_file(tid, &file))
+        Some(self.sync_through(tid, &file, SyncTarget::FileRange { file: inode_of(&file), start, end }))
     }
 
-    /// Begins `truncate`, or an `open` for writing, which may truncate.
-    pub fn begin_truncate(&mut self, file: &Path, metadata: &Metadata, length: u64) -> Result<DiskChange, Errno> {
+    /// Notes a write of a process that does not reveal its files. Its standard streams are taken for what they were.
+    pub fn note_hidden_write(&mut self, file: &Descriptor) {
+        if matches!(file.kind, FileKind::Unknown)
+            && file.fd.0 > libc::STDERR_FILENO
+            && let Some(disk) = self.disk_at_present()
+        {
+            disk.log.note_unknown_change(LogLimit::HiddenProcess);
+        }
+    }
+
+    /// Begins `truncate`, or an `open` for writing. `length` is `None` if that does not truncate.
+    pub fn begin_truncate(
+        &mut self,
+        file: &Path,
+        metadata: &Metadata,
+        length: Option<u64>,
+    ) -> Result<DiskChange, Errno> {
         self.note_closed_files();
-        let is_change = metadata.is_file() && length != metadata.len() && i64::try_from(length).is_ok();
-        let Some(disk) = self.disk_at_present().filter(|_| is_change) else { return Ok(DiskChange::default()) };
-        let Some(name) = disk.name_at(file) else { return Ok(DiskChange::default()) };
-        let call = DiskCall { bytes: Some(length), ..call_on(DiskOperation::Resize, &name) };
-        disk.begin_change(call, [FileChange::Resize { file, metadata, length }])
+        let mut change = DiskChange::default();
+        let (Some(disk), Some(length)) = (self.disk_at_present(), length) else { return Ok(change) };
+        if metadata.is_file()
+            && length != metadata.len()
+            && i64::try_from(length).is_ok()
+            && let Some(name) = disk.name_at(file)
+        {
+            let call = DiskCall { bytes: Some(length), ..call_on(DiskOperation::Resize, &name) };
+            change = disk.begin_change(call, [FileChange::Resize { file, metadata, length }])?;
+        }
+        Ok(change.with_space(SpaceChange::Truncate(length), metadata))
     }
 
     /// Begins `fallocate`.
@@ -178,24 +215,33 @@ impl Supervisor {
         let is_valid = metadata.is_file() && length > 0 && i64::try_from(end).is_ok();
         let Some(disk) = self.disk_at_present().filter(|_| is_valid) else { return Ok(DiskChange::default()) };
         let Some(name) = disk.name_at(file) else { return Ok(DiskChange::default()) };
-        let needs_space = end > metadata.len() && mode & libc::FALLOC_FL_PUNCH_HOLE == 0;
-        let fault = (disk.faults.is_full && needs_space).then_some(CallFault::Full);
+        let space = match mode & !libc::FALLOC_FL_ZERO_RANGE {
+            0 => SpaceChange::Fill(start..end),
+            libc::FALLOC_FL_KEEP_SIZE => SpaceChange::Reserve(start..end),
+            mode if mode & libc::FALLOC_FL_PUNCH_HOLE != 0 => SpaceChange::Punch(start..end),
+            _ => SpaceChange::Shift,
+        };
+        let fault = disk.lacks_space(&space, file, metadata).then_some(CallFault::Full);
         let new_length = if mode & libc::FALLOC_FL_KEEP_SIZE == 0 { end.max(metadata.len()) } else { metadata.len() };
         let resize = FileChange::Resize { file, metadata, length: new_length };
         let call = DiskCall { bytes: Some(new_length), fault, ..call_on(DiskOperation::Resize, &name) };
-        match mode & !libc::FALLOC_FL_KEEP_SIZE {
+        let change = match mode & !libc::FALLOC_FL_KEEP_SIZE {
             0 => disk.begin_change(call, [resize]),
             mode if mode & !ZEROES == 0 => {
                 let call =
                     DiskCall { operation: DiskOperation::Write, offset: Some(start), bytes: Some(length), ..call };
                 disk.begin_change(call, [FileChange::PunchHole { file, metadata, range: start..end }, resize])
             }
-            _ => disk.begin_change(call, [FileChange::Irreversible]),
-        }
+            _ => disk.begin_irreversible(call, resize, LogLimit::ShiftedRange),
+        };
+        Ok(change?.with_space(space, metadata))
     }
 
-    /// Fails if reads of a file fail.
+    /// Notes a read, and fails if reads of the file fail.
     pub fn check_disk_read(&mut self, tid: Tid, file: &Descriptor) -> Result<(), Errno> {
+        if self.follows_outside(inode_of(file)) {
+            self.note_outside_read(tid, inode_of(file), fd_link(tid, file.fd).as_ref());
+        }
         let Some(disk) = self.disk.as_mut().filter(|disk| !disk.faults.failing.is_empty()) else { return Ok(()) };
         let Some(name) = disk.name_of_open(tid, file).filter(|name| disk.fails(DiskAccess::Reads, name)) else {
             return Ok(());

@@ -59,6 +59,9 @@ impl Supervisor {
     }
 
     pub fn note_created(&mut self, key: InodeKey) {
+        if let Some(disk) = &mut self.disk {
+            disk.note_new_inode(key);
+        }
         let times = FileTimes::all(self.clock.read(ClockId::REALTIME).cast_signed());
         self.inodes.last_created += 1;
         let number = Some(self.inodes.last_created);
@@ -83,6 +86,7 @@ impl Supervisor {
 
     /// Notes that a name of a file was removed. `file` is its state before.
     pub fn note_unlinked(&mut self, file: &Metadata) {
+        self.note_outside_removal(file);
         self.note_changed(file, |_, _| ());
         self.inodes.changed_record(InodeKey::of(file)).is_deleted = file.is_dir() || file.nlink() <= 1;
     }

@@ -34,6 +34,7 @@ use crate::epolls::Epolls;
 use crate::ids::Pid;
 use crate::network::adapters::{AdapterCommands, Adapters};
 use crate::network::requests::Requests;
+pub use crate::network::requests::is_script_command;
 use crate::network::tokens::Tokens;
 
 /// The network settings of a node.

@@ -19,6 +19,11 @@ use crate::network::Network;
 /// The id of the first command for a request. The master's own commands count from 1.
 const FIRST_COMMAND_ID: u64 = 1 << 32;
 
+/// Returns whether the master has started a command. The others, adapters included, execute requests.
+pub fn is_script_command(id: u64) -> bool {
+    id < FIRST_COMMAND_ID
+}
+
 /// The requests of a node's clients.
 #[derive(Default)]
 pub(super) struct Requests {

@@ -126,6 +126,9 @@ impl Supervisor {
         let eventfd = (request.aio_flags & IOCB_FLAG_RESFD != 0).then(|| dup(request.aio_resfd)).transpose()?;
         let is_notifier =
             self.descriptor(tid, Fd(request.aio_resfd)).is_ok_and(|it| matches!(it.kind, FileKind::Notifier));
+        if descriptor.flags(tid).contains(OFlags::PATH) {
+            return Err(Errno::BADF);
+        }
         if !matches!(descriptor.kind, FileKind::Regular) || request.aio_offset < 0 || eventfd.is_some() && !is_notifier
         {
             return Err(Errno::INVAL);

@@ -82,6 +82,7 @@ pub fn link_or_rename(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers
         }
         file.iter().for_each(|file| supervisor.note_changed(file, |_, _| ()));
         supervisor.note_directories_changed(&parents);
+        supervisor.note_outside_name(&new.for_supervisor);
         Ok(result)
     })
 }
@@ -93,7 +94,7 @@ pub fn resize(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     let Ok(file) = path.metadata() else { return rewrite(rewritten) };
     let change = match syscall.number() {
         libc::SYS_fallocate => supervisor.begin_allocate(&path.for_supervisor, &file, syscall)?,
-        _ => supervisor.begin_truncate(&path.for_supervisor, &file, syscall.args()[1])?,
+        _ => supervisor.begin_truncate(&path.for_supervisor, &file, Some(syscall.args()[1]))?,
     };
     on_success(rewritten, move |supervisor, result| {
         supervisor.finish_change(change);
@@ -124,7 +125,10 @@ pub fn change_xattr(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) 
         libc::SYS_lsetxattr | libc::SYS_lremovexattr => Some((PathArg::FIRST, LastLink::Keep)),
         _ => Some((PathArg::FIRST, LastLink::Follow)),
     };
-    change(supervisor, tid, syscall, arg, |supervisor, file, _| supervisor.note_changed(file, |_, _| ()))
+    change(supervisor, tid, syscall, arg, |supervisor, file, path| {
+        supervisor.note_changed(file, |_, _| ());
+        supervisor.note_extended_attribute(&path.for_supervisor, file);
+    })
 }
 
 /// `utime`, `utimes`, `futimesat` and `utimensat`.

@@ -6,6 +6,7 @@
 use std::fs;
 
 use nix::libc;
+use rustix::fs::OFlags;
 use rustix::io::Errno;
 
 use crate::action::SyscallAction::{PassThrough, Return};
@@ -22,8 +23,11 @@ use crate::state::Supervisor;
 /// `fsync`, `fdatasync`, `syncfs` and `sync_file_range`. The last one promises nothing about a power loss.
 pub fn fsync(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let file = supervisor.descriptor(tid, syscall.fd())?;
+    if file.flags(tid).contains(OFlags::PATH) {
+        return Err(Errno::BADF);
+    }
     match &file.kind {
-        _ if syscall.number() == libc::SYS_syncfs => supervisor.sync_everything().action(0),
+        _ if syscall.number() == libc::SYS_syncfs => supervisor.sync_file_system(tid, &file).action(0),
         FileKind::Regular | FileKind::Directory | FileKind::Unknown => match syscall.number() {
             libc::SYS_sync_file_range => Ok(Return(0)),
             _ => supervisor.sync_open_file(tid, &file).action(0),
@@ -45,7 +49,7 @@ pub fn map_for_writing(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
     on_success(*syscall, move |supervisor, address| {
         if matches!(file.kind, FileKind::Regular) {
             supervisor.note_modified(file.inode);
-            supervisor.map_on_disk(fd_link(tid, file.fd).as_ref());
+            supervisor.map_on_disk(tid, fd_link(tid, file.fd).as_ref());
         }
         Ok(address)
     })
@@ -55,7 +59,9 @@ pub fn map_for_writing(supervisor: &mut Supervisor, tid: Tid, syscall: &Register
 pub fn mprotect(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
     let [address, length, ..] = syscall.args();
     let mappings = shared_mappings_in(tid.as_pid(), address..address.saturating_add(length));
-    mappings.into_iter().filter_map(|mapping| mapping.path).for_each(|path| supervisor.map_on_disk(path.as_ref()));
+    for path in mappings.into_iter().filter_map(|mapping| mapping.path) {
+        supervisor.map_on_disk(tid, path.as_ref());
+    }
     Ok(PassThrough)
 }
 
@@ -76,7 +82,7 @@ pub fn msync(_: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
             let file = mapping.path.as_ref().filter(|_| mapping.is_writable).and_then(|path| fs::metadata(path).ok());
             file.iter().for_each(|file| supervisor.note_modified(InodeKey::of(file)));
             if flags & libc::MS_SYNC as u64 != 0 {
-                end = end.and(supervisor.sync_mapping(&mapping));
+                end = end.and(supervisor.sync_mapping(&mapping, address.saturating_add(length)));
             }
         }
         end.action(result)

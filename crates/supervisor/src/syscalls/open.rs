@@ -3,6 +3,7 @@
 use std::fs::{self, Metadata};
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
+use std::path::PathBuf;
 use std::rc::Rc;
 
 use nix::libc;
@@ -26,6 +27,8 @@ use crate::wait::{Channel, EventWait, Wait, WaitReason};
 
 /// The JVM names a file here after its pid, which JVMs of concurrent runs would share.
 const JVM_PERF_DATA: &[u8] = b"/tmp/hsperfdata_";
+/// How many symbolic links Linux follows in one path.
+const MAX_SYMLINKS: usize = 40;
 
 /// `open`, `openat` and `creat`.
 pub fn open(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
@@ -89,7 +92,7 @@ fn open_host_file(
         return None;
     }
     let Ok(file) = path.metadata() else {
-        return flags.contains(OFlags::CREATE).then(|| create_file(supervisor, open, path));
+        return flags.contains(OFlags::CREATE).then(|| create_file(supervisor, open, path, flags));
     };
     if file.file_type().is_fifo() && !supervisor.inodes.mounts.is_pipe_device(file.dev()) {
         return Some(open_fifo(supervisor, tid, open, &path, flags));
@@ -108,16 +111,17 @@ fn open_host_file(
     if !is_for_writing(flags) && is_cache() {
         return Some(Err(Errno::NOENT));
     }
+    supervisor.note_outside_open(tid, &path.for_supervisor, &file, flags);
     (file.is_file() && (is_for_writing(flags) || flags.contains(OFlags::TRUNC))).then(|| {
-        let length = if flags.contains(OFlags::TRUNC) && !flags.contains(OFlags::CREATE | OFlags::EXCL) {
-            0
-        } else {
-            file.len()
-        };
+        let length = (flags.contains(OFlags::TRUNC) && !flags.contains(OFlags::CREATE | OFlags::EXCL)).then_some(0);
         let change = supervisor.begin_truncate(&path.for_supervisor, &file, length)?;
         on_success(open, move |supervisor, fd| {
             supervisor.finish_change(change);
             supervisor.note_opened_for_writing(&file);
+            // A path such as `/dev/stdout` leads to a file that is open already.
+            if !path.is_translated {
+                supervisor.follow_if_outside(&path.for_supervisor, flags);
+            }
             if flags.contains(OFlags::TRUNC) {
                 supervisor.note_modified(InodeKey::of(&file));
             }
@@ -126,13 +130,28 @@ fn open_host_file(
     })
 }
 
-fn create_file(supervisor: &mut Supervisor, open: Registers, path: HostPath) -> Handled {
+fn create_file(supervisor: &mut Supervisor, open: Registers, mut path: HostPath, flags: OFlags) -> Handled {
+    if path.last_link == LastLink::Follow {
+        path.for_supervisor = end_of_links(path.for_supervisor);
+    }
     let change = supervisor.begin_name_change(FileChange::Create(&path.for_supervisor))?;
     on_success(open, move |supervisor, fd| {
         supervisor.finish_change(change);
         supervisor.note_new_entry(&path);
+        supervisor.follow_if_outside(&path.for_supervisor, flags);
+        supervisor.note_outside_name(&path.for_supervisor);
         Ok(fd)
     })
+}
+
+/// Returns the entry to which a chain of dangling symbolic links leads. That is the one that `open` creates.
+fn end_of_links(mut path: PathBuf) -> PathBuf {
+    for _ in 0..MAX_SYMLINKS {
+        let Ok(target) = fs::read_link(&path) else { break };
+        path.pop();
+        path.push(target);
+    }
+    path
 }
 
 fn is_users_terminal(supervisor: &Supervisor, tid: Tid, file: &Metadata) -> bool {
@@ -193,6 +212,9 @@ fn note_anonymous_file(create: Registers, tid: Tid) -> Handled {
         if let Ok(file) = fs::metadata(fd_link(tid, Fd(fd as i32))) {
             supervisor.note_created(InodeKey::of(&file));
             supervisor.note_unnamed_file(&file);
+            if create.number() != libc::SYS_memfd_create {
+                supervisor.follow_if_outside(fd_link(tid, Fd(fd as i32)).as_ref(), OFlags::empty());
+            }
         }
         Ok(fd)
     })

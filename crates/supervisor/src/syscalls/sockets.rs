@@ -26,6 +26,9 @@ pub fn socket(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
 
 /// `bind`, `listen`, `connect`, `shutdown`, `getsockname`, `getpeername`, `setsockopt` and `getsockopt`.
 pub fn dispatch(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handled {
+    if syscall.number() == libc::SYS_listen {
+        supervisor.note_listener(tid);
+    }
     if let Some(call) = supervisor.socket_call(tid, syscall) {
         return ip_sockets::dispatch(supervisor, &call);
     }

@@ -28,6 +28,7 @@ pub fn write(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
         return ip_transfer::write(supervisor, &call);
     }
     let Ok(file) = supervisor.descriptor(tid, syscall.fd()) else { return Ok(PassThrough) };
+    supervisor.note_hidden_write(&file);
     match &file.kind {
         FileKind::Regular if syscall.args()[2] != 0 => supervisor.write_to_disk(
             (tid, syscall),

@@ -36,6 +36,7 @@ use std::path::Path;
 use nix::poll::PollFd;
 use splitbrain_core::base::{Incarnation, NodeDate, NodeKind, NodeName, SystemError, Time};
 use splitbrain_core::fault::ThreadPlan;
+use splitbrain_core::gap::Gap;
 use splitbrain_core::gateway::Access;
 use splitbrain_core::trace::NodeProgram;
 use splitbrain_core::wire::control::{Inspect, InspectOk};
@@ -189,6 +190,8 @@ pub struct DiskAnswer {
     pub losses: Vec<DiskLoss>,
     /// Whether anything was unsynced. After a torn crash, all of it may have survived.
     pub had_unsynced_changes: bool,
+    /// What it could not test.
+    pub gaps: Vec<Gap>,
 }
 
 /// The process of a node, as the cluster sees it.

@@ -144,7 +144,8 @@ impl SimulatedCluster {
             _ if !is_crash => self.order_disk(name, &DiskOrder::Save).map(|_| DiskAfterCrash::default()),
             _ => {
                 let order = DiskOrder::LosePower { is_torn: disk.is_torn() };
-                let DiskAnswer { losses, had_unsynced_changes } = self.order_disk(name, &order)?;
+                let DiskAnswer { losses, had_unsynced_changes, gaps } = self.order_disk(name, &order)?;
+                self.unreported_gaps.extend(gaps);
                 let unused_fault = self.node(name).disk.use_up_torn(had_unsynced_changes);
                 Ok(DiskAfterCrash { undone: Some(losses), unused_fault, ..DiskAfterCrash::default() })
             }

@@ -1,0 +1,56 @@
+//! Says what a crash could not test, and what to do about it.
+
+use std::path::Path;
+
+use splitbrain_core::base::{NodeName, grouped};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_disk::{KeptChange, LOG_BYTES, LogLimit, MAX_OUTSIDE_FILES, OutsideUse};
+
+use crate::disk::ROOT;
+
+pub fn of_kept_change(node: NodeName, KeptChange { path, limit }: &KeptChange) -> Gap {
+    let size = format!("{} MiB", LOG_BYTES >> 20);
+    let (cause, remedy) = match limit {
+        LogLimit::Size => {
+            (format!("the undo log holds only {size}, and each change takes 4 KiB or more"), "write less")
+        }
+        LogLimit::MappingSize => (format!("the file is mapped and holds more than {size}"), "use a smaller file"),
+        LogLimit::Unreadable => ("a file was changed that its owner cannot read".into(), "make the files readable"),
+        LogLimit::Boundary => (
+            "a move into or out of {data}, or a change of that directory itself, cannot be undone".into(),
+            "move and remove files only within {data}",
+        ),
+        LogLimit::ShiftedRange => ("collapsing or inserting a range cannot be undone".into(), "rewrite the file"),
+        LogLimit::ExtendedAttribute => ("extended attributes are not undone".into(), "keep the data in the file"),
+        LogLimit::HiddenProcess => ("a process that is not dumpable hides its files".into(), "leave it dumpable"),
+        LogLimit::MissingLog => ("the last supervisor could not save its undo log".into(), "see the node's log"),
+    };
+    let file = if path == ROOT || path.is_empty() { "{data}".to_owned() } else { format!("{{data}}/{path}") };
+    let message = format!(
+        "the crash of {node} kept unsynced changes of {}, because {cause}; {remedy}, or sync them before the crash",
+        file.escape_debug()
+    );
+    Gap::new(GapKind::DiskModelLimit, Impact::LaterChecks, message)
+}
+
+pub fn of_outside_file(node: NodeName, usage: OutsideUse, path: &Path) -> Gap {
+    let file = path.to_string_lossy().escape_debug().to_string();
+    let (impact, cause) = match usage {
+        OutsideUse::UnsyncedData => {
+            (Impact::LaterChecks, format!("read unsynced data in {file} that was written before its crash"))
+        }
+        OutsideUse::SyncedData => (Impact::Warning, format!("read data in {file} that was synced before its crash")),
+        OutsideUse::PossibleData => {
+            (Impact::Warning, format!("wrote {file} before its crash, and no data in {{data}}"))
+        }
+        OutsideUse::NotFollowed => {
+            let count = grouped(MAX_OUTSIDE_FILES as u64);
+            (Impact::LaterChecks, format!("wrote {file} and at least {count} other files outside {{data}}"))
+        }
+    };
+    let message = format!(
+        "{node} {cause}, but a crash affects only {{data}}; pass {{data}} to the program as its data directory, and \
+         keep scratch files in /run"
+    );
+    Gap::new(GapKind::DataOutsideDisk, impact, message)
+}
