@@ -83,6 +83,21 @@ fn pasted_lines_are_carried_out_one_by_one() {
     assert_eq!((answers(&out), err.as_str(), code), (2, "", Some(0)), "{out}");
 }
 
+#[test]
+fn a_long_paste_with_editing_keys_is_executed_without_a_further_key() {
+    let mut seen = Seen::start("xterm", &Command::new(env!("CARGO_BIN_EXE_master")));
+    seen.wait_for("> ");
+    // The left arrow puts the `ö` into the middle of each value.
+    let lines: Vec<_> = (0..50).map(|key| format!("put c1 k{key} ab\u{1b}[Dö\rget c1 k{key}\r")).collect();
+    seen.press(&format!("cluster servers=1 clients=1\r{}", lines.concat()));
+    for key in 0..50 {
+        seen.wait_for(&format!("k{key}:aöb\r\n"));
+    }
+    seen.wait_for("> ");
+    seen.press("\u{4}");
+    seen.assert_left(0);
+}
+
 /// Ctrl-C drops the line, as in a shell, and the cluster stays.
 #[test]
 fn an_interruption_drops_the_line_that_is_typed_and_says_how_to_leave() {

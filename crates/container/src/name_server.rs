@@ -7,16 +7,12 @@
 //! Deliberately missing: TCP, because every answer fits into a datagram, and all records but addresses and names.
 
 use std::fs;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::{Ipv4Addr, Ipv6Addr};
 use std::path::Path;
 
-use smoltcp::phy::ChecksumCapabilities;
-use smoltcp::wire::{
-    DnsFlags, DnsOpcode, DnsPacket, DnsQueryType, DnsQuestion, IpProtocol, Ipv4Packet, Ipv4Repr, UDP_HEADER_LEN,
-    UdpPacket, UdpRepr,
-};
 use splitbrain_core::addresses::ipv6_of;
-use splitbrain_core::ip::{self, IpPacket};
+use splitbrain_core::ip::IpPacket;
+use splitbrain_net::udp_packet;
 
 /// The address of the name server. No node has it.
 const NAME_SERVER: Ipv4Addr = Ipv4Addr::new(10, 192, 0, 53);
@@ -28,69 +24,84 @@ pub const NSSWITCH_CONF: &str = "hosts: files dns\n";
 pub const GAI_CONF: &str = "precedence ::ffff:0:0/96 100\n";
 
 const PORT: u16 = 53;
-const HOP_LIMIT: u8 = 64;
 const HEADER_BYTES: usize = 12;
+const MAX_LABEL_BYTES: u8 = 63;
+const CLASS_INTERNET: u16 = 1;
+
+// The third byte of the header (RFC 1035, section 4.1.1).
+const RESPONSE: u8 = 0x80;
+const OPCODE: u8 = 0x78;
+const AUTHORITATIVE: u8 = 0x04;
+const RECURSION_DESIRED: u8 = 0x01;
+// The fourth byte.
+const RECURSION_AVAILABLE: u8 = 0x80;
 const NO_SUCH_NAME: u8 = 3;
-/// The type of records that name an address.
+
+// The types of records: A, PTR and AAAA.
+const ADDRESS_V4: u16 = 1;
 const POINTER: u16 = 12;
+const ADDRESS_V6: u16 = 28;
+
 /// How long a program may remember an answer, in seconds.
 const TIME_TO_LIVE: u32 = 60;
 
 /// Returns the packet that answers this one, if it is a question for the name server. The file `hosts` has the names.
 #[must_use]
 pub fn answer_packet(packet: &[u8], hosts: &Path) -> Option<Vec<u8>> {
-    let IpPacket { source: IpAddr::V4(source), destination, protocol, transport } = IpPacket::parse(packet)? else {
-        return None;
-    };
-    if destination != NAME_SERVER || protocol != ip::IpProtocol::Udp {
+    let packet = IpPacket::parse(packet)?;
+    let (source_port, destination_port) = packet.ports()?;
+    if packet.destination != NAME_SERVER || destination_port != PORT {
         return None;
     }
-    let datagram = UdpPacket::new_checked(transport).ok().filter(|datagram| datagram.dst_port() == PORT)?;
-    let text = answer(datagram.payload(), &fs::read_to_string(hosts).unwrap_or_default())?;
-    let ports = UdpRepr { src_port: PORT, dst_port: datagram.src_port() };
-    let header = Ipv4Repr {
-        src_addr: NAME_SERVER,
-        dst_addr: source,
-        next_header: IpProtocol::Udp,
-        payload_len: UDP_HEADER_LEN + text.len(),
-        hop_limit: HOP_LIMIT,
-    };
-    let checksums = ChecksumCapabilities::default();
-    let mut bytes = vec![0; header.buffer_len() + header.payload_len];
-    header.emit(&mut Ipv4Packet::new_unchecked(&mut bytes), &checksums);
-    let mut datagram = UdpPacket::new_unchecked(&mut bytes[header.buffer_len()..]);
-    let (from, to) = (header.src_addr.into(), header.dst_addr.into());
-    ports.emit(&mut datagram, &from, &to, text.len(), |into| into.copy_from_slice(&text), &checksums);
-    Some(bytes)
+    let response = answer(packet.datagram()?, &fs::read_to_string(hosts).unwrap_or_default())?;
+    Some(udp_packet((NAME_SERVER, PORT).into(), (packet.source, source_port).into(), response))
+}
+
+/// The first question of a query (RFC 1035, section 4.1.2).
+struct Question<'a> {
+    /// The name, in lower case.
+    name: String,
+    kind: u16,
+    /// The encoded question, which the response repeats.
+    bytes: &'a [u8],
+}
+
+impl<'a> Question<'a> {
+    /// Parses what follows the header. The first name of a message is never compressed.
+    fn parse(body: &'a [u8]) -> Option<Self> {
+        let (mut labels, mut rest) = (Vec::new(), body);
+        while let [length @ 1..=MAX_LABEL_BYTES, tail @ ..] = rest {
+            let (label, tail) = tail.split_at_checked(usize::from(*length))?;
+            labels.push(label);
+            rest = tail;
+        }
+        let (kind, rest) = rest.strip_prefix(&[0])?.split_first_chunk()?;
+        let rest = rest.strip_prefix(&CLASS_INTERNET.to_be_bytes())?;
+        let name = String::from_utf8_lossy(&labels.join(&b'.')).to_lowercase();
+        Some(Self { name, kind: u16::from_be_bytes(*kind), bytes: &body[..body.len() - rest.len()] })
+    }
 }
 
 /// Returns the answer to a message of DNS, if that is a question. `hosts` is the text of the file.
 fn answer(message: &[u8], hosts: &str) -> Option<Vec<u8>> {
-    let question = DnsPacket::new_checked(message).ok()?;
-    if question.flags().contains(DnsFlags::RESPONSE) || question.opcode() != DnsOpcode::Query {
+    let (&[id_high, id_low, flags, ..], body) = message.split_first_chunk::<HEADER_BYTES>()?;
+    if flags & (RESPONSE | OPCODE) != 0 {
         return None;
     }
-    let (rest, asked) = DnsQuestion::parse(question.payload()).ok()?;
-    let labels = question.parse_name(asked.name).collect::<Result<Vec<_>, _>>().ok()?;
-    let name = String::from_utf8_lossy(&labels.join(&b'.')).to_lowercase();
-    let known = records(&name, hosts);
-    let fitting: Vec<_> = known.iter().filter(|(kind, _)| *kind == asked.type_).collect();
+    let question = Question::parse(body)?;
+    let known = records(&question.name, hosts);
+    let fitting: Vec<_> = known.iter().filter(|(kind, _)| *kind == question.kind).collect();
 
-    let mut bytes = message[..message.len() - rest.len()].to_vec();
-    let mut header = DnsPacket::new_unchecked(&mut bytes);
-    let asked_flags = question.flags() & DnsFlags::RECURSION_DESIRED;
-    header.set_flags(asked_flags | DnsFlags::RESPONSE | DnsFlags::AUTHORITATIVE | DnsFlags::RECURSION_AVAILABLE);
-    header.set_question_count(1);
-    header.set_answer_record_count(u16::try_from(fitting.len()).ok()?);
-    header.set_authority_record_count(0);
-    header.set_additional_record_count(0);
-    if known.is_empty() {
-        bytes[3] |= NO_SUCH_NAME;
-    }
+    let flags = RESPONSE | AUTHORITATIVE | (flags & RECURSION_DESIRED);
+    let code = if known.is_empty() { NO_SUCH_NAME } else { 0 };
+    let mut bytes = vec![id_high, id_low, flags, RECURSION_AVAILABLE | code];
+    let section_lengths = [1, u16::try_from(fitting.len()).ok()?, 0, 0];
+    bytes.extend(section_lengths.map(u16::to_be_bytes).as_flattened());
+    bytes.extend(question.bytes);
     for (kind, data) in fitting {
         // The name is that of the question, which stands behind the header.
         bytes.extend([0xc0, HEADER_BYTES as u8]);
-        bytes.extend([u16::from(*kind), 1].map(u16::to_be_bytes).as_flattened());
+        bytes.extend([*kind, CLASS_INTERNET].map(u16::to_be_bytes).as_flattened());
         bytes.extend(TIME_TO_LIVE.to_be_bytes());
         bytes.extend(u16::try_from(data.len()).ok()?.to_be_bytes());
         bytes.extend(data);
@@ -99,7 +110,7 @@ fn answer(message: &[u8], hosts: &str) -> Option<Vec<u8>> {
 }
 
 /// Returns all that is known of a name: its addresses, or the name of the address that it stands for.
-fn records(name: &str, hosts: &str) -> Vec<(DnsQueryType, Vec<u8>)> {
+fn records(name: &str, hosts: &str) -> Vec<(u16, Vec<u8>)> {
     let lines = hosts.lines().filter_map(|line| {
         let mut words = line.split_whitespace();
         Some((words.next()?.parse::<Ipv4Addr>().ok()?, words))
@@ -110,13 +121,13 @@ fn records(name: &str, hosts: &str) -> Vec<(DnsQueryType, Vec<u8>)> {
         // Relays to the outside have no address of IPv6.
         let v6 = Some(ipv6_of(address)).filter(|_| !address.is_loopback()).or(loopback_v6);
         if name_of_v4(address) == name || v6.is_some_and(|address| name_of_v6(address) == name) {
-            return names.next().map(|name| (DnsQueryType::from(POINTER), encoded(name))).into_iter().collect();
+            return names.next().map(|name| (POINTER, encoded(name))).into_iter().collect();
         }
         if !names.any(|known| known.eq_ignore_ascii_case(name)) {
             return Vec::new();
         }
-        let v6 = v6.map(|address| (DnsQueryType::Aaaa, address.octets().to_vec()));
-        std::iter::once((DnsQueryType::A, address.octets().to_vec())).chain(v6).collect()
+        let v6 = v6.map(|address| (ADDRESS_V6, address.octets().to_vec()));
+        std::iter::once((ADDRESS_V4, address.octets().to_vec())).chain(v6).collect()
     });
     records.collect()
 }
@@ -186,6 +197,20 @@ mod tests {
             ("2.0.0.10.in-addr.arpa", POINTER, (NO_SUCH_NAME, vec![])),
         ] {
             assert_eq!(ask(name, kind), answer, "{name}");
+        }
+    }
+
+    #[test]
+    fn a_truncated_or_unsupported_question_is_not_answered() {
+        let question = *b"ID\x01\0\0\x01\0\0\0\0\0\0\x02s1\0\0\x01\0\x01";
+        for length in 0..=question.len() {
+            assert_eq!(answer(&question[..length], HOSTS).is_some(), length == question.len());
+        }
+        // The opcode UPDATE, a compressed name, and the class CHAOS.
+        for (offset, byte) in [(2, 0x28), (12, 0xc0), (19, 3)] {
+            let mut changed = question;
+            changed[offset] = byte;
+            assert_eq!(answer(&changed, HOSTS), None, "{offset}");
         }
     }
 

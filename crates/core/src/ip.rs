@@ -3,7 +3,7 @@
 //! Any bytes are accepted as input: a truncated or malformed header gives `None`.
 //!
 //! Deliberately missing: IPv6 extension headers, and checks of checksums and of the total length. The recipient's IP
-//! stack (Linux, or smoltcp in the supervisor) validates a packet; with segmentation offload its checksum is not even
+//! stack (Linux, or that of the supervisor) validates a packet; with segmentation offload its checksum is not even
 //! computed yet.
 
 mod tcp_builder;

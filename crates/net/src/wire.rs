@@ -26,6 +26,12 @@ fn icmp_numbers(address: IpAddr) -> (u8, [u8; 2]) {
     if address.is_ipv4() { (1, [3, 3]) } else { (58, [1, 4]) }
 }
 
+/// Returns the IP packet of a UDP datagram that no socket has sent.
+#[must_use]
+pub fn udp_packet(source: SocketAddr, destination: SocketAddr, data: Vec<u8>) -> Vec<u8> {
+    encode(&NetPacket { source, destination, marks: Marks::default(), payload: PacketBody::Udp(data), hop: None })
+}
+
 pub fn encode(packet: &NetPacket) -> Vec<u8> {
     let ports = [packet.source.port(), packet.destination.port()].map(u16::to_be_bytes);
     let (protocol, checksum_offset, header, data) = match &packet.payload {

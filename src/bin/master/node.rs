@@ -2,6 +2,7 @@
 //!
 //! The arguments are in a fixed order and are parsed without clap, which would take half a millisecond for each node.
 
+#[cfg(target_arch = "x86_64")]
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::io::{self, ErrorKind};
@@ -21,7 +22,6 @@ use splitbrain_host::fixed_modes;
 use splitbrain_protocols::{Consistency, Protocol, node};
 #[cfg(target_arch = "x86_64")]
 use splitbrain_supervisor as supervisor;
-use splitbrain_supervisor::SupervisedNode;
 
 /// Runs as the node or helper process that the arguments after `node` describe, until that ends. Returns its exit code.
 pub fn be_a_node(words: impl Iterator<Item = OsString>) -> ExitCode {
@@ -127,7 +127,7 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
             };
             let has_terminal = words.flag("--terminal");
             let argv = words.command()?;
-            return supervisor::supervise(&SupervisedNode {
+            return supervisor::supervise(&supervisor::SupervisedNode {
                 name,
                 now,
                 date,
@@ -144,6 +144,8 @@ fn run(mut words: Words<impl Iterator<Item = OsString>>) -> io::Result<ExitCode>
         }
         #[cfg(target_arch = "x86_64")]
         "test-supervisor" => supervisor::test_supervisor()?,
+        #[cfg(not(target_arch = "x86_64"))]
+        "test-supervisor" => return Err(io::Error::other("the supervisor requires x86-64")),
         #[cfg(target_arch = "x86_64")]
         "traced" => {
             let (has_network, has_terminal) = (words.flag("--with-network"), words.flag("--with-terminal"));

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fs, io};
 
+use nix::sys::termios::{SetArg, SpecialCharacterIndices, tcgetattr, tcsetattr};
 use rustyline::completion::{Completer, Pair};
 use rustyline::error::ReadlineError;
 use rustyline::highlight::Highlighter;
@@ -17,12 +18,13 @@ use rustyline::history::DefaultHistory;
 use rustyline::validate::{ValidationContext, ValidationResult, Validator};
 use rustyline::{
     Cmd, CompletionType, ConditionalEventHandler, Config, Context, Editor, Event, EventContext, EventHandler,
-    ExternalPrinter, Helper, KeyEvent,
+    ExternalPrinter, Helper, KeyEvent, Modifiers,
 };
 use splitbrain_core::base::limits;
 use splitbrain_script::LineCompletion;
 
 use crate::console::colour;
+use crate::console::key_relay::KeyRelay;
 
 /// The text that is shown behind a line dropped with ^C, outside of a block and within one.
 const DROPPED: &str = "^C  (press Ctrl-D or type `exit` to quit)";
@@ -83,6 +85,7 @@ pub(super) struct LineEditor {
     typing: Typing,
     is_dropped: DroppedLine,
     history: Option<PathBuf>,
+    relay: KeyRelay,
 }
 
 /// The result of reading a line.
@@ -124,25 +127,39 @@ impl LineEditor {
             .build();
         let mut editor = Editor::with_config(config).map_err(io::Error::other)?;
         let is_dropped = DroppedLine::default();
+        let relay = KeyRelay::new()?;
         editor.set_helper(Some(TypingHelper {
+            relay: relay.clone(),
             typing: typing.clone(),
             when_shown: Box::new(when_shown),
             is_dropped: is_dropped.clone(),
             has_colours: colour::has_colours(&io::stdout()),
         }));
-        editor.bind_sequence(Event::Any, EventHandler::Conditional(Box::new(is_dropped.clone())));
+        let suspend = tcgetattr(io::stdin())?.control_chars[SpecialCharacterIndices::VSUSP as usize];
+        let suspend = KeyEvent::new(suspend.into(), Modifiers::NONE);
+        let keys = KeyHandler { is_dropped: is_dropped.clone(), suspend, relay: relay.clone() };
+        editor.bind_sequence(Event::Any, EventHandler::Conditional(Box::new(keys)));
         let history = history_file(history);
         if let Some(file) = &history {
             let _ = editor.load_history(file);
         }
-        Ok(Self { editor, typing: typing.clone(), is_dropped, history })
+        Ok(Self { editor, typing: typing.clone(), is_dropped, history, relay })
     }
 
     /// Waits for the next line. An error of the kind [`InvalidData`](io::ErrorKind::InvalidData) means that the line is
     /// not UTF-8.
     pub(super) fn read(&mut self) -> io::Result<Typed> {
         let prompt = self.typing.prompt();
-        match self.editor.readline(&prompt) {
+        let mode = tcgetattr(io::stdin())?;
+        let line = self.editor.readline(&prompt);
+        self.relay.stop()?;
+        if line.is_err() {
+            // The editor could not restore the mode through the relay. An error means that the terminal is gone.
+            let _ = tcsetattr(io::stdin(), SetArg::TCSADRAIN, &mode);
+            // The rest of an unreadable line must not become a command.
+            self.relay.discard()?;
+        }
+        match line {
             Ok(_) if self.is_dropped.take() => Ok(Typed::Dropped),
             Ok(line) => {
                 self.remember(&line);
@@ -197,17 +214,29 @@ impl DroppedLine {
     }
 }
 
-impl ConditionalEventHandler for DroppedLine {
-    /// Checks every key before the editor handles it.
+/// Sees every key before the editor handles it.
+struct KeyHandler {
+    is_dropped: DroppedLine,
+    /// The key that suspends the process, usually ^Z.
+    suspend: KeyEvent,
+    relay: KeyRelay,
+}
+
+impl ConditionalEventHandler for KeyHandler {
     fn handle(&self, event: &Event, _count: u16, _positive: bool, context: &EventContext<'_>) -> Option<Cmd> {
+        if event.get(0) == Some(&self.suspend) {
+            // The editor restores the terminal's mode next, and reports an error if this has failed.
+            let _ = self.relay.stop();
+        }
         let is_dropped = event.get(0) == Some(&KeyEvent::ctrl('C')) && !context.line().is_empty();
-        self.0.store(is_dropped, Ordering::Relaxed);
+        self.is_dropped.0.store(is_dropped, Ordering::Relaxed);
         is_dropped.then_some(Cmd::AcceptLine)
     }
 }
 
 /// The callbacks of the line editor.
 struct TypingHelper {
+    relay: KeyRelay,
     typing: Typing,
     when_shown: Box<dyn Fn() + Send>,
     is_dropped: DroppedLine,
@@ -237,6 +266,8 @@ impl Highlighter for TypingHelper {
 impl Validator for TypingHelper {
     /// Accepts every line. The returned text is shown behind a dropped line.
     fn validate(&self, _context: &mut ValidationContext<'_>) -> rustyline::Result<ValidationResult> {
+        // The editor restores the terminal's mode next.
+        self.relay.stop()?;
         let is_dropped = self.is_dropped.0.load(Ordering::Relaxed);
         let said = match self.typing.state().open {
             OpenLines::None => DROPPED,
@@ -251,6 +282,8 @@ impl Hinter for TypingHelper {
     /// Returns no hint. The editor asks for one right before it shows the line, and has no other callback at that
     /// moment.
     fn hint(&self, _line: &str, _position: usize, _context: &Context<'_>) -> Option<String> {
+        // Without the relay the editor reads the terminal itself, which is good enough for typing.
+        let _ = self.relay.start();
         (self.when_shown)();
         None
     }

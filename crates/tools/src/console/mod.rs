@@ -5,6 +5,7 @@
 pub mod colour;
 mod editor;
 mod input;
+mod key_relay;
 mod prompt;
 mod prose;
 mod record;

@@ -10,7 +10,7 @@
 
 use std::fs::File;
 use std::io::{self, IsTerminal as _, Write};
-use std::os::fd::AsFd as _;
+use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::rc::Rc;
 use std::sync::mpsc::{self, Receiver, SyncSender};
@@ -93,7 +93,8 @@ impl Screen {
 /// Restores the mode in which the process found the terminal, when this is dropped or earlier. Does nothing if standard
 /// input is not a terminal.
 pub struct Terminal {
-    mode: Option<Termios>,
+    /// The terminal and its mode. Standard input itself is replaced while a line is edited.
+    found: Option<(OwnedFd, Termios)>,
     screen: Screen,
 }
 
@@ -101,19 +102,20 @@ impl Terminal {
     /// Stores the current mode of standard input.
     pub(super) fn found(screen: Screen) -> Self {
         let stdin = io::stdin();
-        Self { mode: if stdin.is_terminal() { tcgetattr(&stdin).ok() } else { None }, screen }
+        let found = tcgetattr(&stdin).ok().and_then(|mode| Some((stdin.as_fd().try_clone_to_owned().ok()?, mode)));
+        Self { found, screen }
     }
 
     /// Restores the mode now. No prompt is shown after that. What the user has typed so far stays visible, on a line of
     /// its own.
     pub fn restore(&self) {
-        let Some(mode) = &self.mode else { return };
+        let Some((terminal, mode)) = &self.found else { return };
         let mut last_line = self.screen.settled();
         // Without a prompt, the line editor has restored the mode itself. A process in the background must not change
         // it.
         if last_line.has_prompt() {
             // An error means that the terminal is gone. Then there is nothing to restore.
-            let _ = tcsetattr(io::stdin(), SetArg::TCSANOW, mode);
+            let _ = tcsetattr(terminal, SetArg::TCSANOW, mode);
             let _ = io::stdout().write_all(b"\n").and_then(|()| io::stdout().flush());
         }
         *last_line = LastLine::Closed;
