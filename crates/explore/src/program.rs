@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use splitbrain_core::base::{Dice, Draw, NodeName, Span};
 use splitbrain_core::fault::DiskFault;
-use splitbrain_script::{LineParser, Nested, Source};
+use splitbrain_script::{LineParser, Nested, Phase, Source};
 use splitbrain_sim::experiment::{Statement, TABLE, client_programs, joined_servers, networked_program};
 
 use crate::action::{Action, ClusterSetup, SelectedServers, ServerAction, SetupAction, WorkloadSetup, script_of};
@@ -141,9 +141,9 @@ impl ProgramSchedule {
     /// The script has errors, or starts no servers before the faults.
     pub fn of_script(source: &Source) -> Result<Self, String> {
         let script = parse_source(source, None)?;
-        // Each schedule has a seed of its own.
+        // Each schedule has a seed of its own, and may go on after the last line.
         let mut statements = script.statements;
-        statements.retain(|statement| statement.command.name != "seed");
+        statements.retain(|statement| statement.command.name != "seed" && statement.command.phase != Phase::End);
         let first_mark = statements.iter().position(|statement| statement.action.fault_mark().is_some());
         let (statements, marked) = statements.split_at(first_mark.unwrap_or(statements.len()));
         let marked = first_mark.map(|_| MarkedLines::of(marked));
@@ -155,30 +155,35 @@ impl ProgramSchedule {
         };
         let lines: Vec<_> = statements.iter().map(without_seed).collect();
         let starts = |one: &Statement| ["cluster", "nodes", "joinServer"].contains(&one.command.name);
-        let Some(started) = statements.iter().rposition(starts) else {
-            let place = if marked.is_some() { " before its first `nemesis` line" } else { "" };
+        let workload =
+            if marked.is_some() { None } else { statements.iter().rposition(|one| one.action.begins_workload()) };
+        // Servers that join right after the `workload` line belong to the cluster that it tests.
+        let first_fault = workload.map_or(lines.len(), |index| {
+            index + 1 + statements[index + 1..].iter().take_while(|one| starts(one)).count()
+        });
+        let Some(started) = statements[..first_fault].iter().rposition(starts) else {
+            let place = match (&marked, workload) {
+                (Some(_), _) => " before its first `nemesis` line",
+                (None, Some(_)) => " before its `workload` line",
+                (None, None) => "",
+            };
             return Err(format!("the script starts no servers{place}; add a line such as `cluster servers=3`"));
         };
-        let workload = statements.iter().rposition(|one| one.action.begins_workload()).filter(|_| marked.is_none());
-        let faults = workload.map_or(lines.len(), |index| index + 1);
         let has_packets = networked_program(statements).is_some();
         // Other scripts keep the schedules that their seeds have always had.
         let has_client_hosts = has_packets && (marked.is_some() || client_programs(statements).next().is_some());
-        let (start, rest) = lines.split_at(started + 1);
-        let (before, after) = rest.split_at(faults.saturating_sub(start.len()));
-        // Without a time of its own, a workload lasts as long as a drawn one.
-        let workload = before.last().filter(|line| line.starts_with("workload "));
-        let time = workload.and_then(|line| line.split(" time=").nth(1)?.split(' ').next()?.parse().ok());
-        let time: Span = time.unwrap_or(FAULTS_TIME);
+        let (head, after) = lines.split_at(first_fault);
+        let (start, before) = head.split_at(started + 1);
+        let workload_time = workload.and_then(|index| statements[index].action.workload_time());
         let opaque = |lines: &[String]| lines.iter().cloned().map(Action::Opaque).collect();
         Ok(Self {
             start: opaque(start),
             before: opaque(before),
             workload: None,
-            time: Span(time.0.saturating_sub(RECOVERY.0).max(time.0 / 4)),
+            time: workload_time.map_or(FAULTS_TIME, |time| Span(time.0.saturating_sub(RECOVERY.0).max(time.0 / 4))),
             after: opaque(after),
-            servers: joined_servers(statements),
-            client_hosts: if has_client_hosts { joined_clients(&lines) } else { Vec::new() },
+            servers: joined_servers(&statements[..first_fault]),
+            client_hosts: if has_client_hosts { joined_clients(head) } else { Vec::new() },
             has_check: statements.iter().flat_map(Statement::and_nested).any(is_check)
                 || marked.as_ref().is_some_and(MarkedLines::has_check),
             has_early_check: statements.iter().flat_map(Statement::and_nested).any(|it| periods::is_check(it, false)),
@@ -199,12 +204,13 @@ impl ProgramSchedule {
                         the script's `run` command"
                 .to_owned());
         }
-        if faults.threads && self.start.iter().any(|line| line.to_string().ends_with(SCRIPTED_THREADS)) {
+        let lines: Vec<_> = self.start.iter().chain(&self.after).map(Action::to_string).collect();
+        if faults.threads && lines.iter().any(|line| line.ends_with(SCRIPTED_THREADS)) {
             return Err("`--faults threads` conflicts with `threads=scripted` in the script; remove that option and \
                         the `stall` lines"
                 .to_owned());
         }
-        if faults.threads && !self.start.iter().any(|line| line.to_string().starts_with("run ")) {
+        if faults.threads && !lines.iter().any(|line| line.starts_with("run ")) {
             return Err("`--faults threads` requires a program; add a `run` command to the script".to_owned());
         }
         Ok(Self { faults, ..self })
@@ -282,8 +288,8 @@ impl ProgramSchedule {
         if !(self.faults.threads && has_stalls) {
             return schedule;
         }
-        let Self { start, before, marked, .. } = &mut schedule;
-        let lines = start.iter_mut().chain(before).filter_map(|action| match action {
+        let Self { start, before, after, marked, .. } = &mut schedule;
+        let lines = start.iter_mut().chain(before).chain(after).filter_map(|action| match action {
             Action::Opaque(line) => Some(line),
             _ => None,
         });

@@ -60,7 +60,12 @@ pub trait Command: fmt::Debug {
 
     /// Returns whether the command begins a workload, which goes on beside the commands that follow.
     fn begins_workload(&self) -> bool {
-        false
+        self.workload_time().is_some()
+    }
+
+    /// Returns the duration of the workload that the command begins.
+    fn workload_time(&self) -> Option<Span> {
+        None
     }
 
     /// Returns the time that the command lets pass, if it does nothing else.

@@ -105,8 +105,8 @@ impl Command for BeginWorkload {
         true
     }
 
-    fn begins_workload(&self) -> bool {
-        true
+    fn workload_time(&self) -> Option<Span> {
+        Some(self.time.unwrap_or(TIME))
     }
 
     fn may_lack_evidence(&self) -> bool {
