@@ -8,6 +8,7 @@ mod killed_master;
 mod listeners;
 mod moved_files;
 mod socket_families;
+mod unreadable_submissions;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

@@ -26,6 +26,11 @@ impl Remarks {
         Self(remarks)
     }
 
+    /// Returns all comments, without their marks.
+    pub fn comments(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().filter_map(|(_, remark)| remark.as_deref()).map(str::trim)
+    }
+
     /// Returns the comments and blank lines before the command with this index, as lines of a script.
     pub(super) fn before(&self, index: usize) -> impl Iterator<Item = String> {
         self.in_slot(2 * index).map(|line| line.map(marked).unwrap_or_default())

@@ -94,6 +94,7 @@ fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Re
     }
     let bytes = fs::read(path).map_err(SystemError::while_trying(|| format!("read the script {shown}")))?;
     let mut script = script::parse(&TABLE, &Source::from_bytes(&shown, bytes.clone())?)?;
+    let points = points_of(&script, &String::from_utf8_lossy(&bytes))?;
     let text = match program {
         Some(program) => with_program(&mut script, program)?,
         None => script.canonical(),
@@ -125,7 +126,7 @@ fn read_script(path: &Path, goldens: Option<&Path>, program: Option<&str>) -> Re
     let of_servers = runs.filter_map(|run| shlex::split(run.arguments[0].as_deref()?)?.into_iter().next());
     let programs = of_servers.chain(client_programs(&script.statements).filter_map(|words| words.first().cloned()));
     let programs = programs.collect();
-    Ok(GradedScript { name, points: points_of(&shown, &String::from_utf8_lossy(&bytes))?, text, golden, programs })
+    Ok(GradedScript { name, points, text, golden, programs })
 }
 
 /// Parses a script in lines, and checks it against its servers.
@@ -145,11 +146,15 @@ fn with_program(script: &mut Script, program: &str) -> Result<String, GradeError
     Ok(first_line + &script.canonical())
 }
 
-/// Returns the points that the comment `# points 2` gives a script, or else one.
-fn points_of(name: &str, text: &str) -> Result<Points, GradeError> {
+/// Returns the points that the comment `# points 2` gives a script, or else one. `text` is its source.
+fn points_of(script: &Script, text: &str) -> Result<Points, GradeError> {
     let mut found = None;
-    for (number, line) in (1..).zip(text.lines()) {
-        let Some((_, comment)) = line.split_once('#') else { continue };
+    for comment in script.remarks.comments() {
+        let comment = comment.trim_start_matches(['#', '/']);
+        let place = || match (1..).zip(text.lines()).filter(|(_, line)| line.trim_end().ends_with(comment)).last() {
+            Some((number, _)) => format!("{}:{number}", script.source_name),
+            None => script.source_name.clone(),
+        };
         let is_keyword = |word: &str| ["points", "point"].iter().any(|known| word.eq_ignore_ascii_case(known));
         let is_number = |word: &str| word.starts_with(|letter: char| letter.is_ascii_digit());
         let value = match comment.split([' ', '\t', ':', '=']).filter(|word| !word.is_empty()).collect::<Vec<_>>()[..] {
@@ -161,11 +166,12 @@ fn points_of(name: &str, text: &str) -> Result<Points, GradeError> {
         let Some(points) = parse_decimal(value, Points::PLACES).filter(|points| *points <= MAX_POINTS * Points::ONE.0)
         else {
             return mistake(format_args!(
-                "{name}:{number}: points must be a number from 0 to {MAX_POINTS}, as in `# points 2.5`"
+                "{}: points must be a number from 0 to {MAX_POINTS}, as in `# points 2.5`",
+                place()
             ));
         };
         if found.replace(Points(points)).is_some() {
-            return mistake(format_args!("{name}:{number}: duplicate `# points` comment"));
+            return mistake(format_args!("{}: duplicate `# points` comment", place()));
         }
     }
     Ok(found.unwrap_or(Points::ONE))
@@ -185,11 +191,24 @@ mod tests {
             ("nodes 1 # points 5\n", Some("5")),
             ("# 4 points\n", Some("4")),
             ("# points 4 (bonus)\n", Some("4")),
+            ("// points 5\n", Some("5")),
+            ("nodes 1 //points=5\n", Some("5")),
+            ("## points 5\n", Some("5")),
+            ("/// points 5\n", Some("5")),
+            ("nodes 1\nexit\n// points 5\n", Some("5")),
+            ("run \"a 'b#c' http://d\" // points 5\n", Some("5")),
+            ("run \"a '# 5 points' '// points 6'\"\n", Some("1")),
+            ("# points 5\nsteps:\n  - nodes: 1\n", Some("5")),
+            ("steps:\n  - nodes: 1 # points 5\n", Some("5")),
+            ("// points two\n", None),
+            ("// points 1\n# points 2\n", None),
             ("# points two\n", None),
             ("# points -1\n", None),
             ("# points 1\n# points 1\n", None),
         ] {
-            assert_eq!(points_of("a.txt", text).ok().map(|points| points.to_string()).as_deref(), points, "{text}");
+            let name = if text.contains("steps:") { "a.yaml" } else { "a.txt" };
+            let script = parse(name, text).unwrap();
+            assert_eq!(points_of(&script, text).ok().map(|points| points.to_string()).as_deref(), points, "{text}");
         }
     }
 }

@@ -7,6 +7,7 @@ use std::io::{self, Read as _};
 use std::os::unix::fs::{PermissionsExt as _, lchown, symlink};
 use std::path::{Path, PathBuf};
 
+use rustix::fs::{Access, access};
 use rustix::process::geteuid;
 use splitbrain_container::NOBODY;
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
@@ -34,8 +35,12 @@ pub(super) enum ListError {
         MAX_BYTES >> 20
     )]
     TooLarge,
-    #[error("could not read the submission: {0}")]
-    Unreadable(#[from] io::Error),
+    #[error("could not read `{}` in the submission: {source}", Path::new(".").join(path).display())]
+    Unreadable { path: PathBuf, source: io::Error },
+}
+
+fn unreadable(path: &Path) -> impl FnOnce(io::Error) -> ListError {
+    |source| ListError::Unreadable { path: path.to_owned(), source }
 }
 
 impl FileList {
@@ -44,14 +49,18 @@ impl FileList {
         let mut list = Self { folder: folder.to_owned(), entries: Vec::new(), bytes: 0 };
         let mut unread = vec![PathBuf::new()];
         while let Some(below) = unread.pop() {
-            let mut names = fs::read_dir(folder.join(&below))?
-                .map(|entry| Ok(entry?.file_name()))
-                .collect::<io::Result<Vec<_>>>()?;
+            let mut names: Vec<_> = fs::read_dir(folder.join(&below))
+                .and_then(|entries| entries.map(|entry| Ok(entry?.file_name())).collect())
+                .map_err(unreadable(&below))?;
             names.sort();
             for path in
                 names.into_iter().map(|name| below.join(name)).filter(|path| !hidden.contains(&folder.join(path)))
             {
-                let metadata = fs::symlink_metadata(folder.join(&path))?;
+                let metadata = fs::symlink_metadata(folder.join(&path)).map_err(unreadable(&path))?;
+                if metadata.is_file() {
+                    // A copy would fail later, when the cause could be at either end.
+                    access(folder.join(&path), Access::READ_OK).map_err(io::Error::from).map_err(unreadable(&path))?;
+                }
                 let length = if metadata.is_file() { metadata.len() } else { 0 };
                 list.bytes = list.bytes.saturating_add(length.max(1).next_multiple_of(PAGE_BYTES));
                 if list.bytes > MAX_BYTES || path.iter().count() > MAX_DEPTH {
@@ -67,12 +76,14 @@ impl FileList {
     }
 
     /// Returns a hash of names, contents, and of which files are executable.
-    pub fn hash(&self) -> io::Result<u128> {
+    pub fn hash(&self) -> Result<u128, ListError> {
         let (mut hash, mut content) = (Xxh3::new(), Vec::new());
         for (path, metadata) in &self.entries {
             content.clear();
             if metadata.is_file() {
-                File::open(self.folder.join(path))?.read_to_end(&mut content)?;
+                File::open(self.folder.join(path))
+                    .and_then(|mut file| file.read_to_end(&mut content))
+                    .map_err(unreadable(path))?;
             }
             let target = fs::read_link(self.folder.join(path)).ok();
             hash.update(format!("{path:?} {target:?} {} {}", mode_of(metadata), content.len()).as_bytes());

@@ -154,7 +154,7 @@ impl Job {
 pub(super) fn grade_of_listing(error: &ListError) -> RunGrade {
     match error {
         ListError::TooLarge => failed(&error.to_string()),
-        ListError::Unreadable(_) => RunGrade::NotGraded { reason: error.to_string() },
+        ListError::Unreadable { .. } => RunGrade::NotGraded { reason: error.to_string() },
     }
 }
 

@@ -1,0 +1,30 @@
+//! A submission that cannot be read gets no grade, and the reason names the file.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+
+use test_needs::needs;
+
+use super::{GRADE, Workspace};
+
+#[needs(root, setpriv)]
+#[test]
+fn the_reason_has_the_path_within_the_submission() {
+    for (path, mode, named) in [
+        ("ada/notes", 0o000, "`./notes`"),
+        ("ada/notes", 0o111, "`./notes`"),
+        ("ada/notes", 0o444, "`./notes/todo`"),
+        ("ada/notes/todo", 0o000, "`./notes/todo`"),
+        ("ada", 0o111, "`./`"),
+    ] {
+        let workspace = Workspace::with(&[("hw/a.txt", "run \"sh a.sh\"\nnodes 1\nworkload echo\n"), ("ada/a.sh", "")]);
+        fs::create_dir(workspace.path().join("ada/notes")).unwrap();
+        workspace.write("ada/notes/todo", "");
+        fs::set_permissions(workspace.path().join(path), Permissions::from_mode(mode)).unwrap();
+        let arguments = [&GRADE[..], &["--box", "off"]].concat();
+        let outcome = workspace.master_under("--reuid 65534 --regid 65534 --clear-groups", &arguments);
+        assert_eq!(outcome.code, Some(4), "{outcome:?}");
+        let grades = fs::read_to_string(workspace.path().join("out/grades.csv")).unwrap();
+        assert!(grades.contains("\nada,,1,") && grades.contains(named), "{path} {mode:o}: {grades}");
+    }
+}
