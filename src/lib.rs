@@ -87,4 +87,6 @@ mod library_pages {
     struct Releasee520f5e6;
     #[doc = include_str!("../tests/library_7b0612ef.md")]
     struct Release7b0612ef;
+    #[doc = include_str!("../tests/library_e048f998.md")]
+    struct Releasee048f998;
 }

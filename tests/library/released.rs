@@ -20,6 +20,7 @@ fn the_texts_are_those_of_the_releases() {
         (include_str!("../library_08d5ad4.md"), "57f2ec9869f980f91ec06b065a5a8d56c3e692cc918b1b0afaef411d041f4437"),
         (include_str!("../library_e520f5e6.md"), "c43a3906ba315ccfcdee6b2c87f7f38a98cde7be877e8aa9abc141e6e4ce3efe"),
         (include_str!("../library_7b0612ef.md"), "5c132d9d33520fb23291a3fadcd27137a2fb0e8ca684f0c301cbcef67c8afdcd"),
+        (include_str!("../library_e048f998.md"), "c5cc5151767565f93bfb03d87a10b940e38dd408f603c0797b54efe2e9104ef0"),
     ];
     for (text, expected) in texts {
         let digest: String = Sha256::digest(text).iter().map(|byte| format!("{byte:02x}")).collect();

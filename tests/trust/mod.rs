@@ -5,5 +5,6 @@ mod earlier_golden_files;
 mod host;
 mod input_files;
 mod printed_commands;
+mod released_transcripts;
 mod standalone;
 mod vacuous_checks;

@@ -1,0 +1,28 @@
+//! Transcripts of supervised programs that a release wrote still match.
+//!
+//! `tests/released/supervised` holds scripts with the golden files that the release in their path wrote. Never accept
+//! them again: users have such files too.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use test_needs::needs;
+
+use crate::support::files::files_below;
+use crate::tools::golden_runner::folder::Folder;
+
+#[needs(cc, ptrace, namespaces)]
+#[test]
+fn they_match() {
+    let (folder, source) = (Folder::with(&[]), Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/supervised"));
+    for path in files_below(&source) {
+        folder.write(path.to_str().unwrap(), fs::read(source.join(&path)).unwrap());
+    }
+    let compiled = Command::new("cc").args(["-pthread", "-o", "probe", "probe.c"]).current_dir(folder.path()).status();
+    assert!(compiled.unwrap().success());
+    let scripts = files_below(&source.join("scripts")).len();
+    assert_eq!(files_below(&source.join("snapshots")).len(), scripts, "each script needs its transcript");
+    let said = folder.test(&[]);
+    assert!(said.code == 0 && said.out.contains(&format!("{scripts} passed")), "{}", said.golden());
+}
