@@ -22,7 +22,7 @@ const LAYERS: &[(&str, Layers)] = &[
             &["wire"],
             &["machine"],
             &["trace"],
-            &["addresses", "gateway", "late_output"],
+            &["addresses", "gateway", "late_output", "run_directory"],
         ],
     ),
     ("crates/checker/src", &[&["history"], &["consistency"], &["workload"]]),
@@ -52,7 +52,10 @@ const SHARED_NAMES: &[&str] = &[
 /// The identifiers that bring in wall-clock time or randomness, each with the only files and directories that may use it.
 const NONDETERMINISM: &[(&str, &[&str])] = &[
     // The output of standalone nodes is never compared. File times identify moved files, for a warning.
-    ("SystemTime", &["crates/process/src/moved_files.rs", "crates/realtime/src/system.rs"]),
+    (
+        "SystemTime",
+        &["crates/host/src/original_file.rs", "crates/process/src/user_files.rs", "crates/realtime/src/system.rs"],
+    ),
     // The duration of golden tests and the progress of a search are only displayed. The supervisor enforces the step timeout.
     (
         "Instant::now",

@@ -3,10 +3,12 @@
 mod capabilities;
 mod clock;
 mod failed_starts;
+mod faults_spare_files;
 mod full_tmpdir;
 mod killed_master;
 mod listeners;
 mod moved_files;
+mod read_only_directories;
 mod socket_families;
 mod unreadable_submissions;
 
@@ -20,6 +22,8 @@ use tempfile::TempDir;
 const MASTER: &str = env!("CARGO_BIN_EXE_master");
 /// The arguments that grade the submission `ada` with the scripts in `hw`.
 const GRADE: [&str; 8] = ["grade", "--jobs", "1", "--scripts", "hw", "--out", "out", "ada"];
+/// The options of `setpriv` for a user without privileges.
+const ORDINARY_USER: &str = "--reuid 4321 --regid 4321 --clear-groups";
 
 /// A working directory that every user may write to, with its own TMPDIR.
 struct Workspace(TempDir);
@@ -54,6 +58,10 @@ impl Workspace {
         let mut command = Command::new(program);
         command.current_dir(self.path()).env("TMPDIR", self.path().join("tmp")).env("COLUMNS", "0");
         command
+    }
+
+    fn give_to_ordinary_user(&self) {
+        assert!(self.command("chown").args(["-R", "4321:4321", "."]).status().unwrap().success());
     }
 
     fn master(&self, arguments: &[&str]) -> Outcome {

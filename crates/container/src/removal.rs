@@ -3,11 +3,12 @@
 use std::os::fd::AsFd as _;
 use std::path::Path;
 use std::time::Duration;
-use std::{fs, io, thread};
+use std::{io, thread};
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::unistd::getppid;
 use rustix::process::{Pid, PidfdFlags, pidfd_open};
+use splitbrain_core::run_directory::remove_tree;
 
 /// The number of attempts to remove the folder. Nodes may still write to it until the kernel or their guards have
 /// killed them.
@@ -32,10 +33,10 @@ pub fn remove_after_master(master: i32, folder: &Path) -> io::Result<()> {
     }
     let mut result = Ok(());
     for _ in 0..ATTEMPTS {
-        result = match fs::remove_dir_all(folder) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-            Ok(()) | Err(_) => return Ok(()),
-        };
+        result = remove_tree(folder);
+        if result.is_ok() {
+            break;
+        }
         thread::sleep(BETWEEN_ATTEMPTS);
     }
     result

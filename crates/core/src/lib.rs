@@ -26,3 +26,4 @@ pub mod trace;
 pub mod addresses;
 pub mod gateway;
 pub mod late_output;
+pub mod run_directory;

@@ -10,6 +10,7 @@ use rustix::fs::{
     CWD, FileType, Mode, RenameFlags, XattrFlags, lgetxattr, llistxattr, lsetxattr, mknodat, renameat_with,
 };
 use serde::{Deserialize, Serialize};
+use splitbrain_core::run_directory::detach_from_other_links;
 
 use crate::pages::Pages;
 
@@ -96,7 +97,7 @@ impl Tree {
     /// Walks a directory, without following links. `ids` may have inodes that are gone.
     pub fn scan(root: &Path, ids: &BTreeMap<HostInode, FileId>) -> io::Result<Self> {
         let mut tree = Self::default();
-        let mut unread = Vec::from_iter(fs::metadata(root).ok().map(|file| (root.to_owned(), file)));
+        let mut unread = Vec::from_iter(fs::symlink_metadata(root).ok().map(|file| (root.to_owned(), file)));
         while let Some((path, file)) = unread.pop() {
             let id = ids.get(&HostInode::of(&file)).copied();
             if let Some(id) = id {
@@ -125,12 +126,16 @@ impl Tree {
         self.paths.get(&id)?.first().map(PathBuf::as_path)
     }
 
-    /// Opens a file for writing, whatever its mode. Returns `None` if it has no name.
+    /// Opens a file for writing, whatever its mode. Its hard links outside the tree keep their content.
+    /// Returns `None` if it has no name.
     pub fn open(&mut self, id: FileId) -> io::Result<Option<File>> {
         let Some(path) = self.path_of(id).map(Path::to_owned) else { return Ok(None) };
         let file = fs::symlink_metadata(&path)?;
         if !file.is_file() {
             return Ok(None);
+        }
+        if detach_from_other_links(&self.paths[&id])? {
+            self.restored.push(id);
         }
         self.modes.entry(id).or_insert(file.mode());
         set_mode(&path, file.mode() | OWNER_ACCESS)?;

@@ -1,8 +1,10 @@
 //! Operating system services that `master`, `server` and `client` share: termination signals, the limit on open files,
-//! file modes and atomic file replacement. It leaves out child processes, which are in splitbrain-container and
-//! splitbrain-process.
+//! file modes, temporary directories and atomic file replacement. It leaves out child processes, which are in
+//! splitbrain-container and splitbrain-process.
 
 pub mod fixed_modes;
 pub mod open_files;
+pub mod original_file;
 pub mod signals;
+pub mod temporary;
 pub mod whole_file;

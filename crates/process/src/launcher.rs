@@ -8,7 +8,7 @@ use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 use std::sync::Once;
 
 use nix::unistd::{Pid, gettid};
@@ -16,6 +16,7 @@ use splitbrain_container::{
     FOLDER_OF_NODES, Guarded, NodeUser, SMALL_ALLOCATOR, node_command, receive_descriptors, send_descriptors,
 };
 use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::wire::program_disk::DiskSetup;
 use splitbrain_host::fixed_modes;
 use splitbrain_protocols::node::DATA_FOLDER;
@@ -23,6 +24,7 @@ use splitbrain_sim::cluster::{Beginning, Interruption, ServerProgram, fill_in};
 
 use crate::file_times::FileTimesJournal;
 use crate::hash_seed::hash_seed;
+use crate::moved_files::NodeDirectories;
 use crate::node_process::NodeProcess;
 use crate::pipes::NodePipes;
 use crate::processors::leave_this_processor;
@@ -42,6 +44,8 @@ pub(super) struct Launcher {
     pub log: PathBuf,
     /// The folder for the files of a server.
     pub data: Option<PathBuf>,
+    /// Saves the user's files in `data`. It must end with the run, so it is not owned here.
+    pub directories: Weak<NodeDirectories>,
     /// The program `master`.
     pub executable: PathBuf,
     pub shims: Rc<ShimFiles>,
@@ -337,7 +341,10 @@ impl Launcher {
     /// The folder cannot be emptied.
     pub fn forget_files(&self) -> Result<(), SystemError> {
         let Some(data) = &self.data else { return Ok(()) };
-        let emptied = fs::remove_dir_all(data).and_then(|()| fixed_modes::create_dir_all(data));
+        if let Some(directories) = self.directories.upgrade() {
+            directories.save_data();
+        }
+        let emptied = remove_tree(data).and_then(|()| fixed_modes::create_dir_all(data));
         emptied.map_err(SystemError::while_trying(|| format!("empty the directory {}", data.display())))
     }
 

@@ -20,7 +20,8 @@
 //!   signal. To explain a silent program, `activity.rs` detects whether it uses the CPU, `listener.rs` whether it listens
 //!   on a socket, and `stalled.rs` whether it can continue without input.
 //! - `removal.rs` removes the temporary directory even if the master is killed. `moved_files.rs` saves files that a node
-//!   has moved into its temporary directories. `project_copy.rs` gives a node its own copy of the working directory.
+//!   has moved into its temporary directories, which `user_files.rs` recognizes.
+//!   `project_copy.rs` gives a node its own copy of the working directory.
 
 mod activity;
 mod file_times;
@@ -44,6 +45,7 @@ mod stalled;
 mod starting;
 mod timekeeping;
 mod undo_logs;
+mod user_files;
 mod wall_clock_host;
 mod wall_limit;
 mod watchdog;

@@ -3,7 +3,7 @@
 //! `launcher.rs` starts nodes that read and writes lines, and `starting.rs` finds out how programs of users run.
 //! Programs with a network of their own are started here.
 
-use std::cell::OnceCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
@@ -18,6 +18,7 @@ use splitbrain_container::{FOLDER_OF_NODES, NodeUser, PROJECT_FOLDER, node_comma
 use splitbrain_core::addresses::{SHARED_ADDRESS, address_of};
 use splitbrain_core::base::{NodeKind, NodeName, SystemError};
 use splitbrain_core::gateway::{Access, ClientCommands};
+use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::wire::program_disk::DiskSetup;
 use splitbrain_host::{fixed_modes, open_files};
 use splitbrain_protocols::node::DATA_FOLDER;
@@ -30,7 +31,7 @@ use crate::file_times::FileTimesJournal;
 use crate::idle::IdleNodes;
 use crate::launcher::{Confinement, Launcher, PrivateFolders, fix_environment, unusable_option};
 use crate::listener::listener_below;
-use crate::moved_files::{NodeDirectories, SAVED_FILES, UserFiles};
+use crate::moved_files::NodeDirectories;
 use crate::networked::{HostsFile, NetworkedHost, StartedNode, SteppedHost};
 use crate::node_process::NodeProcess;
 use crate::pipes::NodePipes;
@@ -41,6 +42,7 @@ use crate::shims::ShimFiles;
 use crate::starting;
 use crate::timekeeping::{ProgramTimekeeping, TimeMode, Timekeeping};
 use crate::undo_logs::UndoLogs;
+use crate::user_files::UserFiles;
 use crate::watchdog::Watchdog;
 
 const LOCALHOST: &str = "network=localhost";
@@ -64,7 +66,9 @@ pub struct Processes {
     prepared_with_network: BTreeMap<NodeName, StartedNode>,
     /// The directories of each node with a network.
     directories: BTreeMap<NodeName, NodeDirectories>,
-    user_files: Rc<UserFiles>,
+    /// The data directory of each server that runs a user's program without a network.
+    plain_directories: BTreeMap<NodeName, Rc<NodeDirectories>>,
+    user_files: Rc<RefCell<UserFiles>>,
     /// Whether nodes find the folder of all nodes as [`FOLDER_OF_NODES`].
     renames_nodes: bool,
     /// Whether the kernel has refused to give a node in virtual time private folders.
@@ -112,7 +116,8 @@ impl Processes {
             prepared: BTreeMap::new(),
             prepared_with_network: BTreeMap::new(),
             directories: BTreeMap::new(),
-            user_files: Rc::new(UserFiles::new()),
+            plain_directories: BTreeMap::new(),
+            user_files: Rc::new(RefCell::new(UserFiles::new())),
             renames_nodes: false,
             refuses_folders: false,
             hosts: HostsFile::new(absolute.join("hosts")),
@@ -175,6 +180,7 @@ impl Processes {
             stay_on_processor(worker + std::process::id() as usize);
         }
         self.file_times.remove();
+        self.user_files.borrow_mut().forget_found();
         self.forget_nodes().map_err(SystemError::while_trying(|| format!("empty {}", self.nodes.display())))?;
         Ok(Self {
             shims: Rc::clone(&self.shims),
@@ -197,8 +203,11 @@ impl Processes {
         };
         for folder in folders {
             let folder = folder?.path();
-            for file in ["data", "files"].map(|name| folder.join(name)).iter().filter(|path| path.exists()) {
-                fs::remove_dir_all(file)?;
+            if !folder.is_dir() {
+                continue;
+            }
+            for name in ["data", "files"] {
+                remove_tree(&folder.join(name))?;
             }
             let log = folder.join("log");
             if log.exists() {
@@ -246,11 +255,17 @@ impl Processes {
         } else {
             None
         };
+        if let (ServerProgram::Command(words, ..), Some(data)) = (program, &data) {
+            self.before_command(words);
+            let new = || Rc::new(NodeDirectories::new(name, data.clone(), &self.nodes, &self.user_files));
+            self.plain_directories.entry(name).or_insert_with(new);
+        }
         Ok(Launcher {
             name,
             program: program.clone(),
             log: folder.join("log"),
             data,
+            directories: self.plain_directories.get(&name).map(Rc::downgrade).unwrap_or_default(),
             executable: self.executable.clone(),
             shims: Rc::clone(&self.shims),
             file_times: Rc::clone(&self.file_times),
@@ -317,12 +332,16 @@ impl Spawner for Processes {
     fn before_command(&self, words: &[String]) {
         // A confined program cannot move the user's files.
         if self.confinement.is_none() {
-            self.user_files.list(words);
+            self.user_files.borrow_mut().list(words);
         }
     }
 
-    fn before_wipe(&self, name: NodeName) {
-        self.directories.get(&name).into_iter().for_each(NodeDirectories::before_wipe);
+    fn save_user_files(&self, name: NodeName) {
+        for directories in
+            self.directories.get(&name).into_iter().chain(self.plain_directories.get(&name).map(Rc::as_ref))
+        {
+            directories.save_data();
+        }
     }
 
     fn prepare(
@@ -461,7 +480,7 @@ impl Processes {
         self.before_command(program.words_of(name.kind));
         let commands = self.folder_of(name).join("commands");
         // Those of the last life are over.
-        let _ = fs::remove_dir_all(&commands);
+        let _ = remove_tree(&commands);
         make_folder(&commands)?;
         let commands = std::path::absolute(&commands).unwrap_or(commands);
         // Whether the folder can be renamed is not known before the start.
@@ -560,8 +579,8 @@ impl Processes {
     }
 
     fn keep_directories(&mut self, node: NodeName, private: Option<[OwnedFd; 3]>) {
-        let (data, warnings) = (self.data_of(node), self.nodes.join(SAVED_FILES));
-        let new = || NodeDirectories { node, private: None, data, warnings, user_files: Rc::clone(&self.user_files) };
+        let data = self.data_of(node);
+        let new = || NodeDirectories::new(node, data, &self.nodes, &self.user_files);
         self.directories.entry(node).or_insert_with(new).replace(private);
     }
 
@@ -586,7 +605,10 @@ impl Processes {
     /// Starts a server, or a client in which commands can run.
     fn start_networked(&self, name: NodeName, program: &NetworkedProgram) -> Result<StartedNode, SystemError> {
         assert!(self.confinement.is_none(), "confined programs run in virtual time");
-        self.before_command(&program.words);
+        // No supervisor reports what this program removes, so every path of its `run` line counts.
+        let mut words = program.words.clone();
+        words.extend(program.environment.iter().map(|(_, value)| value).chain(program.folder.path()).cloned());
+        self.before_command(&words);
         // Programs that run by the wall clock work at the same time.
         leave_this_processor();
         let data = self.data_of(name);

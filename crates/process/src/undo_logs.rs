@@ -2,10 +2,10 @@
 //! inode numbers, so it must not stay in the record.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use splitbrain_core::base::SystemError;
+use splitbrain_core::run_directory::remove_tree;
 use splitbrain_host::fixed_modes;
 
 /// The name of such a directory in that of its node.
@@ -29,7 +29,8 @@ impl UndoLogs {
 
 impl Drop for UndoLogs {
     fn drop(&mut self) {
-        // The directory of all nodes may be gone already.
-        self.0.iter().for_each(|directory| drop(fs::remove_dir_all(directory)));
+        for directory in &self.0 {
+            let _ = remove_tree(directory);
+        }
     }
 }

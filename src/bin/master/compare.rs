@@ -5,6 +5,7 @@ use std::io;
 use splitbrain_container::Orphans;
 use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_core::trace::{Memory, Sink, Statistics};
+use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
 use splitbrain_script::{DiagnosticReport, Source};
@@ -91,7 +92,8 @@ fn carry_out_once(
     script: &Script,
     (protocol, interruption): (&'static Protocol, &Interruption),
 ) -> Result<ProtocolResult, SystemError> {
-    let nodes = tempfile::tempdir().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
+    let nodes =
+        TemporaryDirectory::new().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
     let _removal = remove_at_exit(nodes.path(), interruption);
     let nodes = nodes.path().join("nodes");
     let (statistics, said) = (Statistics::default(), Memory::default());

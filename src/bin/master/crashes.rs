@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use splitbrain_container::Orphans;
 use splitbrain_core::base::{Shard, SystemError, Verdict};
+use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::WallLimit;
 use splitbrain_sim::experiment::{check, parse_checked};
 use splitbrain_tools::crashes::{CrashReport, CrashScript, CrashSweep, SweepError, SweepProgress};
@@ -30,7 +31,7 @@ pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, Failure> {
     let interruption = listen()?;
     let _limit = arguments.wall_limit.map(|seconds| WallLimit::start(seconds, &interruption)).transpose()?;
     let directory =
-        tempfile::tempdir().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
+        TemporaryDirectory::new().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
     let removal = remove_at_exit(directory.path(), &interruption);
     let progress = CrashProgress { line: ProgressLine::begin(), first_point: OnceLock::new() };
     let report = CrashSweep {

@@ -13,12 +13,12 @@ use splitbrain_explore::{
     ProgramUnderTest, ScheduleOutcome, ScheduleRunner, Search, SeedRange, ServersUnderTest, Tally, draw_schedule,
     run_schedule, search,
 };
+use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::listen_for_signals;
 use splitbrain_process::{Processes, WallLimit};
 use splitbrain_protocols::{Protocol, raft};
 use splitbrain_sim::cluster::Interruption;
 use splitbrain_tools::search::{ProgramRunner, ReportedSchedule, SearchReport, SearchedPart, is_same_on_processes};
-use tempfile::TempDir;
 
 use crate::arguments::{ExploreArguments, ExploreCommand, WallLimits, value_of_faults};
 use crate::common::{Extent, Failure, announce, processes, read_source, remove_at_exit, run_statement, tell};
@@ -49,7 +49,7 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, Failure> {
     }
     let _limit = arguments.wall_limit.map(|seconds| WallLimit::start(seconds, &interruption)).transpose()?;
     let folder =
-        tempfile::tempdir().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
+        TemporaryDirectory::new().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
     let removal = remove_at_exit(folder.path(), &interruption);
     let explored = match program_schedule(arguments)? {
         Some(schedule) => Explored::Program { schedule, folder: folder.path() },
@@ -338,7 +338,7 @@ impl Explored<'_> {
 
 /// A runner, and the folder of its nodes. The fields of a tuple are dropped in order, so the nodes end before their
 /// folder is removed.
-type RunnerInFolder = (ProgramRunner, TempDir);
+type RunnerInFolder = (ProgramRunner, TemporaryDirectory);
 
 /// Creates a runner of a program. `prepare` may change how processes are started.
 fn program_runner(
@@ -409,6 +409,6 @@ fn search_failure(Flaw { kind, text }: &Flaw) -> Option<Failure> {
 }
 
 /// Creates a folder for the nodes of one thread.
-fn folder_in(outer: &Path) -> Result<TempDir, SystemError> {
-    tempfile::tempdir_in(outer).map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))
+fn folder_in(outer: &Path) -> Result<TemporaryDirectory, SystemError> {
+    TemporaryDirectory::new_in(outer).map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))
 }

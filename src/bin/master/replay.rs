@@ -6,6 +6,7 @@ use splitbrain_container::Orphans;
 use splitbrain_core::base::{SystemError, Verdict, counted};
 use splitbrain_core::trace::Ending;
 use splitbrain_core::wire::control::Revision;
+use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::TimeMode;
 use splitbrain_sim::cluster::{self, RecordingEnd, RecordingReplay, ReplayStop, Replayed, TraceReplay};
 use splitbrain_tools::console::TRACE;
@@ -23,8 +24,8 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, Failure> {
     let _limit = arguments.limits.limit(&interruption)?;
     let attempt = |time: TimeMode, assumed| {
         let file = open_trace(&path)?;
-        let nodes =
-            tempfile::tempdir().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
+        let nodes = TemporaryDirectory::new()
+            .map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
         let _removal = remove_at_exit(nodes.path(), &interruption);
         let folder = nodes.path().join("nodes");
         let mut spawner = spawner(arguments.in_process, folder, &arguments.limits, (time, &interruption));

@@ -16,6 +16,7 @@ use splitbrain_diagram::{
     side_by_side, visible,
 };
 use splitbrain_explore::planted::PlantedBug;
+use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_host::whole_file::may_be_replaced;
 use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
@@ -60,7 +61,7 @@ pub fn show(arguments: &ShowArguments) -> Result<Verdict, Failure> {
     // The signal handlers come before the temporary folder, so that a signal does not leave it behind.
     let interruption = listen()?;
     let folder =
-        tempfile::tempdir().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
+        TemporaryDirectory::new().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
     let _removal = remove_at_exit(folder.path(), &interruption);
     let mut drawn = Vec::new();
     for (place, run) in runs.iter().enumerate() {

@@ -6,6 +6,7 @@ use std::path::Path;
 use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_core::trace::{Sink, TakenSnapshots};
 use splitbrain_core::wire::control::Revision;
+use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_protocols::Protocol;
 use splitbrain_sim::cluster::Interruption;
 use splitbrain_sim::experiment::{
@@ -123,7 +124,8 @@ impl FinishedRun<'_> {
         let Self { arguments, interruption, .. } = *self;
         let attempt = || "create a temporary directory for nodes".to_owned();
         let in_process = own_program(&script.statements).is_none();
-        let nodes = (!in_process).then(tempfile::tempdir).transpose().map_err(SystemError::while_trying(attempt))?;
+        let nodes =
+            (!in_process).then(TemporaryDirectory::new).transpose().map_err(SystemError::while_trying(attempt))?;
         let path = nodes.as_ref().map(|nodes| nodes.path().join("nodes")).unwrap_or_default();
         let options = RunOptions {
             seed: arguments.seed,

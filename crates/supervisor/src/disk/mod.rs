@@ -91,6 +91,12 @@ fn real_path(path: &Path) -> Option<PathBuf> {
     fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd())).ok()
 }
 
+/// Returns the kernel's path of the data directory. If a node has replaced it by a link, the files behind that link
+/// are not on its disk.
+fn root_of(data: PathBuf) -> PathBuf {
+    if data.is_symlink() { data } else { fs::canonicalize(&data).unwrap_or(data) }
+}
+
 /// Returns a path in the data directory as text.
 fn shown(path: &Path) -> String {
     if path.as_os_str().is_empty() { ROOT.to_owned() } else { path.to_string_lossy().into_owned() }
@@ -119,7 +125,7 @@ impl Disk {
         }
         Ok(Self {
             node,
-            root: fs::canonicalize(&data).unwrap_or_else(|_| data.into()),
+            root: root_of(data.into()),
             log_file,
             log,
             notes,

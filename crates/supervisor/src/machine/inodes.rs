@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use rustix::fs::Timestamps;
 use splitbrain_core::base::{Draw, NodeName};
@@ -69,6 +69,8 @@ pub struct Inodes {
     /// For each date that stands for the real times of files, those of the file that has shown it last.
     pub hidden_times: BTreeMap<i64, Timestamps>,
     journal: Option<Journal>,
+    /// The directory of the journal, which holds all files of the run.
+    pub directory_of_nodes: Option<PathBuf>,
     /// What has changed in this step.
     changed: BTreeSet<InodeKey>,
     has_read_journal: bool,
@@ -85,6 +87,7 @@ impl Inodes {
             hidden_times: BTreeMap::new(),
             last_created: (range + 1) << 29,
             journal: None,
+            directory_of_nodes: None,
             changed: BTreeSet::new(),
             has_read_journal: false,
         }
@@ -93,6 +96,7 @@ impl Inodes {
     /// Shares file times with the other nodes.
     pub fn open_journal(&mut self, path: &Path) {
         self.journal = Journal::open(path);
+        self.directory_of_nodes = path.parent().map(Path::to_owned);
     }
 
     /// Returns the virtual number of a file. At first sight it is derived from `name`, so that it does not

@@ -5,6 +5,7 @@
 //! | `limits.rs` | resource limits |
 //! | `mounts.rs` | the mount table, device numbers and `statfs` |
 //! | `inodes.rs`, `file_times.rs`, `journal.rs` | inode numbers and file times |
+//! | `removed_files.rs` | reports the removal of a user's file to the master |
 //! | `sparse_files.rs` | the space that a file takes |
 //! | `file_locks.rs` | who holds which lock: `/proc/locks`, and deadlocks |
 //! | `ipc_ids.rs` | the ids of System V objects |
@@ -24,6 +25,7 @@ pub mod limits;
 pub mod mounts;
 pub mod paths;
 mod process_files;
+mod removed_files;
 pub mod sparse_files;
 mod substitutes;
 mod system_files;

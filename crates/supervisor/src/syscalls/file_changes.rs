@@ -43,6 +43,9 @@ pub fn remove(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     let path = supervisor.locate_for_change(tid, syscall, arg, LastLink::Keep)?;
     let (file, parent) = (path.metadata().ok(), path.parent_metadata());
     let change = supervisor.begin_name_change(FileChange::Remove(&path.for_supervisor))?;
+    if let Some(file) = &file {
+        supervisor.report_removal(&path.for_supervisor, file);
+    }
     on_success(supervisor.with_host_path(tid, syscall, arg, &path)?, move |supervisor, result| {
         supervisor.finish_change(change);
         file.iter().for_each(|file| supervisor.note_unlinked(file));

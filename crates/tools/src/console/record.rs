@@ -28,8 +28,8 @@ use splitbrain_checker::history::History;
 use splitbrain_core::base::{ShellCommand, SystemError, Verdict, limits};
 use splitbrain_core::trace::{Observer, Sink, TraceLines};
 use splitbrain_host::fixed_modes;
+use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_sim::experiment::{PlainOutput, SnapshotOutput, Transcript};
-use tempfile::TempDir;
 
 /// The length of the beginning of each file in a temporary folder, in bytes: for a run that can be repeated, and for
 /// one that cannot.
@@ -40,7 +40,7 @@ const BEGINNING: u64 = 1024 * 1024 * 1024;
 pub struct RunRecord {
     folder: PathBuf,
     /// The folder, if it is removed after the run.
-    temporary: Option<TempDir>,
+    temporary: Option<TemporaryDirectory>,
     /// The place for a temporary record of a run that failed, if such records are kept.
     kept: Option<KeptRecords>,
     /// The files by their names: one for each of [`FILES`].
@@ -107,7 +107,7 @@ impl RunRecord {
     /// Returns the folder of the record if it is removed after the run.
     #[must_use]
     pub fn temporary(&self) -> Option<&Path> {
-        self.temporary.as_ref().map(TempDir::path)
+        self.temporary.as_ref().map(TemporaryDirectory::path)
     }
 
     /// Returns the history of the clients' operations, or `None` if the record leaves out a part of it.
@@ -148,7 +148,7 @@ impl RunRecord {
         Ok(None)
     }
 
-    fn keep(&self, temporary: &TempDir, kept: &KeptRecords) -> Result<KeptRecord, SystemError> {
+    fn keep(&self, temporary: &TemporaryDirectory, kept: &KeptRecords) -> Result<KeptRecord, SystemError> {
         // There may be no room for the last lines before.
         kept.make_room_for(temporary.path())?;
         let is_whole = self.finish_files()?;

@@ -7,7 +7,7 @@ use std::sync::mpsc::{Sender, channel};
 
 use splitbrain_core::base::{ShellCommand, SystemError, Verdict};
 use splitbrain_core::wire::control::Revision;
-use tempfile::TempDir;
+use splitbrain_host::temporary::TemporaryDirectory;
 
 use crate::console::{KeptRecords, saved_files};
 use crate::golden::case::{Case, TRANSCRIPT, can_fail, has_checks, has_network, runs_program};
@@ -57,9 +57,9 @@ pub(super) enum Progress {
 
 /// The records of the runs of a case.
 struct CaseRecords {
-    first: TempDir,
+    first: TemporaryDirectory,
     /// The record of a repeated run that differs from the first.
-    differing: Option<TempDir>,
+    differing: Option<TemporaryDirectory>,
     /// Whether the outcome is about the repeated run.
     is_about_repeated: bool,
 }
@@ -96,7 +96,7 @@ impl CaseRunner<'_> {
 
     /// Adds what the records say about a case that did not pass, and keeps those that explain something.
     fn add_evidence(&self, outcome: &mut CaseOutcome, position: usize, records: &CaseRecords) {
-        let (first, differing) = (records.first.path(), records.differing.as_ref().map(TempDir::path));
+        let (first, differing) = (records.first.path(), records.differing.as_ref().map(TemporaryDirectory::path));
         let record = differing.filter(|_| records.is_about_repeated).unwrap_or(first);
         if outcome.status.needs_evidence() {
             outcome.evidence.page =

@@ -22,8 +22,8 @@ use nix::unistd::Pid;
 use serde::de::DeserializeOwned;
 use splitbrain_core::base::SystemError;
 use splitbrain_core::wire::control::Revision;
+use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_sim::experiment::ScriptOutcome;
-use tempfile::TempDir;
 
 use crate::golden::case::{Case, TRANSCRIPT};
 use crate::golden::folder::golden_files;
@@ -56,7 +56,7 @@ pub(super) struct RunResult {
     /// The standard error of the run.
     pub(super) stderr: Capture,
     /// The folder with the record of the run.
-    pub(super) record: TempDir,
+    pub(super) record: TemporaryDirectory,
     pub(super) wall_time: WallTime,
 }
 
@@ -81,7 +81,7 @@ impl RunStarter {
     pub(super) fn run(&self, case: &Case, revision: Revision, temporary: &Path) -> Result<RunResult, SystemError> {
         let new_folder = || {
             let attempt = || format!("create a directory for a run in {}", temporary.display());
-            tempfile::tempdir_in(temporary).map_err(SystemError::while_trying(attempt))
+            TemporaryDirectory::new_in(temporary).map_err(SystemError::while_trying(attempt))
         };
         let (output, record) = (new_folder()?, new_folder()?);
         let output = output.path();

@@ -11,6 +11,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Instant;
 
 use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::Removal;
 use splitbrain_sim::cluster::Interruption;
 
@@ -99,7 +100,7 @@ impl Summary {
 /// Nothing was run, or a report cannot be written.
 pub fn test(suite: &Suite, interruption: &Interruption, reports: &mut Reporters) -> Result<Verdict, DiscoveryError> {
     let found = discover(&suite.selection)?;
-    let temporary = tempfile::Builder::new().prefix("splitbrain-test-").tempdir();
+    let temporary = TemporaryDirectory::with_prefix("splitbrain-test-");
     let temporary = temporary.map_err(SystemError::while_trying(|| {
         format!("create a directory for snapshots in {}", std::env::temp_dir().display())
     }))?;

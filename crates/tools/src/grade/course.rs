@@ -11,9 +11,10 @@ use std::{env, fs, thread};
 
 use splitbrain_container::{SYSTEM_FOLDERS, full_file_system, node_command};
 use splitbrain_core::base::{SystemError, shell_word};
+use splitbrain_core::run_directory::remove_tree;
+use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::Removal;
 use splitbrain_sim::cluster::Interruption;
-use tempfile::TempDir;
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::golden::{ChildProcesses, end_in_words};
@@ -80,7 +81,7 @@ pub fn grade(
     listener: &mut dyn FnMut(GradingEvent<'_>),
 ) -> Result<Option<Gradebook>, GradeError> {
     let submissions = name_submissions(course)?;
-    let temporary = tempfile::tempdir().and_then(|folder| Ok((folder.path().canonicalize()?, folder)));
+    let temporary = TemporaryDirectory::new().and_then(|folder| Ok((folder.path().canonicalize()?, folder)));
     let (temporary, _folder) =
         temporary.map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
     let _removal = Removal::at_exit(interruption, &temporary, "/proc/self/exe".into());
@@ -242,7 +243,7 @@ impl Grading<'_> {
         });
         let marks = SubmissionMarks { name: self.submissions[index].name.clone(), scripts: scripts.collect() };
         // An error is ignored: there may have been no build, and the whole temporary folder is removed in the end.
-        let _ = fs::remove_dir_all(self.built_folder(index));
+        let _ = remove_tree(&self.built_folder(index));
         let current = grades.keys().map(|run| Path::new(&marks.name).join(self.evidence_of(*run))).collect();
         self.results.forget_all_but(&marks.name, &current);
         self.results.write(&marks.name, submission_files(&marks))?;
@@ -337,8 +338,8 @@ impl JobStarter {
             .unwrap_or_else(|_| Ok(RunGrade::NotGraded { reason: format!("the run {}", end_in_words(end)) }.into()))
     }
 
-    fn new_folder(&self) -> Result<TempDir, SystemError> {
-        tempfile::tempdir_in(&self.temporary)
+    fn new_folder(&self) -> Result<TemporaryDirectory, SystemError> {
+        TemporaryDirectory::new_in(&self.temporary)
             .map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))
     }
 

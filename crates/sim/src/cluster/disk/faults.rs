@@ -22,6 +22,8 @@ pub(super) struct DiskFaults {
     changed: Option<usize>,
     /// The line of the last `flip`. A supervised program may read the changed byte at any time.
     flipped: Option<usize>,
+    /// The file that `flip` has just replaced by a copy.
+    detached: Option<String>,
 }
 
 impl DiskFaults {
@@ -104,8 +106,10 @@ impl NodeDisk {
     /// If the files cannot be read or changed.
     pub fn flip_in(&mut self, pattern: &FilePattern, offset: u64, line: usize) -> Result<Option<String>, SystemError> {
         for files in std::iter::once(&self.files).chain(&self.unreported_files) {
+            let _access = files.owner_access();
             let is_chosen = |(path, length): &(String, u64)| offset < *length && pattern.matches(path);
             if let Some((path, _)) = files.all_files()?.into_iter().find(is_chosen) {
+                self.faults.detached = files.detach(&path)?.then(|| path.clone());
                 files.flip(&path, offset)?;
                 (self.is_damaged, self.has_gaps) = (true, true);
                 (self.faults.changed, self.faults.flipped) = (Some(line), Some(line));
@@ -113,6 +117,11 @@ impl NodeDisk {
             }
         }
         Ok(None)
+    }
+
+    /// Returns the file that the last `flip` has replaced by a copy, to spare a hard link outside the directory.
+    pub fn take_detached_file(&mut self) -> Option<String> {
+        self.faults.detached.take()
     }
 
     /// Returns whether the next crash is torn.
@@ -132,6 +141,7 @@ impl NodeDisk {
     }
 
     fn flip(&mut self, offset: u64, flip: TrackedFault) -> Result<Vec<UnusedFault>, SystemError> {
+        let _access = self.files.owner_access();
         let file = FileName::log();
         let reported = self.lengths.get(&file).map_or(0, FileLength::length);
         // The file may be shorter than the node has reported. That error is found when the node dies.
@@ -139,6 +149,7 @@ impl NodeDisk {
         if offset >= reported.min(found) {
             return Ok(Vec::from_iter(flip.unused("flip", NoEffect::NoSuchByte)));
         }
+        self.faults.detached = self.files.detach(file.as_str())?.then(|| file.to_string());
         self.files.flip(file.as_str(), offset)?;
         (self.is_damaged, self.has_gaps) = (true, true);
         self.faults.changed = Some(flip.line);

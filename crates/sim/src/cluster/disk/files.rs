@@ -2,11 +2,12 @@
 
 use std::fs::{self, DirEntry, File, OpenOptions};
 use std::io::{self, Read as _};
-use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use nix::fcntl::OFlag;
 use splitbrain_core::base::SystemError;
+use splitbrain_core::run_directory::{OwnerAccess, detach_from_other_links, remove_tree};
 use splitbrain_protocols::node::log::MemoryFolder;
 
 /// The bit of a byte that `flip` inverts.
@@ -112,6 +113,35 @@ impl NodeFiles {
         }
     }
 
+    /// Makes all directories accessible, whatever modes the node has given them, while the result lives.
+    #[must_use]
+    pub fn owner_access(&self) -> Option<OwnerAccess> {
+        match self {
+            Self::Folder(folder) => Some(OwnerAccess::to_directories(folder)),
+            Self::Memory(_) => None,
+        }
+    }
+
+    /// Makes sure that a change of a file stays inside the directory. Returns whether that took a copy of the file.
+    ///
+    /// # Errors
+    /// If the directory is a symbolic link, or the file cannot be copied.
+    pub fn detach(&self, name: &str) -> Result<bool, SystemError> {
+        let Self::Folder(folder) = self else { return Ok(false) };
+        let path = folder.join(name);
+        if folder.is_symlink() {
+            let reason = "the node has replaced its data directory by a symbolic link; keep its files in the directory";
+            return Err(failed("apply a fault to", &path)(io::Error::other(reason)));
+        }
+        let file = path.symlink_metadata().map_err(failed("stat", &path))?;
+        if file.nlink() == 1 {
+            return Ok(false);
+        }
+        let mut names: Vec<_> = self.all_files()?.into_iter().map(|(name, _)| folder.join(name)).collect();
+        names.retain(|name| name.symlink_metadata().is_ok_and(|other| other.ino() == file.ino()));
+        detach_from_other_links(&names).map_err(failed("copy", &path))
+    }
+
     /// Truncates a file to `length` bytes, if it is longer. Does nothing if the file is missing.
     ///
     /// # Errors
@@ -120,9 +150,12 @@ impl NodeFiles {
         match self {
             Self::Folder(folder) => {
                 let path = folder.join(name);
-                let Some(file) = if_there(open_in_place(&path)).map_err(failed("open", &path))? else { return Ok(()) };
-                let is_longer = file.metadata().map_err(failed("stat", &path))?.len() > length;
-                if is_longer { file.set_len(length).map_err(failed("cut", &path)) } else { Ok(()) }
+                if self.length(name)?.is_none_or(|found| found <= length) {
+                    return Ok(());
+                }
+                self.detach(name)?;
+                let _access = OwnerAccess::to_write(&path);
+                open_in_place(&path).and_then(|file| file.set_len(length)).map_err(failed("cut", &path))
             }
             Self::Memory(folder) => {
                 let length = usize::try_from(length).unwrap_or(usize::MAX);
@@ -132,7 +165,7 @@ impl NodeFiles {
         }
     }
 
-    /// Inverts a bit of the byte at `offset`.
+    /// Inverts a bit of the byte at `offset`. Call [`Self::detach`] first.
     ///
     /// # Errors
     /// If the byte cannot be read or written.
@@ -140,6 +173,7 @@ impl NodeFiles {
         match self {
             Self::Folder(folder) => {
                 let path = folder.join(name);
+                let _access = OwnerAccess::to_write(&path);
                 let flip = || {
                     let file = open_in_place(&path)?;
                     let mut byte = [0];
@@ -189,6 +223,7 @@ impl NodeFiles {
         {
             return fs::remove_file(folder).map(|()| true).map_err(failed("remove", folder));
         }
+        let _access = self.owner_access();
         let had_files = !self.names()?.is_empty();
         self.remove_others(|_| false).map(|()| had_files)
     }
@@ -210,8 +245,7 @@ impl NodeFiles {
             let found = entry.file_type().map_err(failed("stat", &path))?;
             // This includes a folder or link in the place of a file that is to be kept.
             if !found.is_file() || !entry.file_name().to_str().is_some_and(&keep) {
-                let removed = if found.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
-                removed.map_err(failed("remove", &path))?;
+                remove_tree(&path).map_err(failed("remove", &path))?;
             }
         }
         Ok(())

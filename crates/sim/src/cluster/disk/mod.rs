@@ -239,6 +239,7 @@ impl NodeDisk {
     /// # Errors
     /// If the node had not written what it reported, or the files cannot be truncated.
     pub fn survive(&mut self, death: Death) -> Result<DiskAfterCrash, DiskError> {
+        let _access = self.files.owner_access();
         // What the slow disk had not finished is lost with the node.
         self.busy_until = Time(0);
         let mut left = match death {

@@ -5,6 +5,7 @@
 //!
 //! At the prompt SIGINT may end a single command instead: see [`Cancellation`].
 
+use splitbrain_core::run_directory::remove_tree;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
@@ -159,7 +160,7 @@ impl Interruption {
         let mut leftovers = self.leftovers();
         let directory = leftovers.temporary_directory.take();
         // An error is ignored: the main thread may be removing the directory at the same time.
-        let _ = directory.map(std::fs::remove_dir_all);
+        let _ = directory.as_deref().map(remove_tree);
     }
 
     fn leftovers(&self) -> MutexGuard<'_, Leftovers> {

@@ -424,8 +424,8 @@ pub trait Spawner {
     /// Notes a command line before a node runs it, because the command may move the user's files.
     fn before_command(&self, _words: &[String]) {}
 
-    /// Saves the user's files that a node has moved to its disk, before the disk is wiped.
-    fn before_wipe(&self, _name: NodeName) {}
+    /// Saves the user's files that a node has moved to its disk, before a fault changes what is there.
+    fn save_user_files(&self, _name: NodeName) {}
 
     /// Starts a node that waits for `init`.
     ///

@@ -2,6 +2,7 @@
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::fault::{DiskFault, UnusedFault};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::trace::{Event, NodeEvent};
 use splitbrain_core::wire::program_disk::{DiskOrder, FailingCalls, FilePattern};
 use splitbrain_core::wording::NoEffect;
@@ -22,8 +23,8 @@ impl SimulatedCluster {
         fault: DiskFault,
         line: usize,
     ) -> Result<Vec<UnusedFault>, RunError> {
+        self.spawner.save_user_files(name);
         if matches!(fault, DiskFault::Wipe) {
-            self.spawner.before_wipe(name);
             self.node(name).disk.program.has_saved_log = false;
             self.report_file_change(name, &DiskOrder::Forget)?;
         }
@@ -31,6 +32,7 @@ impl SimulatedCluster {
         let room_before = node.disk.room();
         let unused = node.disk.set_fault(fault, line)?.into_iter().map(|unused| unused.of(name)).collect();
         let (room, is_alive) = (node.disk.room(), node.is_alive());
+        self.report_detached_file(name);
         self.record(Event::Node(name, NodeEvent::DiskFault { fault, file: None }))?;
         // The master does not intercept writes, so it tells the node when its disk becomes full or has space again.
         if is_alive && room != room_before && !self.has_program_disk(name) {
@@ -50,6 +52,7 @@ impl SimulatedCluster {
         (fault, pattern): (DiskFault, &FilePattern),
         line: usize,
     ) -> Result<Vec<UnusedFault>, RunError> {
+        self.spawner.save_user_files(name);
         let disk = &mut self.node(name).disk;
         let (file, unused) = match fault {
             DiskFault::Fail(access) => (None, disk.fail(FailingCalls { access, files: Some(pattern.clone()) }, line)),
@@ -63,10 +66,20 @@ impl SimulatedCluster {
             name,
             NodeEvent::DiskFault { fault, file: Some(file.as_ref().unwrap_or(&pattern.0)) },
         ))?;
+        self.report_detached_file(name);
         if let (DiskFault::Flip { offset }, Some(file)) = (fault, file) {
             self.report_file_change(name, &DiskOrder::Flipped { file, offset })?;
         }
         Ok(unused.into_iter().map(|unused| unused.of(name)).collect())
+    }
+
+    fn report_detached_file(&mut self, name: NodeName) {
+        let Some(file) = self.node(name).disk.take_detached_file() else { return };
+        let message = format!(
+            "{file:?} of {name} has a hard link outside its data directory, so `flip` has changed a copy, which open \
+             descriptors do not see and whose earlier writes survive a crash; copy the file instead of linking it"
+        );
+        self.unreported_gaps.push(Gap::new(GapKind::DiskModelLimit, Impact::Warning, message));
     }
 
     /// Returns whether a fault of this server's disk is in force that can be lifted.

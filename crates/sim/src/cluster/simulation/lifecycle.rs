@@ -3,6 +3,7 @@
 use serde_json::json;
 use splitbrain_core::base::{Incarnation, NodeName, SystemError, Time};
 use splitbrain_core::fault::{CrashPoint, UnusedFault};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::machine::{AnyInput, Payload};
 use splitbrain_core::trace::{Death, Event, LossReason, Measure, NodeEvent};
 use splitbrain_core::wire::control::{Init, LOCKSTEP, ProtocolOptions, Timeouts};
@@ -150,6 +151,12 @@ impl SimulatedCluster {
             disk: disk.as_ref(),
         });
         node.host = Some(host.map_err(|error| self.start_failure(error))?);
+        if config.disk.zip(disk.as_ref()).is_some_and(|(plan, setup)| plan.model != setup.model) {
+            let message = format!(
+                "{name} keeps the disk model of its earlier `run` line until its next crash; give both lines the same `disk=`"
+            );
+            self.unreported_gaps.push(Gap::new(GapKind::NoEffect, Impact::Warning, message));
+        }
         node.disk.note_setup(disk);
         node.program = Some(program.clone());
         let incarnation = node.incarnation;
@@ -373,6 +380,10 @@ impl SimulatedCluster {
         let received = disk_exit.as_ref().and_then(|exit| exit.received);
         let now = self.now;
         let last_packets = self.close_sockets(name, death)?;
+        // Unreported files are removed after any death.
+        if death == Death::Crashed || self.speaks_node_protocol(name) {
+            self.spawner.save_user_files(name);
+        }
         let of_program = self.has_program_disk(name).then(|| self.end_program_disk(name, death)).transpose()?;
         let node = self.node(name);
         let host = node.host.as_mut().expect("only nodes that are alive die");

@@ -10,8 +10,9 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_core::run_directory::remove_tree;
+use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::SAVED_FILES;
-use tempfile::TempDir;
 
 use super::kept::BadLimit;
 
@@ -99,7 +100,7 @@ pub enum RecordError {
 }
 
 /// Prepares the folder of a record. A temporary one is removed when the second value is dropped.
-pub(super) fn prepare(place: &RecordDestination) -> Result<(PathBuf, Option<TempDir>), RecordError> {
+pub(super) fn prepare(place: &RecordDestination) -> Result<(PathBuf, Option<TemporaryDirectory>), RecordError> {
     let path = match place {
         RecordDestination::Temporary { .. } => {
             let temporary = make_temporary()?;
@@ -121,8 +122,8 @@ pub(super) fn prepare(place: &RecordDestination) -> Result<(PathBuf, Option<Temp
     Ok((path.clone(), None))
 }
 
-fn make_temporary() -> Result<TempDir, SystemError> {
-    let made = tempfile::Builder::new().prefix("splitbrain-").tempdir();
+fn make_temporary() -> Result<TemporaryDirectory, SystemError> {
+    let made = TemporaryDirectory::with_prefix("splitbrain-");
     made.map_err(SystemError::while_trying(|| {
         format!("create a directory for the record of the run in {}", std::env::temp_dir().display())
     }))
@@ -206,7 +207,7 @@ fn remove_earlier_record(path: &Path) -> Result<(), SystemError> {
     for node in node_folders(path)? {
         remove_file(&node.join(NODE_LOG))?;
         for folder in NODE_FOLDERS.map(|name| node.join(name)) {
-            or_absent(fs::remove_dir_all(&folder), &folder)?;
+            or_absent(remove_tree(&folder), &folder)?;
         }
         // This fails if the user has put other files into the folder, which are kept.
         let _ = fs::remove_dir(&node);

@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, UTIME_NOW, statvfs, utimensat};
 use splitbrain_core::base::{SystemError, whole_number};
+use splitbrain_core::run_directory::{OwnerAccess, remove_tree};
 
 use super::folder::{NODE_FOLDERS, NODE_LOG, node_folders};
 
@@ -181,7 +182,7 @@ impl KeptRecords {
         for entry in entries {
             if taken > most || is_old(&entry) {
                 // An error is ignored: another master may have removed it.
-                let _ = fs::remove_dir_all(&entry.path);
+                let _ = remove_tree(&entry.path);
                 taken -= entry.bytes;
             }
         }
@@ -218,6 +219,7 @@ fn size_of(path: &Path) -> u64 {
     /// The unit of [`MetadataExt::blocks`].
     const BLOCK: u64 = 512;
     let Ok(found) = fs::symlink_metadata(path) else { return 0 };
+    let _access = (found.is_dir() && found.mode() & 0o500 != 0o500).then(|| OwnerAccess::to_directories(path));
     let within = if found.is_dir() { fs::read_dir(path).ok() } else { None };
     found.blocks() * BLOCK + within.into_iter().flatten().flatten().map(|entry| size_of(&entry.path())).sum::<u64>()
 }
@@ -225,7 +227,7 @@ fn size_of(path: &Path) -> u64 {
 fn remove_disks(record: &Path) -> io::Result<()> {
     for node in node_folders(record).map_err(io::Error::other)? {
         for disk in NODE_FOLDERS.map(|name| node.join(name)).into_iter().filter(|disk| disk.is_dir()) {
-            fs::remove_dir_all(disk)?;
+            remove_tree(&disk)?;
         }
     }
     Ok(())
@@ -256,7 +258,7 @@ mod tests {
         fs::write(record.join("trace.jsonl"), vec![b'x'; megabytes * 1_000_000]).unwrap();
         fs::write(record.join("nodes/s1/data/disk"), vec![b'x'; 2_000_000]).unwrap();
         let kept = records.make_room_for(&record).and_then(|()| records.take(&record));
-        let _ = fs::remove_dir_all(record);
+        let _ = remove_tree(&record);
         kept.map_err(|error| error.source)
     }
 

@@ -1,0 +1,56 @@
+//! A temporary directory for the files of nodes. Unlike that of `tempfile`, it is removed whatever modes they have set.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use splitbrain_core::run_directory::remove_tree;
+
+/// A directory that exists until this is dropped.
+#[derive(Debug)]
+pub struct TemporaryDirectory(PathBuf);
+
+impl TemporaryDirectory {
+    /// Creates a directory in `$TMPDIR`.
+    ///
+    /// # Errors
+    /// It cannot be created.
+    pub fn new() -> io::Result<Self> {
+        Self::new_in(&std::env::temp_dir())
+    }
+
+    /// Creates a directory in `parent`.
+    ///
+    /// # Errors
+    /// It cannot be created.
+    pub fn new_in(parent: &Path) -> io::Result<Self> {
+        Ok(Self(tempfile::tempdir_in(parent)?.keep()))
+    }
+
+    /// Creates a directory in `$TMPDIR` whose name begins with `prefix`.
+    ///
+    /// # Errors
+    /// It cannot be created.
+    pub fn with_prefix(prefix: &str) -> io::Result<Self> {
+        Ok(Self(tempfile::TempDir::with_prefix(prefix)?.keep()))
+    }
+
+    /// Returns its absolute path.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.0
+    }
+
+    /// Removes the directory.
+    ///
+    /// # Errors
+    /// Something in it cannot be removed. Dropping ignores that.
+    pub fn close(self) -> io::Result<()> {
+        remove_tree(&self.0)
+    }
+}
+
+impl Drop for TemporaryDirectory {
+    fn drop(&mut self) {
+        let _ = remove_tree(&self.0);
+    }
+}
