@@ -156,6 +156,50 @@ fn a_crash_before_the_first_acknowledged_write_passes_unless_the_whole_load_has_
     assert_says(&crashes(r#"{"type": "error", "code": 11}"#), 5, "no write was acknowledged");
 }
 
+#[needs(namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn each_canonical_outcome_is_tried_and_its_script_fails_again() {
+    let intact = "grep -q . state";
+    for model in ["journal", "posix"] {
+        for (load, check, fault, ending) in [
+            ("echo new > t; mv t state", intact, "", Some("keep-names")),
+            ("echo new > state; sync state", intact, "", Some("keep-all")),
+            ("echo a >> state; echo b >> state; sync", "grep -q b state || ! grep -q a state", "", Some("keep-all")),
+            ("echo new > t; sync t; mv t state", intact, "", None),
+            ("echo new > t; sync t; mv t state", intact, "disk all torn\n", None),
+        ] {
+            let project = Project::new(&format!(
+                "{}exec s1 \"sh -c 'cd {{data}}; echo old > state; sync; {load}'\"\n{fault}crash s1\nrestart s1\n\
+                 exec s1 \"sh -c 'cd {{data}}; {check}'\"\n",
+                START.replace("=ip", &format!("=ip disk={model}"))
+            ));
+            let report = project.report(&["--calls", "4..9"]);
+            let group = &report["groups"][0];
+            let script = group["first"]["script"].as_str().unwrap_or_default();
+            assert_eq!(
+                script.lines().find_map(|line| line.strip_prefix("crash s1 at call ")?.rsplit(' ').next()),
+                ending,
+                "{report}"
+            );
+            if let Some(saved) = group["saved"].as_str() {
+                assert_eq!(project.master(&[saved]).status.code(), Some(1));
+            }
+        }
+    }
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn outcomes_that_leave_the_same_files_are_run_once() {
+    let ending = ENDING.replace("true", "sh -c 'stat -c %s {data}/1.log >> lengths || echo none >> lengths'");
+    let project = Project::new(&format!("{START}{LOAD}{ending}"));
+    assert_eq!(project.report(&["--jobs", "1"])["tested"], 3);
+    // The counting run comes first. The three points have one, two and three outcomes.
+    let lengths = fs::read_to_string(project.0.path().join("lengths")).unwrap();
+    assert_eq!(Vec::from_iter(lengths.lines()), ["none", "none", "none", "0", "none", "0", "2"]);
+}
+
 #[test]
 fn a_script_without_a_crash_a_restart_or_a_check_is_refused() {
     for (script, text) in [

@@ -8,10 +8,10 @@ use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
 use splitbrain_core::base::Draw;
-use splitbrain_core::wire::program_disk::{DiskLoss, DiskModel, DiskOperation};
+use splitbrain_core::wire::program_disk::{DiskLoss, DiskModel, DiskOperation, KeptChanges};
 
 use crate::file_log::{Edit, FileLog, Position};
-use crate::log::UndoLog;
+use crate::log::{SyncTarget, UndoLog};
 use crate::names::{NameChange, Removed, Slot};
 use crate::pages::{PAGE_BYTES, split};
 use crate::tearing::{SECTOR_BYTES, Survivors, last_surviving_resize, surviving_names};
@@ -57,6 +57,25 @@ impl UndoLog {
         losses.sort_by_key(|(position, _)| *position);
         let losses = losses.into_iter().map(|(_, loss)| loss).collect();
         Ok(PowerLoss { losses, restored: tree.finish()?, had_unsynced_changes })
+    }
+
+    /// Makes changes durable, as if the kernel had written them back just before a power loss.
+    pub fn keep(&mut self, kept: KeptChanges) {
+        match kept {
+            KeptChanges::Nothing => {}
+            KeptChanges::Names => {
+                self.find_all_stores();
+                // A flush saves data, so it happens only if a later name depends on it.
+                self.keep_names(|entry| !matches!(entry.change, NameChange::Flush(_)));
+                for log in self.files.values_mut() {
+                    log.sync_length(Position::END);
+                }
+            }
+            KeptChanges::All => {
+                let sync = self.start_sync(SyncTarget::Everything);
+                self.finish_sync(sync);
+            }
+        }
     }
 
     /// A change in a directory that is gone needs no undoing.

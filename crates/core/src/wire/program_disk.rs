@@ -22,6 +22,44 @@ pub enum DiskModel {
     Posix,
 }
 
+/// Which unsynced changes survive a power loss.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CrashOutcome {
+    /// The seed chooses them.
+    Torn,
+    /// They are the same for every seed.
+    Keeps(KeptChanges),
+}
+
+/// The canonical outcomes of a power loss, which every [`DiskModel`] permits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum KeptChanges {
+    /// No unsynced change survives.
+    Nothing,
+    /// Changes of names, truncations and allocations survive, with only the data that the model orders before them.
+    Names,
+    /// All changes survive, except the writes that a failed sync has dropped.
+    All,
+}
+
+impl CrashOutcome {
+    /// All outcomes.
+    pub const ALL: [Self; 4] =
+        [Self::Torn, Self::Keeps(KeptChanges::Nothing), Self::Keeps(KeptChanges::Names), Self::Keeps(KeptChanges::All)];
+
+    /// Returns the word that selects the outcome after `crash S at call N`.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Torn => "torn",
+            Self::Keeps(KeptChanges::Nothing) => "keep-none",
+            Self::Keeps(KeptChanges::Names) => "keep-names",
+            Self::Keeps(KeptChanges::All) => "keep-all",
+        }
+    }
+}
+
 /// What a supervisor must know about the disk before it starts the program.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskSetup {
@@ -80,6 +118,9 @@ pub enum DiskOrder {
     LosePower {
         /// Whether the seed chooses changes that survive.
         is_torn: bool,
+        /// The changes that survive, if the script names them.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        keeps: Option<KeptChanges>,
     },
     /// Save the unsynced changes for the next incarnation. The node is killed next.
     Save,

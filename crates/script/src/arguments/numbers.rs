@@ -4,6 +4,7 @@ use std::fmt::Display;
 
 use splitbrain_core::base::offset::NotAnOffset;
 use splitbrain_core::base::{ClockRate, Date, Offset, ServerPort, Span, counted, decimal, limits, parse_decimal};
+use splitbrain_core::wire::program_disk::CrashOutcome;
 
 use crate::arguments::kind::{ReadValue, parameter_kinds, with_text};
 use crate::arguments::reader::ArgumentReader;
@@ -23,8 +24,8 @@ pub enum Actions {
 pub struct CallNumber {
     /// The number of the call, from 1.
     pub number: u64,
-    /// Whether `torn` follows.
-    pub is_torn: bool,
+    /// The outcome, if one follows.
+    pub outcome: Option<CrashOutcome>,
 }
 
 parameter_kinds! {
@@ -56,7 +57,8 @@ parameter_kinds! {
         reader.scalar(word, word.text.parse::<ServerPort>(), "is not a port from 1 to 65535")
     };
     Actions: Actions, Phrase, |name| format!("{name} outputs|calls") => |reader, _, word| reader.actions(word);
-    CallNumber: CallNumber, Phrase, |name| format!("call {name} [torn]") => |reader, _, word| reader.call_number(word);
+    CallNumber: CallNumber, Phrase, |name| format!("call {name} [torn|keep-none|keep-names|keep-all]")
+        => |reader, _, word| reader.call_number(word);
     /// The rate of a clock, such as `1.5`.
     Factor: ClockRate, Word => |reader, _, word| {
         reader.scalar(word, word.text.parse::<ClockRate>(), "is not a clock rate such as 0.5 or 2")
@@ -123,10 +125,15 @@ impl ArgumentReader<'_> {
             return self.refuse_rest("call", word);
         }
         let digits = self.word_behind(word, "N")?;
-        let is_torn = self.peek().is_some_and(|next| next.text == "torn") && self.next_word().is_some();
+        let outcome = self.peek().and_then(|next| CrashOutcome::ALL.into_iter().find(|one| one.word() == next.text));
+        let mut suffix = String::new();
+        if let Some(outcome) = outcome {
+            self.next_word();
+            suffix = format!(" {}", outcome.word());
+        }
         let number = whole_number(digits.text).filter(|number| *number > 0).ok_or("calls are numbered from 1");
         let (number, _) = self.scalar(&digits, number, "is not the number of a disk call")?;
-        Some((CallNumber { number, is_torn }, format!("call {number}{}", if is_torn { " torn" } else { "" })))
+        Some((CallNumber { number, outcome }, format!("call {number}{suffix}")))
     }
 
     fn jump(&mut self, word: &Word<'_>) -> ReadValue<Offset> {

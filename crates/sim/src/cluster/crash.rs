@@ -2,6 +2,7 @@
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::fault::{AwaitedMessage, CrashPoint, UnusedFault};
+use splitbrain_core::wire::program_disk::CrashOutcome;
 use splitbrain_core::wording::NoEffect;
 use splitbrain_protocols::node::NodeOutput;
 
@@ -22,8 +23,8 @@ pub struct CrashAtCall {
     pub server: NodeName,
     /// The number of the call.
     pub call: u64,
-    /// Whether the seed chooses changes that survive.
-    pub is_torn: bool,
+    /// What survives, if the command says so.
+    pub outcome: Option<CrashOutcome>,
     /// The call at which the power has failed already. It is a later one if `call` came before the previous such crash.
     pub happened_at: Option<u64>,
     /// Whether the server has stayed down since.

@@ -3,7 +3,7 @@
 use std::{fs, io};
 
 use splitbrain_core::gap::Gap;
-use splitbrain_core::wire::program_disk::DiskOrder;
+use splitbrain_core::wire::program_disk::{DiskOrder, KeptChanges};
 use splitbrain_core::wire::supervisor::{Observation, SupervisorEvent};
 use splitbrain_disk::{HostInode, UndoLog};
 
@@ -69,7 +69,8 @@ impl Supervisor {
                     .for_each(|file| disk.log.note_flip(HostInode::of(file), offset));
             }
             DiskOrder::Forget => drop(disk.take_log()),
-            DiskOrder::LosePower { is_torn } => {
+            DiskOrder::LosePower { is_torn, keeps } => {
+                disk.log.keep(keeps.unwrap_or(KeptChanges::Nothing));
                 let gaps = disk.gaps_of_power_loss(&pids)?;
                 answer.extend(gaps.into_iter().map(Observation::Gap).map(SupervisorEvent::Observed));
                 let tearing = is_torn.then(|| disk.tearing.numbered(disk.calls));

@@ -6,11 +6,11 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 use splitbrain_core::base::{NodeName, Shard, ShellCommand, Verdict, counted, shell_word};
-use splitbrain_core::wire::program_disk::{DiskCall, DiskLoss};
+use splitbrain_core::wire::program_disk::{CrashOutcome, DiskCall, DiskLoss, KeptChanges};
 
+use crate::crashes::outcomes::OutcomeRun;
 use crate::crashes::plan::{PlannedPoint, SeedPlan};
 use crate::crashes::runner::{ObservedRun, PointFailure};
-use crate::crashes::script::NumberedLine;
 
 /// How many seeds of a group the text lists, and how many ranges of each. JSON has all.
 const LISTED_SEEDS: usize = 3;
@@ -88,15 +88,20 @@ struct FirstPoint {
     text: String,
     script: String,
     #[serde(skip)]
-    is_torn: bool,
+    outcome: CrashOutcome,
 }
 
 impl FirstPoint {
-    /// Says what the crash did. After a torn crash, a change that has survived may be the problem.
+    /// Says what the crash did. A change that has survived may be the problem.
     fn outcome(&self) -> String {
         match &self.lost {
             None => "was not reached".to_owned(),
-            Some(lost) if lost.is_empty() && self.is_torn => "kept all changes, synced or not".to_owned(),
+            Some(lost) if lost.is_empty() && self.outcome != CrashOutcome::Keeps(KeptChanges::Nothing) => {
+                "kept all changes, synced or not".to_owned()
+            }
+            Some(lost) if self.outcome == CrashOutcome::Keeps(KeptChanges::Names) => {
+                format!("lost {}, but kept all names and truncations", DiskLoss::summary(lost))
+            }
             Some(lost) => format!("lost {}", DiskLoss::summary(lost)),
         }
     }
@@ -118,9 +123,12 @@ struct GrowingGroup {
 }
 
 impl PointResults {
-    pub fn add(&mut self, (plan, point): (&SeedPlan, &PlannedPoint), lines: &[NumberedLine], run: &ObservedRun) {
+    /// Counts a point by the first of its runs that has failed, or else by the first that is undecided.
+    pub fn add(&mut self, plan: &SeedPlan, point: &PlannedPoint, runs: &[OutcomeRun]) {
         self.tested += 1;
-        let Some(PointFailure { kind, line, text }) = run.failure.clone().or_else(|| doubt((plan, point), run)) else {
+        let failed = runs.iter().find_map(|one| Some((one, one.run.failure.clone()?)));
+        let worst = failed.or_else(|| runs.iter().find_map(|one| Some((one, doubt(plan, point, &one.run)?))));
+        let Some((OutcomeRun { outcome, lines, run, lost }, PointFailure { kind, line, text })) = worst else {
             return;
         };
         let is_undecided = run.failure.is_none();
@@ -130,23 +138,22 @@ impl PointResults {
         let group = self.groups.entry(GroupKey { server, before, kind, line, is_undecided }).or_default();
         group.numbers.entry(seed).or_default().insert(number);
         if group.first.as_ref().is_none_or(|first| (seed, number) < (first.seed, first.number)) {
-            let lost = run.crashes_of(server).nth(plan.earlier_crashes).map(|crash| crash.losses.clone());
             let script = lines.iter().flat_map(|line| [&line.text, "\n"]).collect();
             group.first = Some(FirstPoint {
                 seed,
                 number,
                 call: point.call.clone(),
-                lost,
+                lost: lost.clone(),
                 text,
                 script,
-                is_torn: plan.rewrite.is_torn,
+                outcome: *outcome,
             });
         }
     }
 }
 
 /// Returns why a run without a failure does not show that its point passes.
-fn doubt((plan, point): (&SeedPlan, &PlannedPoint), run: &ObservedRun) -> Option<PointFailure> {
+fn doubt(plan: &SeedPlan, point: &PlannedPoint, run: &ObservedRun) -> Option<PointFailure> {
     let found = run.call(plan.rewrite.server, point.number).map(ToString::to_string);
     let (kind, text) = match point.call.as_ref().map(ToString::to_string) {
         Some(expected) if found.as_ref() != Some(&expected) => {
@@ -188,7 +195,7 @@ impl CrashReport {
                 "every crash point fails, so first make sure that the script passes with `kill` in place of `crash`",
             ),
             Verdict::Passed if !self.seeds.iter().any(|seed| seed.torn) => {
-                Some("each crash lost all unsynced changes; add --torn to let some of them survive")
+                Some("no crash kept only a part of the unsynced writes; add --torn to test that too")
             }
             _ => None,
         }

@@ -1,6 +1,7 @@
 //! Checks that a script can test crash points, and rewrites it for one point.
 
 use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_core::wire::program_disk::{CrashOutcome, KeptChanges};
 use splitbrain_explore::without_seed;
 use splitbrain_script::Source;
 use splitbrain_sim::experiment::{Script, Statement, check, joined_servers, own_program, parse_checked, seed_of};
@@ -129,10 +130,18 @@ impl CrashScript {
     }
 
     /// Returns the script with this seed in which the server crashes before `call`.
-    pub(super) fn at_call(&self, seed: u64, rewrite: &CrashRewrite, call: u64) -> Vec<NumberedLine> {
+    pub(super) fn at_call(
+        &self,
+        seed: u64,
+        rewrite: &CrashRewrite,
+        call: u64,
+        outcome: CrashOutcome,
+    ) -> Vec<NumberedLine> {
         let CrashRewrite { index, server, others, is_torn, since } = rewrite;
-        let torn = if *is_torn { " torn" } else { "" };
-        let mut crashes = vec![format!("crash {server} at call {call}{torn}")];
+        // A crash keeps nothing by default, but a line such as `disk all torn` stays in the script.
+        let is_default = outcome == CrashOutcome::Keeps(KeptChanges::Nothing) && !is_torn;
+        let suffix = if is_default { String::new() } else { format!(" {}", outcome.word()) };
+        let mut crashes = vec![format!("crash {server} at call {call}{suffix}")];
         if !others.is_empty() {
             crashes.push(format!("crash {}", others.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")));
         }

@@ -8,9 +8,11 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use splitbrain_core::base::{NodeName, Shard, SystemError, grouped};
+use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::Processes;
 use splitbrain_sim::cluster::Interruption;
 
+use crate::crashes::outcomes::test_point;
 use crate::crashes::plan::SeedPlan;
 use crate::crashes::report::{CrashReport, PointResults};
 use crate::crashes::runner::PointRunner;
@@ -31,7 +33,7 @@ pub struct CrashSweep<'s> {
     pub seeds: Option<RangeInclusive<u64>>,
     /// The numbers of the points to test.
     pub calls: RangeInclusive<u64>,
-    /// Whether each crash is torn, even if the script does not say so.
+    /// Whether each point also gets a torn crash, even if the script does not say so.
     pub is_torn: bool,
     /// The share of the points, which are ordered by seed and number.
     pub shard: Shard,
@@ -79,10 +81,9 @@ impl CrashSweep<'_> {
         let own: Vec<_> = all.enumerate().filter(|(position, _)| self.shard.holds(*position)).collect();
         let results = Mutex::new(PointResults::default());
         self.for_each(&own, &|runner, (_, (plan, point))| {
-            let lines = self.script.at_call(plan.seed, &plan.rewrite, point.number);
-            let Some(run) = runner.test(&lines)? else { return Ok(()) };
+            let Some(runs) = test_point(runner, plan, point.number)? else { return Ok(()) };
             let mut results = results.lock().expect("no thread panics with it");
-            results.add((plan, point), &lines, &run);
+            results.add(plan, point, &runs);
             let (done, failed) = (results.tested, results.failed);
             (self.progress)(SweepProgress::Testing { done, points: own.len() as u64, failed });
             Ok(())
@@ -122,7 +123,7 @@ impl CrashSweep<'_> {
     ) -> Result<(), SweepError> {
         let (next, has_failed, jobs) = (AtomicUsize::new(0), AtomicBool::new(false), self.jobs.get().min(items.len()));
         let serve = |worker: usize| -> Result<(), (usize, SweepError)> {
-            let directory = tempfile::tempdir_in(self.directory)
+            let directory = TemporaryDirectory::new_in(self.directory)
                 .map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))
                 .map_err(|error| (0, error.into()))?;
             let processes = (self.processes)(directory.path().join("nodes"));

@@ -34,7 +34,8 @@ pub struct CrashesArguments {
     /// Server whose crash points to test, if the script crashes several.
     #[arg(long, value_name = "SERVER", value_parser = server)]
     pub node: Option<NodeName>,
-    /// Let the seed choose which unsynced changes survive each crash, as `disk S torn` does. By default, all are lost.
+    /// Also let the seed choose which unsynced changes survive each crash, as `disk S torn` does. Three outcomes are
+    /// always tested: all are lost, all are kept, and names are kept without data.
     #[arg(long)]
     pub torn: bool,
     /// Inclusive range of seeds, or a single seed. All crash points are tested with each seed [default: the script's

@@ -2,7 +2,7 @@
 
 use splitbrain_core::fault::DiskAccess;
 use splitbrain_core::wire::program_disk::{
-    ActiveDiskFaults, CallFault, DiskCall, DiskModel, DiskOperation, DiskSetup, FailingCalls,
+    ActiveDiskFaults, CallFault, DiskCall, DiskModel, DiskOperation, DiskSetup, FailingCalls, KeptChanges,
 };
 use splitbrain_core::wording::DiskExitCause;
 
@@ -26,6 +26,8 @@ pub struct ProgramDisk {
     pub setup: Option<DiskSetup>,
     /// Whether the last supervisor has saved its undo log.
     pub has_saved_log: bool,
+    /// What survives the imminent crash, even if the disk has the fault `torn`.
+    pub kept_at_crash: Option<KeptChanges>,
     /// The fault that has last made a call of this incarnation fail.
     pub(super) last_failure: Option<FaultSource>,
 }

@@ -3,7 +3,7 @@
 use splitbrain_core::base::NodeName;
 use splitbrain_core::fault::CrashPoint;
 use splitbrain_core::trace::{Death, Event, NodeEvent};
-use splitbrain_core::wire::program_disk::{CallFault, DiskOrder};
+use splitbrain_core::wire::program_disk::{CallFault, CrashOutcome, DiskOrder};
 
 use crate::cluster::crash::CrashAtCall;
 use crate::cluster::disk::DiskAfterCrash;
@@ -121,16 +121,20 @@ impl SimulatedCluster {
             .filter(|crash| crash.call <= calls)
         {
             (crash.happened_at, crash.keeps_server_down) = (Some(calls), true);
-            if crash.is_torn {
-                self.tear_next_crash(name);
-            }
+            let outcome = crash.outcome;
+            self.choose_crash_outcome(name, outcome);
         }
         self.die(name, Death::Crashed)
     }
 
-    /// Lets the seed choose what survives the next crash of a server. There is no warning if nothing can be torn.
-    pub fn tear_next_crash(&mut self, name: NodeName) {
-        self.node(name).disk.tear_next_crash();
+    /// Sets what survives the next crash of a server. There is no warning if nothing is unsynced then.
+    pub fn choose_crash_outcome(&mut self, name: NodeName, outcome: Option<CrashOutcome>) {
+        let disk = &mut self.node(name).disk;
+        match outcome {
+            Some(CrashOutcome::Torn) => disk.tear_next_crash(),
+            Some(CrashOutcome::Keeps(kept)) => disk.program.kept_at_crash = Some(kept),
+            None => {}
+        }
     }
 
     /// Lets the supervisor of a dying node undo the unsynced changes, or save its log.
@@ -143,7 +147,8 @@ impl SimulatedCluster {
             Death::Refused => Ok(DiskAfterCrash::default()),
             _ if !is_crash => self.order_disk(name, &DiskOrder::Save).map(|_| DiskAfterCrash::default()),
             _ => {
-                let order = DiskOrder::LosePower { is_torn: disk.is_torn() };
+                let keeps = disk.program.kept_at_crash.take();
+                let order = DiskOrder::LosePower { is_torn: disk.is_torn() && keeps.is_none(), keeps };
                 let DiskAnswer { losses, had_unsynced_changes, gaps } = self.order_disk(name, &order)?;
                 self.unreported_gaps.extend(gaps);
                 let unused_fault = self.node(name).disk.use_up_torn(had_unsynced_changes);

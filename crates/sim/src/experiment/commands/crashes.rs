@@ -18,7 +18,7 @@ use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::{Experiment, Settings};
 
 arguments! {
-    /// `crash SERVERS [after N outputs|after N calls|at call N [torn]|when sends TYPE to B [before|after]|off]`
+    /// `crash SERVERS [after N outputs|after N calls|at call N [OUTCOME]|when sends TYPE to B [before|after]|off]`
     pub struct Crash { servers: Servers, point: Option<CrashOrder> }
 }
 
@@ -74,7 +74,9 @@ impl Command for Crash {
                       data directory. With `after N calls`, it makes N more calls, and crashes before the next one. With \
                       `at call N`, it crashes before the Nth call since its first start, even if that call comes while \
                       an earlier command is running. Commands may then fail until the script reaches this one. With \
-                      `at call N torn`, the seed chooses which unsynced changes survive. See `master help manual disks`.",
+                      `at call N torn`, the seed chooses which unsynced changes survive. In place of `torn`, `keep-none` \
+                      loses all of them, `keep-all` keeps all of them, and `keep-names` keeps new names, renames, \
+                      removals and truncations without the written data. See `master help manual disks`.",
             example: "crash 1 after 3 outputs",
             scripts: &[
                 "process/a-kill-keeps-and-a-crash-keeps-what-was-synced",
@@ -122,13 +124,13 @@ impl Command for Crash {
 
     fn prepare(&self, settings: &mut Settings) {
         settings.wants_disks = true;
-        if let (Some(CrashOrder::AtCall(CallNumber { number, is_torn })), [Target::Node(node)]) =
+        if let (Some(CrashOrder::AtCall(CallNumber { number, outcome })), [Target::Node(node)]) =
             (&self.point, &self.servers[..])
         {
             let crash = CrashAtCall {
                 server: node.name,
                 call: *number,
-                is_torn: *is_torn,
+                outcome: *outcome,
                 happened_at: None,
                 keeps_server_down: false,
             };
@@ -166,9 +168,7 @@ impl Crash {
 
 /// Prepares the crash of a server that has not reached its call. The crash just after the last call needs no warning.
 fn note_missed_call(experiment: &mut Experiment, crash: CrashAtCall) -> Result<(), RunError> {
-    if crash.is_torn {
-        experiment.cluster.tear_next_crash(crash.server);
-    }
+    experiment.cluster.choose_crash_outcome(crash.server, crash.outcome);
     let calls = experiment.cluster.disk_calls(crash.server);
     match crash.call.cmp(&(calls + 1)) {
         Ordering::Less => experiment.warn(&RunWarning::CallPassed(crash.server, crash.call)),
