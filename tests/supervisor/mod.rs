@@ -31,6 +31,7 @@ mod names;
 mod node_commands;
 mod program_ends;
 #[cfg(target_arch = "x86_64")]
+mod run_lines;
 mod setup;
 #[cfg(target_arch = "x86_64")]
 mod socket_sequences;

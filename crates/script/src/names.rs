@@ -13,7 +13,7 @@ use std::ops::Range;
 use splitbrain_core::base::identity::parse_number;
 use splitbrain_core::base::{NodeKind, NodeName};
 
-use crate::consoles::Consoles;
+use crate::consoles::{Consoles, LineReader};
 use crate::nearest::nearest;
 use crate::reference::{NodeReference, Numbering, Role, SourceSpan};
 
@@ -30,6 +30,8 @@ const PORTS_APART: u32 = 1000;
 pub(super) struct KnownNames {
     pub(super) nodes: JoinedNodes,
     pub(super) consoles: Consoles,
+    /// The reader of the lines for each node, as it was when the node last joined.
+    pub(super) readers: BTreeMap<NodeName, LineReader>,
     /// The place of the first use of each name, for each kind of use.
     named: BTreeMap<(NameUse, String), SourceSpan>,
 }
@@ -70,6 +72,27 @@ impl KnownNames {
     /// Returns the names of all operations that were begun.
     pub(super) fn operations(&self) -> impl Iterator<Item = &str> {
         self.named.keys().filter(|(way, _)| *way == NameUse::Begins).map(|(_, name)| name.as_str())
+    }
+
+    /// Gives the nodes that a line joins the current readers.
+    pub(super) fn note_readers(&mut self, new: &NewNames) {
+        let numbered = new
+            .numbers
+            .iter()
+            .flat_map(|(&kind, numbers)| numbers.clone().map(move |number| NodeName { kind, number }));
+        for node in new.joined.iter().map(|(node, _)| node.name).chain(numbered) {
+            let reader = self.consoles.of(node.kind);
+            // A client that joins another server keeps its program.
+            if node.is_server() || !self.readers.contains_key(&node) {
+                self.readers.insert(node, reader);
+            }
+        }
+    }
+
+    /// Returns whether a client runs a user's program, or new ones would.
+    pub(super) fn has_client_programs(&self) -> bool {
+        self.consoles.clients != LineReader::BuiltIn
+            || self.readers.iter().any(|(node, reader)| !node.is_server() && *reader != LineReader::BuiltIn)
     }
 
     /// Records a use of a name.

@@ -345,6 +345,7 @@ impl<A> LineParser<A> {
         let ParsedLine { arguments, keys, roles, message_types, new_names, nested_at, comment_at } = reader.parsed;
         self.comment = comment_at;
         self.note_consoles(command, action.as_ref());
+        self.known.note_readers(&new_names);
         self.note_settings(command, *line, &keys);
         match outer {
             None => {

@@ -8,7 +8,6 @@ use splitbrain_core::base::{NodeKind, NodeName, limits};
 use crate::arguments::kind::{ReadValue, parameter_kinds};
 use crate::arguments::reader::ArgumentReader;
 use crate::command::ConsoleShape;
-use crate::consoles::LineReader;
 use crate::diagnostic::Diagnostic;
 use crate::excerpt::in_backquotes;
 use crate::names::{JoinedNode, NodeId};
@@ -54,7 +53,7 @@ parameter_kinds! {
     };
     /// Servers separated by commas, by name or by role, and also clients if these run a user program.
     Programs: Vec<Target>, Nodes => |reader, _, word| {
-        let kind = (reader.known.consoles.clients == LineReader::BuiltIn).then_some(NodeKind::Server);
+        let kind = (!reader.known.has_client_programs()).then_some(NodeKind::Server);
         reader.listed_targets(kind, word).map(|targets| several(targets, ","))
     };
     /// Nodes separated by commas, by name or by role.

@@ -40,9 +40,10 @@ impl<A> LineParser<A> {
         let nodes = Word::at(name.range.start, nodes);
         let text = line.text[nodes.range.end + 1..].trim_matches(SPACES);
         let single = NodeId::of(nodes.text);
-        let joined = |id| self.known.nodes.find(id, None).map(|joined| joined.name.kind);
-        let kind = single.and_then(|id| id.kind.or_else(|| joined(id))).unwrap_or(NodeKind::Server);
-        let is_for_program = match self.known.consoles.of(kind) {
+        let joined = single.and_then(|id| self.known.nodes.find(id, None)).map(|joined| joined.name);
+        let kind = single.and_then(|id| id.kind).or(joined.map(|node| node.kind)).unwrap_or(NodeKind::Server);
+        let own_reader = joined.filter(|node| node.kind == kind).and_then(|node| self.known.readers.get(&node));
+        let is_for_program = match own_reader.copied().unwrap_or(self.known.consoles.of(kind)) {
             LineReader::BuiltIn => false,
             LineReader::Both => single.is_none() || !self.starts_console_command(text, kind),
             LineReader::Program => true,

@@ -162,7 +162,11 @@ impl Experiment {
     /// Returns the members that a node is told about when it starts. Under consensus the membership is fixed: it
     /// includes servers that the script starts later, which count as down until then.
     pub fn members(&self) -> Vec<NodeName> {
-        match self.consistency() {
+        self.members_under(self.consistency())
+    }
+
+    fn members_under(&self, consistency: Consistency) -> Vec<NodeName> {
+        match consistency {
             Consistency::Eventual => self.servers(),
             Consistency::Consensus => self.settings.members.iter().copied().collect(),
         }
@@ -187,14 +191,23 @@ impl Experiment {
     pub fn start(&mut self, node: NodeName) -> Result<(), RunError> {
         self.learn_agreement()?;
         let program = self.settings.server_program.clone();
-        self.start_with(node, &program)
+        self.settings.disk_models.insert(node, self.settings.disk_plan.model);
+        self.start_with(node, &program)?;
+        if node.is_server()
+            && !self.cluster.has_program_disk(node)
+            && std::mem::take(&mut self.settings.has_chosen_disk_model)
+        {
+            self.warn(&RunWarning::DiskModelIgnored(node))?;
+        }
+        self.learn_agreement()
     }
 
-    /// Starts a dead server again, with the program that it ran before.
+    /// Starts a dead server again, with the program and the options of its own `run` line.
     pub fn restart(&mut self, server: NodeName) -> Result<(), RunError> {
         self.learn_agreement()?;
         let program = self.cluster.program_of(server).unwrap_or(&self.settings.server_program).clone();
-        self.start_with(server, &program)
+        self.start_with(server, &program)?;
+        self.learn_agreement()
     }
 
     fn start_with(&mut self, node: NodeName, program: &ServerProgram) -> Result<(), RunError> {
@@ -209,7 +222,13 @@ impl Experiment {
                 Consistency::Consensus => Span(limits::operation_limit(largest_delay).0 / 5),
             };
         }
-        let config = StartConfig { timeouts, ..self.start_config() };
+        let mut config = StartConfig { timeouts, ..self.start_config() };
+        if let (Some(plan), Some(model)) = (&mut config.disk, self.settings.disk_models.get(&node)) {
+            plan.model = *model;
+        }
+        if let ServerProgram::Command(_, Some(agreement), _) = program {
+            config.members = self.members_under(*agreement);
+        }
         let was_virtual = !self.cluster.goes_by_wall_clock();
         self.cluster.start(node, program, &config)?;
         let is_networked = matches!(program, ServerProgram::Networked(_));
@@ -217,14 +236,7 @@ impl Experiment {
         if was_virtual && !is_networked && self.cluster.goes_by_wall_clock() {
             self.warn(&RunWarning::SwitchToRealTime(node))?;
         }
-        self.warn_of_ignored_date(node)?;
-        if node.is_server()
-            && !self.cluster.has_program_disk(node)
-            && std::mem::take(&mut self.settings.has_chosen_disk_model)
-        {
-            self.warn(&RunWarning::DiskModelIgnored(node))?;
-        }
-        self.learn_agreement()
+        self.warn_of_ignored_date(node)
     }
 
     /// Warns once if the script has set the date, and a server that has just started does not see it.

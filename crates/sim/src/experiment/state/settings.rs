@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{NodeName, Span, limits};
 use splitbrain_core::wire::control::ProtocolOptions;
+use splitbrain_core::wire::program_disk::DiskModel;
 use splitbrain_protocols::{PROTOCOLS, Protocol};
 
 use crate::cluster::{CrashAtCall, DiskPlan, ServerProgram};
@@ -41,6 +42,8 @@ pub struct Settings {
     pub wants_disks: bool,
     /// How they do that for the servers that start from now on.
     pub disk_plan: DiskPlan,
+    /// The model of the `run` line under which each node has last joined. A restart keeps it.
+    pub disk_models: BTreeMap<NodeName, DiskModel>,
     /// Whether `run` has chosen the model, until the user is warned of a server that ignores it.
     pub has_chosen_disk_model: bool,
     /// The `crash S at call N` commands that the cluster does not know yet.
@@ -67,6 +70,7 @@ impl Settings {
             largest_disk_delay: Span(0),
             wants_disks: false,
             disk_plan: DiskPlan::default(),
+            disk_models: BTreeMap::new(),
             has_chosen_disk_model: false,
             crashes_at_calls: Vec::new(),
         }

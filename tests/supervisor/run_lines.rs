@@ -1,0 +1,32 @@
+//! A server keeps the options of its own `run` line across restarts, whatever `run` lines follow.
+
+use test_needs::needs;
+
+use crate::support::binary::{Run, golden};
+
+const PROGRAM: &str =
+    r#"run "sh -c 'echo $A $PWD > /tmp/seen; echo up; read l && echo $l > /tmp/typed; sleep 99'" network=ip"#;
+
+#[needs(namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn an_option_is_neither_lost_nor_gained() {
+    let unsynced_name = "exec s1 \"sh -c 'echo > {data}/f; sync {data}/f'\"\ncrash s1\nrestart s1\n";
+    // Each option has commands that pass only if s1 has it.
+    for (option, check) in [
+        ("disk=posix", &*format!("{unsynced_name}exec s1 \"test ! -e {{data}}/f\"")),
+        ("env=A=chosen", "exec s1 \"grep chosen /tmp/seen\""),
+        ("folder=/usr", "exec s1 \"grep -x /usr /tmp/seen\""),
+        ("user=chosen", "expect exec s1 \"id -un\" == chosen"),
+        ("names=db{id}", "exec s1 \"grep -w db1 /etc/hosts\""),
+        ("console=terminal", "s1: printStore\nexec s1 \"grep printStore /tmp/typed\""),
+    ] {
+        for (first, second, code) in [(option, "", 0), ("", option, 1)] {
+            let script = format!(
+                "{PROGRAM} ready=up {first}\ncluster servers=1\n{PROGRAM} {second}\njoinServer 2\ncrash s1\nrestart s1\n{check}\n"
+            );
+            let output = Run::start(&[], script.as_str()).end();
+            assert_eq!(output.status.code(), Some(code), "{script}{}", golden(&output));
+        }
+    }
+}
