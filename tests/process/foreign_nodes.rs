@@ -342,7 +342,7 @@ fn a_slow_sync_saves_nothing_that_came_in_the_place_of_what_it_is_about() {
 fn a_server_that_ends_without_a_word_because_of_its_disk_is_told_so() {
     let server = run_line(&["sh", "tests/nodes/files.sh", "exit 1"]);
     run(&format!("{server}joinServer 0\njoinClient 1 0\ndisk 0 full\nput 1 a 1\n"))
-        .assert(0, "server 0 exited because its disk is full; caused by line 4: its log is empty\n");
+        .assert(0, "server 0 exited because its disk is full; caused by line 4: its log is empty (");
 }
 
 #[test]

@@ -170,7 +170,7 @@ fn too_much_output_passes_no_check_by_accident() {
         expect output s1 contains 3000000\nexpect not output s1 contains secret\nsnapshot a parts=output\n";
     let output = run(&[], script);
     assert_eq!(output.matches("more than 1 MiB").count(), 2, "{output}");
-    assert!(output.starts_with("exit code: 1") && output.matches("\nfailed: ").count() == 2, "{output}");
+    assert!(output.starts_with("exit code: 5"), "{output}");
 }
 
 #[needs(namespaces, ptrace)]

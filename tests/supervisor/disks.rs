@@ -171,6 +171,7 @@ fn a_server_may_exit_after_a_failed_call() {
     let output =
         run_in(directory().path(), &[], &format!("{start}disk s1 full\nwait 2s\ndisk s1 heal\nrestart s1\nwait 2s\n"));
     assert!(output.contains("exited because its disk is full; caused by line 3"), "{output}");
+    assert!(output.contains("(exit status "), "{output}");
     assert!(output.starts_with("exit code: 1") && output.matches("exited unexpectedly").count() == 1, "{output}");
 }
 

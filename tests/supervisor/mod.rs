@@ -27,6 +27,8 @@ mod host_independence;
 mod localhost;
 #[cfg(target_arch = "x86_64")]
 mod machine;
+#[cfg(target_arch = "x86_64")]
+mod missed_checks;
 mod names;
 mod node_commands;
 mod program_ends;

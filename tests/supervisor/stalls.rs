@@ -64,6 +64,26 @@ fn a_search_finds_a_gap_between_two_locks_and_names_its_function() {
 
 #[needs(namespaces, ptrace, cc)]
 #[test]
+fn a_stall_that_misses_or_meets_other_code_is_undecided() {
+    let directory = bank();
+    transcript_of_finding(&directory);
+    let saved = fs::read_dir(directory.path().join("scripts/found")).unwrap().next().unwrap().unwrap().path();
+    let script = fs::read_to_string(saved).unwrap();
+    let stall = script.lines().find(|line| line.starts_with("stall ") && line.contains("withdraw")).unwrap();
+    let hash = stall.rsplit_once(" code ").unwrap().1;
+    for (place, hash, code) in [("withdraw", hash, 0), ("withdraw", "1", 5), ("misspelt", hash, 5)] {
+        let script = format!(
+            "run \"sleep 1000\" network=ip threads=scripted\nstall s1 for 1ms at \"{place}\" code {hash}\n\
+             cluster servers=1\nexec s1 \"./bank\"\n"
+        );
+        let output = run(&directory, &[], &script);
+        assert!(output.starts_with(&format!("exit code: {code}")), "{output}");
+        assert_eq!(output.contains("script.txt:2: "), code == 5, "{output}");
+    }
+}
+
+#[needs(namespaces, ptrace, cc)]
+#[test]
 fn a_search_finds_nothing_in_the_fixed_program() {
     let output = search(&bank(), &BANK.replace("./bank", "./bank fixed"), "1..40");
     assert!(output.starts_with("exit code: 0") && output.contains("schedules: 40, found: 0"), "{output}");
@@ -128,7 +148,6 @@ fn a_script_holds_threads_at_a_function_and_at_a_syscall() {
     let script = r#"run "sleep 1000" network=ip threads=scripted
 stall s1 for 12ms at "withdraw" after 1s hit 2
 stall s1 for 3s at "syscall write" after 1s
-stall s1 for 1ms at "misspelt"
 cluster servers=1
 exec s1 "./bank"
 wait 1s

@@ -29,6 +29,7 @@ use rustix::process::WaitOptions;
 use signal_hook::consts::{SIGCHLD, SIGCONT, SIGKILL, SIGTERM};
 use signal_hook::iterator::Signals;
 use signal_hook::low_level;
+use splitbrain_core::wire::supervisor::NOT_STARTED;
 use splitbrain_sys::{ForkResult, fork};
 
 use crate::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
@@ -127,9 +128,6 @@ fn start(guarded: Guarded, words: &[String]) -> io::Result<Pid> {
     dup2_stdout(&null)?;
     Ok(process)
 }
-
-/// The beginning of the last line in a node's log if the program of the user's could not be started.
-pub const NOT_STARTED: &str = "could not start the program";
 
 /// Describes why a program could not be started, with a hint if its file exists.
 #[must_use]

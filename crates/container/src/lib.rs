@@ -30,7 +30,7 @@ mod socket_filter;
 pub use capabilities::{SERVER_CAPABILITIES, keep_capabilities};
 pub use command::{SANDBOX_COMMAND, SMALL_ALLOCATOR, TURN_SECONDS, name_this_process, node_command};
 pub use descriptors::{receive_descriptors, send_descriptors};
-pub use guard::{END, Guarded, JOIN_PROCESSOR, NOT_STARTED, PAUSE, die_of, guard, guard_with_network, not_started};
+pub use guard::{END, Guarded, JOIN_PROCESSOR, PAUSE, die_of, guard, guard_with_network, not_started};
 pub use host_errors::{full_file_system, is_refusal, refusal};
 pub use name_server::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, answer_packet};
 pub use namespaces::{

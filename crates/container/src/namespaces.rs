@@ -22,7 +22,7 @@ use nix::sched::{CloneFlags, unshare};
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, wait, waitid, waitpid};
-use nix::unistd::dup2_stdin;
+use nix::unistd::{dup2_stdin, getpgid};
 use rustix::mount::{MountFlags, MountPropagationFlags, mount, mount_bind, mount_change};
 use rustix::net::{AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType, recv, send, socket_with};
 use rustix::process::{Pid, PidfdFlags, getegid, geteuid, pidfd_open};
@@ -32,6 +32,7 @@ use rustix::thread::{
     move_into_thread_name_spaces, set_capabilities,
 };
 use splitbrain_core::addresses::ipv6_of;
+use splitbrain_core::wire::supervisor::crash_signal;
 use tun_rs::{DeviceBuilder, SyncDevice};
 
 use crate::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
@@ -363,10 +364,27 @@ pub fn run_first_process(words: &[String]) -> io::Result<ExitCode> {
         }
     };
     let (_, master) = receive_descriptors(&guard, &mut [0])?;
-    for master in master {
-        writeln!(UnixStream::from(master), "{status}")?;
+    if let Some(mut master) = master.into_iter().next().map(UnixStream::from) {
+        writeln!(master, "{status}")?;
+        report_orphan_crash(&mut master)?;
     }
     reap_orphans()
+}
+
+/// Reaps the processes that the program has left, and reports the first that crashes. A wrapper such as `sh -c` dies of
+/// SIGTERM before its server has shut down.
+fn report_orphan_crash(master: &mut UnixStream) -> io::Result<()> {
+    // The master waits until the process is gone, so the report must precede the reaping.
+    while let Ok(status) = waitid(Id::All, WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT) {
+        if let WaitStatus::Signaled(child, signal, _) = status
+            && crash_signal(signal as i32).is_some()
+            && getpgid(Some(child)) == getpgid(None)
+        {
+            return writeln!(master, "{}", signal as i32);
+        }
+        waitpid(status.pid(), None)?;
+    }
+    Ok(())
 }
 
 /// Reaps the processes of a namespace that have lost their parent, until this process is killed.

@@ -35,7 +35,7 @@ impl Observer for StallRecorder {
         if let Event::Node(_, NodeEvent::Stalled(stall)) = event
             && stall.is_random
         {
-            self.0.borrow_mut().push(stall.command.clone());
+            self.0.borrow_mut().push(StallCommand { code: stall.code, ..stall.command.clone() });
         }
         Ok(())
     }
@@ -192,6 +192,7 @@ mod tests {
             hit: 1,
             duration: Span(1 + index % 11),
             incarnation: None,
+            code: None,
         }
     }
 

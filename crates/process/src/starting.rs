@@ -21,9 +21,9 @@
 
 use std::rc::Rc;
 
-use splitbrain_container::NOT_STARTED;
 use splitbrain_core::base::{NodeKind, SystemError};
 use splitbrain_core::wire::envelope::{GiveUp, StepHeader};
+use splitbrain_core::wire::supervisor::NOT_STARTED;
 use splitbrain_protocols::node::{StepInput, StepOutput};
 use splitbrain_sim::cluster::{Host, LineCapture, LineProblem, ProtocolError, Quoted};
 

@@ -85,3 +85,12 @@ fn doubt(word: &str) -> Option<(Doubt, String)> {
     };
     (quote == '"' && !word[1..].contains(quote)).then(|| (Doubt::OpenQuote, text()))
 }
+
+/// Returns a word without the quotes around it and the separator after it, which its author may not mean as text.
+#[must_use]
+pub fn without_punctuation(word: &str) -> &str {
+    const QUOTES: [(char, char); 5] =
+        [('"', '"'), ('\'', '\''), ('`', '`'), ('\u{201c}', '\u{201d}'), ('\u{2018}', '\u{2019}')];
+    let word = word.strip_suffix([';', ',']).filter(|rest| !rest.is_empty()).unwrap_or(word);
+    QUOTES.iter().find_map(|(open, close)| word.strip_prefix(*open)?.strip_suffix(*close)).unwrap_or(word)
+}

@@ -46,7 +46,7 @@ pub use command::{CommandInfo, ConsoleForm, ConsoleShape, Nested, Phase, Topic};
 pub use completion::{LineCompletion, UsedKeys};
 pub use consoles::{Consoles, LineReader};
 pub use diagnostic::{Diagnostic, DiagnosticReport};
-pub use doubtful_words::DoubtfulWords;
+pub use doubtful_words::{DoubtfulWords, without_punctuation};
 pub use nearest::{nearest, nearest_choice};
 pub use notation::{Notation, SKELETON};
 pub use parameter::{ArgumentPosition, Parameter, Syntax};

@@ -17,6 +17,11 @@ pub struct LineCursor {
 }
 
 impl LineCursor {
+    /// Returns whether the part that has been read ends in the middle of a line.
+    pub fn has_partial_line(&self) -> bool {
+        !self.partial_line.trim_ascii().is_empty()
+    }
+
     /// Returns the lines that have been completed since the last call, without their newlines. A whole JSON
     /// object at the end counts as a line.
     pub fn take_lines(&mut self, file: &File) -> Vec<String> {

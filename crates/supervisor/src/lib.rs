@@ -32,7 +32,7 @@
 //! | `spawn.rs`, `lifecycle.rs`, `exec.rs`, `program_end.rs` | start, `clone`, exit and `execve` |
 //! | `memory.rs`, `abi.rs`, `registers.rs`, `tracing.rs` | typed access to a tracee |
 //! | `streams.rs`, `terminal.rs` | the pipes for stdin and stdout, and the terminal of a console |
-//! | `assertions.rs`, `growing_file.rs` | the assertions that programs report, and lines from a file that grows |
+//! | `assertions.rs`, `line_buffering.rs`, `growing_file.rs` | the assertions that programs report, and lines from a file that grows |
 //! | `network/` | the link to the IP stack (`splitbrain-net`), interfaces, netlink, and the commands and adapters that run alongside the program |
 //! | `spin/`, `watchdog.rs`, `symbols.rs` | find a thread that never stops, park it, and say where it is |
 //! | `stalls/` | hold single threads at syscalls and breakpoints, so that races show |
@@ -54,6 +54,7 @@ mod ids;
 mod instructions;
 mod kernel_signals;
 mod lifecycle;
+mod line_buffering;
 mod lockstep;
 mod lookup;
 mod machine;

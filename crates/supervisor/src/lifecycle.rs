@@ -153,6 +153,7 @@ impl Supervisor {
     }
 
     fn on_process_exit(&mut self, pid: Pid, end: ExitReason) {
+        self.note_shutdown_crash(pid, &end);
         if self.program.pid == Some(pid) {
             if !self.outlives_program() {
                 self.end = Some(end);

@@ -122,11 +122,11 @@ pub fn supervise(node: &SupervisedNode) -> io::Result<ExitCode> {
         let calls = supervisor.disk.iter_mut().flat_map(Disk::take_calls);
         calls.for_each(|call| output.event(&SupervisorEvent::DiskCall(call)));
         let loops = supervisor.spin.unreported_loops.drain(..).map(Observation::SpinLoop);
-        let stalls = supervisor.stalls.iter_mut().flat_map(|it| it.unreported.drain(..)).map(Observation::Stall);
+        let stalls = supervisor.stalls.iter_mut().flat_map(|it| it.unreported.drain(..));
         let gaps = supervisor.disk.iter_mut().flat_map(Disk::take_gaps).map(Observation::Gap);
         let observations = loops.chain(stalls).chain(gaps).chain(supervisor.assertions.take_observations());
         observations.for_each(|it| output.event(&SupervisorEvent::Observed(it)));
-        output.bytes.append(&mut supervisor.streams.take_output()?);
+        output.bytes.extend(supervisor.assertions.remove_banner(&supervisor.streams.take_output()?));
         if supervisor.has_lost_power() {
             output.take_partial_line();
             // The gateway passes on a response that the program has written before the power failed.

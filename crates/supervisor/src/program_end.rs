@@ -6,10 +6,10 @@ use std::io;
 use nix::libc;
 use nix::sys::signal::{self, kill};
 use splitbrain_container::WENT_INTO_BACKGROUND;
-use splitbrain_core::wire::supervisor::SupervisorEvent;
+use splitbrain_core::wire::supervisor::{SupervisorEvent, crash_signal};
 
 use crate::ids::Pid;
-use crate::state::{ExitReason, Supervisor, TerminationRequest};
+use crate::state::{ExitReason, ShutdownCrash, Supervisor, TerminationRequest};
 use crate::tracing::Signal;
 
 /// If a command of the script sends one of these, the program's exit is expected. Scripts use
@@ -26,7 +26,10 @@ impl Supervisor {
 
     /// Sends a signal to the program's process group, on behalf of the master.
     pub fn signal_program(&mut self, signal: Signal) -> io::Result<()> {
-        self.program.termination_request = Some(TerminationRequest::Master);
+        if self.program.termination_request.replace(TerminationRequest::Master) != Some(TerminationRequest::Master) {
+            // The program has survived whatever a command did to its processes.
+            self.program.crash = ShutdownCrash::None;
+        }
         let standard = signal::Signal::try_from(signal.0)?;
         for pid in self.program_group() {
             if signal == Signal::SIGKILL {
@@ -53,6 +56,25 @@ impl Supervisor {
         if TERMINATING_SIGNALS.contains(&signal.0) && is_command(&sender) && !recipients.iter().all(is_command) {
             self.program.termination_request.get_or_insert(TerminationRequest::Command);
         }
+        let hits_other = recipients.iter().any(|pid| *pid != sender && !is_command(pid));
+        if hits_other && crash_signal(signal.0).is_some() && self.program.crash == ShutdownCrash::None {
+            self.program.crash = ShutdownCrash::Provoked;
+        }
+    }
+
+    /// Records a crash during the shutdown, in any process of the program: a wrapper may exit first, or hide the status.
+    pub fn note_shutdown_crash(&mut self, pid: Pid, end: &ExitReason) {
+        if let ExitReason::Killed(signal) = end
+            && crash_signal(signal.0).is_some()
+            && self.program.termination_request.is_some()
+            && self.program.crash == ShutdownCrash::None
+            && self.tasks[pid].command.is_none()
+        {
+            self.program.crash = ShutdownCrash::Unreported(*signal);
+            if self.program.pid.is_none() {
+                self.program.unreported_end.get_or_insert_with(|| end.clone());
+            }
+        }
     }
 
     /// Reports the program's exit, if any. After `stop`, this waits until its process group is empty.
@@ -70,7 +92,12 @@ impl Supervisor {
         if !is_expected && self.has_daemonized(end) {
             eprintln!("{WENT_INTO_BACKGROUND}");
         }
-        self.network_mut().report(SupervisorEvent::ProgramExited { wait_status, is_expected });
+        let mut crash_signal = None;
+        if let ShutdownCrash::Unreported(signal) = self.program.crash {
+            crash_signal = Some(signal.0);
+            self.program.crash = ShutdownCrash::Reported;
+        }
+        self.network_mut().report(SupervisorEvent::ProgramExited { wait_status, is_expected, crash_signal });
         self.program.unreported_end = None;
     }
 }

@@ -37,7 +37,7 @@ use crate::random::Random;
 use crate::run_queue::RunQueue;
 use crate::seccomp::install_filter;
 use crate::spin::state::NodeSpin;
-use crate::state::{KernelSignals, Program, Supervisor};
+use crate::state::{KernelSignals, Program, ShutdownCrash, Supervisor};
 use crate::streams::Streams;
 use crate::syscalls::Profile;
 use crate::tasks::Tasks;
@@ -67,7 +67,14 @@ impl Supervisor {
         let (streams, program_ends) = Streams::new()?;
         let virtual_pid = VirtualPid::of_main_process(node, incarnation);
         let supervisor = Self {
-            program: Program { virtual_pid, pid: None, pgid: None, unreported_end: None, termination_request: None },
+            program: Program {
+                virtual_pid,
+                pid: None,
+                pgid: None,
+                unreported_end: None,
+                termination_request: None,
+                crash: ShutdownCrash::default(),
+            },
             tasks: Tasks::new(node),
             run_queue: RunQueue::default(),
             resumes: BTreeMap::new(),
@@ -80,11 +87,12 @@ impl Supervisor {
             kernel_signals: KernelSignals::default(),
             inodes: Inodes::new(name, incarnation),
             substitutes: Substitutes::default(),
-            assertions: AssertionFiles::default(),
+            assertions: AssertionFiles::new(name),
             ipc_ids: IpcIds::default(),
             unknown_syscalls: BTreeSet::new(),
             streams,
             terminal: None,
+            line_reader: None,
             console_status: ConsoleStatus::default(),
             network: None,
             disk: None,

@@ -57,6 +57,8 @@ pub struct Supervisor {
     pub terminal: Option<EmulatedTerminal>,
     /// What the master knows about the console.
     pub console_status: ConsoleStatus,
+    /// The thread that has read the last typed line, until any thread asks for the next one.
+    pub line_reader: Option<Tid>,
     /// `None` for a program that speaks the node protocol on stdin and stdout.
     pub network: Option<Network>,
     /// `None` unless the script can crash the node, or give its disk a fault.
@@ -80,6 +82,18 @@ pub(crate) struct Program {
     /// How it has ended, until the master has been told.
     pub unreported_end: Option<ExitReason>,
     pub termination_request: Option<TerminationRequest>,
+    pub crash: ShutdownCrash,
+}
+
+/// Whether a process of the program has crashed after the request to exit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ShutdownCrash {
+    #[default]
+    None,
+    /// Another process has sent the signal of a crash, so a crash shows no bug.
+    Provoked,
+    Unreported(Signal),
+    Reported,
 }
 
 /// Whether the supervisor has to look for signals from the kernel.

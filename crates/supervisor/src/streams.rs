@@ -100,13 +100,17 @@ impl Streams {
         self.has_unread_line = true;
     }
 
+    pub fn is_stdin_empty(&self) -> bool {
+        ioctl_fionread(&self.stdin_reader) == Ok(0)
+    }
+
     pub fn has_unread_line(&self) -> bool {
         self.has_unread_line
     }
 
     /// Writes as much of the backlog as the pipe has room for.
     pub fn feed_backlog(&mut self) {
-        if self.has_unread_line && self.backlog.is_empty() && ioctl_fionread(&self.stdin_reader) == Ok(0) {
+        if self.has_unread_line && self.backlog.is_empty() && self.is_stdin_empty() {
             self.has_unread_line = !self.lines.is_empty();
             self.backlog.extend(self.lines.pop_front().unwrap_or_default());
         }

@@ -417,6 +417,28 @@ impl WriteEvidence {
     }
 }
 
+/// Why a history for which [`has_only_failed_reads`] holds is undecided.
+pub const NO_SUCCESSFUL_READ: &str = "no read succeeded, so nothing shows what became of the writes";
+
+/// Returns whether clients have tried to read, and never learned anything. Writes alone satisfy any consistency model.
+#[must_use]
+pub fn has_only_failed_reads(operations: &[Call]) -> bool {
+    let is_read = |call: &&Call| match &call.request {
+        Request::Operation(operation) => !matches!(operation, Operation::Put { .. }),
+        Request::Message(body) => match body["txn"].as_array() {
+            Some(steps) => steps.iter().any(|step| step[0] == "r"),
+            None => ["read", "cas", "poll"].contains(&call.kind()),
+        },
+    };
+    let has_failed = |call: &Call| match call.outcome {
+        CallOutcome::Answered(_) | CallOutcome::Refused(ErrorCode::KEY_DOES_NOT_EXIST) => false,
+        CallOutcome::Refused(_) => !call.is_mismatch(),
+        CallOutcome::Unknown => true,
+    };
+    let mut reads = operations.iter().filter(is_read).peekable();
+    reads.peek().is_some() && reads.all(has_failed)
+}
+
 /// Checks that an answer has a field, and that its value `holds`. An error describes the right value as `what`.
 fn expect_field(answer: &Json, field: &str, holds: impl Fn(&Json) -> bool, what: &str) -> Result<(), String> {
     match answer.get(field) {

@@ -12,8 +12,8 @@ use crate::history::{
     with_plain_literals,
 };
 use crate::workload::{
-    ConsistencyModel, NO_ACKNOWLEDGED_WRITE, Term, Topology, WORKLOADS, Workload, WorkloadKind, WorkloadOptions,
-    WriteEvidence, check_validity, what_never_succeeded,
+    ConsistencyModel, NO_ACKNOWLEDGED_WRITE, NO_SUCCESSFUL_READ, Term, Topology, WORKLOADS, Workload, WorkloadKind,
+    WorkloadOptions, WriteEvidence, check_validity, has_only_failed_reads, what_never_succeeded,
 };
 
 /// A workload that was read from a history.
@@ -162,6 +162,9 @@ impl SavedWorkload {
         }
         if WriteEvidence::of(&*workload, &self.operations, &self.others) == WriteEvidence::NoneAcknowledged {
             report.unknown.push(NO_ACKNOWLEDGED_WRITE.to_owned());
+        }
+        if report.unknown.is_empty() && has_only_failed_reads(&self.operations) {
+            report.unknown.push(NO_SUCCESSFUL_READ.to_owned());
         }
         let (verdict, lines) = match (report.problems.is_empty(), report.unknown.is_empty()) {
             (true, true) => (Verdict::Passed, report.warnings.iter().map(ToString::to_string).collect()),

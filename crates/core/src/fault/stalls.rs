@@ -48,12 +48,15 @@ pub struct StallCommand {
     /// The only start of the node to which it applies, from 0. A time cannot tell apart two starts at one instant.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub incarnation: Option<u64>,
+    /// The [fingerprint](Stall::code) of the function for which the command was written.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub code: Option<u64>,
 }
 
 /// Writes the command.
 impl fmt::Display for StallCommand {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { node, after, place, hit, duration, incarnation } = self;
+        let Self { node, after, place, hit, duration, incarnation, code } = self;
         write!(formatter, "stall {node} for {duration} at \"{place}\"")?;
         if after.0 > 0 {
             write!(formatter, " after {}", Span(after.0))?;
@@ -61,7 +64,13 @@ impl fmt::Display for StallCommand {
         if *hit > 1 {
             write!(formatter, " hit {hit}")?;
         }
-        incarnation.iter().try_for_each(|incarnation| write!(formatter, " incarnation {incarnation}"))
+        if let Some(incarnation) = incarnation {
+            write!(formatter, " incarnation {incarnation}")?;
+        }
+        if let Some(code) = code {
+            write!(formatter, " code {code}")?;
+        }
+        Ok(())
     }
 }
 
@@ -76,6 +85,8 @@ pub struct Stall {
     pub thread: u32,
     /// The innermost function that belongs to the program and not to its runtime, if that is known.
     pub function: Option<String>,
+    /// A hash of the instructions of that function. It depends on the compiler, so traces do not have it.
+    pub code: Option<u64>,
     /// What the thread is about to do, as in `pthread_mutex_lock` or `an atomic operation`.
     pub next: Option<String>,
 }

@@ -19,17 +19,25 @@ impl WrittenValues {
         }
     }
 
+    /// Returns whether `key` was written.
+    pub fn has_key(&self, key: &Value) -> bool {
+        self.values_of(key).next().is_some()
+    }
+
+    /// Returns whether `value` was written to `key`.
+    pub fn has(&self, key: &Value, value: &Value) -> bool {
+        self.0.contains(&(key.clone(), value.clone()))
+    }
+
     /// Explains why `key` has no value, if only a key that prints alike was written.
     pub fn explain_key(&self, key: &Value) -> Option<String> {
-        let is_written = |key: &Value| self.values_of(key).next().is_some();
-        let alike = key.look_alike().filter(|alike| is_written(alike) && !is_written(key))?;
+        let alike = key.look_alike().filter(|alike| self.has_key(alike) && !self.has_key(key))?;
         Some(told_apart(&alike, key))
     }
 
     /// Explains why `key` has another value than `expected`, if only a value that prints alike was written.
     pub fn explain_value(&self, key: &Value, expected: &Value) -> Option<String> {
-        let is_written = |value: &Value| self.0.contains(&(key.clone(), value.clone()));
-        let alike = expected.look_alike().filter(|alike| is_written(alike) && !is_written(expected))?;
+        let alike = expected.look_alike().filter(|alike| self.has(key, alike) && !self.has(key, expected))?;
         Some(told_apart(&alike, expected))
     }
 

@@ -2,8 +2,11 @@
 //!
 //! Deliberately missing: `display_type`, which is free text, and the SDKs' other lines, such as `antithesis_setup`.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
+use serde_json::value::RawValue;
 
 use crate::base::beginning;
 use crate::wire::printed::on_one_line;
@@ -13,6 +16,29 @@ pub const ASSERTIONS_FILE: &str = "/sys/antithesis/sdk.jsonl";
 /// The environment variables that name that file and its directory.
 pub const ASSERTION_VARIABLES: [(&str, &str); 2] =
     [("ANTITHESIS_SDK_LOCAL_OUTPUT", ASSERTIONS_FILE), ("ANTITHESIS_OUTPUT_DIR", "/sys/antithesis")];
+
+/// The line that Python's SDK prints on standard output, before an empty one, only because these variables are set.
+pub const SDK_BANNER: &str = "Assertion output will be sent to: \"/sys/antithesis/sdk.jsonl\"";
+
+/// Returns a program's output without the [`SDK_BANNER`].
+#[must_use]
+pub fn without_sdk_banner(output: &str) -> String {
+    let mut parts = output.split(SDK_BANNER);
+    let first = parts.next();
+    first.into_iter().chain(parts.map(|it| it.strip_prefix("\n\n").or(it.strip_prefix('\n')).unwrap_or(it))).collect()
+}
+
+/// What a node has written to the file of assertions since it first opened that.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum AssertionOutput {
+    /// Nothing, so lines may be in a buffer of the program.
+    Empty,
+    /// Only whole lines.
+    Complete,
+    /// The start of a line, without its end.
+    Incomplete,
+}
 
 /// The most characters that are kept of a text, and of the details.
 const MAX_TEXT_CHARACTERS: usize = 300;
@@ -96,11 +122,17 @@ struct SdkAssertion {
     assert_type: SdkAssertionType,
     hit: bool,
     must_hit: bool,
-    condition: Option<bool>,
+    #[serde(default, deserialize_with = "present")]
+    condition: Option<Json>,
     #[serde(default)]
     location: Json,
-    #[serde(default)]
-    details: Json,
+    /// Not parsed here, so that deep nesting or a lone surrogate cannot hide a violation.
+    details: Option<Box<RawValue>>,
+}
+
+/// Distinguishes `null` from a missing field.
+fn present<'de, D: serde::Deserializer<'de>>(field: D) -> Result<Option<Json>, D::Error> {
+    Json::deserialize(field).map(Some)
 }
 
 #[derive(Clone, Copy, Deserialize)]
@@ -118,11 +150,11 @@ impl AssertionReport {
     /// The line is not a JSON object, or its assertion lacks a field.
     pub fn parse(line: &str) -> Result<Option<Self>, String> {
         let invalid = |why: &dyn std::fmt::Display| format!("{}: {}", shown(&why.to_string()), shown(line));
-        let mut fields: serde_json::Map<String, Json> =
-            serde_json::from_str(line).map_err(|_| invalid(&"not a JSON object"))?;
+        let mut fields: BTreeMap<String, Box<RawValue>> =
+            serde_json::from_str(&quote_non_finite_numbers(line)).map_err(|_| invalid(&"not a JSON object"))?;
         let Some(assertion) = fields.remove("antithesis_assert") else { return Ok(None) };
         let SdkAssertion { id, message, assert_type, hit, must_hit, condition, location, details } =
-            serde_json::from_value(assertion).map_err(|error| invalid(&error))?;
+            serde_json::from_str(assertion.get()).map_err(|error| invalid(&error))?;
         let kind = match (assert_type, must_hit) {
             (SdkAssertionType::Always, true) => AssertionKind::Always,
             (SdkAssertionType::Always, false) => AssertionKind::AlwaysOrUnreachable,
@@ -130,25 +162,60 @@ impl AssertionReport {
             (SdkAssertionType::Reachability, true) => AssertionKind::Reachable,
             (SdkAssertionType::Reachability, false) => AssertionKind::Unreachable,
         };
-        let result = match (kind, condition) {
+        let result = match (kind, condition.as_ref().and_then(truth_of)) {
             _ if !hit => AssertionResult::Declared,
             (AssertionKind::Unreachable, _) => AssertionResult::Failed,
             (AssertionKind::Reachable, _) | (_, Some(true)) => AssertionResult::Held,
+            (_, None) if condition.is_some() => return Err(invalid(&"`condition` is a boolean in quotes")),
             (_, None) => return Err(invalid(&"missing field `condition`")),
             (AssertionKind::Sometimes, Some(false)) => AssertionResult::Declared,
             (AssertionKind::Always | AssertionKind::AlwaysOrUnreachable, Some(false)) => AssertionResult::Failed,
         };
-        let has_details = !details.is_null() && details.as_object().is_none_or(|fields| !fields.is_empty());
+        let compact =
+            |raw: &str| serde_json::from_str::<Json>(raw).map_or_else(|_| raw.to_owned(), |it| it.to_string());
+        let details = details.map(|raw| compact(raw.get())).filter(|text| text != "{}");
         Ok(Some(Self {
             id: shown(id.as_ref().unwrap_or(&message)),
             message: shown(&message),
             kind,
             result,
             place: place_of(&location),
-            details: has_details
-                .then(|| on_one_line(&beginning(&details.to_string(), MAX_DETAILS_CHARACTERS)).into_owned()),
+            details: details.map(|text| on_one_line(&beginning(&text, MAX_DETAILS_CHARACTERS)).into_owned()),
         }))
     }
+}
+
+/// Applies Python's rules, because its SDK writes the condition unconverted. The string "false" is true by these, but
+/// is more likely a mistake of a program without an SDK.
+fn truth_of(condition: &Json) -> Option<bool> {
+    Some(match condition {
+        Json::Null => false,
+        Json::Bool(value) => *value,
+        Json::Number(number) => number.as_f64() != Some(0.0),
+        Json::String(text) if text.eq_ignore_ascii_case("false") => return None,
+        Json::String(text) => !text.is_empty(),
+        Json::Array(items) => !items.is_empty(),
+        Json::Object(fields) => !fields.is_empty(),
+    })
+}
+
+/// Turns the numbers that JSON lacks, as Python and C++ write them, into strings.
+fn quote_non_finite_numbers(line: &str) -> String {
+    const NUMBERS: [&str; 7] = ["NaN", "Infinity", "-Infinity", "nan", "-nan", "inf", "-inf"];
+    let (mut json, mut rest) = (String::with_capacity(line.len()), line);
+    let (mut is_in_string, mut is_escaped) = (false, false);
+    while let Some(character) = rest.chars().next() {
+        if !is_in_string && let Some(number) = NUMBERS.into_iter().find(|number| rest.starts_with(number)) {
+            json.extend(["\"", number, "\""]);
+            rest = &rest[number.len()..];
+            continue;
+        }
+        is_in_string ^= character == '"' && !is_escaped;
+        is_escaped = character == '\\' && !is_escaped;
+        json.push(character);
+        rest = &rest[character.len_utf8()..];
+    }
+    json
 }
 
 fn shown(text: &str) -> String {

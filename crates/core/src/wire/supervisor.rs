@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::fault::Stall;
 use crate::gap::Gap;
-use crate::wire::assertion::AssertionReport;
+use crate::wire::assertion::{AssertionOutput, AssertionReport};
 use crate::wire::json::write_json;
 use crate::wire::ports::{LastPacket, PortChange};
 use crate::wire::program_disk::{DiskCall, DiskLoss};
@@ -41,6 +41,9 @@ pub enum SupervisorEvent {
         wait_status: i32,
         /// Whether the master or a command had sent the program a signal to end it.
         is_expected: bool,
+        /// The signal of a process that has [crashed](crash_signal) since then. If that outlives the program, the event
+        /// is repeated.
+        crash_signal: Option<i32>,
     },
     /// The set of listening TCP sockets has changed.
     Listening {
@@ -78,8 +81,8 @@ pub enum Observation {
     SpinLoop(SpinLoop),
     /// The program has declared or evaluated an assertion. Each result of an assertion is reported once.
     Assertion(AssertionReport),
-    /// The first line in the file of assertions that had to be skipped, after the reason.
-    SkippedAssertion(String),
+    /// The state of the file of assertions has changed.
+    AssertionOutput(AssertionOutput),
     /// A thread is being held.
     Stall(Stall),
     /// Something could not be simulated or read.
@@ -93,6 +96,8 @@ pub struct ConsoleStatus {
     pub has_unread_input: bool,
     /// Whether its last step ended while a thread was runnable.
     pub is_busy: bool,
+    /// Whether the thread that has read the last line is blocked on something else than the next line.
+    pub is_handling_line: bool,
 }
 
 /// A loop without a syscall. Each has its place if that is known, as in `at server.py:12 in main`.
@@ -113,6 +118,23 @@ pub struct CommandExit {
     /// The length in bytes of each output file when the command ended. Later bytes are from processes that it left in
     /// the background, and belong in the node's log.
     pub output_lengths: Vec<u64>,
+}
+
+/// How the stderr of a program or command begins if it could not be started.
+pub const NOT_STARTED: &str = "could not start the program";
+
+/// The signals that a bug raises in Linux, by name and number.
+pub const CRASH_SIGNALS: [(&str, i32); 7] =
+    [("ILL", 4), ("TRAP", 5), ("ABRT", 6), ("BUS", 7), ("FPE", 8), ("SEGV", 11), ("SYS", 31)];
+
+/// Returns the signal if a status of `wait` is that of a crash, or that of a shell whose last command has crashed.
+#[must_use]
+pub fn crash_signal(wait_status: i32) -> Option<i32> {
+    let signal = match wait_status & 0x7f {
+        0 => (wait_status >> 8) - 128,
+        signal => signal,
+    };
+    CRASH_SIGNALS.iter().any(|(_, number)| *number == signal).then_some(signal)
 }
 
 /// Returns the names of the files with a command's stdout and stderr. The second exists only if stderr is separate.
@@ -148,7 +170,7 @@ mod tests {
                 number: 1 << 32,
                 exit: CommandExit { code: 137, output_lengths: vec![5, 0] },
             },
-            SupervisorEvent::ProgramExited { wait_status: 3 << 8, is_expected: true },
+            SupervisorEvent::ProgramExited { wait_status: 3 << 8, is_expected: true, crash_signal: None },
             SupervisorEvent::Listening { addresses },
             SupervisorEvent::Listening { addresses: Vec::new() },
         ] {

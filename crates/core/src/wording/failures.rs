@@ -79,9 +79,9 @@ two_texts! {
                 "cannot type at {node}: that needs a program with `network=`, in virtual time; a client needs \
                  `client=\"COMMAND\"` on the `run` line"
             )
-        OutputTooLong(node: NodeName) =>
-            frozen("the output of {node} is too long for a snapshot")
-            message("{node} has printed more than 1 MiB since the last typed line, which is too much for a snapshot")
+        CrashDuringShutdown(node: NodeName, signal: &'static str, log: Vec<String>) =>
+            frozen("{node} crashed during its shutdown: {signal}")
+            message("{node} crashed with {signal} while it shut down{}", log_in_words(log))
         StopTimedOut(server: NodeName, limit: Span, signal: String) =>
             frozen("{server} did not end within {limit} of {signal}, and was killed")
             message("{server} did not exit within {limit} of {signal}, and was killed")

@@ -55,8 +55,9 @@ impl SteppedHost {
                     slot.get_or_init(|| exit);
                 }
             }
-            SupervisorEvent::ProgramExited { wait_status, is_expected } => {
-                self.program_end = Some(ProgramEnd { is_expected, ..ProgramEnd::from_wait_status(wait_status) });
+            SupervisorEvent::ProgramExited { wait_status, is_expected, crash_signal } => {
+                self.program_end =
+                    Some(ProgramEnd { is_expected, crash_signal, ..ProgramEnd::from_wait_status(wait_status) });
             }
             SupervisorEvent::Listening { addresses } => self.readiness.ports.report(addresses),
             SupervisorEvent::PortsChanged(changes) => self.own_ports.extend(changes),

@@ -26,6 +26,7 @@ use crate::arguments::kind::{parameter_kinds, with_text};
 use crate::arguments::pattern::OutputPattern;
 use crate::arguments::reader::ArgumentReader;
 use crate::diagnostic::Diagnostic;
+use crate::doubtful_words::without_punctuation;
 use crate::excerpt::in_backquotes;
 use crate::nearest::nearest_choice;
 use crate::parameter::Syntax;
@@ -109,6 +110,16 @@ pub enum WantedOutput {
     Containing(String),
     /// The output has a match of this pattern.
     Matching(OutputPattern),
+    /// A forbidden word in other quotes than double ones. These are part of the text, which the author may not know,
+    /// so an output fits if it fits either reading.
+    Ambiguous {
+        /// The word as the script has it.
+        word: String,
+        /// The condition with the quotes.
+        literal: Box<Self>,
+        /// The condition without them.
+        bare: Box<Self>,
+    },
 }
 
 impl WantedOutput {
@@ -120,6 +131,29 @@ impl WantedOutput {
             Self::Equal(text) => without_last_breaks == text,
             Self::Containing(text) => output.contains(text),
             Self::Matching(pattern) => pattern.is_match(without_last_breaks),
+            Self::Ambiguous { literal, bare, .. } => literal.fits(output) || bare.fits(output),
+        }
+    }
+
+    /// Returns whether an output that begins like this meets the condition, or `None` if that depends on the rest.
+    #[must_use]
+    pub fn fits_beginning(&self, beginning: &str) -> Option<bool> {
+        // The cut may have split a character.
+        let beginning = beginning.trim_end_matches(char::REPLACEMENT_CHARACTER);
+        match self {
+            Self::Equal(text) => (!text.starts_with(beginning.trim_end_matches(['\n', '\r']))).then_some(false),
+            Self::Containing(text) => beginning.contains(text).then_some(true),
+            Self::Matching(pattern) => pattern.matches_before_end(beginning).then_some(true),
+            Self::Ambiguous { literal, .. } => literal.fits_beginning(beginning),
+        }
+    }
+
+    fn relation(&self) -> &'static str {
+        match self {
+            Self::Equal(_) => "==",
+            Self::Containing(_) => "contains",
+            Self::Matching(_) => "matches",
+            Self::Ambiguous { literal, .. } => literal.relation(),
         }
     }
 }
@@ -184,12 +218,13 @@ impl fmt::Display for Claim {
 /// Writes the condition as scripts do.
 impl fmt::Display for WantedOutput {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (relation, text) = match self {
-            Self::Equal(text) => ("==", text.as_str()),
-            Self::Containing(text) => ("contains", text.as_str()),
-            Self::Matching(pattern) => ("matches", pattern.as_str()),
+        let text = match self {
+            Self::Equal(text) | Self::Containing(text) => in_quotes(text),
+            Self::Matching(pattern) => in_quotes(pattern.as_str()),
+            // Double quotes would settle the question, and a search runs the script as it is written here.
+            Self::Ambiguous { word, .. } => word.clone(),
         };
-        write!(formatter, "{relation} {}", in_quotes(text))
+        write!(formatter, "{} {text}", self.relation())
     }
 }
 
@@ -205,7 +240,7 @@ impl<'r> ArgumentReader<'r> {
             "not" => (ClaimSense::HoldsNot, self.word_behind(word, &SUBJECTS.join("|"))?),
             _ => (ClaimSense::Holds, word.clone()),
         };
-        let claim = self.claim(&subject);
+        let claim = self.claim(&subject, sense);
         if claim.is_none() {
             // The words after an invalid claim may belong to it.
             self.skip_rest();
@@ -214,7 +249,7 @@ impl<'r> ArgumentReader<'r> {
     }
 
     /// Parses the claim that begins with `subject`.
-    fn claim(&mut self, subject: &Word<'r>) -> Option<Claim> {
+    fn claim(&mut self, subject: &Word<'r>, sense: ClaimSense) -> Option<Claim> {
         match subject.text {
             "get" => self.get_claim(subject),
             "leader" => self.leader_claim(subject),
@@ -229,11 +264,11 @@ impl<'r> ArgumentReader<'r> {
                 let name = self.word_behind(subject, "NAME")?;
                 self.has_begun(&name).then(|| Claim::Answered(name.text.to_owned()))
             }
-            "exec" => self.exec_claim(subject),
+            "exec" => self.exec_claim(subject, sense),
             "output" => {
                 let word = self.word_behind(subject, "NODES contains TEXT")?;
                 let nodes = self.listed_targets(None, &word);
-                let wanted = self.wanted_output(&word)?;
+                let wanted = self.wanted_output(&word, sense)?;
                 Some(Claim::Output(nodes?, wanted))
             }
             "outputs" => self.equal_servers(subject).map(Claim::OutputsEqual),
@@ -275,7 +310,7 @@ impl<'r> ArgumentReader<'r> {
     }
 
     /// Parses `exec NODES "COMMAND" == TEXT`, or the same with `contains TEXT` or `matches REGEX`.
-    fn exec_claim(&mut self, subject: &Word<'r>) -> Option<Claim> {
+    fn exec_claim(&mut self, subject: &Word<'r>, sense: ClaimSense) -> Option<Claim> {
         let node = self.word_behind(subject, "NODES \"COMMAND\" == TEXT")?;
         let nodes = self.listed_targets(None, &node);
         let Some(command) = self.next(Syntax::Text) else {
@@ -283,12 +318,12 @@ impl<'r> ArgumentReader<'r> {
             return None;
         };
         let (words, text) = self.command_line("COMMAND", &command)?;
-        let wanted = self.wanted_output(&command)?;
+        let wanted = self.wanted_output(&command, sense)?;
         Some(Claim::Exec { nodes: nodes?, command: (text, words), wanted })
     }
 
     /// Parses `== TEXT`, `contains TEXT` or `matches REGEX` after the word `before`.
-    fn wanted_output(&mut self, before: &Word<'_>) -> Option<WantedOutput> {
+    fn wanted_output(&mut self, before: &Word<'_>, sense: ClaimSense) -> Option<WantedOutput> {
         let relation = self.word_behind(before, "== TEXT")?;
         if !["==", "contains", "matches"].contains(&relation.text) {
             return self.refuse_in_place_of("==`, `contains` or `matches", &relation);
@@ -299,16 +334,24 @@ impl<'r> ArgumentReader<'r> {
             return None;
         };
         let wanted = if is_quoted { self.text("TEXT", &word)?.0 } else { word.text.to_owned() };
-        Some(match relation.text {
-            "==" => WantedOutput::Equal(wanted),
-            "contains" => WantedOutput::Containing(wanted),
-            _ => WantedOutput::Matching(self.output_pattern(&word, &wanted)?),
-        })
-    }
-
-    fn output_pattern(&mut self, word: &Word<'_>, text: &str) -> Option<OutputPattern> {
-        OutputPattern::new(text)
-            .map_or_else(|reason| self.refuse(word, "is not a valid regular expression", &reason), Some)
+        let condition = |text: &str| match relation.text {
+            "==" => Ok(WantedOutput::Equal(text.to_owned())),
+            "contains" => Ok(WantedOutput::Containing(text.to_owned())),
+            _ => OutputPattern::new(text).map(WantedOutput::Matching),
+        };
+        let literal = match condition(&wanted) {
+            Ok(literal) => literal,
+            Err(reason) => return self.refuse(&word, "is not a valid regular expression", &reason),
+        };
+        let bare = without_punctuation(&wanted);
+        let has_other_quotes = !is_quoted && (bare.is_empty() || !wanted.starts_with(bare));
+        if sense == ClaimSense::HoldsNot
+            && has_other_quotes
+            && let Ok(bare) = condition(bare)
+        {
+            return Some(WantedOutput::Ambiguous { word: wanted, literal: literal.into(), bare: bare.into() });
+        }
+        Some(literal)
     }
 
     /// Parses `leader count == N` or `leader == S`.

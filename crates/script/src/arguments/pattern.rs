@@ -40,6 +40,11 @@ impl OutputPattern {
     pub(super) fn is_match(&self, output: &str) -> bool {
         self.compiled.is_match(output)
     }
+
+    /// Returns whether there is a match that no continuation of the output can undo, as it could one that ends in `$`.
+    pub(super) fn matches_before_end(&self, output: &str) -> bool {
+        self.compiled.shortest_match(output).is_some_and(|end| end < output.len())
+    }
 }
 
 #[cfg(not(feature = "regex"))]
@@ -51,5 +56,9 @@ impl OutputPattern {
     /// Nodes in memory run no commands, so there is no output that could match.
     pub(super) fn is_match(&self, _output: &str) -> bool {
         false
+    }
+
+    pub(super) fn matches_before_end(&self, output: &str) -> bool {
+        self.is_match(output)
     }
 }

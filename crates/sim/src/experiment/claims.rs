@@ -7,13 +7,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{NodeName, counted};
+use splitbrain_core::gap::GapKind;
 use splitbrain_core::ledger::BlockRecord;
 use splitbrain_core::store::Value;
 use splitbrain_core::trace::Death;
 use splitbrain_core::wire::control::Part;
 use splitbrain_core::wire::{Completion, ErrorCode, ServerRole};
 use splitbrain_protocols::replicated::ReportedStatus;
-use splitbrain_script::Claim;
+use splitbrain_script::{Claim, without_punctuation};
 
 use crate::cluster::{RunError, SimulatedCluster};
 use crate::experiment::inspection::{
@@ -31,17 +32,31 @@ pub struct CheckResult {
     pub found: String,
     /// The state that decided the result, line by line.
     pub state: Vec<String>,
+    /// Set if the script or a limit, and not the servers, is why the claim cannot be determined.
+    pub gap: Option<GapKind>,
 }
 
 impl CheckResult {
     /// Creates a result that is certain.
     pub fn new(holds: bool, found: impl Into<String>) -> Self {
-        Self { holds: Some(holds), found: found.into(), state: Vec::new() }
+        Self { holds: Some(holds), found: found.into(), state: Vec::new(), gap: None }
     }
 
     /// Creates a result that cannot be determined. `found` says why.
     pub fn unknown(found: impl Into<String>) -> Self {
-        Self { holds: None, found: found.into(), state: Vec::new() }
+        Self { holds: None, found: found.into(), state: Vec::new(), gap: None }
+    }
+
+    /// Creates a result that makes the run undecided. `found` has the cause and the remedy.
+    pub fn undecided(kind: GapKind, found: impl Into<String>) -> Self {
+        Self { gap: Some(kind), ..Self::unknown(found) }
+    }
+
+    /// Creates the result of a check that would pass only because a word is taken with its quotes.
+    pub fn depending_on_quotes(word: &str) -> Self {
+        let (word, bare) = (quoted(word), quoted(without_punctuation(word)));
+        let found = format!("`{bare}`, but the check is about `{word}`, with the punctuation; write `{bare}`");
+        Self::undecided(GapKind::NoEvidence, found)
     }
 
     /// Adds the first lines of the state that decided the result. `unit` is what a line describes.

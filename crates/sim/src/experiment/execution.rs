@@ -16,6 +16,10 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
     let is_fault = matches!(statement.command.topic, Topic::Servers | Topic::Network | Topic::Messages)
         && statement.command.nested.is_none();
     experiment.fault_periods.have_faults |= is_fault && experiment.fault_periods.is_open;
+    // Any other command than a wait or a check may make programs print.
+    if !statement.action.may_precede_expected_exit() && statement.action.snapshot_name().is_none() {
+        experiment.recheck_outputs()?;
+    }
     statement.action.run(experiment, statement)?;
     let can_fail = statement.command.is_check || statement.command.must_succeed;
     experiment.reports.judgments += u64::from(can_fail && !statement.action.may_lack_evidence());
@@ -87,6 +91,7 @@ pub fn with_nodes_ahead<T>(
 fn react(experiment: &mut Experiment) -> Result<bool, RunError> {
     experiment.hints.warn_of_storm(&experiment.cluster)?;
     experiment.hints.warn_of_preemptions(&experiment.cluster)?;
+    experiment.follow_compared_outputs()?;
     let has_ended = experiment.node_commands.update(&mut experiment.cluster)?;
     if !experiment.cluster.has_news() && experiment.client_links.lost_servers.is_empty() {
         return Ok(continue_workload(experiment)? || has_ended);
@@ -178,7 +183,7 @@ pub fn handle_node_exits(experiment: &mut Experiment) -> Result<(), RunError> {
             let clients = experiment.client_links.remove_server(node);
             experiment.client_links.lost_servers.extend(clients.into_iter().map(|client| (client, node)));
         }
-        if let Some(DiskExit { cause: FaultSource { line, effect }, stderr_line, .. }) = disk_exit {
+        if let Some(DiskExit { cause: FaultSource { line, effect }, how, stderr_line, .. }) = disk_exit {
             let warning = RunWarning::DiskExit(node, effect);
             if experiment.expects_failure_now() {
                 experiment.fail_as_expected(&warning.frozen())?;
@@ -186,7 +191,8 @@ pub fn handle_node_exits(experiment: &mut Experiment) -> Result<(), RunError> {
                 // Only standard error shows the line number. Transcripts have none, so that a comment added to a script
                 // does not change its golden file.
                 let colon = if stderr_line.is_empty() { "" } else { ": " };
-                experiment.warn_with_details(&warning, &format!("caused by line {line}{colon}{stderr_line}"))?;
+                experiment
+                    .warn_with_details(&warning, &format!("caused by line {line}{colon}{stderr_line} ({how})"))?;
             }
         }
         match surprise {
@@ -228,6 +234,16 @@ pub fn await_consoles(experiment: &mut Experiment) -> Result<(), RunError> {
             }
         }
     }
+}
+
+/// At the end of a script, lets programs finish the responses that its last `expect outputs equal` has compared.
+pub fn await_compared_outputs(experiment: &mut Experiment) -> Result<(), RunError> {
+    while let Some(until) = experiment.deadline_of_compared_outputs() {
+        if !advance(experiment, until)? {
+            break;
+        }
+    }
+    experiment.recheck_outputs()
 }
 
 /// Tells clients that their server is dead, once all messages from that server to them have arrived. A real connection,

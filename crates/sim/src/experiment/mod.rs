@@ -20,6 +20,7 @@ mod state;
 mod beginnings;
 mod claims;
 mod execution;
+mod final_gaps;
 mod inspection;
 mod placeholders;
 mod roles;

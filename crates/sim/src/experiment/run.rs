@@ -21,7 +21,10 @@ use crate::experiment::commands::concurrency::{end_operations, run_block};
 use crate::experiment::commands::networks::faults_in_words;
 use crate::experiment::commands::programs::ask_who_leads;
 use crate::experiment::commands::workloads::{finish_workload, judge_so_far};
-use crate::experiment::execution::{WaitEnd, await_consoles, execute, report_held_exits, settle, wait_until};
+use crate::experiment::execution::{
+    WaitEnd, await_compared_outputs, await_consoles, execute, report_held_exits, settle, wait_until,
+};
+use crate::experiment::final_gaps::report_final_gaps;
 use crate::experiment::inspection::names;
 use crate::experiment::output::{PlainOutput, SnapshotOutput, Warnings, shows_warnings_twice};
 use crate::experiment::state::{
@@ -415,6 +418,7 @@ impl Runner {
             run_block(experiment)?;
         }
         await_consoles(experiment)?;
+        await_compared_outputs(experiment)?;
         end_operations(experiment)?;
         finish_workload(experiment)?;
         report_held_exits(experiment)?;
@@ -423,6 +427,7 @@ impl Runner {
         unused.extend(experiment.cluster.unused_faults());
         unused.sort_by_key(|unused| unused.line);
         experiment.warn_of_unused(unused)?;
+        report_final_gaps(experiment)?;
         experiment.hints.warn_of_rest(&experiment.cluster)?;
         let silent = experiment.cluster.confirm_starts()?;
         if !silent.is_empty() {

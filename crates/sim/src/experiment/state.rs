@@ -6,9 +6,11 @@
 //! Deliberately missing: functions that let time pass. They are in `execution.rs`, a layer above.
 
 mod client_links;
+mod compared_outputs;
 mod evidence;
 mod gaps;
 mod hints;
+mod late_responses;
 mod node_commands;
 mod operations;
 mod read_back;
@@ -39,6 +41,7 @@ use splitbrain_script::WhenCondition;
 
 use crate::cluster::{RunError, ServerProgram, SimulatedCluster, StartConfig, WatchId};
 use crate::experiment::command::Statement;
+use crate::experiment::state::compared_outputs::ComparedOutputs;
 use crate::experiment::state::reports::Reports;
 use crate::network::{FaultCommand, FaultId};
 
@@ -56,6 +59,7 @@ pub struct Experiment {
     pub conditions: BTreeMap<WatchId, (WhenCondition, Statement)>,
     /// The exits after typed lines that an `expect exit` may still claim.
     pub held_exits: Vec<HeldExit>,
+    compared_outputs: Option<ComparedOutputs>,
     /// The lines of the open `par` block.
     pub block: Option<Vec<Statement>>,
     pub fault_periods: FaultPeriods,
@@ -110,6 +114,7 @@ impl Experiment {
             workloads: Workloads::default(),
             conditions: BTreeMap::new(),
             held_exits: Vec::new(),
+            compared_outputs: None,
             block: None,
             fault_periods: FaultPeriods::default(),
             repetitions: Repetitions::default(),

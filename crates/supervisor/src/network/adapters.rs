@@ -13,13 +13,13 @@ use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
-use splitbrain_container::NOT_STARTED;
 use splitbrain_core::base::{beginning, limits};
 use splitbrain_core::gateway::SERVER_FIELD;
 use splitbrain_core::late_output::{LateOutput, read_part};
+use splitbrain_core::wire::assertion::SDK_BANNER;
 use splitbrain_core::wire::envelope::GiveUp;
 use splitbrain_core::wire::printed::on_one_line;
-use splitbrain_core::wire::supervisor::output_files;
+use splitbrain_core::wire::supervisor::{NOT_STARTED, output_files};
 use splitbrain_core::wire::{ErrorBody, ErrorCode, Response};
 use splitbrain_core::wording::last_output;
 
@@ -214,7 +214,7 @@ impl Adapters {
 impl Adapter {
     /// Returns the body of a line if it answers the open request. The error describes the line.
     fn accept_line(&mut self, line: &str) -> Result<Option<String>, String> {
-        if line.trim().is_empty() {
+        if line.trim().is_empty() || line == SDK_BANNER {
             return Ok(None);
         }
         let ReplyLine { body } = serde_json::from_str(line)

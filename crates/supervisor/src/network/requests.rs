@@ -9,6 +9,7 @@ use rustix::event::PollFlags;
 use rustix::io::Errno;
 use splitbrain_core::gateway::{Access, ClientCommands, Failure, Received, response};
 use splitbrain_core::store::Operation;
+use splitbrain_core::wire::assertion::without_sdk_banner;
 use splitbrain_core::wire::envelope::kind_of;
 use splitbrain_core::wire::supervisor::output_files;
 use splitbrain_core::wire::{ErrorBody, ErrorCode, Request, Response};
@@ -169,8 +170,8 @@ impl Network {
         // A failed command explains itself on stderr.
         let [stdout, stderr] = output_files(id);
         let file = if code == 0 { stdout } else { stderr };
-        let output = fs::read_to_string(self.config.output_directory.join(file)).unwrap_or_default();
-        let answer = ClientCommands::answer(code, &output);
+        let output = fs::read(self.config.output_directory.join(file)).unwrap_or_default();
+        let answer = ClientCommands::answer(code, &without_sdk_banner(&String::from_utf8_lossy(&output)));
         self.requests.responses.push((client, response(&operation, answer, msg_id)));
     }
 

@@ -73,6 +73,11 @@ impl Supervisor {
                 TraceEvent::Stop(WaitStatus::Stopped(_, Signal::SIGTRAP)) if self.is_at_site(tid)? => {
                     self.on_site(tid)?
                 }
+                TraceEvent::Stop(WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_SECCOMP))
+                    if self.handle_uncounted_isatty(tid)? =>
+                {
+                    Sequel::Resume
+                }
                 TraceEvent::Stop(status) => Sequel::Deliver(status),
             };
             event = match sequel {

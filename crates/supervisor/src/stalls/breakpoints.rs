@@ -8,6 +8,7 @@ use std::rc::Rc;
 
 use nix::libc;
 use nix::sys::ptrace;
+use splitbrain_core::fault::Stall;
 
 use crate::abi::Address;
 use crate::ids::{Pid, Tid};
@@ -129,8 +130,9 @@ impl Supervisor {
         let is_random = matches!(decision, HitDecision::Random(_));
         let is_retired = match decision {
             HitDecision::Scripted(command) | HitDecision::Random(command) => {
-                let words = [Some(site.function.to_string()), site.next.clone()];
-                return self.hold(tid, registers, (command, is_random), words).map(|()| AfterTrap::Held);
+                let (function, code, next) = (Some(site.function.to_string()), Some(site.code), site.next.clone());
+                let stall = Stall { command, is_random, thread: self.thread_number(tid), function, code, next };
+                return self.hold(tid, registers, stall).map(|()| AfterTrap::Held);
             }
             HitDecision::Pass => false,
             HitDecision::Retire => true,

@@ -9,6 +9,7 @@ use crate::memory::AddressSpace;
 use crate::process::code_mappings;
 use crate::registers::Registers;
 use crate::stalls::code_file::{CodeFile, ElfFunction};
+use crate::stalls::sites::fingerprint;
 use crate::state::Supervisor;
 
 const MAX_FRAMES: usize = 32;
@@ -22,8 +23,8 @@ struct StackFrame {
 }
 
 impl Supervisor {
-    /// Returns the innermost function that is not part of a runtime or of a standard library.
-    pub(super) fn calling_function(&mut self, tid: Tid, Registers(registers): &Registers) -> Option<String> {
+    /// Returns the innermost function that is not part of a runtime or of a standard library, and its fingerprint.
+    pub(super) fn calling_function(&mut self, tid: Tid, Registers(registers): &Registers) -> Option<(String, u64)> {
         let (stalls, process) = (self.stalls.as_mut()?, self.tasks.process_of(tid));
         let mappings = code_mappings(self.tasks[tid].pid);
         let mut frame = StackFrame { rip: registers.rip, rsp: registers.rsp, rbp: registers.rbp };
@@ -34,7 +35,7 @@ impl Supervisor {
             let file = stalls.files.of(mapping)?;
             let address = file.file_address(call, mapping)?;
             if let Some(function) = file.function_at(address).filter(|it| !is_library(&file, it)) {
-                return Some(file.name_of(function));
+                return Some((file.name_of(function), fingerprint(&file, function)));
             }
             let by_frame_pointer =
                 || caller_by_frame_pointer(frame, &process.memory).filter(|_| file.is_go_at(address));

@@ -12,6 +12,7 @@
 //! | `code_file.rs`, `go_functions.rs` | the functions of an ELF file |
 //! | `node.rs`, `state.rs` | the state of a node, a process and a thread |
 //! | `callers.rs` | finds the program's function that has made a syscall |
+//! | `unheld.rs` | reports processes that may race, but are never held |
 //!
 //! Deliberately missing: weak memory order, torn accesses, and breakpoints in code that is generated at run time.
 
@@ -23,13 +24,15 @@ pub mod node;
 mod policy;
 mod sites;
 pub mod state;
+mod unheld;
 
 use std::io;
 use std::rc::Rc;
 
 use nix::libc;
 use splitbrain_core::base::Time;
-use splitbrain_core::fault::{SYSCALL_PREFIX, Stall, StallCommand};
+use splitbrain_core::fault::{SYSCALL_PREFIX, Stall};
+use splitbrain_core::wire::supervisor::Observation;
 
 use crate::ids::Tid;
 use crate::registers::Registers;
@@ -64,16 +67,21 @@ impl Supervisor {
             thread.read_is_ready || thread.interrupted.as_ref().is_some_and(|it| it.syscall.is_same_syscall(&syscall));
         // A command with one thread races with nothing but the network, which has its own faults.
         let may_race = process.has_execed() && (process.breakpoints.created_threads > 0 || process.command.is_none());
-        let Some(name) = name_of_io(syscall.number()).filter(|_| may_race && !is_counted && !is_retry) else {
+        let Some(name) = name_of_io(syscall.number()) else { return Ok(false) };
+        if !may_race && ["write", "pwrite"].contains(&name) {
+            self.note_unheld_write(tid, syscall.fd());
+        }
+        if !may_race || is_counted || is_retry {
             return Ok(false);
-        };
+        }
         let (command, is_random) = match self.count_hit(tid, &format!("{SYSCALL_PREFIX}{name}").into()) {
             HitDecision::Pass | HitDecision::Retire => return Ok(false),
             HitDecision::Scripted(command) => (command, false),
             HitDecision::Random(command) => (command, true),
         };
-        let function = self.calling_function(tid, &syscall);
-        self.hold(tid, rewound, (command, is_random), [function, Some(name.to_owned())]).map(|()| true)
+        let (function, code) = self.calling_function(tid, &syscall).unzip();
+        let (thread, next) = (self.thread_number(tid), Some(name.to_owned()));
+        self.hold(tid, rewound, Stall { command, is_random, thread, function, code, next }).map(|()| true)
     }
 
     pub fn has_held_thread(&self) -> bool {
@@ -94,22 +102,19 @@ impl Supervisor {
         self.stalls_mut().policy.on_hit(place, key)
     }
 
+    fn thread_number(&self, tid: Tid) -> u32 {
+        self.tasks[tid].stalls.index + 1
+    }
+
     /// Blocks a thread, which later continues with these registers.
-    fn hold(
-        &mut self,
-        tid: Tid,
-        registers: Registers,
-        (command, is_random): (StallCommand, bool),
-        [function, next]: [Option<String>; 2],
-    ) -> io::Result<()> {
+    fn hold(&mut self, tid: Tid, registers: Registers, stall: Stall) -> io::Result<()> {
         registers.store(tid)?;
         self.tasks[tid].stalls.counted.insert(registers.0.rip);
-        let deadline = Some(self.clock.now().saturating_add(command.duration.0 * MICROSECOND));
+        let deadline = Some(self.clock.now().saturating_add(stall.command.duration.0 * MICROSECOND));
         let (reason, ticket) = (WaitReason::Stall, self.run_queue.next_ticket());
         let wait = Wait { syscall: registers, reason, deadline, ticket, stop: Stop::SyscallExit, transferred: 0 };
         self.tasks.block(tid, wait);
-        let thread = self.tasks[tid].stalls.index + 1;
-        self.stalls_mut().unreported.push(Stall { command, is_random, thread, function, next });
+        self.stalls_mut().unreported.push(Observation::Stall(stall));
         Ok(())
     }
 }

@@ -1,8 +1,13 @@
 //! What stalls keep for a node.
 
-use splitbrain_core::base::{Draw, NodeName, Time};
-use splitbrain_core::fault::{Stall, ThreadPlan};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
+use splitbrain_core::base::{Draw, NodeName, Time};
+use splitbrain_core::fault::ThreadPlan;
+use splitbrain_core::wire::supervisor::Observation;
+
+use crate::ids::VirtualPid;
 use crate::stalls::code_file::CodeFiles;
 use crate::stalls::policy::StallPolicy;
 
@@ -10,13 +15,21 @@ use crate::stalls::policy::StallPolicy;
 pub struct Stalls {
     pub(super) policy: StallPolicy,
     pub(super) files: CodeFiles,
-    /// The stalls that the master does not know yet.
-    pub unreported: Vec<Stall>,
+    /// For each file that a process of a command has written, the other processes that could have run before that
+    /// write. `None` without random stalls, and after the first report.
+    pub(super) rival_writers: Option<BTreeMap<PathBuf, BTreeSet<VirtualPid>>>,
+    /// The stalls and gaps that the master does not know yet.
+    pub unreported: Vec<Observation>,
 }
 
 impl Stalls {
     pub fn new(node: NodeName, plan: &ThreadPlan, key: Draw, start: (u64, Time)) -> Self {
         let policy = StallPolicy::new(node, plan, key, start);
-        Self { policy, files: CodeFiles::default(), unreported: Vec::new() }
+        Self {
+            policy,
+            files: CodeFiles::default(),
+            rival_writers: plan.is_random.then(BTreeMap::new),
+            unreported: Vec::new(),
+        }
     }
 }

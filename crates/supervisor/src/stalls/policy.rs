@@ -209,7 +209,15 @@ impl RandomStalls {
         }
         let after = roundest(state.quiet_since, now);
         let incarnation = Some(self.incarnation);
-        HitDecision::Random(StallCommand { node, after, place: place.to_string(), hit, duration, incarnation })
+        HitDecision::Random(StallCommand {
+            node,
+            after,
+            place: place.to_string(),
+            hit,
+            duration,
+            incarnation,
+            code: None,
+        })
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind, Register};
+use splitbrain_core::base::Draw;
 
 use crate::stalls::code_file::{CodeFile, ElfFunction};
 use crate::stalls::policy::SiteDensity;
@@ -22,6 +23,8 @@ pub fn sites_in(
     let (start, code) = (function.addresses.start, file.bytes_at(&function.addresses));
     let name: Rc<str> = file.name_of(function).into();
     let has_commands = scripted.range(&*name..).next().is_some_and(|place| place.starts_with(&*name));
+    let instructions = instructions_in(code, start);
+    let fingerprint = fingerprint_of(&instructions);
     let site_of = |instruction: Instruction| {
         let callee = callee_of(file, &instruction, function);
         let needed = density_of(&instruction, callee);
@@ -34,11 +37,23 @@ pub fn sites_in(
             first_byte: code[offset as usize],
             place: if offset == 0 { Rc::clone(&name) } else { format!("{name}+{offset:#x}").into() },
             function: Rc::clone(&name),
+            code: fingerprint,
             next: in_words(&instruction, callee),
             density: needed,
         })
     };
-    instructions_in(code, start).into_iter().filter(can_be_stepped_over).filter_map(site_of).collect()
+    instructions.into_iter().filter(can_be_stepped_over).filter_map(site_of).collect()
+}
+
+/// Returns a hash of the instructions of a function. Scripts store it, so the rule never changes.
+pub fn fingerprint(file: &CodeFile, function: &ElfFunction) -> u64 {
+    fingerprint_of(&instructions_in(file.bytes_at(&function.addresses), function.addresses.start))
+}
+
+/// Only the lengths count. They determine what an offset means, and stay when the linker moves code or data.
+fn fingerprint_of(instructions: &[Instruction]) -> u64 {
+    const FINGERPRINTS: u64 = 1_000_000;
+    instructions.iter().fold(Draw::of(0), |hash, it| hash.numbered(it.len() as u64)).below(FINGERPRINTS)
 }
 
 /// Decodes a function. Leaves out what no jump leads to, because assembly can have data after a `ret`.

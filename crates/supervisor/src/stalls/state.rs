@@ -14,6 +14,8 @@ pub struct CodeSite {
     pub first_byte: u8,
     pub place: PlaceName,
     pub function: Rc<str>,
+    /// The fingerprint of that function.
+    pub code: u64,
     /// What the instruction does, in words.
     pub next: Option<String>,
     /// The least density that includes it. `None` if only a command can name it.

@@ -102,6 +102,9 @@ pub fn ioctl(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Hand
         rewrite(syscall.with_arg(2, supervisor.write_scratch(tid, &id.as_raw().to_bytes())))
     };
     let (request, file) = (u64::from(request as u32), supervisor.descriptor(tid, syscall.fd())?);
+    if supervisor.is_isatty_of_assertions(tid, syscall) {
+        return Ok(Return(0));
+    }
     if let Some(request) = TerminalRequest::of(request) {
         let is_emulated = supervisor.is_terminal(file.inode);
         return if is_emulated {

@@ -14,6 +14,7 @@ use crate::abi::{Address, NULL, PAGE_BYTES, Plain as _, Stat, Statx, Timespec};
 use crate::action::SyscallAction::{PassThrough, Return};
 use crate::action::{Handled, on_success, rewrite};
 use crate::ids::Tid;
+use crate::line_buffering::PSEUDOTERMINAL;
 use crate::machine::inodes::{FileTimes, InodeKey, number_of_name};
 use crate::machine::mounts::{Mount, PROC, ROOT};
 use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
@@ -130,6 +131,10 @@ pub fn stat(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Handl
         }
         Ok(file) if path.given.is_empty() && supervisor.is_terminal(InodeKey::of(&file)) => {
             report(supervisor, supervisor.status_of_terminal()).map(Return)
+        }
+        Ok(file) if path.given.is_empty() && supervisor.is_assertion_file(&file) => {
+            let status = supervisor.status_at(&path, &file);
+            report(supervisor, FileStatus { mode: libc::S_IFCHR | 0o666, rdev: PSEUDOTERMINAL, ..status }).map(Return)
         }
         Ok(file) if sees_alike => {
             let status = supervisor.status_at(&path, &file);

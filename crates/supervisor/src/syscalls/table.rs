@@ -105,6 +105,10 @@ const IOCTL_RULES: &[&[Test]] = &[
     &[Test { mask: 0xff00, ..is_not(1, 0x5400) }],
     &[is(1, TIOCGPGRP as i32)], &[is(1, TIOCSPGRP as i32)], &[is(1, TIOCGSID as i32)], &[is(1, TIOCSCTTY as i32)],
     &[is(1, FIOASYNC as i32)],
+    // For `line_buffering.rs`.
+    &[is(1, TCGETS as i32), is_not(0, 0), is_not(0, 1), is_not(0, 2)],
+    &[is(1, TCGETS2 as i32), is_not(0, 0), is_not(0, 1), is_not(0, 2)],
+    &[is(1, TIOCGWINSZ as i32), is_not(0, 0), is_not(0, 1), is_not(0, 2)],
     &[is(1, FIONREAD as i32)], &[is(1, TIOCOUTQ as i32)],
     &[is(1, TCGETS as i32)], &[is(1, TCSETS as i32)], &[is(1, TCSETSW as i32)], &[is(1, TCSETSF as i32)],
     &[is(1, TCGETS2 as i32)], &[is(1, TCSETS2 as i32)], &[is(1, TCSETSW2 as i32)], &[is(1, TCSETSF2 as i32)],

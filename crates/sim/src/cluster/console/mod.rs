@@ -31,6 +31,8 @@ pub struct NodeConsole {
     pub awaited: Option<AwaitedResponse>,
     /// When the program last printed, read a line, or was busy.
     pub last_activity: Time,
+    /// Whether a read has left out output, until the cluster reports that.
+    pub has_skipped_output: bool,
     path: PathBuf,
     /// Opened at the first read, which most consoles without a terminal never get.
     log: Option<File>,
@@ -67,6 +69,7 @@ impl NodeConsole {
             awaited: (kind == ConsoleKind::Terminal)
                 .then_some(AwaitedResponse { since: now, cause: ResponseCause::Start }),
             last_activity: now,
+            has_skipped_output: false,
             path,
             log: None,
             offset,
@@ -91,7 +94,7 @@ impl NodeConsole {
     /// Records the status after a step.
     pub fn set_status(&mut self, status: ConsoleStatus, now: Time) {
         let before = std::mem::replace(&mut self.status, status);
-        if before != status {
+        if before.has_unread_input != status.has_unread_input || before.is_busy != status.is_busy {
             self.last_activity = now;
         }
         if let Some(awaited) = self.awaited.as_mut().filter(|_| before.has_unread_input && !status.has_unread_input) {
@@ -123,6 +126,7 @@ impl NodeConsole {
         bytes.truncate(length);
         let skipped = start.saturating_sub(std::mem::replace(&mut self.offset, start + length as u64));
         if skipped > 0 {
+            self.has_skipped_output = true;
             bytes.splice(..0, format!("\n[{skipped} bytes are only in the log]\n").into_bytes());
         }
         Ok(bytes)

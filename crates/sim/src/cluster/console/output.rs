@@ -4,6 +4,7 @@
 //! that is typed at another program, what a check has seen is *old*, so that a second check cannot pass on it.
 
 use splitbrain_core::base::limits::CONSOLE_BYTES;
+use splitbrain_core::wire::assertion::without_sdk_banner;
 
 /// What a program has printed since the last line that was typed at it.
 #[derive(Debug, Default)]
@@ -15,6 +16,8 @@ pub struct ConsoleOutput {
     typed: usize,
     checked: usize,
     old: usize,
+    /// The incomplete line before the first typed line. `None` until a line is typed.
+    prompt: Option<String>,
 }
 
 /// The output between an offset and the present.
@@ -41,6 +44,20 @@ impl ConsoleOutput {
         self.since(self.typed.max(self.old))
     }
 
+    /// Returns whether a line has ever been typed at the program.
+    #[must_use]
+    pub fn has_had_input(&self) -> bool {
+        self.prompt.is_some()
+    }
+
+    /// Returns [all output](Self::all) without what says nothing: the SDK's banner, and the next prompt.
+    #[must_use]
+    pub fn response(&self) -> String {
+        let text = without_sdk_banner(self.all().text);
+        let text = text.trim_end();
+        text.strip_suffix(self.prompt.as_deref().unwrap_or_default()).unwrap_or(text).trim().to_owned()
+    }
+
     /// Records that a check has seen the output so far.
     pub fn note_check(&mut self) {
         self.checked = self.end;
@@ -57,6 +74,7 @@ impl ConsoleOutput {
 
     /// Records that a line is typed at the program.
     pub fn note_own_line(&mut self) {
+        self.prompt.get_or_insert_with(|| self.text.rsplit('\n').next().unwrap_or_default().trim().to_owned());
         self.typed = self.end;
     }
 

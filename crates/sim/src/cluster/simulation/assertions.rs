@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use splitbrain_core::base::{NodeName, Time};
-use splitbrain_core::wire::assertion::{AssertionKind, AssertionReport, AssertionResult};
+use splitbrain_core::base::{Incarnation, NodeName, Time};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::wire::assertion::{AssertionKind, AssertionOutput, AssertionReport, AssertionResult};
 use splitbrain_core::wording::CommandFailure;
 
 /// The assertions of all nodes. An assertion is the same on every node, so only its first failure counts.
@@ -11,8 +12,7 @@ use splitbrain_core::wording::CommandFailure;
 pub struct Assertions {
     by_id: BTreeMap<String, KnownAssertion>,
     unreported_failures: Vec<CommandFailure>,
-    /// The first line that a node could not use, after the reason.
-    skipped: Option<(NodeName, String)>,
+    outputs: BTreeMap<(NodeName, Incarnation), AssertionOutput>,
 }
 
 /// An assertion that a program has declared or evaluated.
@@ -40,8 +40,8 @@ impl Assertions {
         }
     }
 
-    pub(super) fn note_skipped(&mut self, node: NodeName, why: String) {
-        self.skipped.get_or_insert((node, why));
+    pub(super) fn note_output(&mut self, node: NodeName, incarnation: Incarnation, output: AssertionOutput) {
+        self.outputs.insert((node, incarnation), output);
     }
 
     pub(super) fn has_unreported_failures(&self) -> bool {
@@ -53,10 +53,24 @@ impl Assertions {
         std::mem::take(&mut self.unreported_failures)
     }
 
-    /// Returns the first node that has written a line that is not a valid assertion, and what is wrong with it.
+    /// Returns the gap of a run that ends now, if assertions may have stayed in a buffer.
     #[must_use]
-    pub fn skipped(&self) -> Option<&(NodeName, String)> {
-        self.skipped.as_ref()
+    pub fn unflushed_gap(&self) -> Option<Gap> {
+        let node_with = |wanted| self.outputs.iter().find(|(_, output)| **output == wanted).map(|((node, _), _)| node);
+        if let Some(node) = node_with(AssertionOutput::Incomplete) {
+            let message = format!("{node} wrote only the start of an assertion; write each line whole, and flush it");
+            return Some(Gap::new(GapKind::UnreadableAssertion, Impact::Undecided, message));
+        }
+        if node_with(AssertionOutput::Complete).is_some() {
+            return None;
+        }
+        // A correct program that writes only violations looks the same.
+        let message = format!(
+            "{} opened the file of assertions, but wrote nothing, so violations may have stayed in a buffer; flush \
+             each line, and declare an assertion at startup",
+            node_with(AssertionOutput::Empty)?
+        );
+        Some(Gap::new(GapKind::UnreadableAssertion, Impact::Warning, message))
     }
 
     /// Returns all assertions that were declared or evaluated.

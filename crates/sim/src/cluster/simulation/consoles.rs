@@ -4,6 +4,7 @@
 
 use serde_json::json;
 use splitbrain_core::base::{NodeName, Time};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::trace::{Event, NodeEvent};
 
 use crate::cluster::console::{AwaitedResponse, ConsoleOutput, NodeConsole, ResponseCause};
@@ -28,6 +29,13 @@ impl SimulatedCluster {
     pub fn has_terminal(&self, name: NodeName) -> bool {
         let console = self.nodes.get(name).and_then(|node| node.console.as_ref());
         console.is_some_and(|console| console.kind == ConsoleKind::Terminal)
+    }
+
+    /// Returns whether a running program has not come back for the line after the last typed one.
+    #[must_use]
+    pub fn is_handling_line(&self, name: NodeName) -> bool {
+        let console = self.nodes.get(name).and_then(|node| node.console.as_ref());
+        self.runs_program(name) && console.is_some_and(|console| console.status.is_handling_line)
     }
 
     /// Types a line at a running program. Returns whether the node has a console that takes lines.
@@ -129,6 +137,12 @@ impl SimulatedCluster {
     fn read_console(&mut self, name: NodeName) -> Result<(), RunError> {
         let now = self.now;
         let Some(console) = self.nodes.get_mut(name).and_then(|node| node.console.as_mut()) else { return Ok(()) };
-        console.read(now)?.iter().try_for_each(|text| self.record(Event::Node(name, NodeEvent::Printed { text })))
+        let lines = console.read(now)?;
+        if std::mem::take(&mut console.has_skipped_output) && console.kind == ConsoleKind::Terminal {
+            let message =
+                format!("{name} printed more than 16 MiB at once, and the transcript has only the end; print less");
+            self.unreported_gaps.push(Gap::new(GapKind::TruncatedOutput, Impact::Warning, message));
+        }
+        lines.iter().try_for_each(|text| self.record(Event::Node(name, NodeEvent::Printed { text })))
     }
 }

@@ -128,7 +128,15 @@ impl SimulatedCluster {
             Some(node) => {
                 let incarnation = node.incarnation.next().expect("fewer starts than events in a run");
                 let (program_has_ended, end_is_expected) = (false, false);
-                SimulatedNode { incarnation, steps: 0, inputs_ahead: 0, program_has_ended, end_is_expected, ..node }
+                SimulatedNode {
+                    incarnation,
+                    steps: 0,
+                    inputs_ahead: 0,
+                    program_has_ended,
+                    end_is_expected,
+                    stop_signal: None,
+                    ..node
+                }
             }
             None => {
                 let disk = self.prepared_disks.remove(&name).map_or_else(|| self.new_disk(name), Ok)?;
@@ -248,10 +256,8 @@ impl SimulatedCluster {
             self.order(name, &order)?;
             return Ok(Some(command));
         }
-        // In real time the master cannot see who sends a signal.
-        let node = self.node(name);
-        node.end_is_expected |= words.iter().any(|word| word.contains("kill"));
-        let program = node.as_networked();
+        self.guess_signal_of_command(name, words);
+        let program = self.node(name).as_networked();
         Ok(program.map(|program| program.start_command(words, errors)).transpose()?)
     }
 
@@ -365,14 +371,15 @@ impl SimulatedCluster {
         received: Option<u64>,
         error: ProtocolError,
     ) -> Result<(), RunError> {
-        let is_death = matches!(error, ProtocolError::Died { .. }) && self.interruption.early_end().is_none();
+        let is_interrupted = self.interruption.early_end().is_some();
         let node = self.node(name);
-        let Some(cause) = node.disk.exit_cause(state).filter(|_| is_death) else {
-            return Err(self.node_failure(name, error));
+        let (cause, how) = match (node.disk.exit_cause(state), &error) {
+            (Some(cause), ProtocolError::Died { how, .. }) if !is_interrupted => (cause, how.clone()),
+            _ => return Err(self.node_failure(name, error)),
         };
         let stderr_line = node.host.as_ref().and_then(|host| host.last_stderr_lines().pop());
         let stderr_line = stderr_line.unwrap_or_else(|| "its log is empty".to_owned());
-        self.end_node(name, Death::Refused, Some(DiskExit { cause, stderr_line, received }))
+        self.end_node(name, Death::Refused, Some(DiskExit { cause, how, stderr_line, received }))
     }
 
     /// Ends the process, the timers and the pause of a node, and removes from its files the data that do not survive.

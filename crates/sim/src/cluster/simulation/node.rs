@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use nix::sys::signal::Signal;
 use splitbrain_core::base::{Incarnation, NodeDate, NodeName, Time};
 use splitbrain_core::fault::{TrackedFault, UnusedFault};
 use splitbrain_core::trace::Death;
@@ -50,6 +51,8 @@ pub(super) struct SimulatedNode {
     /// Whether the program has ended, while its machine lives on, and whether the script has asked for that.
     pub program_has_ended: bool,
     pub end_is_expected: bool,
+    /// The signal with which the script has asked the program to exit.
+    pub stop_signal: Option<Signal>,
     /// The console of the last program, which outlives it. `None` unless that program had a network.
     pub console: Option<NodeConsole>,
     /// The kind and the time of the last death.
@@ -84,6 +87,8 @@ impl NodeExit {
 pub struct DiskExit {
     /// The fault that caused the exit.
     pub cause: FaultSource,
+    /// The signal or exit status, in words.
+    pub how: String,
     /// The last line of the node's standard error, or a remark that there is none.
     pub stderr_line: String,
     /// The number of the message that the node was handling, if its input was a message.
@@ -111,6 +116,7 @@ impl SimulatedNode {
             pause: None,
             program_has_ended: false,
             end_is_expected: false,
+            stop_signal: None,
             console: None,
             last_death: None,
         }

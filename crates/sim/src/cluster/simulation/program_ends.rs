@@ -4,7 +4,9 @@
 use nix::sys::signal::Signal;
 use serde_json::json;
 use splitbrain_core::base::NodeName;
+use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::trace::{Death, Event, NodeEvent};
+use splitbrain_core::wire::supervisor::CRASH_SIGNALS;
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_protocols::replicated::ReportedStatus;
 
@@ -29,11 +31,29 @@ impl SimulatedCluster {
     pub fn signal_program(&mut self, name: NodeName, signal: Signal) -> Result<bool, RunError> {
         let node = self.node(name);
         node.end_is_expected = true;
+        node.stop_signal = Some(signal);
         if node.as_stepped_network().is_some() {
             self.order(name, &json!({"type": "signal", "number": signal as i32}))?;
             return Ok(true);
         }
         Ok(node.as_networked().map(|program| program.signal_program(signal)).is_some())
+    }
+
+    /// Notes a command that seems to signal the program. In real time the master cannot see who sends a signal.
+    pub(super) fn guess_signal_of_command(&mut self, name: NodeName, words: &[String]) {
+        let node = self.node(name);
+        node.end_is_expected |= words.iter().any(|word| word.contains("kill"));
+        let command = words.join(" ").to_uppercase();
+        let words: Vec<_> = command.split_whitespace().collect();
+        if words.iter().any(|word| ["KILL", "PKILL", "KILLALL"].contains(word)) {
+            let mut signals = words.iter().filter_map(|word| word.rsplit(['-', '=']).next());
+            let provokes_crash = signals.any(|word| {
+                CRASH_SIGNALS
+                    .iter()
+                    .any(|(name, number)| word.trim_start_matches("SIG") == *name || word.parse() == Ok(*number))
+            });
+            node.stop_signal = (!provokes_crash).then_some(Signal::SIGTERM);
+        }
     }
 
     /// Sets whether the end of a node's program would be no surprise. Returns what was set before.
@@ -63,6 +83,13 @@ impl SimulatedCluster {
         if let Some(full) = self.host(name).and_then(|host| host.process()?.full_disk()) {
             return Err(full.into());
         }
+        let crash = self.shutdown_crash(name, end);
+        if self.node(name).program_has_ended {
+            // A process has outlived its wrapper.
+            self.exits.push(NodeExit { surprise: crash, ..NodeExit::of(name) });
+            return Ok(());
+        }
+        self.warn_of_exit_code(name, end);
         let now = self.now;
         let node = self.node(name);
         if let Some(readiness) = node.readiness() {
@@ -72,7 +99,7 @@ impl SimulatedCluster {
         node.status = ReportedStatus::default();
         node.last_death = Some((Death::Ended, now));
         // A client may just have done its job.
-        let is_expected = end.is_expected || node.end_is_expected || end.is_success && !name.is_server();
+        let is_expected = end.is_expected || node.end_is_expected || end.code == Some(0) && !name.is_server();
         let log = self.log_since_start(name);
         let event = NodeEvent::Died { death: Death::Ended, losses: &[], files: &[], received: None, unsent: &[] };
         self.record(Event::Node(name, event))?;
@@ -81,11 +108,44 @@ impl SimulatedCluster {
         let has_disk = self.has_program_disk(name);
         let cause = (is_surprise && has_disk).then(|| self.node(name).disk.exit_cause(NodeState::Running)).flatten();
         let stderr_line = log.last().cloned().unwrap_or_default();
-        let disk_exit = cause.map(|cause| DiskExit { cause, stderr_line, received: None });
+        let disk_exit = cause.map(|cause| DiskExit { cause, how: end.how.clone(), stderr_line, received: None });
         let failure =
             if self.responds_to_line(name) { CommandFailure::ExitAfterInput } else { CommandFailure::UnexpectedExit };
         let surprise = (is_surprise && disk_exit.is_none()).then(|| failure(name, end.how.clone(), log));
-        self.exits.push(NodeExit { disk_exit, surprise, ..NodeExit::of(name) });
+        self.exits.push(NodeExit { disk_exit, surprise: crash.or(surprise), ..NodeExit::of(name) });
         Ok(())
+    }
+
+    /// Returns the failure of a program that was asked to exit, and has crashed instead. A disk fault excuses that like
+    /// any other exit.
+    fn shutdown_crash(&mut self, name: NodeName, end: &ProgramEnd) -> Option<CommandFailure> {
+        let signal = Signal::try_from(end.crash_signal?).ok()?.as_str();
+        if !end.is_expected && self.node(name).stop_signal.is_none() {
+            return None;
+        }
+        if self.has_program_disk(name)
+            && let Some(cause) = self.node(name).disk.exit_cause(NodeState::Running)
+        {
+            let message = format!(
+                "{name} crashed with {signal} while it shut down, which the disk fault of line {} excuses; see its log",
+                cause.line
+            );
+            self.unreported_gaps.push(Gap::new(GapKind::NoEvidence, Impact::Warning, message));
+            return None;
+        }
+        Some(CommandFailure::CrashDuringShutdown(name, signal, self.log_since_start(name)))
+    }
+
+    /// An exit code after SIGTERM may be that of a panic, but correct programs use such codes too.
+    fn warn_of_exit_code(&mut self, name: NodeName, end: &ProgramEnd) {
+        if let Some(code @ 1..128) = end.code
+            && self.node(name).stop_signal == Some(Signal::SIGTERM)
+        {
+            let message = format!(
+                "{name} exited with code {code} after SIGTERM, so its shutdown may have failed; see its log, and exit \
+                 with 0 after a clean shutdown"
+            );
+            self.unreported_gaps.push(Gap::new(GapKind::NoEvidence, Impact::Warning, message));
+        }
     }
 }

@@ -1,15 +1,18 @@
-//! Remembers the stalls of a run, for the hints below a finding.
+//! Remembers the stalls of a run, for the hints below a finding and for the commands that have missed.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use splitbrain_core::base::Time;
 use splitbrain_core::fault::{Stall, StallCommand};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
 
 /// The stalls of a run so far.
 #[derive(Default)]
 pub struct StallLog {
-    /// The commands that have not caused a stall yet.
-    pub pending: BTreeSet<StallCommand>,
+    /// The commands that have not caused a stall yet, with their lines.
+    pub pending: BTreeMap<StallCommand, usize>,
+    /// The commands that have held a thread in other code than they were written for.
+    misplaced: BTreeMap<StallCommand, usize>,
     /// The stalls that commands have caused, with the times of their steps.
     pub scripted: Vec<(Time, Stall)>,
     /// How many stalls the seed has chosen.
@@ -17,11 +20,29 @@ pub struct StallLog {
 }
 
 impl StallLog {
+    /// Returns the gaps of a run that ends now: one for each way to miss, at the first line that has missed so.
+    pub fn gaps(&self) -> Vec<Gap> {
+        let missed = "had no effect: no thread reached the place that often; check its spelling, and that the process \
+                      has several threads, or after a rebuild";
+        let misplaced = "held a thread in other code than it was written for, so the race may remain;";
+        let mut gaps = Vec::new();
+        for (commands, what) in [(&self.pending, missed), (&self.misplaced, misplaced)] {
+            let Some((stall, line)) = commands.iter().min_by_key(|(_, line)| **line) else { continue };
+            let others = if commands.len() > 1 { format!(" (and {} more)", commands.len() - 1) } else { String::new() };
+            let message = format!("`{stall}`{others} {what} search again with `master explore --faults threads`");
+            gaps.push(Gap { line: Some(*line), ..Gap::new(GapKind::StaleStall, Impact::Undecided, message) });
+        }
+        gaps
+    }
+
     pub(super) fn note(&mut self, now: Time, stall: Stall) {
         if stall.is_random {
             self.random_count += 1;
         } else {
-            self.pending.remove(&stall.command);
+            let command = self.pending.remove_entry(&stall.command);
+            if stall.command.code.is_some() && stall.command.code != stall.code {
+                self.misplaced.extend(command);
+            }
             self.scripted.push((now, stall));
         }
     }

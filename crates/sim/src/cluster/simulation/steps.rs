@@ -175,6 +175,7 @@ impl SimulatedCluster {
         let mut output = self.step_output.take().unwrap_or_default();
         self.send_port_changes(name);
         let node = self.node(name);
+        let incarnation = node.incarnation;
         let host = node.host.as_mut().expect("only nodes that are alive take steps");
         let stepped = take_step(host, header, input, &mut output);
         let mut stalls = Vec::new();
@@ -182,7 +183,7 @@ impl SimulatedCluster {
             match observation {
                 Observation::SpinLoop(found) => self.conduct.note_spin_loop(name, found),
                 Observation::Assertion(report) => self.assertions.note((name, now), report),
-                Observation::SkippedAssertion(why) => self.assertions.note_skipped(name, why),
+                Observation::AssertionOutput(output) => self.assertions.note_output(name, incarnation, output),
                 Observation::Stall(stall) => stalls.push(stall),
                 Observation::Gap(gap) => self.unreported_gaps.push(gap),
             }

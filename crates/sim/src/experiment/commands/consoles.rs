@@ -1,7 +1,9 @@
 //! `type`, which is usually written `s1: TEXT`, and the checks of what programs print and of their exits.
 
 use splitbrain_core::base::{NodeName, Span, Time, counted, limits};
+use splitbrain_core::gap::GapKind;
 use splitbrain_core::trace::Death;
+use splitbrain_core::wire::assertion::without_sdk_banner;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{ClaimSense, CommandInfo, Nodes, Text, WantedOutput, arguments};
 
@@ -38,6 +40,7 @@ impl Command for TypeLine {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        experiment.recheck_outputs()?;
         for node in resolve_targets(experiment, statement, &self.nodes, SimulatedCluster::runs_program)? {
             // Even if the line is dropped, earlier output must not count as its response.
             experiment.cluster.console_output(node)?.into_iter().for_each(ConsoleOutput::note_own_line);
@@ -74,21 +77,29 @@ pub fn check_output(
         ClaimSense::Holds => ConsoleOutput::recent,
         ClaimSense::HoldsNot => ConsoleOutput::all,
     };
-    // How far each node's output was searched, and whether it had a match. Later output may push a match out of view, or
-    // spoil an equality.
-    let mut searched = vec![(None, false); nodes.len()];
+    let mut searches = vec![OutputSearch::default(); nodes.len()];
     let result = await_each(experiment, nodes, (sense, deadline), |cluster, index| {
-        let Some(output) = cluster.console_output(nodes[index])?.map(|output| view(output)) else { return Ok(None) };
-        let (end, has_matched) = &mut searched[index];
-        let before = end.replace(output.end);
-        *has_matched = *has_matched || before != Some(output.end) && has_match(output, before.unwrap_or(0), wanted);
-        let is_certain = *has_matched || sense == ClaimSense::Holds || !output.is_truncated;
-        Ok(is_certain.then_some(*has_matched))
+        Ok(cluster.console_output(nodes[index])?.map(|output| searches[index].proceed(view(output), wanted)))
     })?;
     for node in nodes {
         experiment.cluster.console_output(*node)?.into_iter().for_each(ConsoleOutput::note_check);
     }
+    let undecided = nodes.iter().zip(&searches).find(|(_, search)| search.is_undecided());
+    let has_failed = |search: &OutputSearch| {
+        search.end.is_none() || !search.is_undecided() && search.has_matched != (sense == ClaimSense::Holds)
+    };
+    if let Some((node, _)) = undecided
+        && !searches.iter().any(has_failed)
+    {
+        return Ok(too_much_output(*node));
+    }
     let Some((node, holds)) = result else { return Ok(passed(nodes, sense)) };
+    if let Some(output) = experiment.cluster.console_output(node)?
+        && let WantedOutput::Ambiguous { word, literal, .. } = wanted
+        && !has_match(view(output), 0, literal)
+    {
+        return Ok(CheckResult::depending_on_quotes(word));
+    }
     Ok(match experiment.cluster.console_output(node)? {
         Some(output) if holds == Some(true) => CheckResult { holds, ..describe_match(node, view(output), wanted) },
         Some(output) => {
@@ -98,6 +109,46 @@ pub fn check_output(
         }
         None => CheckResult::unknown(format!("that {node} runs no program; `client=` on the `run` line gives it one")),
     })
+}
+
+/// The search in the output of one node. Later output may push a match out of view, or spoil an equality.
+#[derive(Clone, Default)]
+struct OutputSearch {
+    /// How far the output has been searched.
+    end: Option<usize>,
+    has_matched: bool,
+    /// Whether a match may have been in output that was out of view.
+    has_missed_output: bool,
+}
+
+impl OutputSearch {
+    /// Searches new output. Returns whether there has been a match.
+    fn proceed(&mut self, output: OutputView<'_>, wanted: &WantedOutput) -> bool {
+        let before = self.end.replace(output.end);
+        if !self.has_matched && before != Some(output.end) {
+            let before = before.unwrap_or(0);
+            self.has_matched = has_match(output, before, wanted);
+            self.has_missed_output |= output.is_truncated
+                && match wanted {
+                    WantedOutput::Equal(_) => false,
+                    WantedOutput::Containing(text) => {
+                        output.end.saturating_sub(before) + text.len() > output.text.len()
+                    }
+                    WantedOutput::Matching(_) | WantedOutput::Ambiguous { .. } => true,
+                };
+        }
+        self.has_matched
+    }
+
+    fn is_undecided(&self) -> bool {
+        self.has_missed_output && !self.has_matched
+    }
+}
+
+fn too_much_output(node: NodeName) -> CheckResult {
+    let found =
+        format!("more than 1 MiB of output on {node}, of which checks see only the end; print less, or check earlier");
+    CheckResult::undecided(GapKind::TruncatedOutput, found)
 }
 
 /// Lets time pass until the programs of these servers have printed the same, or else something different, at most until
@@ -117,39 +168,73 @@ pub fn check_equal_outputs(
     for server in servers {
         experiment.cluster.console_output(*server)?.into_iter().for_each(ConsoleOutput::note_check);
     }
+    if result.holds == wanted && sense == ClaimSense::Holds {
+        experiment.watch_outputs(servers)?;
+    }
     Ok(result)
 }
 
 /// Compares what servers have printed, and names the first line in which one differs from the first server.
 fn compare_outputs(cluster: &mut SimulatedCluster, servers: &[NodeName]) -> Result<CheckResult, RunError> {
-    let mut first = None;
+    let (mut first, mut response, mut truncated) = (None, String::new(), None);
     for &server in servers {
-        let Some(output) =
-            cluster.console_output(server)?.map(|output| output.all()).filter(|output| !output.is_truncated)
-        else {
-            return Ok(CheckResult::unknown(format!("that {server} has no console, or more than 1 MiB of output")));
+        let Some(output) = cluster.console_output(server)? else {
+            return Ok(CheckResult::unknown(format!("that {server} has no console")));
         };
-        let text = output.text.trim_end();
-        let expected: &String = first.get_or_insert_with(|| text.to_owned());
+        if output.all().is_truncated {
+            truncated = Some(server);
+            continue;
+        }
+        response = output.response();
+        let text = without_sdk_banner(output.all().text);
+        let text = text.trim_end();
+        let (reference, expected) = &*first.get_or_insert_with(|| (server, text.to_owned()));
         if expected != text {
             let same = expected.lines().zip(text.lines()).take_while(|(one, other)| one == other).count();
             let [one, other] = [expected, text].map(|text| {
                 text.lines().nth(same).map_or("missing".to_owned(), |line| format!("\"{}\"", quoted(line)))
             });
-            let found = format!("that line {} is {one} on {}, but {other} on {server}", same + 1, servers[0]);
+            let found = format!("that line {} is {one} on {reference}, but {other} on {server}", same + 1);
             return Ok(CheckResult::new(false, found));
         }
     }
-    Ok(CheckResult::new(true, "the same output on all servers"))
+    Ok(if let Some(server) = truncated {
+        too_much_output(server)
+    } else if response.is_empty() {
+        let found =
+            "no output to compare; check the typed command, and wait for the response with `wait` or `within TIME`";
+        CheckResult::undecided(GapKind::NoEvidence, found)
+    } else if rejects_command(&response) {
+        let found = format!("only \"{}\" on all servers; check the typed command", quoted(&response));
+        CheckResult::undecided(GapKind::NoEvidence, found)
+    } else {
+        CheckResult::new(true, "the same output on all servers")
+    })
+}
+
+/// Returns whether a response is the usual one to a misspelled command.
+fn rejects_command(response: &str) -> bool {
+    const PHRASES: [&str; 4] = ["unknown command", "invalid command", "unrecognized command", "command not found"];
+    !response.contains('\n') && PHRASES.iter().any(|phrase| response.to_lowercase().contains(phrase))
 }
 
 /// Returns whether the output matches, given that it did not when it ended at `before`.
 fn has_match(output: OutputView<'_>, before: usize, wanted: &WantedOutput) -> bool {
-    wanted.fits(match wanted {
-        WantedOutput::Containing(text) => output.after(before, text.len()),
+    let text = match wanted {
+        WantedOutput::Ambiguous { literal, bare, .. } => {
+            return has_match(output, before, literal) || has_match(output, before, bare);
+        }
+        WantedOutput::Containing(text) => {
+            let recent = output.after(before, text.len());
+            return recent.contains(text) && without_sdk_banner(output.text).contains(text);
+        }
+        WantedOutput::Equal(_) if output.is_truncated => return false,
         WantedOutput::Equal(_) => complete_lines(output.text),
+        // `^` must not match where a line was cut.
+        WantedOutput::Matching(_) if output.is_truncated => output.text.split_once('\n').map_or("", |(_, rest)| rest),
         WantedOutput::Matching(_) => output.text,
-    })
+    };
+    wanted.fits(&without_sdk_banner(text))
 }
 
 /// Returns the text without the prompt or the half line at its end.
@@ -177,7 +262,7 @@ pub fn check_exit(
     let Some((node, holds)) = result? else { return Ok(passed(nodes, sense)) };
     let state = if holds == Some(false) { "still running".to_owned() } else { describe_death(experiment, node) };
     let lines = experiment.cluster.console_output(node)?.map(|output| last_lines(output.all().text));
-    Ok(CheckResult { holds, found: format!("that {node} is {state}"), state: lines.unwrap_or_default() })
+    Ok(CheckResult { holds, found: format!("that {node} is {state}"), state: lines.unwrap_or_default(), gap: None })
 }
 
 fn passed(nodes: &[NodeName], sense: ClaimSense) -> CheckResult {
@@ -229,14 +314,14 @@ fn describe_match(node: NodeName, output: OutputView<'_>, forbidden: &WantedOutp
 fn describe_output(node: NodeName, OutputView { text, is_truncated, .. }: OutputView<'_>) -> CheckResult {
     let lines = Some(complete_lines(text).trim_end()).filter(|it| !it.is_empty()).unwrap_or(text.trim_end()).lines();
     let found = match (lines.clone().count(), lines.last()) {
-        _ if is_truncated => format!("more than 1 MiB of output on {node}, of which only the end was searched"),
+        _ if is_truncated => format!("more than 1 MiB of output on {node}"),
         (count, Some(last)) => {
             format!("{} of new output on {node}, ending with \"{}\"", counted(count as u64, "line"), quoted(last))
         }
         (_, None) => format!("no new output on {node}"),
     };
     let state = Some(last_lines(text)).filter(|lines| lines.len() > 1).unwrap_or_default();
-    CheckResult { holds: None, found, state }
+    CheckResult { holds: None, found, state, gap: None }
 }
 
 /// Returns the likely reason why the output had no match.

@@ -4,21 +4,25 @@
 //! `within`, time passes until the claim holds. Without it, time passes only until a `get` is answered.
 
 use splitbrain_core::base::{NodeName, Span, Time, limits};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::{Exhibit, Problem};
+use splitbrain_core::wire::assertion::without_sdk_banner;
 use splitbrain_core::wire::{Completion, ErrorCode};
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_script::{
     Claim, ClaimSense, CommandInfo, Diagnostic, Duration, Expectation, Nested, Phase, SourceSpan, Text, WantedOutput,
-    arguments,
+    arguments, without_punctuation,
 };
 
 use crate::cluster::{ErrorStream, RunError, SimulatedCluster};
 use crate::experiment::claims::{CheckResult, check_claim, claim_holds, visible_state};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::commands::consoles::{check_equal_outputs, check_exit, check_output};
-use crate::experiment::commands::operations::{await_answer, await_answer_until, submit, value_in_words};
-use crate::experiment::commands::programs::{ask_who_leads, run_at};
+use crate::experiment::commands::operations::{
+    await_answer, await_answer_until, misquoted_word, submit, value_in_words,
+};
+use crate::experiment::commands::programs::{SHORTEN_OUTPUT, ask_who_leads, run_at};
 use crate::experiment::execution::{advance, execute, handle_node_exits, report_held_exits, settle, wait};
 use crate::experiment::inspection::{first_lines, quoted};
 use crate::experiment::placeholders::misspelt;
@@ -216,6 +220,12 @@ pub fn expect(
     }
     // An exit is the more likely cause, so it comes first.
     report_held_exits(experiment)?;
+    if let Some(kind) = result.gap
+        && !experiment.cluster.has_crashed_early()
+    {
+        let message = format!("`expect {}` found {}", quoted(&expectation.to_string()), result.found);
+        return experiment.report_gap(Gap::new(kind, Impact::Undecided, message));
+    }
     let prefix = message.map_or_else(String::new, |message| format!("{message}: "));
     let within = within.map_or_else(String::new, |within| format!(" within {within}"));
     let state: String = result.state.iter().map(|line| format!("\n  {line}")).collect();
@@ -317,16 +327,20 @@ fn await_outputs(
     deadline: Option<Time>,
 ) -> Result<CheckResult, RunError> {
     let mut last = CheckResult::unknown("no node on which to run the command");
+    let mut undecided = None;
     for &node in nodes {
         last = await_output(experiment, (node, words, output), wanted, deadline)?;
-        if nodes.len() > 1 {
-            last.found = format!("{} on {node}", last.found);
-        }
-        if last.holds != Some(wanted) {
-            break;
+        // A later node may still refute the claim.
+        if last.gap.is_some() {
+            undecided = Some(last.clone());
+        } else if last.holds != Some(wanted) {
+            if nodes.len() > 1 {
+                last.found = format!("{} on {node}", last.found);
+            }
+            return Ok(last);
         }
     }
-    Ok(last)
+    Ok(undecided.unwrap_or(last))
 }
 
 /// Runs a command at a node, and runs it again after a wrong output, until `deadline`.
@@ -341,16 +355,17 @@ fn await_output(
         let left = deadline.map(|deadline| deadline.max(experiment.cluster.now()) - experiment.cluster.now());
         let limit = left.unwrap_or(limits::COMMAND);
         let order = CommandOrder { words, errors: ErrorStream::Apart, limit };
-        let Some(command) = run_at(experiment, node, order)? else {
+        let Some(mut command) = run_at(experiment, node, order)? else {
             return Ok(CheckResult::unknown("that the command cannot run"));
         };
         // The deadline has ended this attempt, so its output is incomplete. The result is that of the attempt before.
         if let Some(wrong) = wrong.filter(|_| matches!(command.end, CommandEnd::TimedOut(_))) {
             return Ok(wrong);
         }
+        command.output = without_sdk_banner(&command.output);
         // The output of a command that failed, or did not end, proves neither the claim nor its negation.
         let result = match command.end {
-            CommandEnd::Exited(0) => CheckResult::new(output.fits(&command.output), output_in_words(&command)),
+            CommandEnd::Exited(0) => check_command_output(&command, output),
             _ => CheckResult::unknown(output_in_words(&command)),
         };
         let again = experiment.cluster.now() + limits::EXPECTED_GET_AGAIN;
@@ -360,6 +375,22 @@ fn await_output(
         wrong = Some(result);
         wait(experiment, limits::EXPECTED_GET_AGAIN)?;
         settle(experiment)?;
+    }
+}
+
+/// Checks the output of a command that has succeeded.
+fn check_command_output(command: &EndedCommand, wanted: &WantedOutput) -> CheckResult {
+    let output = &command.output;
+    let fits = if command.is_truncated { wanted.fits_beginning(output) } else { Some(wanted.fits(output)) };
+    match (fits, wanted) {
+        (Some(true), WantedOutput::Ambiguous { word, literal, .. }) if !literal.fits(output) => {
+            CheckResult::depending_on_quotes(word)
+        }
+        (Some(fits), _) => CheckResult::new(fits, output_in_words(command)),
+        (None, _) => {
+            let found = format!("more than 1 MiB of output, of which checks see only the beginning; {SHORTEN_OUTPUT}");
+            CheckResult::undecided(GapKind::TruncatedOutput, found)
+        }
     }
 }
 
@@ -412,10 +443,17 @@ fn await_value(
             Completion::Ok(ok) if ok.value.is_some() => format!("the value `{}`", quoted(&found)),
             Completion::Ok(_) | Completion::Error(_) => format!("the error {found}"),
         };
-        let result = match found == value || rules_out(&completion, value) {
+        let mut result = match found == value || rules_out(&completion, value) {
             true => CheckResult::new(found == value, shown),
             false => CheckResult::unknown(shown),
         };
+        if result.holds == Some(wanted) {
+            if misquoted_word(experiment, &Operation::Get { key: Value::text(key) }).is_some() {
+                result = CheckResult::depending_on_quotes(key);
+            } else if !wanted && found == without_punctuation(value) {
+                result = CheckResult::depending_on_quotes(value);
+            }
+        }
         let Some(deadline) = deadline.filter(|_| result.holds != Some(wanted)) else { return Ok(result) };
         let now = experiment.cluster.now();
         // The next attempt may take as long as this one, so it must begin that much before `deadline`.

@@ -1,11 +1,12 @@
 //! Operations of clients, from the command to the answer: `put`, `get` and `cas`.
 
 use splitbrain_core::base::{NodeKind, NodeName, Time, limits};
-use splitbrain_core::store::Operation;
+use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::wire::control::InvokeOk;
 use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode, printed};
 use splitbrain_core::wording::RunWarning;
-use splitbrain_script::{Client, CommandInfo, ConsoleForm, ConsoleShape, Datum, Phase, arguments};
+use splitbrain_script::{Client, CommandInfo, ConsoleForm, ConsoleShape, Datum, Phase, arguments, without_punctuation};
 
 use crate::cluster::RunError;
 use crate::experiment::command::{Command, Statement};
@@ -163,7 +164,32 @@ pub fn submit(
 ) -> Result<OperationTicket, RunError> {
     let limit = limits::operation_limit(experiment.settings.largest_delay());
     experiment.reports.tested_workloads.insert("lin-kv");
+    if experiment.expects_failure()
+        && let Some(word) = misquoted_word(experiment, &operation)
+    {
+        let message = format!(
+            "`{}` was written only without its punctuation, so the command fails in any case; remove that",
+            quoted(&word)
+        );
+        experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))?;
+    }
     experiment.operations.submit(&mut experiment.cluster, client, operation, limit)
+}
+
+/// Returns the key or value that an operation looks for, if the script has written that only without its punctuation.
+pub fn misquoted_word(experiment: &Experiment, operation: &Operation) -> Option<String> {
+    let written = &experiment.operations.written;
+    let bare =
+        |word: &Value| if let Value::Text(text) = word { Value::text(without_punctuation(text)) } else { word.clone() };
+    match operation {
+        Operation::Get { key } | Operation::Cas { key, .. } if !written.has_key(key) && written.has_key(&bare(key)) => {
+            Some(key.to_string())
+        }
+        Operation::Cas { key, from, .. } if !written.has(key, from) && written.has(key, &bare(from)) => {
+            Some(from.to_string())
+        }
+        Operation::Get { .. } | Operation::Put { .. } | Operation::Cas { .. } => None,
+    }
 }
 
 /// Lets time pass until an operation has ended, and returns its answer.

@@ -2,6 +2,7 @@
 //! the leader.
 
 use splitbrain_core::base::{NodeName, Span, limits};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::wire::ServerRole;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{
@@ -15,6 +16,9 @@ use crate::experiment::inspection::quoted;
 use crate::experiment::placeholders::misspelt;
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::{CommandEnd, CommandOrder, CommandTicket, EndedCommand, Experiment, StartedCommands};
+
+/// The remedy for a command that prints too much.
+pub const SHORTEN_OUTPUT: &str = "filter the output in the command, for example with `grep` or `sha256sum`";
 
 arguments! {
     /// `exec NODES "COMMAND" [within TIME]`
@@ -86,6 +90,13 @@ pub fn report_commands(experiment: &mut Experiment, started: &StartedCommands) -
         let ended = await_end(experiment, ticket)?;
         let prefix = if are_several { format!("{node}: ") } else { String::new() };
         ended.output.lines().try_for_each(|line| experiment.print(&format!("{prefix}{line}")))?;
+        if ended.is_truncated {
+            let message = format!(
+                "`{}` printed more than 1 MiB on {node}, and transcripts and golden files lack the rest; {SHORTEN_OUTPUT}",
+                quoted(&started.command)
+            );
+            experiment.report_gap(Gap::new(GapKind::TruncatedOutput, Impact::Warning, message))?;
+        }
         report_failure(experiment, (node, started), &ended)?;
     }
     Ok(())
@@ -108,7 +119,17 @@ pub fn report_failure(
     };
     experiment.note_failure();
     let is_excused = ended.is_excused || started.is_load && experiment.fault_periods.have_faults;
+    if ended.was_not_found() && (is_excused || experiment.expects_failure()) {
+        let impact = if is_excused { Impact::Warning } else { Impact::Undecided };
+        experiment.report_gap(not_found(&started.command, impact))?;
+    }
     if is_excused { experiment.fail_as_expected(&failure.frozen()) } else { experiment.report_finding(&failure) }
+}
+
+fn not_found(command: &str, impact: Impact) -> Gap {
+    let message =
+        format!("`{}` failed only because a program could not be started; check its name and path", quoted(command));
+    Gap::new(GapKind::NoEvidence, impact, message)
 }
 
 arguments! {
@@ -194,7 +215,11 @@ pub fn ask_who_leads(experiment: &mut Experiment) -> Result<(), RunError> {
             continue;
         }
         let order = CommandOrder { words: &command, errors: ErrorStream::Joined, limit: limits::COMMAND };
-        let leads = run_at(experiment, server, order)?.is_some_and(|ended| ended.end == CommandEnd::Exited(0));
+        let ended = run_at(experiment, server, order)?;
+        if ended.as_ref().is_some_and(EndedCommand::was_not_found) {
+            experiment.report_gap(not_found(&command.join(" "), Impact::Undecided))?;
+        }
+        let leads = ended.is_some_and(|ended| ended.end == CommandEnd::Exited(0));
         // Time has passed while the command ran, so the server may have died.
         if experiment.cluster.runs_program(server) {
             experiment.cluster.note_role(server, if leads { ServerRole::Leader } else { ServerRole::Follower });

@@ -18,12 +18,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{NodeName, counted};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::ledger::BlockRecord;
 use splitbrain_core::wire::printed;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{Choice, Choices, CommandInfo, NewSnapshot, Programs, arguments};
 
-use crate::cluster::{RunError, SimulatedCluster};
+use crate::cluster::{RunError, ServerProgram, SimulatedCluster};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::inspection::{
     Inspected, StoreEntries, block_in_words, group_equal, inspect_all, names, store_entries,
@@ -90,13 +91,57 @@ impl Command for Snapshot {
         if parts.contains(&SnapshotPart::Hashes) {
             parts.remove(&SnapshotPart::Chain);
         }
-        let text = snapshot_of(experiment, &servers, parts)?;
+        let text = snapshot_of(experiment, &servers, parts.iter().copied())?;
+        let gap = if text.has_state {
+            None
+        } else if parts.contains(&SnapshotPart::Output) && !servers.is_empty() {
+            missing_output(experiment, &servers)?
+        } else {
+            missing_state(&experiment.cluster, &servers, &text)
+        };
+        if let Some(gap) = gap {
+            experiment.report_gap(gap)?;
+        }
+        let text = text.into_text();
         if text.is_empty() {
             experiment.warn(&RunWarning::EmptySnapshot)?;
         }
         // Golden files are compared only after the run: what a run does must not depend on files beside it.
         experiment.output(CommandOutput::Snapshot { line: statement.place.line, name: self.name.clone(), text })
     }
+}
+
+/// Returns the gap of a snapshot that has no store and no chain. That servers are dead or paused is a result, if they
+/// would show their state otherwise.
+fn missing_state(cluster: &SimulatedCluster, servers: &[NodeName], text: &SnapshotText) -> Option<Gap> {
+    let could_show = |server: &NodeName| !matches!(cluster.program_of(*server), Some(ServerProgram::Networked(_)));
+    if text.absent.keys().any(could_show) && text.lines.is_empty() {
+        return None;
+    }
+    let why = if servers.is_empty() {
+        "it covers no server; take it later, or change `of=`"
+    } else {
+        "no server reports these parts; use `parts=output`, or print the state with `exec` or `call`"
+    };
+    Some(Gap::new(GapKind::NoEvidence, Impact::Undecided, format!("the snapshot captures nothing, because {why}")))
+}
+
+/// Returns a gap if no node has printed anything for a snapshot.
+fn missing_output(experiment: &mut Experiment, nodes: &[NodeName]) -> Result<Option<Gap>, RunError> {
+    let mut impact = Impact::Undecided;
+    for &node in nodes {
+        let has_responded = !experiment.cluster.is_handling_line(node);
+        let Some(output) = experiment.cluster.console_output(node)? else { continue };
+        if !output.response().is_empty() {
+            return Ok(None);
+        }
+        // No output can be the right response, for example if a store is empty.
+        if output.has_had_input() && has_responded {
+            impact = Impact::Warning;
+        }
+    }
+    let message = "the snapshot captures no output; type a command that prints the state, and `wait` for its response";
+    Ok(Some(Gap::new(GapKind::NoEvidence, impact, message)))
 }
 
 /// A part of a server's state.
@@ -131,11 +176,11 @@ impl SnapshotPart {
 ///
 /// # Errors
 /// If a server broke the protocol, or died.
-pub fn snapshot_of(
+fn snapshot_of(
     experiment: &mut Experiment,
     servers: &[NodeName],
     parts: impl IntoIterator<Item = SnapshotPart>,
-) -> Result<String, RunError> {
+) -> Result<SnapshotText, RunError> {
     let mut text = SnapshotText::default();
     for part in parts {
         match part {
@@ -167,7 +212,7 @@ pub fn snapshot_of(
             }
         }
     }
-    Ok(text.into_text())
+    Ok(text)
 }
 
 /// Returns the lines that a node's program has printed lately. Tabs become spaces, because a snapshot would escape them.
@@ -176,7 +221,10 @@ fn output_lines(experiment: &mut Experiment, node: NodeName) -> Result<Inspected
     output.note_check();
     let output = output.all();
     if output.is_truncated {
-        experiment.report_finding(&CommandFailure::OutputTooLong(node))?;
+        let message = format!(
+            "{node} has printed more than 1 MiB since the last typed line, which is too much for a snapshot; print less"
+        );
+        experiment.report_gap(Gap::new(GapKind::TruncatedOutput, Impact::Undecided, message))?;
         return Ok(Inspected::NotShown);
     }
     Ok(Inspected::Shown(output.text.trim_end().lines().map(|line| line.trim_end().replace('\t', "    ")).collect()))
@@ -195,6 +243,8 @@ fn keys_in_words(store: &StoreEntries) -> Vec<String> {
 #[derive(Debug, Default)]
 struct SnapshotText {
     lines: Vec<String>,
+    /// Whether a server has shown its store or its chain, even an empty one.
+    has_state: bool,
     /// Servers whose state cannot be read, with the reason.
     absent: BTreeMap<NodeName, &'static str>,
 }
@@ -212,6 +262,7 @@ impl SnapshotText {
         for (servers, held) in group_equal(inspected) {
             match held {
                 Inspected::Shown(held) => {
+                    self.has_state |= part != SnapshotPart::Output;
                     let lines = in_words(&held);
                     let what = match lines.len() {
                         0 => format!("empty {}", part.word()),

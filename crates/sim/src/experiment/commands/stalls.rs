@@ -34,7 +34,7 @@ impl ThreadMode {
 }
 
 arguments! {
-    /// `stall NODE for TIME at "PLACE" [after START] [hit N] [incarnation RESTARTS]`
+    /// `stall NODE for TIME at "PLACE" [after START] [hit N] [incarnation RESTARTS] [code HASH]`
     pub struct StallThread {
         node: Name,
         time: Duration => behind("for"),
@@ -42,6 +42,7 @@ arguments! {
         start: Option<Duration> => behind("after"),
         n: Option<Count> => behind("hit"),
         restarts: Option<Number> => behind("incarnation"),
+        hash: Option<Number> => behind("code"),
     }
 }
 
@@ -73,7 +74,8 @@ impl Command for StallThread {
                       for TIME. A function needs a process with several threads. \
                       By default N is 1 and START is 0s. With `incarnation`, the command applies only after exactly \
                       RESTARTS restarts of the node. `master explore --faults threads` writes these \
-                      commands. See `master help manual threads`.",
+                      commands, with the HASH of the function's instructions. The run is undecided (exit code 5) if \
+                      no thread is held, or if the function has changed. See `master help manual threads`.",
             example: "stall s1 for 12ms at \"transfer+0x2c\" after 1s hit 2",
             ..CommandInfo::default()
         }
@@ -85,7 +87,7 @@ impl Command for StallThread {
         match experiment.settings.server_program.threads_mut().filter(|_| !has_joined) {
             Some(plan) => {
                 plan.commands.push(command.clone());
-                experiment.cluster.stalls.pending.insert(command);
+                experiment.cluster.stalls.pending.insert(command, statement.place.line);
                 Ok(())
             }
             // This occurs only at the prompt, where no whole script is checked.
@@ -103,6 +105,7 @@ impl Command for StallThread {
             hit: self.n.unwrap_or(1),
             duration: self.time,
             incarnation: self.restarts,
+            code: self.hash,
         })
     }
 

@@ -11,6 +11,9 @@ use crate::experiment::execution::{advance, handle_node_exits};
 use crate::experiment::roles::resolve_targets;
 use crate::experiment::state::Experiment;
 
+/// The interval at which the master checks in real time whether processes are left.
+const LOOK_AGAIN: Span = Span::milliseconds(1);
+
 arguments! {
     /// `stop SERVERS [within TIME] [signal=SIGNAL]`
     pub struct Stop {
@@ -46,7 +49,8 @@ impl Command for Stop {
             summary: "Send SIGTERM to server processes, and wait for them to exit.",
             details: "The servers must have been started with `run \"…\" network=ip`. The signal is sent to the \
                       program's whole process group. If a program has not exited after TIME (10s by default), it is \
-                      killed and the run fails. `signal=KILL` kills the program immediately. The server's host stays \
+                      killed and the run fails. The run also fails if a process crashes meanwhile, for example with \
+                      SIGSEGV or SIGABRT. `signal=KILL` kills the program immediately. The server's host stays \
                       up, so the host closes the program's open connections and refuses new ones. By contrast, \
                       `killServer` takes down the host, which then does not respond at all. Use `restart` to start the \
                       program again.",
@@ -77,6 +81,11 @@ impl Command for Stop {
             let deadline = experiment.cluster.present() + limits::STOPPING;
             await_ends(experiment, &[server], deadline)?;
         }
+        if experiment.cluster.goes_by_wall_clock() {
+            // The report of a crash may still be unread when its process is gone.
+            let until = experiment.cluster.present() + LOOK_AGAIN;
+            while advance(experiment, until)? {}
+        }
         handle_node_exits(experiment)
     }
 }
@@ -96,8 +105,6 @@ fn obstacle(cluster: &SimulatedCluster, server: NodeName) -> Option<RunWarning> 
 
 /// Lets time pass until these programs have ended, at most until `deadline`. Returns those that have not.
 fn await_ends(experiment: &mut Experiment, servers: &[NodeName], deadline: Time) -> Result<Vec<NodeName>, RunError> {
-    /// The interval at which the master looks by the wall clock whether processes are left.
-    const LOOK_AGAIN: Span = Span::milliseconds(1);
     loop {
         let mut left = servers.to_vec();
         left.retain(|server| !experiment.cluster.has_stopped(*server));

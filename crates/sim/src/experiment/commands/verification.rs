@@ -10,7 +10,9 @@ mod events;
 mod recovery;
 
 use splitbrain_checker::consistency::{Guarantee, verdict_word};
+use splitbrain_checker::workload::{NO_SUCCESSFUL_READ, has_only_failed_reads};
 use splitbrain_core::base::{Verdict, counted};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::Consistency;
@@ -238,6 +240,14 @@ impl Command for Verify {
         match self.check {
             WantedChecks::One(check) => {
                 let mut judged = check.judge(experiment, &evidence)?;
+                let rests_on_reads = ["linearizable", "sequential"].contains(&check.name);
+                if judged.verdict == Some(Verdict::Passed)
+                    && rests_on_reads
+                    && has_only_failed_reads(&evidence.operations())
+                {
+                    let message = format!("{NO_SUCCESSFUL_READ}; add a `get` after the faults");
+                    experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))?;
+                }
                 if judged.verdict == Some(Verdict::Passed) {
                     judged.text.push_str(&format!("; the run had {}", evidence.notes().exercised()));
                 }

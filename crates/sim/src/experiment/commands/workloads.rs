@@ -3,9 +3,9 @@
 use serde_json::Value as Json;
 use splitbrain_checker::history::{Call, CallOutcome, Moment};
 use splitbrain_checker::workload::{
-    ConsistencyModel, FIGURES, Figure, NO_ACKNOWLEDGED_WRITE, Topology, WORKLOADS, Workload, WorkloadKind,
-    WorkloadOptions, WriteEvidence, common_figures, is_conclusive, number_above, what_never_succeeded,
-    workload_of_request,
+    ConsistencyModel, FIGURES, Figure, NO_ACKNOWLEDGED_WRITE, NO_SUCCESSFUL_READ, Topology, WORKLOADS, Workload,
+    WorkloadKind, WorkloadOptions, WriteEvidence, common_figures, has_only_failed_reads, is_conclusive, number_above,
+    what_never_succeeded, workload_of_request,
 };
 use splitbrain_core::base::{NodeName, Span, Time, Verdict, beginning, counted, limits};
 use splitbrain_core::fault::{FaultRule, FilterAction, LinkFault};
@@ -389,6 +389,11 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
         report.unknown.push(format!("{NO_ACKNOWLEDGED_WRITE}; {MORE_REQUESTS}"));
         experiment.reports.unacknowledged_workloads += 1;
     }
+    if report.unknown.is_empty() && has_only_failed_reads(&run.operations) {
+        report
+            .unknown
+            .push(format!("{NO_SUCCESSFUL_READ}; check that the servers answer reads once the faults are over"));
+    }
     let is_idle = run.operations.iter().all(|call| call.is_last);
     experiment.workloads.other_calls.append(&mut run.operations);
     let verdict = match (report.problems.is_empty(), report.unknown.is_empty()) {
@@ -438,6 +443,7 @@ pub fn judge_so_far(experiment: &mut Experiment) -> Result<(), RunError> {
     // The end of the workload would be no judgment without both of these.
     if WriteEvidence::of(&*run.workload, &run.operations, &others) == WriteEvidence::Acknowledged
         && what_never_succeeded(&run.operations).is_empty()
+        && !has_only_failed_reads(&run.operations)
     {
         experiment.reports.judgments += 1;
     }

@@ -50,11 +50,9 @@ pub struct Hints {
     told_loops: BTreeSet<SpinLoop>,
     told_losses: BTreeSet<NodeName>,
     has_told_answer: bool,
-    has_told_assertion: bool,
     has_told_date: bool,
     has_told_silence: bool,
     has_told_stalls: bool,
-    has_told_missed_stall: bool,
     has_told_storm: bool,
 }
 
@@ -90,24 +88,11 @@ impl Hints {
     /// Warns of the mistakes that no finding has told.
     pub fn warn_of_rest(&mut self, cluster: &SimulatedCluster) -> Result<(), RunError> {
         self.warn_of_preemptions(cluster)?;
-        self.warn_of_missed_stall(cluster)?;
         for hint in self.take_mistakes(cluster) {
             self.warn(&hint.text)?;
             self.unexplained.push(hint.text);
         }
         Ok(())
-    }
-
-    fn warn_of_missed_stall(&mut self, cluster: &SimulatedCluster) -> Result<(), RunError> {
-        let missed = &cluster.stalls.pending;
-        let Some(stall) = missed.first().filter(|_| !std::mem::replace(&mut self.has_told_missed_stall, true)) else {
-            return Ok(());
-        };
-        let others = if missed.len() > 1 { format!(", nor did {} more", missed.len() - 1) } else { String::new() };
-        self.warn(&format!(
-            "`{stall}` had no effect{others}: no thread reached the place that often; check its spelling, which holds \
-             only for one build, and that the process has several threads (`master help manual threads`)"
-        ))
     }
 
     /// Returns the last stalls, which may explain a race.
@@ -170,10 +155,6 @@ impl Hints {
                 hints.push(Hint { text: format!("{server} logged an exception: {exception}"), cause: None });
             }
         }
-        let skipped = cluster.assertions.skipped().filter(|_| !std::mem::replace(&mut self.has_told_assertion, true));
-        hints.extend(
-            skipped.map(|(node, why)| Hint { text: format!("skipped an assertion of {node}: {why}"), cause: None }),
-        );
         let answer = cluster.conduct().unmatched_answer();
         let answer = answer.filter(|_| !std::mem::replace(&mut self.has_told_answer, true));
         hints.extend(answer.map(|(text, body)| Hint { text: format!("{text}: {body}"), cause: Some(text.clone()) }));

@@ -7,8 +7,9 @@ use std::collections::BTreeMap;
 use splitbrain_core::base::certificate_errors::has_validity_error;
 use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
 use splitbrain_core::trace::{Event, NodeEvent};
+use splitbrain_core::wire::supervisor::NOT_STARTED;
 
-use crate::cluster::{ErrorStream, NodeCommand, RunError, SimulatedCluster};
+use crate::cluster::{CommandResult, ErrorStream, NodeCommand, RunError, SimulatedCluster};
 
 /// Identifies a command that was started at a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,8 +46,23 @@ pub struct EndedCommand {
     pub output: String,
     /// Its standard error, if that is apart.
     pub errors: String,
+    /// Whether `output` lacks its end.
+    pub is_truncated: bool,
     /// Whether it may fail, because a server was down after a crash at a call while it ran.
     pub is_excused: bool,
+}
+
+impl EndedCommand {
+    /// Returns whether the launcher or a shell has not found the program, so that its failure says nothing.
+    pub fn was_not_found(&self) -> bool {
+        const NOT_FOUND_BY_SHELL: i32 = 127;
+        match self.end {
+            CommandEnd::Exited(0) | CommandEnd::TimedOut(_) | CommandEnd::NodeDied => false,
+            // `command -v` exits with this code too, but prints nothing.
+            CommandEnd::Exited(NOT_FOUND_BY_SHELL) => !self.output.is_empty(),
+            CommandEnd::Exited(_) => self.output.starts_with(NOT_STARTED),
+        }
+    }
 }
 
 /// What is to run at a node, and how.
@@ -132,8 +148,8 @@ impl NodeCommands {
             let code = if let CommandEnd::Exited(code) = end { Some(code) } else { None };
             let output = &(result.output.clone() + &result.errors);
             cluster.record(Event::Node(node, NodeEvent::CommandEnded { number: ticket.0, code, output }))?;
-            self.ended
-                .insert(ticket, (node, EndedCommand { end, output: result.output, errors: result.errors, is_excused }));
+            let CommandResult { output, errors, is_truncated, .. } = result;
+            self.ended.insert(ticket, (node, EndedCommand { end, output, errors, is_truncated, is_excused }));
         }
         Ok(were_any)
     }

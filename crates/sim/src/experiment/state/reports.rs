@@ -313,6 +313,7 @@ impl Experiment {
             failure,
             CommandFailure::UnexpectedExit(..)
                 | CommandFailure::ExitAfterInput(..)
+                | CommandFailure::CrashDuringShutdown(..)
                 | CommandFailure::AssertionFailed(..)
                 | CommandFailure::WritesNotReported(_)
                 | CommandFailure::OnlyForSupervised(..)

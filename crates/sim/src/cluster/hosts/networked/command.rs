@@ -41,6 +41,8 @@ pub struct CommandResult {
     pub output: String,
     /// The beginning of its standard error, if that is separate.
     pub errors: String,
+    /// Whether `output` lacks its end.
+    pub is_truncated: bool,
 }
 
 /// Where a command writes its standard error.
@@ -117,7 +119,8 @@ impl NodeCommand {
         let texts = files.iter().map(|(file, length)| read_part(file, 0..OUTPUT_BYTES.min(*length)));
         let mut texts = texts.map(|text| text.map(|text| String::from_utf8_lossy(&text).into_owned()));
         let [output, errors] = [(); 2].map(|()| texts.next().unwrap_or_else(|| Ok(String::new())));
-        let result = CommandResult { code, output: output?, errors: errors? };
+        let is_truncated = files.first().is_some_and(|(_, length)| *length > OUTPUT_BYTES);
+        let result = CommandResult { code, output: output?, errors: errors?, is_truncated };
         drop(texts);
         // Signal 0 only checks whether the group still has a process.
         let has_left_some = group.is_some_and(|group| killpg(group, None).is_ok());

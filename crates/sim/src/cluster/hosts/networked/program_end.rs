@@ -4,14 +4,17 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 
 use nix::sys::signal::Signal;
+use splitbrain_core::wire::supervisor::crash_signal;
 
 /// The end of a program.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProgramEnd {
     /// Its exit status or its signal, in words.
     pub how: String,
-    /// Whether its exit status is 0.
-    pub is_success: bool,
+    /// Its exit code, unless a signal has killed it.
+    pub code: Option<i32>,
+    /// The signal with which one of its processes has crashed.
+    pub crash_signal: Option<i32>,
     /// Whether the script has asked for it.
     pub is_expected: bool,
 }
@@ -20,7 +23,8 @@ impl ProgramEnd {
     /// Returns an unexpected end with this status, as `wait` returns it.
     #[must_use]
     pub fn from_wait_status(status: i32) -> Self {
-        Self { how: how_it_died(ExitStatus::from_raw(status)), is_success: status == 0, is_expected: false }
+        let exit = ExitStatus::from_raw(status);
+        Self { how: how_it_died(exit), code: exit.code(), crash_signal: crash_signal(status), is_expected: false }
     }
 }
 

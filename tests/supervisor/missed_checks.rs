@@ -1,0 +1,309 @@
+//! Tests checks of user programs that must not pass without evidence, each beside a case that has to pass.
+
+use std::fs;
+use std::process::Command;
+
+use tempfile::TempDir;
+use test_needs::needs;
+
+use crate::support::binary::{Run, golden};
+
+const IDLE: &str = "run \"sleep 1000\" network=ip\ncluster servers=1\n";
+/// Each line that is typed at these servers is a shell command, in which `$1` is the server's number.
+const SHELLS: &str = "run \"sh shell.sh {id}\" network=ip console=terminal\ncluster servers=2\n";
+const BANNER: &str = r#"printf 'Assertion output will be sent to: "%s"\n\n' "$ANTITHESIS_SDK_LOCAL_OUTPUT""#;
+
+struct Project(TempDir);
+
+impl Project {
+    fn new() -> Self {
+        let project = Self(tempfile::tempdir().unwrap());
+        project.write("shell.sh", "while printf '> '; read -r line; do eval \"$line\"; done\n");
+        project
+    }
+
+    fn write(&self, name: &str, text: &str) {
+        fs::write(self.0.path().join(name), text).unwrap();
+    }
+
+    /// Builds the program `./p`.
+    fn compile(&self, source: &str) {
+        self.write("p.c", source);
+        assert!(Command::new("cc").args(["-o", "p", "p.c"]).current_dir(self.0.path()).status().unwrap().success());
+    }
+
+    #[track_caller]
+    fn check(&self, options: &[&str], script: &str, code: i32) -> String {
+        let output = golden(&Run::start_in(self.0.path(), options, script).end());
+        assert!(output.starts_with(&format!("exit code: {code}\n")), "expected {code} for\n{script}\n{output:.3000}");
+        output
+    }
+
+    /// Runs each end of a script after `start`, and checks its exit code.
+    #[track_caller]
+    fn check_all(&self, start: &str, rows: &[(&str, i32)]) {
+        for (end, code) in rows {
+            self.check(&[], &format!("{start}{end}\n"), *code);
+        }
+    }
+
+    /// Checks a server that copies the file `line` to the file of assertions, and then sleeps.
+    fn check_buffered_writer(&self, command: &str) {
+        let start = format!("run \"{command}\" network=ip");
+        for (condition, code) in [("true", 0), ("false", 1)] {
+            self.write("line", &assertion(condition));
+            self.check(&[], &format!("{start}\ncluster servers=1\nwait 2s\ncrash s1\n"), code);
+        }
+        self.check(&[], &format!("{start} console=terminal\ncluster servers=1\nwait 2s\n"), 1);
+    }
+}
+
+fn assertion(condition: &str) -> String {
+    let fields = r#""message":"m\"NaN","assert_type":"always","must_hit":true,"hit":true"#;
+    format!("{{\"antithesis_assert\":{{{fields},\"condition\":{condition}}}}}\n")
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn an_assertion_is_true_as_in_python_or_else_undecided() {
+    let deep = format!("false,\"details\":{}{}", "[".repeat(200), "]".repeat(200));
+    let odd = r#"false,"details":{"a":NaN,"b":[-Infinity,inf,1e999],"c":"\udc80"}"#;
+    let conditions: [(&[&str], _); 3] = [
+        (&["1", "\"s1\"", "[0]", "NaN"], 0),
+        (&["null", "0", "-0.0", "\"\"", "[]", "{}", odd, &deep], 1),
+        (&["\"false\"", "False"], 5),
+    ];
+    let project = Project::new();
+    let script = format!("{IDLE}exec s1 \"sh -c 'cat line > $ANTITHESIS_SDK_LOCAL_OUTPUT'\"\nkill s1\nrestart s1\n");
+    for (conditions, code) in conditions {
+        for condition in conditions {
+            project.write("line", &assertion(condition));
+            project.check(&[], &script, code);
+        }
+    }
+    project.write("line", &assertion("true")[..30]);
+    project.check(&[], &script, 5);
+    project.write("line", "");
+    assert!(project.check(&[], &script, 0).contains("wrote nothing"));
+}
+
+#[needs(namespaces, ptrace, cc)]
+#[test]
+fn stdio_flushes_each_assertion() {
+    let project = Project::new();
+    project.compile(
+        r#"#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+int main(void) {
+    char line[999];
+    fputs(fgets(line, sizeof line, fopen("line", "r")), fopen(getenv("ANTITHESIS_SDK_LOCAL_OUTPUT"), "w"));
+    pause();
+}"#,
+    );
+    project.check_buffered_writer("./p");
+}
+
+#[needs(namespaces, ptrace, perl)]
+#[test]
+fn a_runtime_that_calls_isatty_flushes_each_assertion() {
+    let project = Project::new();
+    project.write("p.pl", "open I, 'line'; open O, '>>', $ENV{ANTITHESIS_SDK_LOCAL_OUTPUT}; print O <I>; sleep 99");
+    project.check_buffered_writer("perl p.pl");
+}
+
+#[needs(namespaces)]
+#[test]
+fn assertions_in_real_time_cause_a_warning() {
+    let project = Project::new();
+    project.write("p.sh", ": $ANTITHESIS_SDK_LOCAL_OUTPUT; sleep 99");
+    let output = project.check(&["--time", "wall"], "run \"sh p.sh\" network=ip\ncluster servers=1\n", 0);
+    assert!(output.contains("were not checked"), "{output}");
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn the_banner_of_the_sdk_is_no_response() {
+    let project = Project::new();
+    project.write("b.sh", &format!("test $ANTITHESIS_OUTPUT_DIR && {BANNER}; exec \"$@\""));
+    let reply = r#"s/"src"/"to"/; s/"dest"/"src"/; s/"to"/"dest"/; s/msg_id/in_reply_to/; s/"type":"[a-z]*/&_ok/"#;
+    project.write("echo.sed", &format!("{reply}; s/lockstep/ignored/"));
+    let (echo, workload) = ("sh b.sh sed -uf echo.sed", "cluster servers=1\nworkload echo time=1s\n");
+    project.check(&[], &format!("run \"{echo}\"\n{workload}"), 0);
+    project.check(&[], &format!("run \"sleep 1000\" network=ip adapter=\"{echo}\"\n{workload}"), 0);
+    let commands = r#"read="sh b.sh cat {data}/{key}" write="sh -c 'echo {value} > {data}/{key}'""#;
+    project.check(
+        &[],
+        &format!("run \"sleep 1000\" network=ip {commands}\n{}", workload.replace("echo", "durable")),
+        0,
+    );
+    project.check_all(
+        IDLE,
+        &[("expect exec s1 \"sh b.sh echo a\" == a", 0), ("expect not exec s1 \"sh b.sh echo a\" == a", 1)],
+    );
+    project.check_all(
+        SHELLS,
+        &[("s1: sh b.sh echo a\nexpect output s1 == a", 0), ("all: sh b.sh true\nexpect outputs equal", 5)],
+    );
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn a_snapshot_needs_state_or_output() {
+    let project = Project::new();
+    project.check_all(IDLE, &[("snapshot a", 5), ("snapshot a parts=output", 5), ("kill s1\nsnapshot a", 5)]);
+    project.check_all(
+        SHELLS,
+        &[("all: sleep 1; echo a\nsnapshot a", 5), ("all: true\nsnapshot a", 0), ("s1: echo a\nsnapshot a", 0)],
+    );
+    project.check_all(
+        "cluster servers=1 protocol=raft\n",
+        &[("snapshot a", 0), ("kill s1\nsnapshot a", 0), ("snapshot a of=leader", 5), ("snapshot a parts=output", 5)],
+    );
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn equal_outputs_are_whole_responses() {
+    Project::new().check_all(
+        SHELLS,
+        &[
+            ("all: true\nexpect outputs equal", 5),
+            ("all: echo Unknown command\nexpect outputs equal", 5),
+            ("all: sleep 0.1; echo $1\nexpect outputs equal", 5),
+            ("all: sleep 0.1; echo $1\nexpect outputs equal within 1s", 1),
+            ("all: sleep 0.$1; echo a\nexpect outputs equal within 1s", 0),
+            ("all: echo a; sleep 2; echo $1\nexpect outputs equal", 5),
+            ("all: echo a; sleep $1; echo b\nexpect outputs equal", 0),
+            ("all: echo a; (sleep 0.5; echo $1) &\nexpect outputs equal\nwait 5s", 5),
+            ("all: echo a; (sleep 3; echo $1) &\nexpect outputs equal\nwait 5s", 0),
+            ("all: echo a\nexpect outputs equal\nall: echo $1", 0),
+            ("all: echo a\nexpect outputs equal s1", 1),
+        ],
+    );
+}
+
+#[test]
+fn a_get_does_not_pass_because_of_quotes() {
+    let project = Project::new();
+    project.check_all(
+        "cluster servers=1 clients=1\nput c1 k red\n",
+        &[
+            ("expect not get c1 k == \"red\"", 5),
+            ("expect not get c1 k == 'red' within 1s", 5),
+            ("expect not get c1 k == \u{201c}red\u{201d}", 5),
+            ("expect not get c1 k == red;", 5),
+            ("expect not get c1 \"k\" == red", 5),
+            ("expect get c1 'k' == ERR_KEY", 5),
+            ("! get c1 \"k\"", 5),
+            ("expect not get c1 k == \"red\" quoted", 1),
+            ("expect not get c1 k == \"blue\"", 0),
+            ("put c1 'k' \"red\"\nexpect get c1 'k' == \"red\"", 0),
+        ],
+    );
+    for (step, code) in [("not get c1 k == \"red\"", 5), ("[not, get, c1, k, ==, \"red\"]", 1)] {
+        let script = format!("cluster: {{servers: 1, clients: 1}}\nsteps:\n- put: c1 k red\n- expect: {step}\n");
+        project.check(&["--format", "yaml"], &script, code);
+    }
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn a_negation_does_not_pass_because_of_quotes_or_a_missing_program() {
+    Project::new().check_all(
+        SHELLS,
+        &[
+            ("expect not exec s1 \"echo red\" == 'red'", 5),
+            ("expect not exec s1 \"echo red\" matches 'r.d'", 5),
+            ("expect not exec s1 \"echo red\" contains 'blue'", 0),
+            ("expect not exec s1 \"echo red\" contains \"'red'\"", 0),
+            ("s1: echo red\nexpect not output s1 contains 'red'", 5),
+            ("s1: echo \"'red'\"\nexpect not output s1 contains 'red'", 1),
+            ("expect not exec s1 \"./missing\" contains red", 1),
+            ("! exec s1 \"./missing\"", 5),
+            ("! exec s1 \"sh -c ./missing\"", 5),
+            ("! exec s1 \"sh -c 'command -v missing'\"", 0),
+            ("role \"./missing\"\nexpect leader count == 0", 5),
+        ],
+    );
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn long_output_is_undecided_only_if_the_rest_matters() {
+    let project = Project::new();
+    project.write("long", &format!("first\n{}last\n", "x".repeat(1 << 20)));
+    project.check_all(
+        IDLE,
+        &[
+            ("expect not exec s1 \"cat long\" contains last", 5),
+            ("expect exec s1 \"cat long\" contains last", 5),
+            ("expect exec s1 \"cat long\" matches x$", 5),
+            ("expect exec s1 \"cat long\" matches ^first$", 0),
+            ("expect not exec s1 \"cat long\" contains first", 1),
+            ("expect not exec s1 \"cat long\" == first", 0),
+        ],
+    );
+    project.check_all(
+        &format!("{}all: cat long\n", SHELLS.replace("terminal", "log")),
+        &[("expect output s1 contains last", 0), ("expect output s1 contains first", 5), ("expect outputs equal", 5)],
+    );
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn writes_alone_prove_no_consistency() {
+    let project = Project::new();
+    let start = "run \"sleep 1000\" network=ip read=\"false {key}\" write=\"true {key} {value}\"\ncluster servers=1\n";
+    // The pending fault excuses that the last requests fail.
+    project.check_all(start, &[("workload lin-kv time=2s\nwait 2s\npause s1", 5)]);
+    project.check_all(
+        "cluster servers=1 clients=1\nput c1 k 1\n",
+        &[("cut c1 s1\nget c1 k\nverify linearizable", 5), ("get c1 k\nverify linearizable", 0)],
+    );
+}
+
+/// Checks servers that raise a signal some time after SIGTERM.
+fn check_shutdowns(time: &str) {
+    let project = Project::new();
+    project.write("p.sh", "ulimit -c 0; trap 'sleep 0.05; kill -$1 $$; exit 3' TERM; echo $$ > $2/pid; echo up; while :; do sleep 0.05; done");
+    project.write("wrap.sh", "sh p.sh \"$@\"; true");
+    for (server, end, code) in [
+        ("p.sh 0", "stop s1", 0),
+        ("p.sh SEGV", "stop s1", 1),
+        ("p.sh BUS", "! stop s1", 0),
+        ("p.sh SEGV", "stop s1 signal=KILL", 0),
+        ("wrap.sh 0", "stop s1", 0),
+        ("wrap.sh ABRT", "stop s1", 1),
+        ("p.sh FPE", "exec s1 \"sh -c 'kill $(cat {data}/pid)'\"\nexpect exit s1 within 9s", 1),
+        ("p.sh 0", "exec s1 \"sh -c 'kill -SEGV $(cat {data}/pid)'\"\nexpect exit s1 within 9s", 0),
+    ] {
+        let script = format!("run \"sh {server} {{data}}\" network=ip ready=\"up\"\ncluster servers=1\n{end}\n");
+        project.check(&["--time", time], &script, code);
+    }
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn a_crash_during_a_shutdown_fails_the_run() {
+    check_shutdowns("auto");
+}
+
+#[needs(namespaces)]
+#[test]
+#[ignore = "slow"]
+fn a_crash_during_a_shutdown_fails_a_run_in_real_time() {
+    check_shutdowns("wall");
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn random_stalls_do_not_vouch_for_processes_that_they_cannot_hold() {
+    Project::new().check_all(
+        &IDLE.replace("=ip", "=ip threads=random"),
+        &[
+            ("exec s1 \"sh -c 'echo > {data}/a & echo > {data}/a & wait'\"", 5),
+            ("exec s1 \"sh -c '(echo > {data}/a); (echo > {data}/a); echo & echo & wait'\"", 0),
+        ],
+    );
+}
