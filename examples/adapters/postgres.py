@@ -8,6 +8,7 @@ import psycopg2  # type: ignore[import-untyped]
 
 APPEND = "insert into lists values (%s, array[%s]) on conflict (key) do update set items = lists.items || excluded.items"
 UNAVAILABLE, CONFLICT = 11, 30
+STATEMENT_COMPLETION_UNKNOWN = "40003"
 
 
 def transact(connection: Any, operations: list[list[Any]]) -> dict[str, Any]:
@@ -21,6 +22,9 @@ def transact(connection: Any, operations: list[list[Any]]) -> dict[str, Any]:
                     cursor.execute("select items from lists where key = %s", (key,))
                     operation[2] = (cursor.fetchone() or [None])[0]
     except psycopg2.extensions.TransactionRollbackError as error:
+        # Despite the name of its class, this error does not promise a rollback.
+        if error.pgcode == STATEMENT_COMPLETION_UNKNOWN:
+            raise
         return {"type": "error", "code": CONFLICT, "text": str(error).splitlines()[0]}
     # Any other exception ends the adapter. The outcome is then unknown, and a new adapter connects again.
     return {"type": "txn_ok", "txn": operations}

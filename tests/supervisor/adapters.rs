@@ -2,6 +2,7 @@
 //! CI has the packages for.
 
 use std::path::Path;
+use std::process::Command;
 
 use insta::assert_snapshot;
 use test_needs::needs;
@@ -113,4 +114,25 @@ fn postgresql_has_write_skew_unless_it_is_serializable() {
     assert!(serializable.starts_with("exit code: 0") && serializable.contains(": valid"), "{serializable}");
     let repeatable = run(&script.replace("{name} serializable", "{name} 'repeatable read'"));
     assert!(repeatable.starts_with("exit code: 1") && repeatable.contains("G2: "), "{repeatable}");
+}
+
+#[needs(python3)]
+#[test]
+fn the_postgresql_adapter_does_not_call_an_unknown_completion_a_rollback() {
+    const WITH_FAILING_DRIVER: &str = r#"
+import io, runpy, sys, unittest.mock
+class Rollback(Exception):
+    pgcode = sys.argv[1]
+driver = sys.modules["psycopg2"] = unittest.mock.MagicMock()
+driver.extensions.TransactionRollbackError = Rollback
+driver.connect().__exit__.side_effect = Rollback("at commit")
+sys.stdin = io.StringIO('{"src":"c1","dest":"s1","body":{"type":"txn","msg_id":1,"txn":[]}}')
+runpy.run_path("examples/adapters/postgres.py")
+"#;
+    for (state, is_conflict) in [("40001", true), ("40003", false)] {
+        let mut python = Command::new("python3");
+        python.args(["-c", WITH_FAILING_DRIVER, state, "serializable"]).current_dir(env!("CARGO_MANIFEST_DIR"));
+        let output = python.output().unwrap();
+        assert_eq!(String::from_utf8_lossy(&output.stdout).contains("\"code\": 30"), is_conflict, "{output:?}");
+    }
 }
