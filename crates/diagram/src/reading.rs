@@ -582,7 +582,7 @@ impl Reader {
                 let index = self.begin_operation(moment, from, request_in_words(kind, body.get())?);
                 let request = serde_json::from_str::<Json>(body.get())?;
                 let named = request[SERVER_FIELD].as_str().and_then(|name| name.parse().ok());
-                self.diagram.operations[index].server = named.or(Some(to));
+                self.diagram.operations[index].server = if to.is_server() { Some(to) } else { named.or(Some(to)) };
                 if let Some(WorkloadRequest { timeout }) = line.workload {
                     let deadline = timeout.map(|timeout| Time(moment.at.0.saturating_add(timeout.0)));
                     self.diagram.operations[index].deadline = deadline;

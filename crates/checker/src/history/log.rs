@@ -351,7 +351,10 @@ impl Observer for History {
                         self.end_message(header, *from, None)?;
                         let mut body = read();
                         let msg_id = body.as_object_mut().and_then(|fields| fields.remove("msg_id"));
-                        let named = body.as_object_mut().and_then(|fields| fields.remove(SERVER_FIELD));
+                        let named = match body.as_object_mut() {
+                            Some(fields) if !to.is_server() => fields.remove(SERVER_FIELD),
+                            Some(_) | None => None,
+                        };
                         let server = named.and_then(|name| name.as_str()?.parse().ok()).unwrap_or(*to);
                         let request = (Request::Message(body), msg_id.unwrap_or_default());
                         self.begin(header, (*from, Some(server)), request, *workload)

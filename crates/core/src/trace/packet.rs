@@ -6,6 +6,7 @@
 //! Deliberately missing: the headers of a packet, which [`crate::ip`] parses.
 
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 
 use crate::base::NodeName;
 use crate::trace::LossReason;
@@ -25,6 +26,9 @@ pub enum PacketFate {
 #[derive(Deserialize)]
 struct PacketBody<'a> {
     packet: &'a str,
+    /// A user's request or its reply may have any type and fields, but always has one of these two.
+    msg_id: Option<IgnoredAny>,
+    in_reply_to: Option<IgnoredAny>,
 }
 
 /// Returns whether messages of this type may be packets: `tcp:80`, `udp:53`, `icmp`.
@@ -45,6 +49,6 @@ pub fn packet_in_body(message_type: &str, body: &str) -> Option<Vec<u8>> {
     if !is_packet_type(message_type) {
         return None;
     }
-    let PacketBody { packet } = serde_json::from_str(body).ok()?;
+    let PacketBody { packet, msg_id: None, in_reply_to: None } = serde_json::from_str(body).ok()? else { return None };
     const_hex::decode(packet).ok()
 }

@@ -13,7 +13,7 @@ use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
-use splitbrain_core::base::{beginning, limits};
+use splitbrain_core::base::{NodeName, beginning, limits};
 use splitbrain_core::gateway::SERVER_FIELD;
 use splitbrain_core::late_output::{LateOutput, read_part};
 use splitbrain_core::wire::assertion::SDK_BANNER;
@@ -102,7 +102,9 @@ impl Adapters {
             return None;
         }
         *last_id = msg_id;
-        let server = body.as_object_mut()?.remove(SERVER_FIELD);
+        // At a server, a field of this name is the user's.
+        let is_at_server = node.parse().is_ok_and(NodeName::is_server);
+        let server = if is_at_server { None } else { body.as_object_mut()?.remove(SERVER_FIELD) };
         let server = server.as_ref().and_then(Json::as_str).unwrap_or(node).to_owned();
         Some(AdapterRequest { client: client.to_owned(), server, msg_id, body })
     }

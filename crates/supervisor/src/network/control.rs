@@ -8,9 +8,10 @@ use std::process::Stdio;
 use nix::sys::signal::{Signal::SIGKILL, kill};
 use serde::Deserialize;
 use serde_json::value::RawValue;
+use splitbrain_core::base::NodeName;
 use splitbrain_core::late_output::LateOutput;
-use splitbrain_core::trace::packet_body;
-use splitbrain_core::wire::envelope::{GiveUp, MASTER};
+use splitbrain_core::trace::{packet_body, packet_in_body};
+use splitbrain_core::wire::envelope::{self, GiveUp, MASTER};
 use splitbrain_core::wire::supervisor::{CommandExit, SupervisorEvent, output_files};
 
 use crate::ids::Pid;
@@ -46,25 +47,30 @@ enum ControlMessage {
     Input {
         text: String,
     },
-    /// A client's request, or a message to ignore.
+    /// A message for nodes that speak the node protocol, or a timer.
     #[serde(other)]
     Other,
-}
-
-#[derive(Deserialize)]
-struct PacketBody<'a> {
-    #[serde(rename = "type")]
-    kind: &'a str,
-    packet: &'a str,
 }
 
 impl Supervisor {
     /// Handles a message from `sender`.
     pub fn on_control_message(&mut self, sender: &str, body: &RawValue, output: &mut Output) -> io::Result<()> {
-        if let Ok(PacketBody { kind, packet }) = serde_json::from_str(body.get()) {
-            let packet = const_hex::decode(packet).map_err(|error| io::Error::other(error.to_string()))?;
-            return self.network_mut().queue_packet(sender, kind, packet);
+        let kind = envelope::kind_of(body.get())?;
+        if let Some(packet) = packet_in_body(&kind, body.get()) {
+            return self.network_mut().queue_packet(sender, &kind, packet);
         }
+        // The user chooses the type and fields of a request, so only the sender tells it from a control message. The
+        // master sends those in its own name, or in that of this node.
+        if sender == self.network().node || sender.parse::<NodeName>().is_err() {
+            self.on_master_message(body, output)
+        } else if self.network().config.adapters.is_empty() {
+            self.on_request(sender, body.get())
+        } else {
+            self.on_adapter_request(sender, body.get())
+        }
+    }
+
+    fn on_master_message(&mut self, body: &RawValue, output: &mut Output) -> io::Result<()> {
         match serde_json::from_str(body.get())? {
             ControlMessage::Init { msg_id } => {
                 // The last field tells `master replay` that this node cannot be started from its record.
@@ -77,10 +83,7 @@ impl Supervisor {
             ControlMessage::End { number } => self.kill_command(number)?,
             ControlMessage::Signal { number } => self.signal_program(Signal(number))?,
             ControlMessage::Input { text } => self.type_line(&text),
-            ControlMessage::Other if !self.network().config.adapters.is_empty() => {
-                self.on_adapter_request(sender, body.get())?;
-            }
-            ControlMessage::Other => self.on_request(sender, body.get())?,
+            ControlMessage::Other => {}
         }
         Ok(())
     }
