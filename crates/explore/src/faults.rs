@@ -16,7 +16,7 @@ use std::sync::Arc;
 use splitbrain_core::base::{ClockRate, NodeName, Offset, Span};
 use splitbrain_core::fault::{ClockFault, DiskFault};
 use splitbrain_sim::cluster::SimulatedCluster;
-use splitbrain_sim::network::have_link;
+use splitbrain_sim::network::is_between_clients;
 
 use crate::action::{
     CrashTrigger, LinkAction, SelectedLinks, SelectedMessages, SelectedNodes, SelectedServers, ServerAction,
@@ -239,7 +239,8 @@ fn disturb_client(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 /// has arrived, and it may be the only acknowledgment of a request.
 fn reset_connections(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
     let mut pairs = Vec::from_iter(testbed.cluster().connected_nodes());
-    pairs.retain(|(one, other)| have_link(*one, *other));
+    // A search targets the links of servers.
+    pairs.retain(|pair| pair.0 != pair.1 && !is_between_clients(*pair));
     let busy = testbed.focus.map(|focus| (focus.from.min(focus.to), focus.from.max(focus.to)));
     let busy = busy.filter(|pair| pairs.contains(pair) && !testbed.dice.one_in(4));
     let Some((one, other)) = busy.or_else(|| testbed.dice.any_of(&pairs)) else { return Ok(()) };

@@ -24,6 +24,11 @@ pub enum LineReader {
 }
 
 impl Consoles {
+    /// Returns whether nodes are hosts with a network. Exactly their programs can read lines.
+    pub(super) fn are_on_hosts(self) -> bool {
+        self.servers != LineReader::BuiltIn
+    }
+
     pub(super) fn of(self, kind: NodeKind) -> LineReader {
         if kind.is_server() { self.servers } else { self.clients }
     }

@@ -61,13 +61,13 @@ const NEXT: &str = "next";
 
 impl LinkSelector {
     /// Returns the directed links, each once, in ascending order. `all` are the nodes that have joined, and `of_role`
-    /// returns the nodes of a role. A node has no link to itself, and clients have none to each other.
+    /// returns the nodes of a role. A node has no link to itself.
     #[must_use]
     pub fn directed(&self, all: &[NodeName], of_role: impl Fn(Role) -> Vec<NodeName>) -> Vec<(NodeName, NodeName)> {
         let mut links = BTreeSet::new();
         for from in self.from.names(all, &of_role) {
             for to in self.to.names(all, &of_role) {
-                if from == to || !(from.is_server() || to.is_server()) {
+                if from == to {
                     continue;
                 }
                 links.insert((from, to));
@@ -344,15 +344,15 @@ mod tests {
     }
 
     #[test]
-    fn directed_links_are_each_there_once_and_none_is_of_a_node_with_itself_or_of_two_clients() {
+    fn directed_links_are_each_there_once_and_none_is_of_a_node_with_itself() {
         let all = [S(0), S(1), C(2), C(3)];
         let links = |from, to, ways| LinkSelector { from, to, ways }.directed(&all, |_| vec![S(1), S(0)]);
         assert_eq!(links(end(&[S(0)]), end(&[S(1)]), LinkWays::One), [(S(0), S(1))]);
         assert_eq!(links(end(&[S(0)]), end(&[S(1)]), LinkWays::Both), [(S(0), S(1)), (S(1), S(0))]);
         let star = links(end(&[S(0)]), LinkEnd::All, LinkWays::One);
         assert_eq!(star, [(S(0), S(1)), (S(0), C(2)), (S(0), C(3))]);
-        assert_eq!(links(LinkEnd::All, LinkEnd::All, LinkWays::Both).len(), 2 + 2 * 4);
-        assert_eq!(links(end(&[C(2)]), end(&[C(3), S(1)]), LinkWays::Both), [(S(1), C(2)), (C(2), S(1))]);
+        assert_eq!(links(LinkEnd::All, LinkEnd::All, LinkWays::Both).len(), 4 * 3);
+        assert_eq!(links(end(&[C(2)]), end(&[C(3), S(1)]), LinkWays::One), [(C(2), S(1)), (C(2), C(3))]);
         assert_eq!(links(end(&[S(0), S(1)]), end(&[S(1), S(0)]), LinkWays::Both).len(), 2);
         let leaders = LinkEnd::Nodes(vec![Target::Role(Role::Leader)]);
         assert_eq!(links(leaders, end(&[C(2)]), LinkWays::One), [(S(0), C(2)), (S(1), C(2))]);

@@ -44,7 +44,7 @@ parameter_kinds! {
     Client: NodeName, Node => |reader, _, word| reader.known_node(Some(NodeKind::Client), word).map(one);
     /// A server or client that joined on an earlier line.
     Node: NodeName, Node => |reader, _, word| reader.known_node(None, word).map(one);
-    /// One end of a connection. The two ends of a command must be different nodes, and not both clients.
+    /// One end of a connection. The two ends of a command must be different nodes, and not both built-in clients.
     ConnectionEnd: NodeName, LinkEnd => |reader, _, word| reader.connection_end(word).map(one);
 
     /// Servers separated by commas, by name or by role.

@@ -111,7 +111,7 @@ impl ArgumentReader<'_> {
                     .label("the same node again")
                     .help("a link connects two servers, or a client and a server")
             });
-        } else if !one.0.is_server() && !other.0.is_server() {
+        } else if !one.0.is_server() && !other.0.is_server() && !self.known.consoles.are_on_hosts() {
             let both = one.1.start.min(other.1.start)..one.1.end.max(other.1.end);
             self.report(both, |_, place| {
                 Diagnostic::new(format!("there is no link between {} and {}: both are clients", one.0, other.0), place)

@@ -5,7 +5,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use splitbrain_core::base::{Draw, NodeName, Time};
+use splitbrain_core::base::{Draw, NodeKind, NodeName, Time};
 use splitbrain_core::fault::{CutLayer, FaultRule, LinkFault};
 
 use crate::network::faults::{ActiveFault, FaultSet};
@@ -20,11 +20,10 @@ pub fn both_ways(one: NodeName, other: NodeName) -> [LinkEnds; 2] {
     [(one, other), (other, one)]
 }
 
-/// Returns whether there is a link between two nodes. A node has no link to itself, and clients have none to each
-/// other.
+/// Returns whether both ends of a link are clients.
 #[must_use]
-pub fn have_link(one: NodeName, other: NodeName) -> bool {
-    one != other && (one.is_server() || other.is_server())
+pub fn is_between_clients((from, to): LinkEnds) -> bool {
+    from.kind == NodeKind::Client && to.kind == NodeKind::Client
 }
 
 /// One direction of a link.

@@ -33,6 +33,13 @@ pub struct SentMessage<'a> {
     pub send_kind: SendKind,
 }
 
+impl SentMessage<'_> {
+    /// Returns the delay on a link without faults. Packets in real time have none, because sending takes time itself.
+    fn default_delay(&self) -> Span {
+        if matches!(self.payload, Payload::Packet(_)) { Span(0) } else { limits::DEFAULT_DELAY }
+    }
+}
+
 /// The reason why a message is sent now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SendKind {
@@ -205,8 +212,8 @@ impl Link {
         let is_doubled = duplicate.is_some_and(|duplicate| self.choose(duplicate, registry));
         let drawn = delay.map(DrawnFault::delay);
         // If messages take no time on this link, there is none in flight to overtake.
-        let takes_time =
-            self.rate().is_some() || drawn.is_none_or(|(span, _)| span != Span(0)) || self.last_arrival > message.now;
+        let span = drawn.map_or(message.default_delay(), |(span, _)| span);
+        let takes_time = self.rate().is_some() || span != Span(0) || self.last_arrival > message.now;
         let overtakes = takes_time && reorder.is_some_and(|reorder| self.choose(reorder, registry));
         let arrival = if overtakes {
             Arrival { at: message.now, event: Some(MessageEvent::Reordered) }
@@ -256,10 +263,7 @@ impl Link {
             }
             None => now,
         };
-        // Programs that exchange packets run by the wall clock, in which sending takes time of its own. So packets have
-        // no default delay.
-        let usual = if matches!(message.payload, Payload::Packet(_)) { Span(0) } else { limits::DEFAULT_DELAY };
-        let (span, order) = delay.unwrap_or((usual, DeliveryOrder::AsSent));
+        let (span, order) = delay.unwrap_or((message.default_delay(), DeliveryOrder::AsSent));
         let at = match order {
             DeliveryOrder::AsSent => self.last_arrival.max(leaves + span),
             DeliveryOrder::ByDelay => leaves + span,

@@ -22,7 +22,7 @@ mod port_table;
 mod registry;
 mod switch;
 
-pub use link::{LinkEnds, both_ways, have_link};
+pub use link::{LinkEnds, both_ways, is_between_clients};
 pub use message::{Arrival, ArrivalResult, HoldBypass, SendKind, SendResult, SentMessage, Transit};
 pub use open_connections::{InjectedReset, OpenConnections};
 pub use orphans::{MachineAnswer, OrphanedConnections};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use splitbrain_core::base::{Draw, NodeName};
 
-use crate::network::link::{LinkEnds, have_link};
+use crate::network::link::LinkEnds;
 
 /// The links that a partition cuts and mends.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,7 +30,7 @@ impl Partition {
         let group_of = |node: NodeName| groups.iter().position(|group| group.contains(&node));
         let links = all.iter().flat_map(|&from| all.iter().map(move |&to| (from, to)));
         let (mut cuts, mut mends) = (BTreeSet::new(), BTreeSet::new());
-        for (from, to) in links.filter(|&(from, to)| have_link(from, to)) {
+        for (from, to) in links.filter(|&(from, to)| from != to) {
             match (group_of(from), group_of(to)) {
                 (Some(one), Some(other)) if one == other => mends.insert((from, to)),
                 (Some(_), Some(_)) => cuts.insert((from, to)),

@@ -23,6 +23,18 @@ pub struct FaultId {
 }
 
 impl FaultId {
+    /// Returns the line of the command in the script.
+    #[must_use]
+    pub fn line(&self) -> usize {
+        self.line
+    }
+
+    /// Returns the name of the command as typed.
+    #[must_use]
+    pub fn command(&self) -> &'static str {
+        self.command
+    }
+
     /// Returns the key of the draws that the command makes: the seed, its canonical text, and how often the same text
     /// came before.
     #[must_use]
@@ -99,6 +111,10 @@ impl FaultRegistry {
             let over = self.in_force.remove(&id.number).expect("looked at above");
             self.unused.extend(over.unused());
         }
+    }
+
+    pub fn is_in_force(&self, id: FaultId) -> bool {
+        self.in_force.contains_key(&id.number)
     }
 
     /// Lets the registry collect the changes of links from now on.

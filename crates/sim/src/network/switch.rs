@@ -8,7 +8,7 @@ use splitbrain_core::base::{NodeMap, NodeName};
 use splitbrain_core::fault::{CutLayer, FaultRule, FilterAction, LinkFault, MessageFilter, UnusedFault};
 use splitbrain_core::trace::FaultChange;
 
-use crate::network::link::{FaultKind, Link, LinkEnds, both_ways};
+use crate::network::link::{FaultKind, Link, LinkEnds, both_ways, is_between_clients};
 use crate::network::registry::{FaultCommand, FaultId, FaultRegistry};
 
 /// All links between nodes.
@@ -71,6 +71,12 @@ impl Switch {
     /// command that has a warning of its own already.
     pub fn note_effect(&mut self, id: FaultId) {
         self.registry.note_effect(id);
+    }
+
+    /// Returns whether a fault of this command is in force on any link.
+    #[must_use]
+    pub fn is_in_force(&self, id: FaultId) -> bool {
+        self.registry.is_in_force(id)
     }
 
     /// Returns the warnings about faults that are over and had no effect. Each warning is returned once.
@@ -142,11 +148,11 @@ impl Switch {
         self.partition
     }
 
-    /// Returns whether the partition in force cuts any link of this node.
+    /// Returns whether the partition in force separates this node from a server.
     #[must_use]
     pub fn is_partitioned(&self, node: NodeName) -> bool {
         let mut links = self.links.iter().filter(|((from, to), _)| [from, to].contains(&&node));
-        links.any(|(_, link)| link.is_cut_by(CutLayer::Partition))
+        links.any(|(ends, link)| link.is_cut_by(CutLayer::Partition) && !is_between_clients(ends))
     }
 }
 

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value as Json;
 use splitbrain_checker::workload::Service;
-use splitbrain_core::base::{NodeKind, NodeName};
+use splitbrain_core::base::NodeName;
 use splitbrain_core::machine::Payload;
 use splitbrain_core::trace::{Event, MessageEnd, MessageName, WorkloadTag};
 
@@ -79,17 +79,6 @@ impl SimulatedCluster {
     /// Returns the bodies that a caller has received since the last call, each with its sender.
     pub fn take_answers(&mut self, client: NodeName) -> Vec<(NodeName, Json)> {
         self.endpoints.inboxes.get_mut(&client).map(std::mem::take).unwrap_or_default()
-    }
-
-    /// Returns all nodes that `*` stands for at the end of a link: those that were started, and the services if servers
-    /// are named as in Maelstrom.
-    #[must_use]
-    pub fn linked_names(&self) -> Vec<NodeName> {
-        let mut names = self.node_names();
-        if names.iter().any(|name| name.kind == NodeKind::Node) {
-            names.extend(NodeName::services());
-        }
-        names
     }
 
     /// Makes a message to one of these services an error of its sender, and allows all other services.

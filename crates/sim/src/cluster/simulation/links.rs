@@ -21,8 +21,7 @@ impl SimulatedCluster {
     /// # Errors
     /// If an observer fails.
     pub fn cut(&mut self, links: &[LinkEnds], id: FaultId) -> Result<usize, RunError> {
-        let is_between_nodes = |(from, to): &&LinkEnds| from.service().is_none() && to.service().is_none();
-        let links: Vec<_> = links.iter().filter(is_between_nodes).copied().collect();
+        let links = self.admit_fault(links, id, &MessageFilter::everything(), false);
         self.cut_layer(&links, CutLayer::Pair, id)
     }
 
@@ -88,12 +87,11 @@ impl SimulatedCluster {
     /// If an observer fails.
     pub fn set_link_fault(&mut self, links: &[LinkEnds], id: FaultId, rule: &FaultRule) -> Result<usize, RunError> {
         if rule.fault == LinkFault::Filter(FilterAction::Deliver) {
-            return self.deliver_on(links, id, &rule.filter).map(|()| links.len());
+            let links: Vec<_> = links.iter().copied().filter(|link| self.is_configurable(*link)).collect();
+            return self.deliver_on(&links, id, &rule.filter).map(|()| links.len());
         }
-        // Links of services have delays and rates, and no other faults.
-        let links =
-            links.iter().filter(|(from, to)| rule.is_pace() || [from, to].iter().all(|end| end.service().is_none()));
-        Ok(links.filter(|link| self.switch.set_fault(**link, id, rule)).count())
+        let links = self.admit_fault(links, id, &rule.filter, rule.is_pace());
+        Ok(links.iter().filter(|link| self.switch.set_fault(**link, id, rule)).count())
     }
 
     /// Delivers the held messages that the filter selects, and then those that are sent later. Held messages count
@@ -126,7 +124,8 @@ impl SimulatedCluster {
         if self.switch.is_held(link) {
             return Ok(was_held);
         }
-        let held = self.held.take(link, |message| kind.is_none_or(|kind| message.payload.kind() == kind));
+        let filter = MessageFilter { kind: kind.map(str::to_owned), next: None };
+        let held = self.held.take(link, |message| filter.includes(message.payload.kind()));
         let waited = !held.is_empty();
         self.send_on(held, SendKind::Released)?;
         Ok(was_held || waited)
@@ -181,10 +180,10 @@ pub struct LinkState {
 }
 
 impl SimulatedCluster {
-    /// Returns the state of all links that have faults or messages, each in one direction.
+    /// Returns the state of all listed links that have faults or messages, each in one direction.
     #[must_use]
     pub fn link_states(&self) -> BTreeMap<LinkEnds, LinkState> {
-        let faults = self.switch.status().filter(|(_, faults)| !faults.is_empty());
+        let faults = self.switch.status().filter(|(link, faults)| !faults.is_empty() && self.is_listed(*link));
         let mut links: BTreeMap<_, _> =
             faults.map(|(link, faults)| (link, LinkState { faults, ..LinkState::default() })).collect();
         for message in self.queue.messages() {

@@ -20,6 +20,7 @@ use crate::cluster::simulation::assertions::Assertions;
 use crate::cluster::simulation::conduct::Conduct;
 use crate::cluster::simulation::endpoints::Endpoints;
 use crate::cluster::simulation::held::HeldMessages;
+use crate::cluster::simulation::link_usage::LinkUsage;
 use crate::cluster::simulation::node::{NodeExit, SimulatedNode};
 use crate::cluster::simulation::operations::Operations;
 use crate::cluster::simulation::stall_log::StallLog;
@@ -64,6 +65,7 @@ pub struct SimulatedCluster {
     pub(super) wall_clock: Option<WallClockRun>,
     pub(super) queue: EventQueue,
     pub(super) switch: Switch,
+    pub(super) link_usage: LinkUsage,
     pub(super) nodes: NodeMap<SimulatedNode>,
     /// The disks of nodes whose processes [`SimulatedCluster::prepare`] has started, until the nodes start.
     pub(super) prepared_disks: BTreeMap<NodeName, NodeDisk>,
@@ -161,6 +163,7 @@ impl SimulatedCluster {
             wall_clock,
             queue: EventQueue::default(),
             switch: Switch::default(),
+            link_usage: LinkUsage::default(),
             nodes: NodeMap::default(),
             prepared_disks: BTreeMap::new(),
             members: BTreeSet::new(),

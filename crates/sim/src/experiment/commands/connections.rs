@@ -85,7 +85,7 @@ impl Command for CreateConnection {
         }
         let was_connected = match link.client {
             Some(client) => experiment.servers_of(client).contains(&link.server),
-            // Between two servers there is only the link, so `was_cut` decides.
+            // Between two servers or two clients there is only the link, so `was_cut` decides.
             None => true,
         };
         if let Some(client) = link.client.filter(|_| !was_connected) {
@@ -100,20 +100,21 @@ impl Command for CreateConnection {
     }
 }
 
-/// The link between the two nodes that a command names. At least one of them is a server.
+/// The link between the two nodes that a command names.
 struct NamedLink {
     ends: (NodeName, NodeName),
+    /// The client, if the other end is a server.
     client: Option<NodeName>,
-    /// The server at the other end from the client. Of two servers, the first.
+    /// The server at the other end from the client. Without such a client, the first node.
     server: NodeName,
 }
 
 impl NamedLink {
     fn between(one: NodeName, other: NodeName) -> Self {
         let (client, server) = match (one.is_server(), other.is_server()) {
-            (false, _) => (Some(one), other),
+            (false, true) => (Some(one), other),
             (true, false) => (Some(other), one),
-            (true, true) => (None, one),
+            (true, true) | (false, false) => (None, one),
         };
         Self { ends: (one, other), client, server }
     }

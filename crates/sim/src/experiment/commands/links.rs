@@ -13,7 +13,7 @@ use crate::experiment::command::{Command, ConsoleRequest, ShownState, Statement}
 use crate::experiment::printing::print_each;
 use crate::experiment::roles::{resolve_roles, resolve_targets};
 use crate::experiment::state::Experiment;
-use crate::network::{LinkEnds, both_ways, have_link};
+use crate::network::{LinkEnds, both_ways};
 
 /// Changes each direction of the `links` that a command names. `change` returns how many directions it has changed. If
 /// it has changed none, warns that the links were already in the state `unchanged`, or that there are none.
@@ -27,8 +27,10 @@ pub(super) fn change_links(
     if let Some(console) = &statement.console {
         warn_of_dead_server(experiment, console.name)?;
     }
-    let directed = links.directed(&experiment.cluster.linked_names(), |role| roles.of(role));
-    if directed.is_empty() {
+    let cluster = &experiment.cluster;
+    let mut directed = links.directed(&cluster.linked_names(), |role| roles.of(role));
+    directed.retain(|(from, to)| cluster.have_link(*from, *to));
+    if !directed.iter().any(|link| cluster.is_configurable(*link)) {
         return experiment.refuse(&RunWarning::NoSuchLink);
     }
     let changed = change(&mut experiment.cluster, &directed)?;
@@ -183,11 +185,14 @@ impl Command for Isolate {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let fault_id = experiment.fault_id(statement);
         let nodes = resolve_targets(experiment, statement, &self.nodes, |_, _| true)?;
-        let names = experiment.cluster.node_names();
-        let links_of = |&node: &NodeName| {
-            names.iter().filter(move |&&other| have_link(node, other)).flat_map(move |&other| both_ways(node, other))
-        };
-        let links: BTreeSet<_> = nodes.iter().flat_map(links_of).collect();
+        let mut links = BTreeSet::new();
+        for other in experiment.cluster.linked_names() {
+            for &node in &nodes {
+                if experiment.cluster.have_link(node, other) {
+                    links.extend(both_ways(node, other));
+                }
+            }
+        }
         if experiment.cluster.cut(&links.into_iter().collect::<Vec<_>>(), fault_id)? == 0 && !nodes.is_empty() {
             let nodes: Vec<_> = nodes.into_iter().map(NodeName::in_words).collect();
             experiment.refuse(&RunWarning::AlreadyIsolated(nodes))?;
@@ -227,7 +232,10 @@ impl Command for PrintBrokenLinks {
             (statement, &self.node),
             |_, _| true,
             |experiment, node, margin| {
-                for other in experiment.cluster.node_names().into_iter().filter(|&other| have_link(node, other)) {
+                for other in experiment.cluster.node_names() {
+                    if !experiment.cluster.is_listed((node, other)) {
+                        continue;
+                    }
                     let switch = experiment.cluster.switch();
                     let broken = match (switch.is_cut_one_way((node, other)), switch.is_cut_one_way((other, node))) {
                         (false, false) => continue,

@@ -93,5 +93,7 @@ fn partition_into_groups(
         let unnamed: Vec<_> = unnamed.into_iter().map(ToString::to_string).collect();
         experiment.warn(&RunWarning::InNoGroup(unnamed))?;
     }
-    Ok(Partition::into_groups(&groups, &names))
+    let mut partition = Partition::into_groups(&groups, &names);
+    partition.cuts.retain(|(from, to)| experiment.cluster.have_link(*from, *to));
+    Ok(partition)
 }

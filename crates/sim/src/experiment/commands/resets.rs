@@ -35,7 +35,8 @@ impl Command for ResetConnections {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let roles = resolve_roles(experiment, statement, |_, _| true)?;
         let cluster = &mut experiment.cluster;
-        let links = self.links.directed(&cluster.node_names(), |role| roles.of(role));
+        let mut links = self.links.directed(&cluster.node_names(), |role| roles.of(role));
+        links.retain(|(from, to)| cluster.have_link(*from, *to));
         if links.is_empty() {
             return experiment.refuse(&RunWarning::NoSuchLink);
         }
