@@ -2,6 +2,7 @@
 
 #[cfg(target_arch = "x86_64")]
 mod adapters;
+mod addressed_servers;
 mod any_program;
 #[cfg(target_arch = "x86_64")]
 mod assertions;

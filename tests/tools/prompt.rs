@@ -7,6 +7,7 @@ use std::thread;
 
 use test_needs::needs;
 
+use crate::support::binary::Run;
 use crate::support::pseudo_terminal::PseudoTerminal;
 use crate::support::pseudo_terminal::seen::Seen;
 
@@ -476,4 +477,50 @@ fn a_run_that_stops_at_the_prompt_leaves_its_record() {
     let stopped = r#""kind":"stopped","text":"s0 died: exit status 7","stop":{"kind":"node_died","node":"s0"}}"#;
     assert!(trace.trim_end().ends_with(stopped), "{trace}");
     fs::remove_dir_all(folder).expect("it is ours");
+}
+
+#[test]
+fn consensus_servers_that_join_one_by_one_behave_as_in_a_script() {
+    let joins = "joinServer 1\njoinClient 5 1\njoinServer 2\njoinServer 3\njoinClient 6 2\n";
+    let split = "must put 5 a 1\npartition s1 c5 | s2 s3 c6\nmust put 6 a 2\n! get 5 a\n";
+    for (protocol, rest, end) in [("raft", split, "exit\n"), ("multi-paxos", split, "exit\n"), ("raft", "", "\x04")] {
+        let script = format!("protocol {protocol}\n{joins}{rest}");
+        let (out, err, code) = type_at_the_prompt(&["-v"], &format!("{script}{end}"));
+        assert_eq!(code, Some(0), "{err}");
+        assert_eq!(out, String::from_utf8_lossy(&Run::start(&["-v"], script).end().stdout));
+    }
+}
+
+#[test]
+fn all_consensus_servers_get_one_list_of_members_and_a_late_join_is_refused() {
+    let server = env!("CARGO_BIN_EXE_server");
+    let joins = "joinServer 1\njoinServer 2\njoinServer 3\nwait 1s";
+    let declaring = r#"sed -u 's/"type":"init_ok"/&,"agreement":"consensus"/'"#;
+    let directory = tempfile::tempdir().unwrap();
+    let wrapper = directory.path().join("declaring.sh");
+    fs::write(&wrapper, format!("'{server}' | {declaring}")).unwrap();
+    let cases = [
+        ("cluster servers=3 protocol=raft".to_owned(), 3),
+        (format!("run \"{server}\" agreement consensus\n{joins}"), 3),
+        (format!("run \"sh {}\"\n{joins}", wrapper.display()), 1),
+    ];
+    for (index, (start, count)) in cases.into_iter().enumerate() {
+        let record = directory.path().join(index.to_string());
+        let lines = format!("{start}\njoinServer 4\nkill 1\njoinServer 1\nexpect alive 1\nexit\n");
+        let (_, err, code) = type_at_the_prompt(&["--out", record.to_str().unwrap()], &lines);
+        assert!(code == Some(0) && err.contains("s4 cannot join"), "{err}");
+        let mut lengths = Vec::new();
+        for line in fs::read_to_string(record.join("trace.jsonl")).unwrap().lines() {
+            let body = &serde_json::from_str::<serde_json::Value>(line).unwrap()["line"]["body"];
+            lengths.extend(body["node_ids"].as_array().or(body["servers"].as_array()).map(Vec::len));
+        }
+        lengths.dedup();
+        assert_eq!(lengths, [count], "{start}");
+    }
+}
+
+#[test]
+fn a_workload_that_no_server_takes_is_refused() {
+    let (out, err, code) = type_at_the_prompt(&[], "run \"sleep 100\" network=ip\nworkload echo\nexit\n");
+    assert!(code == Some(0) && out.is_empty() && err.contains("adapter="), "{err}");
 }

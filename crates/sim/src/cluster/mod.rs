@@ -28,9 +28,9 @@ pub use disk::{DiskPlan, FaultSource, NodeFiles};
 pub use hosts::{
     Beginning, Cancellation, CommandResult, ConsoleKind, DiskAnswer, ErrorStream, ExitSlot, Host, HostedProcess,
     InMemory, Interruption, LineCapture, NetworkDevice, NetworkedProgram, NodeCommand, NodeStart, OngoingWait, Ports,
-    ProgramEnd, ProgramNetwork, ProgramOutput, ReadinessProbe, ReadinessSigns, ServerProgram, Servers, SignalEffect,
-    Spawner, SteppedNetwork, Waits, WallClock, WallClockProgram, WorkingDirectory, fill_in, fill_in_with_network,
-    how_it_died,
+    ProgramEnd, ProgramNetwork, ProgramOutput, ReadinessProbe, ReadinessSigns, RequestKinds, ServerProgram, Servers,
+    SignalEffect, Spawner, SteppedNetwork, Waits, WallClock, WallClockProgram, WorkingDirectory, fill_in,
+    fill_in_with_network, how_it_died,
 };
 pub use protocol_error::{Activity, LineProblem, NodeFailure, ProtocolError, QUOTABLE_BYTES, Quoted, Transport};
 pub use replay::{

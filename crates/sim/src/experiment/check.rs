@@ -8,10 +8,11 @@ use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 use splitbrain_script as script;
 use splitbrain_script::{Diagnostic, DiagnosticReport, Source, nearest_choice};
 
-use crate::experiment::command::{RequestKinds, Script, Statement};
+use crate::experiment::command::{Script, Statement};
 use crate::experiment::commands::TABLE;
 use crate::experiment::commands::fault_periods::check_fault_periods;
 use crate::experiment::commands::stalls::check_stalls;
+use crate::experiment::request_check::RequestCheck;
 use crate::experiment::state::{DEFAULT_SEED, Settings};
 
 /// Parses a script, and gives its statements to `check`.
@@ -37,19 +38,21 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
     let any_type = statements.iter().any(|statement| statement.action.chooses_own_program());
     let mut protocols = vec![chosen.unwrap_or(&PROTOCOLS[0])];
     let mut mistakes = Vec::new();
-    let (mut is_networked, mut takes_requests, mut tells_leader) = (false, None, false);
+    let (mut is_networked, mut tells_leader) = (false, false);
+    let mut requests = RequestCheck::default();
     for statement in statements {
         mistakes.extend(check_arguments(statement));
         if statement.action.chooses_own_program() {
             is_networked = statement.action.chooses_network();
-            takes_requests = statement.action.takes_requests();
             mistakes.extend(chosen.filter(|_| is_networked).map(|chosen| refuse_protocol(statement, chosen)));
         }
         tells_leader |= statement.action.tells_leader();
         if is_networked && !tells_leader {
             mistakes.extend(check_leader_command(statement));
         }
-        mistakes.extend(if is_networked { check_session(statement, takes_requests) } else { check_network(statement) });
+        let without_network = if is_networked { None } else { check_network(statement) };
+        mistakes.extend(without_network.or_else(|| requests.check(statement)));
+        requests.note(statement);
         let listed = statement.action.protocols();
         if !listed.is_empty() {
             protocols = chosen.map_or_else(|| listed.to_vec(), |chosen| vec![chosen]);
@@ -65,32 +68,9 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
     }
     mistakes.extend(check_fault_periods(statements));
     if mistakes.is_empty() {
-        mistakes.extend(check_client_nodes(statements));
         mistakes.extend(check_stalls(statements));
     }
     mistakes
-}
-
-/// Refuses adapters at client nodes if there are none, or if one does not know all servers: a node learns the
-/// commands of its adapters when it starts.
-fn check_client_nodes(statements: &[Statement]) -> Option<Diagnostic> {
-    let (mut joined, mut late_server) = (Settings::new(None, None), None);
-    for statement in statements {
-        let known = (!joined.clients.is_empty()).then(|| joined.members.clone());
-        statement.action.prepare(&mut joined);
-        late_server = late_server.or_else(|| joined.members.difference(&known?).next().copied());
-        let Some(needing) = statement.and_nested().find(|one| one.action.needs_client_nodes()) else { continue };
-        if joined.clients.is_empty() {
-            let error = Diagnostic::new("`at=clients` needs a client node", needing.place);
-            return Some(error.label("no client has joined here").help("add `clients=1` to the `cluster` line"));
-        }
-        if let Some(server) = late_server {
-            let error = Diagnostic::new(format!("client nodes have no adapter for {server}"), needing.place);
-            let label = format!("{server} has joined after a client node");
-            return Some(error.label(label).help("join all servers before the first client"));
-        }
-    }
-    None
 }
 
 /// Returns the mistake in the arguments of a command, or of a command that is nested in it.
@@ -169,29 +149,6 @@ fn check_own_program(run: &Statement, listed: &[&Protocol]) -> Option<Diagnostic
 fn refuse_protocol(run: &Statement, chosen: &Protocol) -> Diagnostic {
     let message = format!("`run` conflicts with --protocol {}: both choose the server program", chosen.name);
     Diagnostic::new(message, run.place).label("these servers use TCP or UDP").help("remove --protocol")
-}
-
-/// Refuses a command that sends requests to servers, if these talk TCP or UDP and not the node protocol. With a gateway
-/// some of these commands work.
-fn check_session(statement: &Statement, takes_requests: Option<RequestKinds>) -> Option<Diagnostic> {
-    let is_served = |one: &Statement| one.action.asks_by_requests().is_some_and(|asked| Some(asked) <= takes_requests);
-    let is_refused = |one: &&Statement| one.action.asks_servers() && !is_served(one);
-    let asking = statement.and_nested().find(is_refused)?;
-    let message = format!("this `{}` command cannot be used with `network=ip` servers", asking.typed_name);
-    let mistake = Diagnostic::new(message, asking.place).label("the servers in this script use TCP or UDP");
-    let help = if asking.action.asks_by_requests() == Some(RequestKinds::Any) {
-        "add `adapter=\"COMMAND\"` to the `run` line; see `master help manual adapters`"
-    } else if asking.action.asks_by_requests().is_some() {
-        "specify how requests reach your servers: on the `run` line, add `adapter=`, `gateway=`, or both `read=` and \
-         `write=`; see `master help manual any-program`"
-    } else if takes_requests.is_some() {
-        "send requests with `call`, `workload lin-kv` or `workload durable`, or run your program's own client: \
-         exec c1 \"COMMAND\""
-    } else {
-        "run your program's own client instead, with `exec c1 \"COMMAND\"`; `master help manual any-program` explains \
-         how to check the client's output\nif the client reads commands, add `client=\"COMMAND\"` to the `run` line"
-    };
-    Some(mistake.help(help))
 }
 
 /// Refuses a command about leaders if servers talk TCP or UDP, and no `role` command before it tells how to find the

@@ -13,17 +13,8 @@ use splitbrain_protocols::Protocol;
 use splitbrain_script as script;
 use splitbrain_script::{CommandInfo, Consoles, Diagnostic, LinkSelector, SourceSpan, Target};
 
-use crate::cluster::RunError;
+use crate::cluster::{RequestKinds, RunError};
 use crate::experiment::state::{Experiment, Settings, StartedCommands};
-
-/// The requests that reach a program with a network. The second kind includes the first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum RequestKinds {
-    /// Those of a key-value store, through a gateway or commands at the server.
-    KeyValue,
-    /// All, through an adapter at the server or at a client node.
-    Any,
-}
 
 /// A parsed and checked script.
 pub type Script = script::Script<Rc<dyn Command>>;
@@ -146,7 +137,7 @@ pub trait Command: fmt::Debug {
         None
     }
 
-    /// Returns which requests of workloads reach this program although it talks TCP.
+    /// Returns which requests reach the program that the command chooses, if it chooses one.
     fn takes_requests(&self) -> Option<RequestKinds> {
         None
     }
@@ -170,6 +161,11 @@ pub trait Command: fmt::Debug {
     /// protocol.
     fn asks_servers(&self) -> bool {
         self.operation().is_some()
+    }
+
+    /// Returns the server that gets the requests, if the command names one.
+    fn addressed_server(&self) -> Option<NodeName> {
+        None
     }
 
     /// Returns what servers that do not speak the node protocol must take, if the command can work with them.

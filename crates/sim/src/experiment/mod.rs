@@ -5,7 +5,7 @@
 //! 1. `state`: the state of a run, which commands read and change.
 //! 2. `execution`, `beginnings`, `roles`, `inspection`, `claims`: functions that several commands share.
 //! 3. `commands`: one file for each subject, which contains its commands completely, and [`TABLE`], which lists them.
-//! 4. `check`, `reference`: checks that need all commands of a script, and help texts made from the table.
+//! 4. `check`, `request_check`, `membership`, `reference`: checks across commands, and help texts made from the table.
 //! 5. `run`: [`Runner`] executes one command at a time, [`run_script`] a whole script.
 //!
 //! Observers of the run's trace write the output. [`PlainOutput`] prints only the output of commands, so that graders
@@ -30,9 +30,11 @@ mod commands;
 mod changes;
 mod check;
 mod comparison;
+mod membership;
 mod output;
 mod printing;
 mod reference;
+mod request_check;
 mod run;
 mod summary;
 mod transcript;
@@ -50,6 +52,7 @@ pub use reference::{
     HELP_WIDTH, in_columns, nearest_command, overview, reference, reference_at_prompt, reference_of,
     reference_of_topic, reference_of_yaml, reference_sections,
 };
+pub use request_check::RequestCheck;
 pub use run::{
     CommandProgress, OnFinding, OutputForm, RunOptions, Runner, ScriptOutcome, run_script, run_script_in_revision,
     run_script_with_promises,

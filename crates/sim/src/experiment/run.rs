@@ -26,6 +26,7 @@ use crate::experiment::execution::{
 };
 use crate::experiment::final_gaps::report_final_gaps;
 use crate::experiment::inspection::names;
+use crate::experiment::membership::{check_join, deferred_node};
 use crate::experiment::output::{PlainOutput, SnapshotOutput, Warnings, shows_warnings_twice};
 use crate::experiment::state::{
     DEFAULT_SEED, Evidence, Experiment, Hints, ScriptFinding, Settings, UnansweredOperations, certificate_hint,
@@ -236,11 +237,18 @@ impl Runner {
     /// Returns the mistake in a command under the protocols that servers run now, if there is one.
     #[must_use]
     pub fn check(&self, statement: &Statement) -> Option<Diagnostic> {
-        check_arguments(statement).or_else(|| match self.experiment.settings.server_program {
+        let error = check_arguments(statement).or_else(|| check_join(&self.experiment, statement));
+        error.or_else(|| match self.experiment.settings.server_program {
             ServerProgram::Protocol(_) => check_command(statement, &self.experiment.settings.protocols),
             // The roles and message types of a user's own program are unknown.
             ServerProgram::Command(..) | ServerProgram::Networked(_) => None,
         })
+    }
+
+    /// Returns the node that a command joins, if the command must be prepared together with the joins that follow it.
+    #[must_use]
+    pub fn deferred_node(&self, statement: &Statement) -> Option<NodeName> {
+        deferred_node(&self.experiment, statement)
     }
 
     /// Executes one [prepared](Self::prepare) command, and then everything that is due at the same instant.

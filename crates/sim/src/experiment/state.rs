@@ -39,7 +39,7 @@ use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_protocols::{Consistency, Protocol};
 use splitbrain_script::WhenCondition;
 
-use crate::cluster::{RunError, ServerProgram, SimulatedCluster, StartConfig, WatchId};
+use crate::cluster::{RequestKinds, RunError, ServerProgram, SimulatedCluster, StartConfig, WatchId};
 use crate::experiment::command::Statement;
 use crate::experiment::state::compared_outputs::ComparedOutputs;
 use crate::experiment::state::reports::Reports;
@@ -157,6 +157,16 @@ impl Experiment {
     /// Returns all servers that ever joined, in ascending order.
     pub fn servers(&self) -> Vec<NodeName> {
         self.servers.iter().copied().collect()
+    }
+
+    /// Returns the servers that take these requests, dead ones too, in ascending order.
+    pub fn servers_taking(&self, kinds: RequestKinds) -> Vec<NodeName> {
+        self.servers.iter().copied().filter(|server| self.takes(*server, kinds)).collect()
+    }
+
+    /// Returns whether a server takes these requests. A member that has not started yet may.
+    pub fn takes(&self, server: NodeName, kinds: RequestKinds) -> bool {
+        self.cluster.program_of(server).is_none_or(|program| program.request_kinds() >= kinds)
     }
 
     /// Returns the consistency model of servers that start from now on.
@@ -279,7 +289,11 @@ impl Experiment {
     pub fn servers_of(&self, client: NodeName) -> Vec<NodeName> {
         match self.consistency() {
             Consistency::Eventual => self.client_links.servers_of(client),
-            Consistency::Consensus => self.client_links.members_of(client, &self.members()),
+            Consistency::Consensus => {
+                let mut members = self.members();
+                members.retain(|member| self.takes(*member, RequestKinds::KeyValue));
+                self.client_links.members_of(client, &members)
+            }
         }
     }
 

@@ -8,6 +8,7 @@
 //!    runs when its end is typed.
 //! 5. ^C while a command waits ends that command, and a second ^C the run. The script then has a `wait` for the time
 //!    that has passed. Behind any other command it has a comment that it does not repeat the run.
+//! 6. Under consensus, the first joins run together before the next other command, so that each server knows all members.
 
 use std::cell::Cell;
 use std::io::{self, Write};
@@ -21,8 +22,8 @@ use splitbrain_core::trace::{Observer, Sink};
 use splitbrain_script::{Diagnostic, DiagnosticReport, LineCompletion, LineParser, Source, UsedKeys};
 use splitbrain_sim::cluster::{Interruption, Quoted, RunError, SignalEffect};
 use splitbrain_sim::experiment::{
-    Command, CommandProgress, CommandSummary, OutputForm, RunOptions, Runner, Statement, TABLE, Transcript,
-    nearest_command, overview, reference_at_prompt, reference_of, reference_of_topic, shows_warnings_twice,
+    Command, CommandProgress, CommandSummary, OutputForm, RequestCheck, RunOptions, Runner, Statement, TABLE,
+    Transcript, nearest_command, overview, reference_at_prompt, reference_of, reference_of_topic, shows_warnings_twice,
 };
 
 use crate::console::colour::{answer_line, has_colours, standard_error, transcript_sink};
@@ -142,6 +143,9 @@ struct Session {
     runner: Runner,
     parser: LineParser<Rc<dyn Command>>,
     block: Option<OpenBlock>,
+    /// The joins that are in the script, but have not run yet.
+    deferred: Vec<Statement>,
+    requests: RequestCheck,
     typing: Typing,
     keys: UsedKeys,
     source: Source,
@@ -195,6 +199,8 @@ impl Session {
             runner,
             parser: LineParser::new(&TABLE),
             block: None,
+            deferred: Vec::new(),
+            requests: RequestCheck::default(),
             typing,
             keys: UsedKeys::default(),
             source: Source::empty(NAME),
@@ -266,7 +272,7 @@ impl Session {
         match parsed {
             Ok(None) => Ok(self.keep(line)?),
             Ok(Some(statement)) => {
-                if let Some(mistake) = self.runner.check(&statement) {
+                if let Some(mistake) = self.runner.check(&statement).or_else(|| self.requests.check(&statement)) {
                     self.parser = before;
                     return self.refuse(line, vec![mistake]);
                 }
@@ -278,6 +284,11 @@ impl Session {
                     self.block.get_or_insert_with(block).statements.push(statement);
                     return Ok(self.keep(line)?);
                 }
+                if let Some(node) = self.runner.deferred_node(&statement) {
+                    self.deferred.push(statement);
+                    self.keep(line)?;
+                    return Ok(self.say(&format!("{node} starts at the next other command; join all servers first"))?);
+                }
                 self.carry_out(line, statement)?;
                 self.answer()
             }
@@ -288,10 +299,14 @@ impl Session {
         }
     }
 
-    /// Runs the command of a line, behind those of the block that it ends, and writes the line to the script.
+    /// Runs the command of a line, after deferred joins and the block that it ends, and writes the line to the script.
     fn carry_out(&mut self, line: &str, statement: Statement) -> Result<(), RunError> {
-        let mut statements = self.end_block()?;
+        let mut statements = std::mem::take(&mut self.deferred);
+        statements.extend(self.end_block()?);
         statements.push(statement);
+        for statement in &statements {
+            self.requests.note(statement);
+        }
         self.running = Some(line.to_owned());
         self.runner.prepare(&statements);
         let (last, block) = statements.split_last().expect("added above");
@@ -418,13 +433,19 @@ impl Session {
         }
     }
 
-    /// Ends the run. `verdict` says how the user left. An open block is carried out, unless the user has interrupted
-    /// it.
+    /// Ends the run. `verdict` says how the user left. An open block and deferred joins still run, unless the user has
+    /// interrupted the prompt.
     fn leave(mut self, verdict: Verdict) -> Result<Verdict, SystemError> {
         if verdict == Verdict::Interrupted {
             self.drop_block()?;
         } else if self.block.is_some()
             && let Err(stop) = self.take("end")
+        {
+            return self.stop(&stop);
+        }
+        if verdict != Verdict::Interrupted
+            && !self.deferred.is_empty()
+            && let Err(stop) = self.take("exit")
         {
             return self.stop(&stop);
         }

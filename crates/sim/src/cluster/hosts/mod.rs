@@ -300,7 +300,41 @@ pub enum ServerProgram {
     Networked(NetworkedProgram),
 }
 
+/// The requests that reach a program. Each kind includes the earlier ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RequestKinds {
+    /// None: the program uses TCP or UDP, and nothing translates requests for it.
+    Nothing,
+    /// Those of a key-value store, through a gateway or commands at the server.
+    KeyValue,
+    /// Those of all workloads, through an adapter at the server or at a client node.
+    Any,
+    /// Also the master's own: the program reads JSON messages itself.
+    NodeProtocol,
+}
+
+impl RequestKinds {
+    /// Returns the requests that reach a program with a network.
+    #[must_use]
+    pub fn through(access: Option<&Access>) -> Self {
+        match access {
+            None => Self::Nothing,
+            Some(Access::Gateway(..) | Access::Commands(_)) => Self::KeyValue,
+            Some(Access::Adapter(_)) => Self::Any,
+        }
+    }
+}
+
 impl ServerProgram {
+    /// Returns the requests that reach its servers.
+    #[must_use]
+    pub fn request_kinds(&self) -> RequestKinds {
+        match self {
+            Self::Protocol(_) | Self::Command(..) => RequestKinds::NodeProtocol,
+            Self::Networked(program) => RequestKinds::through(program.access.as_ref()),
+        }
+    }
+
     /// Returns how the servers agree. Servers that have not said so count as eventually consistent.
     #[must_use]
     pub fn consistency(&self) -> Consistency {

@@ -1,6 +1,7 @@
 //! Commands of clients: `joinClient` and `leave`.
 
 use splitbrain_core::base::{NodeKind, NodeName};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{Client, CommandInfo, ConsoleForm, ConsoleShape, NewClient, Server, arguments};
@@ -60,6 +61,10 @@ impl Command for JoinClient {
         settings.clients.insert(self.client);
     }
 
+    fn addressed_server(&self) -> Option<NodeName> {
+        Some(self.server)
+    }
+
     fn joins(&self) -> Option<NodeName> {
         Some(self.client)
     }
@@ -109,6 +114,12 @@ impl Command for Leave {
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         if experiment.servers_of(self.client).is_empty() {
             return experiment.refuse(&RunWarning::NothingToLeave(self.client));
+        }
+        if experiment.cluster.is_host(self.client) {
+            let client = self.client;
+            let message =
+                format!("`leave` had no effect: {client} opens its own connections; use `isolate {client}` instead");
+            experiment.report_gap(Gap::new(GapKind::NoEffect, Impact::Warning, message))?;
         }
         // The client's process stays alive. If it ended, an operation in progress could not be told from one that is
         // never answered.

@@ -9,7 +9,7 @@ use splitbrain_script::{
     CommandInfo, CommandLine, Diagnostic, Duration, Nodes, Phase, Role, SourceSpan, Target, arguments,
 };
 
-use crate::cluster::{ErrorStream, RunError, SimulatedCluster};
+use crate::cluster::{ErrorStream, RequestKinds, RunError, SimulatedCluster};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::execution::advance;
 use crate::experiment::inspection::quoted;
@@ -225,7 +225,22 @@ pub fn ask_who_leads(experiment: &mut Experiment) -> Result<(), RunError> {
             experiment.cluster.note_role(server, if leads { ServerRole::Leader } else { ServerRole::Follower });
         }
     }
+    prefer_addressed_leader(experiment);
     Ok(())
+}
+
+/// Lets only servers that take requests lead, if one of them does. The command may succeed by accident beside another
+/// program. Those servers are asked all the same, because they may be the database behind a proxy.
+fn prefer_addressed_leader(experiment: &mut Experiment) {
+    let mut leaders = experiment.servers();
+    leaders.retain(|server| experiment.cluster.reported_status(*server).role == Some(ServerRole::Leader));
+    let (addressed, others): (Vec<_>, Vec<_>) =
+        leaders.into_iter().partition(|server| experiment.takes(*server, RequestKinds::KeyValue));
+    if !addressed.is_empty() {
+        for server in others {
+            experiment.cluster.note_role(server, ServerRole::Follower);
+        }
+    }
 }
 
 /// Runs a command at a node, and lets time pass until the command has ended. If the node cannot run commands, reports that and

@@ -10,7 +10,7 @@ use splitbrain_script::{
     SourceSpan, arguments,
 };
 
-use crate::cluster::{RunError, SimulatedCluster};
+use crate::cluster::{RunError, ServerProgram, SimulatedCluster};
 use crate::experiment::beginnings::await_signs;
 use crate::experiment::command::{Command, ConsoleRequest, ShownState, Statement};
 use crate::experiment::commands::workloads::introduce_again;
@@ -74,7 +74,11 @@ impl Command for JoinServer {
 /// Tells the other servers that a new one has joined.
 fn tell_members(experiment: &mut Experiment, new: NodeName) -> Result<(), RunError> {
     let servers = experiment.servers();
-    let members = Control::Members { servers: servers.clone() };
+    // A user's consensus server may adopt this list, so it must be the one that `init` gave the new server. Built-in
+    // consensus servers ignore the message, whose content is part of their trace hashes.
+    let settings = &experiment.settings;
+    let is_built_in = matches!(settings.server_program, ServerProgram::Protocol(_)) && !settings.has_own_machine();
+    let members = Control::Members { servers: if is_built_in { servers.clone() } else { experiment.members() } };
     for server in servers {
         if server != new && experiment.cluster.is_alive(server) {
             experiment.cluster.control(server, &members)?;

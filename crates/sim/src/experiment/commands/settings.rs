@@ -13,10 +13,10 @@ use splitbrain_script::{
 };
 
 use crate::cluster::{
-    ConsoleKind, NetworkedProgram, ProgramNetwork, RunError, ServerProgram, Servers, WorkingDirectory,
+    ConsoleKind, NetworkedProgram, ProgramNetwork, RequestKinds, RunError, ServerProgram, Servers, WorkingDirectory,
     fill_in_with_network,
 };
-use crate::experiment::command::{Command, RequestKinds, Statement};
+use crate::experiment::command::{Command, Statement};
 use crate::experiment::commands::stalls::ThreadMode;
 use crate::experiment::placeholders::misspelt;
 use crate::experiment::state::{Experiment, Settings};
@@ -333,7 +333,11 @@ impl Command for RunProgram {
     }
 
     fn takes_requests(&self) -> Option<RequestKinds> {
-        self.access().map(|_| if self.adapter.is_some() { RequestKinds::Any } else { RequestKinds::KeyValue })
+        Some(if self.chooses_network() {
+            RequestKinds::through(self.access().as_ref())
+        } else {
+            RequestKinds::NodeProtocol
+        })
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {

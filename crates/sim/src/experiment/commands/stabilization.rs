@@ -16,7 +16,7 @@ use splitbrain_core::wording::{CommandFailure, Disagreement};
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{CommandInfo, Phase, arguments};
 
-use crate::cluster::{RunError, SimulatedCluster};
+use crate::cluster::{RequestKinds, RunError, SimulatedCluster};
 use crate::experiment::command::{Command, Statement};
 use crate::experiment::execution::{advance, run_triggered_commands, settle, wait};
 use crate::experiment::state::Experiment;
@@ -104,7 +104,7 @@ pub fn let_servers_agree(experiment: &mut Experiment, limit: Span) -> Result<Sta
 fn await_equal_chains(experiment: &mut Experiment, limit: Span) -> Result<Stabilized, RunError> {
     let deadline = experiment.cluster.now() + limit;
     let majority = experiment.members().len() / 2 + 1;
-    let servers = experiment.servers();
+    let servers = experiment.servers_taking(RequestKinds::NodeProtocol);
     loop {
         let mut components = components(&mut experiment.cluster, &servers);
         // A minority can decide nothing, and may lack what the others have decided.
@@ -130,7 +130,7 @@ fn await_equal_chains(experiment: &mut Experiment, limit: Span) -> Result<Stabil
 /// Under gossip: runs rounds until the stores of each component are equal.
 fn spread_stores(experiment: &mut Experiment, limit: Span) -> Result<Stabilized, RunError> {
     let deadline = experiment.cluster.now() + limit;
-    let servers = experiment.servers();
+    let servers = experiment.servers_taking(RequestKinds::NodeProtocol);
     let last_arrival = experiment.cluster.last_arrival_between_servers().unwrap_or_default();
     loop {
         // Computed again for each round, because servers may crash while time passes.

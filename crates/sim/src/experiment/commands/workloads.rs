@@ -9,13 +9,14 @@ use splitbrain_checker::workload::{
 };
 use splitbrain_core::base::{NodeName, Span, Time, Verdict, beginning, counted, limits};
 use splitbrain_core::fault::{FaultRule, FilterAction, LinkFault};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::trace::{FailureKind, Problem, WorkloadTag};
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{Choice, Choices, CommandInfo, Count, Decimal, Duration, Object, Phase, Server, arguments};
 
-use crate::cluster::{RunError, ServerProgram, SimulatedCluster};
-use crate::experiment::command::{Command, RequestKinds, Statement};
+use crate::cluster::{RequestKinds, RunError, ServerProgram, SimulatedCluster};
+use crate::experiment::command::{Command, Statement};
 use crate::experiment::commands::verification::has_late_messages;
 use crate::experiment::execution::{advance, wait};
 use crate::experiment::state::{
@@ -114,8 +115,7 @@ impl Command for BeginWorkload {
     }
 
     fn asks_by_requests(&self) -> Option<RequestKinds> {
-        let is_key_value = matches!(self.name.name, "lin-kv" | "durable") && self.at != Some(AdapterPlace::Clients);
-        Some(if is_key_value { RequestKinds::KeyValue } else { RequestKinds::Any })
+        Some(self.request_kinds())
     }
 
     fn needs_network(&self) -> bool {
@@ -159,15 +159,20 @@ impl Command for BeginWorkload {
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         // Only one workload runs at a time.
         finish_workload(experiment)?;
-        let servers = experiment.servers();
-        if servers.is_empty() {
-            return experiment.report_finding(&CommandFailure::NoServers);
-        }
-        if !takes_requests(experiment) {
-            return experiment.report_finding(&CommandFailure::RequestsInRealTime);
-        }
         let at_clients = self.needs_client_nodes();
-        let client_nodes = experiment.settings.clients.iter().copied();
+        let has_adapter =
+            |node: &NodeName| experiment.cluster.program_of(*node).is_some_and(ServerProgram::has_adapter);
+        // If only client nodes have an adapter, it is meant for all servers.
+        let is_for_all = at_clients && !experiment.servers.iter().any(has_adapter);
+        let request_kinds = if is_for_all { RequestKinds::Nothing } else { self.request_kinds() };
+        let servers = addressed_servers(experiment, request_kinds, at_clients);
+        if let Some(failure) = obstacle(&experiment.cluster, &servers) {
+            return experiment.report_finding(&failure);
+        }
+        let has_adapters = at_clients || servers.iter().any(has_adapter);
+        let mut programs = servers.iter().filter_map(|server| experiment.cluster.program_of(*server));
+        let has_cas = at_clients || !programs.any(ServerProgram::is_asked_by_commands);
+        let client_nodes = experiment.settings.clients.iter().copied().filter(has_adapter);
         let client_nodes: Vec<_> =
             client_nodes.filter(|node| at_clients && experiment.cluster.is_alive(*node)).collect();
         if at_clients && client_nodes.is_empty() {
@@ -188,7 +193,7 @@ impl Command for BeginWorkload {
             servers,
             topology: self.topology.unwrap_or_default(),
             consistency: self.model.unwrap_or_default(),
-            has_cas: !experiment.settings.server_program.is_asked_by_commands(),
+            has_cas,
             keys: self.keys.unwrap_or(10),
             transaction_length: self.length.unwrap_or(4),
             writes_to_a_key: self.writes.unwrap_or(16),
@@ -220,13 +225,19 @@ impl Command for BeginWorkload {
             WorkloadRun::new(&mut experiment.cluster, (self.name, workload, tag), &options.servers, reserved, pace);
         run.command = experiment.current().cloned();
         run.client_nodes = client_nodes;
-        run.has_adapters = experiment.settings.server_program.has_adapter();
+        run.has_adapters = has_adapters;
+        run.request_kinds = request_kinds;
         experiment.workloads.running = Some(run);
         Ok(())
     }
 }
 
 impl BeginWorkload {
+    fn request_kinds(&self) -> RequestKinds {
+        let is_key_value = matches!(self.name.name, "lin-kv" | "durable") && !self.needs_client_nodes();
+        if is_key_value { RequestKinds::KeyValue } else { RequestKinds::Any }
+    }
+
     /// Returns the names of the options that are given, and that only some workloads use.
     fn given_options(&self) -> impl Iterator<Item = &'static str> {
         let options = [
@@ -243,6 +254,16 @@ impl BeginWorkload {
 /// Tells a restarted server what the running workload has told all servers at its beginning, such as the topology. The
 /// server may have been dead then. Nobody waits for the answer, because `restart` may stand where no time can pass.
 pub fn introduce_again(experiment: &mut Experiment, server: NodeName) -> Result<(), RunError> {
+    if let Some(run) = &experiment.workloads.running
+        && run.clients.iter().any(|client| client.server == server)
+        && has_lost_access(experiment, run, server)
+    {
+        let message = format!(
+            "the running workload cannot reach the new program of {server}; repeat `adapter=`, `gateway=`, or `read=` \
+             and `write=` on its `run` line"
+        );
+        return experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message));
+    }
     let workloads = &mut experiment.workloads;
     let run = workloads.running.as_ref().filter(|run| run.clients.iter().any(|client| client.server == server));
     let Some((mut body, caller)) = run.and_then(|run| run.workload.introduction()).zip(workloads.caller) else {
@@ -253,10 +274,27 @@ pub fn introduce_again(experiment: &mut Experiment, server: NodeName) -> Result<
     experiment.cluster.call(caller, server, &body, None)
 }
 
-/// Returns whether servers get requests. By the wall clock nobody takes them to a program that talks TCP.
-fn takes_requests(experiment: &Experiment) -> bool {
-    let has_network = matches!(experiment.settings.server_program, ServerProgram::Networked(_));
-    !(has_network && experiment.cluster.goes_by_wall_clock())
+/// Returns the servers that a workload with these requests can address. Adapters at client nodes reach only hosts.
+fn addressed_servers(experiment: &Experiment, kinds: RequestKinds, at_clients: bool) -> Vec<NodeName> {
+    let mut servers = experiment.servers_taking(kinds);
+    if at_clients {
+        servers.retain(|server| experiment.cluster.is_host(*server));
+    }
+    servers
+}
+
+/// Returns whether a server of the workload has changed to a program that its requests do not reach.
+fn has_lost_access(experiment: &Experiment, run: &WorkloadRun, server: NodeName) -> bool {
+    run.client_nodes.is_empty() && !experiment.takes(server, run.request_kinds)
+}
+
+/// Returns why these servers cannot get requests. In real time nothing passes them to a program that uses TCP.
+fn obstacle(cluster: &SimulatedCluster, servers: &[NodeName]) -> Option<CommandFailure> {
+    if servers.is_empty() {
+        return Some(CommandFailure::NoServers);
+    }
+    let has_hosts = servers.iter().any(|server| cluster.is_host(*server));
+    (has_hosts && cluster.goes_by_wall_clock()).then_some(CommandFailure::RequestsInRealTime)
 }
 
 /// Sends a server a request that belongs to no workload, and waits for the answer. Returns `None` if the answer does
@@ -347,6 +385,7 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     }
     // An adapter that has never had an answer for us may be broken itself, so it proves nothing about the servers.
     let is_silence_unproven = are_adapters_hindered(&experiment.cluster, &run.client_nodes)
+        || run.clients.iter().any(|client| has_lost_access(experiment, &run, client.server))
         || run.has_adapters && run.operations.iter().all(|call| call.outcome == CallOutcome::Unknown);
     if is_silence_unproven {
         report.excuse_final_silence();
@@ -569,7 +608,7 @@ fn ask_last(experiment: &mut Experiment, round: u32) -> Result<bool, RunError> {
     Ok(true)
 }
 
-/// Makes the [reads](Workload::reads_back) that every running server must answer, as [`ReadBack`] plans them.
+/// Makes the [reads](Workload::reads_back) that every running server of the workload must answer, as [`ReadBack`] plans them.
 fn read_back(experiment: &mut Experiment) -> Result<(), RunError> {
     let Some(run) = &experiment.workloads.running else { return Ok(()) };
     let requests = run.workload.reads_back(&run.operations);
@@ -577,7 +616,12 @@ fn read_back(experiment: &mut Experiment) -> Result<(), RunError> {
         return Ok(());
     }
     wait(experiment, RECOVERY)?;
-    let mut servers = experiment.servers();
+    let run = experiment.workloads.running.as_ref().expect("it still runs");
+    let mut servers = addressed_servers(experiment, run.request_kinds, !run.client_nodes.is_empty());
+    // An adapter at a client node still reaches a server whose program has changed.
+    servers.extend(run.clients.iter().map(|client| client.server).filter(|it| !has_lost_access(experiment, run, *it)));
+    servers.sort_unstable();
+    servers.dedup();
     servers.retain(|server| can_answer(&experiment.cluster, *server));
     let mut plan = ReadBack::new(&servers, requests.len(), experiment.cluster.now());
     // For each client, its read and the index of that read among the operations.
@@ -712,6 +756,10 @@ impl Command for CallServer {
         Some(RequestKinds::KeyValue)
     }
 
+    fn addressed_server(&self) -> Option<NodeName> {
+        Some(self.server)
+    }
+
     fn info() -> CommandInfo {
         CommandInfo {
             name: "call",
@@ -725,8 +773,8 @@ impl Command for CallServer {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        if !takes_requests(experiment) {
-            return experiment.report_finding(&CommandFailure::RequestsInRealTime);
+        if let Some(failure) = obstacle(&experiment.cluster, &[self.server]) {
+            return experiment.report_finding(&failure);
         }
         experiment.reports.tested_workloads.extend(workload_of_request(&self.body));
         match ask(experiment, self.server, &self.body)? {

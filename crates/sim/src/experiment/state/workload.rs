@@ -15,7 +15,7 @@ use splitbrain_core::gateway::SERVER_FIELD;
 use splitbrain_core::trace::{Problem, WorkloadTag};
 use splitbrain_core::wire::ErrorCode;
 
-use crate::cluster::{RunError, SimulatedCluster};
+use crate::cluster::{RequestKinds, RunError, SimulatedCluster};
 
 /// The most wrong answers of a workload that are reported. Further ones are only counted, because a faulty program
 /// repeats its mistake.
@@ -49,6 +49,8 @@ pub struct WorkloadRun {
     pub client_nodes: Vec<NodeName>,
     /// Whether adapters perform the requests. These answer even if their server does not.
     pub has_adapters: bool,
+    /// What a server must take to be addressed.
+    pub request_kinds: RequestKinds,
     /// The number of clients that make requests before the end. `clients` may have more, because each server needs at
     /// least one client for the final requests.
     busy: usize,
@@ -147,6 +149,7 @@ impl WorkloadRun {
             clients,
             client_nodes: Vec::new(),
             has_adapters: false,
+            request_kinds: RequestKinds::Nothing,
             busy: pace.clients,
             operations: Vec::new(),
             until: now + pace.time,

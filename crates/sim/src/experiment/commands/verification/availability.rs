@@ -10,7 +10,7 @@ use splitbrain_core::fault::LinkFault;
 use splitbrain_core::trace::FailureKind;
 use splitbrain_protocols::Consistency;
 
-use crate::cluster::RunError;
+use crate::cluster::{RequestKinds, RunError};
 use crate::experiment::commands::verification::RunVerdict;
 use crate::experiment::commands::verification::recovery::{ask_clients, has_late_messages, limit_of_elections};
 use crate::experiment::inspection::names;
@@ -60,7 +60,7 @@ fn groups_of_clients(experiment: &Experiment) -> Vec<(NodeName, Vec<NodeName>)> 
         let runs = cluster.is_alive(*server) && !cluster.is_paused(*server);
         runs && has_sound_disk && !cluster.has_pending_fault(*server)
     };
-    let servers: Vec<_> = experiment.servers.iter().copied().filter(is_well).collect();
+    let servers: Vec<_> = experiment.servers_taking(RequestKinds::NodeProtocol).into_iter().filter(is_well).collect();
     let least = experiment.members().len() / 2 + 1;
     let group_of = |client: NodeName| {
         let reached = servers.iter().copied().filter(|server| !is_faulty(&faulty, client, *server)).collect();

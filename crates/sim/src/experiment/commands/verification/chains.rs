@@ -6,7 +6,7 @@ use splitbrain_core::ledger::BlockRecord;
 use splitbrain_core::ledger::chain::verify;
 use splitbrain_protocols::Consistency;
 
-use crate::cluster::{RunError, SimulatedCluster};
+use crate::cluster::{RequestKinds, RunError, SimulatedCluster};
 use crate::experiment::commands::verification::RunVerdict;
 use crate::experiment::inspection::{Inspected, inspect_all};
 use crate::experiment::state::{Evidence, Experiment};
@@ -17,7 +17,7 @@ fn labelled(block: &BlockRecord) -> String {
 }
 
 pub(super) fn judge_chains(experiment: &mut Experiment, _evidence: &Evidence) -> Result<RunVerdict, RunError> {
-    let servers = experiment.servers();
+    let servers = experiment.servers_taking(RequestKinds::NodeProtocol);
     let inspected = inspect_all(experiment, &servers, SimulatedCluster::inspect_chain)?;
     let shown = |(server, chain)| if let Inspected::Shown(blocks) = chain { Some((server, blocks)) } else { None };
     let chains: Vec<(NodeName, Vec<BlockRecord>)> = inspected.into_iter().filter_map(shown).collect();

@@ -11,7 +11,7 @@ use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wire::{Completion, ErrorCode, Stamp};
 use splitbrain_protocols::Consistency;
 
-use crate::cluster::{RunError, ServerProgram, SimulatedCluster};
+use crate::cluster::{RequestKinds, RunError, ServerProgram, SimulatedCluster};
 use crate::experiment::commands::operations::{await_answer_until, submit, value_in_words};
 use crate::experiment::commands::stabilization::{
     Component, Stabilized, end_rounds, how_to_report_digest, let_servers_agree,
@@ -304,7 +304,7 @@ fn lift_faults(experiment: &mut Experiment) -> Result<(), RunError> {
         }
     }
     // Under gossip a client loses its server when the server dies, and does not get it back when the server restarts.
-    let servers = experiment.servers();
+    let servers = experiment.servers_taking(RequestKinds::NodeProtocol);
     let clients = experiment.cluster.node_names().into_iter().filter(|node| node.kind == NodeKind::Client);
     for (client, server) in clients.collect::<Vec<_>>().into_iter().zip(servers.iter().cycle()) {
         if experiment.servers_of(client).is_empty() {

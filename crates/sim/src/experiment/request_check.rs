@@ -1,0 +1,153 @@
+//! Refuses a command that sends requests which no server can take.
+//!
+//! A node keeps the program of the last `run` before its start, so one cluster may have servers that take all
+//! requests, some, or none. The check follows a script line by line, and so serves the prompt too.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use splitbrain_core::base::NodeName;
+use splitbrain_script::Diagnostic;
+
+use crate::cluster::RequestKinds;
+use crate::experiment::command::Statement;
+use crate::experiment::state::Settings;
+
+/// The requests that each node takes after the lines so far.
+pub struct RequestCheck {
+    /// What the nodes take that start from now on.
+    next: RequestKinds,
+    servers: BTreeMap<NodeName, RequestKinds>,
+    clients: BTreeMap<NodeName, RequestKinds>,
+    /// The servers that have joined after a client node with adapters, which learns their commands when it starts.
+    late_servers: BTreeSet<NodeName>,
+}
+
+impl Default for RequestCheck {
+    fn default() -> Self {
+        Self {
+            next: RequestKinds::NodeProtocol,
+            servers: BTreeMap::new(),
+            clients: BTreeMap::new(),
+            late_servers: BTreeSet::new(),
+        }
+    }
+}
+
+impl RequestCheck {
+    /// Notes the program that a line chooses, and the nodes that it starts.
+    pub fn note(&mut self, statement: &Statement) {
+        let mut joined = Settings::new(None, None);
+        for one in statement.and_nested() {
+            self.next = one.action.takes_requests().unwrap_or(self.next);
+            one.action.prepare(&mut joined);
+        }
+        for server in joined.members {
+            if self.servers.insert(server, self.next).is_none() && self.has_client_adapters() {
+                self.late_servers.insert(server);
+            }
+        }
+        for client in joined.clients {
+            // `joinClient` mostly moves a client. Only a host can have died, and come back with an adapter.
+            let kinds = self.clients.entry(client).or_insert(self.next);
+            if self.next == RequestKinds::Any {
+                *kinds = self.next.max(*kinds);
+            }
+        }
+    }
+
+    /// Returns the error in the next line, if it has one.
+    #[must_use]
+    pub fn check(&self, statement: &Statement) -> Option<Diagnostic> {
+        statement.and_nested().find_map(|one| self.check_join(one).or_else(|| self.check_requests(one)))
+    }
+
+    fn has_client_adapters(&self) -> bool {
+        self.clients.values().any(|kinds| *kinds == RequestKinds::Any)
+    }
+
+    /// Refuses a built-in client for a server that would never answer it.
+    fn check_join(&self, statement: &Statement) -> Option<Diagnostic> {
+        let (client, server) = (statement.action.joins()?, statement.action.addressed_server()?);
+        let is_built_in = *self.clients.get(&client).unwrap_or(&self.next) == RequestKinds::NodeProtocol;
+        (is_built_in && self.servers.get(&server) == Some(&RequestKinds::Nothing))
+            .then(|| refuse_server(statement, server))
+    }
+
+    fn check_requests(&self, statement: &Statement) -> Option<Diagnostic> {
+        let action = &statement.action;
+        if !action.asks_servers() {
+            return None;
+        }
+        let Some(asked) = action.asks_by_requests() else { return self.check_node_protocol(statement) };
+        let best = self.best_of_servers();
+        if best < asked && !(action.needs_client_nodes() && self.has_client_adapters()) {
+            return Some(refuse_command(statement, best));
+        }
+        if let Some(server) = action.addressed_server()
+            && self.servers.get(&server).is_some_and(|kinds| *kinds < asked)
+        {
+            return Some(refuse_server(statement, server));
+        }
+        if action.needs_client_nodes() { self.check_client_nodes(statement) } else { None }
+    }
+
+    fn best_of_servers(&self) -> RequestKinds {
+        self.servers.values().copied().max().unwrap_or(self.next)
+    }
+
+    /// Checks a command such as `put` or `verify`, which also takes its consistency model from the last `run`.
+    fn check_node_protocol(&self, statement: &Statement) -> Option<Diagnostic> {
+        let offered = match statement.action.operation() {
+            Some((client, _)) => *self.clients.get(&client)?,
+            None => self.best_of_servers(),
+        };
+        let offered = offered.min(self.next);
+        (offered < RequestKinds::NodeProtocol).then(|| refuse_command(statement, offered))
+    }
+
+    fn check_client_nodes(&self, statement: &Statement) -> Option<Diagnostic> {
+        if self.clients.is_empty() {
+            let error = Diagnostic::new("`at=clients` needs a client node", statement.place);
+            return Some(error.label("no client has joined here").help("add `clients=1` to the `cluster` line"));
+        }
+        if !self.has_client_adapters() {
+            let error = Diagnostic::new("`at=clients` needs a client node with an adapter", statement.place);
+            let help = "join a client after the `run` line that has `adapter=`, and before the next `run`";
+            return Some(error.label("no client has an adapter here").help(help));
+        }
+        let has_server_adapters = self.servers.values().any(|kinds| *kinds == RequestKinds::Any);
+        let is_addressed = |server: &&NodeName| !has_server_adapters || self.servers[*server] == RequestKinds::Any;
+        let server = self.late_servers.iter().find(is_addressed)?;
+        let error = Diagnostic::new(format!("client nodes have no adapter for {server}"), statement.place);
+        let label = format!("{server} has joined after a client node");
+        Some(error.label(label).help("join all servers before the first client"))
+    }
+}
+
+fn refuse_server(statement: &Statement, server: NodeName) -> Diagnostic {
+    Diagnostic::new(format!("{server} takes no requests"), statement.place)
+        .label(format!("{server} uses TCP or UDP"))
+        .help("name another server, or add `adapter=`, `gateway=`, or both `read=` and `write=` to its `run` line")
+}
+
+/// Returns the error for a command that needs more than the `offered` requests.
+fn refuse_command(statement: &Statement, offered: RequestKinds) -> Diagnostic {
+    let help = match statement.action.asks_by_requests() {
+        Some(RequestKinds::Any) => "add `adapter=\"COMMAND\"` to the `run` line; see `master help manual adapters`",
+        Some(_) => {
+            "specify how requests reach your servers: on the `run` line, add `adapter=`, `gateway=`, or both `read=` \
+             and `write=`; see `master help manual any-program`"
+        }
+        None if offered > RequestKinds::Nothing => {
+            "send requests with `call`, `workload lin-kv` or `workload durable`, or run your program's own client: \
+             exec c1 \"COMMAND\""
+        }
+        None => {
+            "run your program's own client instead, with `exec c1 \"COMMAND\"`; `master help manual any-program` \
+             explains how to check the client's output\nif the client reads commands, add `client=\"COMMAND\"` to the \
+             `run` line"
+        }
+    };
+    let message = format!("this `{}` command cannot be used with `network=ip` servers", statement.typed_name);
+    Diagnostic::new(message, statement.place).label("the servers in this script use TCP or UDP").help(help)
+}
