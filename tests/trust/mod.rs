@@ -2,6 +2,7 @@
 //! checking.
 
 mod earlier_golden_files;
+mod fault_matrix;
 mod host;
 mod input_files;
 mod printed_commands;

@@ -1,0 +1,101 @@
+//! Crosses each fault with each kind of node and link. In every cell the node sees the effect, or the user is told that
+//! there is none.
+
+mod links;
+mod nodes;
+
+use std::fs;
+use std::process::Command;
+
+use serde_json::Value as Json;
+use splitbrain_script::{Syntax, Topic};
+use splitbrain_sim::experiment::TABLE;
+use tempfile::TempDir;
+
+use crate::support::binary::{golden, master_in};
+
+const NODE_PROTOCOL: &str = concat!("run \"", env!("CARGO_BIN_EXE_server"), "\"");
+const MAELSTROM: &str = "run \"./probe json\"";
+const CLIENT_PROGRAM: &str = "client=\"./probe serve {id+8000} {data}\"";
+const REAL_TIME: &[&str] = &["--time", "wall"];
+
+/// Returns the `run` line for probes with sockets.
+fn hosts(options: &str) -> String {
+    format!("run \"./probe serve {{id+7000}} {{data}}\" port={{id+7000}} {options}")
+}
+
+fn port_of(node: &str) -> String {
+    node.replace('s', "700").replace('c', "800")
+}
+
+/// A working directory.
+struct Bench(TempDir);
+
+/// The result of a script.
+struct Outcome {
+    code: i32,
+    /// All that `master` has printed.
+    text: String,
+    trace: Vec<Json>,
+}
+
+impl Bench {
+    /// Builds the probe if this `run` line needs it.
+    fn new(run: &str) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        if run.contains("./probe") {
+            let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/trust/programs/probe.c");
+            assert!(
+                Command::new("cc").args(["-o", "probe", source]).current_dir(&directory).status().unwrap().success()
+            );
+        }
+        Self(directory)
+    }
+
+    fn run(&self, options: &[&str], script: &str) -> Outcome {
+        let parent = tempfile::tempdir().unwrap();
+        let record = parent.path().join("run");
+        let arguments = [options, &["--wall-limit", "120", "--out", record.to_str().unwrap()]].concat();
+        let output = master_in(self.0.path()).args(arguments).arg(self.write(script)).output().unwrap();
+        let trace = fs::read_to_string(record.join("trace.jsonl")).unwrap_or_default();
+        let trace = trace.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+        Outcome { code: output.status.code().unwrap(), text: golden(&output), trace }
+    }
+
+    fn write(&self, script: &str) -> &'static str {
+        fs::write(self.0.path().join("s.txt"), script).unwrap();
+        "s.txt"
+    }
+}
+
+impl Outcome {
+    fn warns_at(&self, line: usize) -> bool {
+        self.text.contains(&format!("warning: s.txt:{line}: "))
+    }
+}
+
+#[test]
+fn every_fault_command_and_each_of_its_forms_has_a_case() {
+    const NO_FAULTS: [&str; 2] = ["nominate", "when"];
+    let of_nodes = nodes::CASES.iter().flat_map(|case| [case.fault, case.script]);
+    let scripts = links::CASES.iter().map(|(script, _)| *script).chain(of_nodes);
+    let lines: Vec<Vec<_>> =
+        scripts.flat_map(|script| script.split("; ")).map(|line| line.split([' ', '=']).collect()).collect();
+    let mut missing = Vec::new();
+    for command in TABLE.commands() {
+        if ![Topic::Servers, Topic::Network, Topic::Messages].contains(&command.topic)
+            || NO_FAULTS.contains(&command.name)
+        {
+            continue;
+        }
+        let parameters = command.parameters.iter().filter(|parameter| parameter.syntax == Syntax::Choice);
+        let forms = parameters.filter(|parameter| parameter.key().is_none() && parameter.keyword().is_none());
+        let forms = forms.flat_map(|parameter| &parameter.choices).filter_map(|choice| choice.split(' ').next());
+        for form in forms.chain([command.name]) {
+            if !lines.iter().any(|words| words[0] == command.name && words.contains(&form)) {
+                missing.push((command.name, form));
+            }
+        }
+    }
+    assert_eq!(missing, []);
+}
