@@ -12,6 +12,8 @@ const MIRROR: &str = "run \"sleep 1000\" network=ip adapter=\"sed -u -e s/msg_id
 const STORE: &str =
     "run \"sleep 1000\" network=ip read=\"sh read.sh {data}/{key}\" write=\"sh -c 'echo {value} > {data}/{key}'\"";
 const WORKER: &str = "run \"sleep 1000\" network=ip";
+const MAELSTROM: &str =
+    "run \"sed -u -E /members/d;s/lockstep/x/;s/dest/src/;s/src/dest/;s/msg_id/in_reply_to/;s/:.(echo|init)/&_ok/\"";
 const JSON: &str = concat!("run \"", env!("CARGO_BIN_EXE_server"), "\"");
 
 #[track_caller]
@@ -31,7 +33,7 @@ fn a_workload_skips_other_programs_in_either_order() {
         (MIRROR, STORE, "echo"),
         (STORE, WORKER, "durable"),
         (STORE, WORKER, "lin-kv"),
-        (JSON, WORKER, "durable"),
+        (MAELSTROM, WORKER, "echo"),
     ];
     for (tested, other, name) in cases {
         let workload = format!("workload {name} time=2s\nrequire info == 0");

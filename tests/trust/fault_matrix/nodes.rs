@@ -103,8 +103,7 @@ impl Kind {
     }
 
     fn script(self, run: &str, case: &Case) -> String {
-        // With this seed, a torn crash keeps a part of the log.
-        let cluster = format!("cluster servers=1 clients={} seed=2", &self.node()[1..]);
+        let cluster = format!("cluster servers=1 clients={}", &self.node()[1..]);
         let is_stall = case.fault.starts_with("stall");
         let mut lines = match (is_stall, self) {
             (true, Self::Machine) => vec![run.to_owned(), "$fault".to_owned(), cluster],
@@ -124,14 +123,17 @@ impl Kind {
         let (bench, mut wrong) = (Bench::new(run), Vec::new());
         for case in CASES {
             let script = self.script(run, case);
-            let outcome = bench.run(options, &script);
+            // With this seed, a torn crash keeps a part of the log.
+            let outcome = bench.run(&[options, &["--seed", "2"]].concat(), &script);
+            // A stall is refused where it stands, or else when its node starts.
+            let line = if self == Self::Machine && case.fault.starts_with("stall") { 2 } else { 3 };
             let is_right = match case.cells[self as usize] {
                 // A machine has no request for its clock, which it reads from its input.
                 Works if self == Self::Machine && case.script.ends_with("+ahead") => {
                     outcome.trace.iter().any(|event| event["line"]["now"].as_u64() > Some(HOUR_US))
                 }
                 Works => outcome.code == 0,
-                Exits(code) => outcome.code == code && (code != 1 || outcome.text.contains("s.txt:3")),
+                Exits(code) => outcome.code == code && outcome.text.contains(&format!("s.txt:{line}")),
                 Warns => outcome.warns_at(3),
             };
             if !is_right {
