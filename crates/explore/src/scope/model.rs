@@ -170,15 +170,16 @@ impl ScopeModel {
         if let Some((from, to)) = state.urgent_link() {
             return vec![ScopeAction::Deliver { from, to }];
         }
-        let links = state.in_flight.chunk_by(|one, other| one.link == other.link).map(|messages| messages[0].link);
-        let mut actions: Vec<_> = links.clone().map(|(from, to)| ScopeAction::Deliver { from, to }).collect();
+        let links = || state.in_flight.chunk_by(|one, other| one.link == other.link).map(|messages| messages[0].link);
+        let mut actions: Vec<_> = links().map(|(from, to)| ScopeAction::Deliver { from, to }).collect();
         if state.operations < scope.operations {
             self.add_operations(state, scope, &mut actions);
         }
         if state.faults < scope.faults {
             let servers = Slot::servers(scope.servers);
             let nodes = servers.clone().chain(Slot::clients(state.clients));
-            actions.extend(links.filter(|(from, _)| from.is_server()).map(|(from, to)| ScopeAction::Lose { from, to }));
+            actions
+                .extend(links().filter(|(from, _)| from.is_server()).map(|(from, to)| ScopeAction::Lose { from, to }));
             actions.extend(servers.clone().map(ScopeAction::Crash));
             actions.extend(servers.filter(|_| self.has_consensus).map(ScopeAction::Nominate));
             actions
