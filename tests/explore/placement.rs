@@ -26,13 +26,13 @@ fn assert_exit(script: &str, arguments: &str, code: i32) -> TempDir {
     directory
 }
 
-/// Returns the script that a search saves for a passing one, after checking that it fails.
+/// Returns the script that a search saves for a passing one, after checking that its server dies.
 fn failing_script(script: &str) -> String {
     assert_exit(script, "run", 0);
     let directory = assert_exit(script, "explore --seeds 1..10 --jobs 1 --out found --script", 1);
     let saved = fs::read_dir(directory.path().join("found")).unwrap().next().unwrap().unwrap();
     let saved = fs::read_to_string(saved.path()).unwrap();
-    assert_exit(&saved, "run", 1);
+    assert_exit(&saved, "run", 3);
     saved
 }
 

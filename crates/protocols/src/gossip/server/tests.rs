@@ -551,7 +551,8 @@ proptest! {
             let chain = server.chain();
             for (key, value) in &store {
                 let last = chain.iter().rfind(|operation| operation.starts_with(&format!("put {key} ")));
-                prop_assert_eq!(last, Some(&format!("put {key} {value}")));
+                let expected = format!("put {key} {value}");
+                prop_assert_eq!(last, Some(&expected));
             }
         }
     }
