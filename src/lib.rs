@@ -25,6 +25,8 @@ mod library;
 
 pub use library::{Cluster, Options, Outcome, run};
 #[doc(inline)]
+pub use splitbrain_core::gap::{Gap, GapKind, Impact};
+#[doc(inline)]
 pub use splitbrain_core::machine;
 #[doc(inline)]
 pub use splitbrain_diagram::Drawing;

@@ -4,14 +4,15 @@ use std::io::{self, Write as _};
 use std::num::NonZeroUsize;
 use std::ops::RangeInclusive;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Mutex;
 use std::thread::available_parallelism;
 
-use splitbrain_core::base::NodeName;
+use splitbrain_core::base::{NodeName, Verdict};
+use splitbrain_core::gap::{GapKind, WarningPolicy, verdict_with};
 use splitbrain_core::machine::{AnyMachine, Machine, Message as _, Setup};
 use splitbrain_explore::{
     FailingSchedule, FirstFailure, NOTHING_JUDGED, ScheduleCheck, ScheduleFault, SchedulePlan, Search, SeedRange,
-    ServerInvariant, ServersUnderTest, StateView, draw_schedule, run_watched_schedule, search,
+    ServerInvariant, ServersUnderTest, StateView, Tally, draw_schedule, run_watched_schedule, search,
 };
 use splitbrain_protocols::{Consistency, MakeServer, Protocol};
 use splitbrain_sim::cluster::Interruption;
@@ -178,7 +179,7 @@ impl Cluster {
     /// run without an end. Returns the first schedule that fails, in its shortest form. [`Cluster::run`] fails with its
     /// script every time, unless a [seed](Self::with_seed) overrides the one in the script.
     ///
-    /// If no check had anything to judge, this returns `None` with a warning on standard error. Tests should use
+    /// If the search is undecided, this returns `None` with a warning on standard error. Tests should use
     /// [`Cluster::assert_survives`], which fails then.
     ///
     /// ```
@@ -214,24 +215,24 @@ impl Cluster {
     }
 
     /// Returns the first schedule that fails, or as an error why the search proves nothing.
-    fn search(&self, seeds: RangeInclusive<u64>) -> Result<Option<FailingSchedule>, &'static str> {
+    fn search(&self, seeds: RangeInclusive<u64>) -> Result<Option<FailingSchedule>, String> {
         if seeds.is_empty() {
-            return Err("the range of seeds is empty");
+            return Err("the range of seeds is empty".to_owned());
         }
-        let (interruption, has_judged) = (Interruption::default(), AtomicBool::new(false));
+        let (interruption, tally) = (Interruption::default(), Mutex::new(Tally::default()));
         let watch = |found: &FirstFailure| ServerInvariant::watch(&self.invariants, found);
         let (first, last) = seeds.into_inner();
-        let (found, _) = search(&Search {
+        let (found, schedules) = search(&Search {
             seeds: SeedRange::all(first, last),
             jobs: available_parallelism().map_or(1, NonZeroUsize::get),
             findings: 1,
             runner: &|| Box::new(|seed| draw_schedule(seed, self.servers(), &interruption, &watch)),
-            tried: &|tried| _ = has_judged.fetch_or(tried.outcome.tally.unjudged == 0, Ordering::Relaxed),
+            tried: &|tried| tally.lock().expect("no thread panics with it").add(&tried.outcome.tally),
             keep: &|found| found,
             is_over: &|| false,
         });
-        if !has_judged.into_inner() && self.plan.checks_servers() && self.invariants.is_empty() {
-            return Err(NOTHING_JUDGED);
+        if found.is_empty() {
+            self.check_gaps(&tally.into_inner().expect("no thread panics with it"), schedules)?;
         }
         let flaw_of = |script: &str| {
             // Shortening proposes nominations, and no other fault that the script did not have.
@@ -241,12 +242,30 @@ impl Cluster {
         Ok(found.into_iter().next().map(|found| self.hand_over(found.shrunk(&flaw_of))))
     }
 
+    /// Returns as an error why a search without findings is undecided, or else prints its warnings.
+    fn check_gaps(&self, tally: &Tally, schedules: u64) -> Result<(), String> {
+        let mut gaps = tally.gaps.of_search(schedules);
+        if !self.plan.checks_servers() || !self.invariants.is_empty() {
+            // Invariants and panics need no evidence from clients.
+            gaps.retain(|it| it.gap.kind != GapKind::NoEvidence);
+        } else if tally.unjudged == schedules {
+            return Err(NOTHING_JUDGED.to_owned());
+        }
+        let lines: String = gaps.iter().map(|gap| format!("{gap}\n")).collect();
+        if verdict_with(Verdict::Passed, gaps.iter().map(|it| &it.gap), WarningPolicy::Allow) != Verdict::Passed {
+            return Err(format!("not every schedule could be decided\n{lines}"));
+        }
+        // As in `explore`, this bypasses the test harness.
+        let _ = io::stderr().write_all(lines.as_bytes());
+        Ok(())
+    }
+
     /// Returns if [`Cluster::explore`] finds nothing.
     ///
     /// # Panics
     /// If a schedule fails. The message has its flaw, its script, and the path of its
-    /// [page](crate::Drawing::save_page). Also if checks are on and none had anything to judge, unless there is an
-    /// invariant.
+    /// [page](crate::Drawing::save_page). Also if a check was inconclusive, or if checks are on and most schedules
+    /// gave them nothing to examine, unless there is an invariant.
     #[track_caller]
     pub fn assert_survives(&self, seeds: RangeInclusive<u64>) {
         match self.search(seeds) {

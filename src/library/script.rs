@@ -91,6 +91,7 @@ impl ScriptRun {
                 transcript: String::new(),
                 snapshots: BTreeMap::new(),
                 reported: format!("{mistakes}\n"),
+                gaps: Vec::new(),
                 source: DrawingSource::default(),
             },
         }
@@ -123,9 +124,7 @@ fn carried_out(script: &Script, run: &ScriptRun, observers: impl Iterator<Item =
         Box::new(taken.clone()),
     ];
     let err = sink("standard error", &reported);
-    // Writing to memory cannot fail.
-    let _ = script.warnings.lines(&script.source_name).try_for_each(|warning| err.line(warning));
-    let ScriptOutcome { verdict, .. } = run_script_with_promises(
+    let ScriptOutcome { verdict, gaps, .. } = run_script_with_promises(
         script,
         experiment::RunOptions {
             seed: run.options.seed,
@@ -147,6 +146,7 @@ fn carried_out(script: &Script, run: &ScriptRun, observers: impl Iterator<Item =
         transcript: transcript.text(),
         snapshots: taken.texts(),
         reported: reported.text(),
+        gaps,
         source: DrawingSource::default(),
     }
 }

@@ -9,14 +9,40 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::Verdict;
+
+/// The remedy for an inconclusive check, which has too many causes for one line.
+pub const REMEDIES: &str = "for remedies, see `master help manual verdicts`";
+
+/// Returns the verdict of a run, a search or a sweep whose checks alone give `verdict`. This is the only place where
+/// gaps change a verdict. They never hide a failure.
+pub fn verdict_with<'g>(verdict: Verdict, gaps: impl IntoIterator<Item = &'g Gap>, policy: WarningPolicy) -> Verdict {
+    match (verdict, gaps.into_iter().map(|gap| gap.impact).max(), policy) {
+        (Verdict::Passed, Some(Impact::Undecided), _) => Verdict::Undecided,
+        (Verdict::Passed, Some(_), WarningPolicy::Deny) => Verdict::Failed,
+        _ => verdict,
+    }
+}
+
+/// Whether a run with warnings can pass.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WarningPolicy {
+    /// It can.
+    Allow,
+    /// It fails.
+    Deny,
+}
+
 /// Something that a run could not test.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct Gap {
     /// What was not tested.
     pub kind: GapKind,
     /// What follows for the verdict.
     pub impact: Impact,
     /// The line of the script, or `None` if the gap concerns the whole run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub line: Option<usize>,
     /// The cause and, after a semicolon, the remedy.
     pub message: String,
@@ -25,11 +51,14 @@ pub struct Gap {
 /// The kinds of gaps. Their names appear in JSON reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum GapKind {
     /// A fault, or another command or option, had no effect.
     NoEffect,
     /// A check had nothing to examine, or too little.
     NoEvidence,
+    /// A check could neither confirm nor rule out a violation.
+    Inconclusive,
     /// Output was cut off at a limit.
     TruncatedOutput,
     /// A program reported an assertion that could not be read.
@@ -42,11 +71,15 @@ pub enum GapKind {
     StaleStall,
     /// The host lacks a feature, so the run used a weaker substitute.
     HostFallback,
+    /// Any other warning, such as one about a failed write or an exception in a log.
+    #[serde(other)]
+    Other,
 }
 
 /// What a gap means for the verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum Impact {
     /// No check rests on the gap.
     Warning,
@@ -60,6 +93,47 @@ impl Gap {
     /// Creates a gap without a line. A run adds the line of the current command.
     pub fn new(kind: GapKind, impact: Impact, message: impl Into<String>) -> Self {
         Self { kind, impact, line: None, message: message.into() }
+    }
+
+    /// Creates a gap on which no check rests.
+    pub fn warning(kind: GapKind, message: impl Into<String>) -> Self {
+        Self::new(kind, Impact::Warning, message)
+    }
+
+    /// Sets the line. 0 stands for the whole run.
+    #[must_use]
+    pub fn at(self, line: usize) -> Self {
+        Self { line: (line > 0).then_some(line), ..self }
+    }
+
+    /// Returns whether a check rests on the gap.
+    #[must_use]
+    pub fn is_undecided(&self) -> bool {
+        self.impact == Impact::Undecided
+    }
+
+    /// Returns whether this is a warning that an injected fault can cause in a sound test: a command finds its server
+    /// dead, or a write fails.
+    #[must_use]
+    pub fn may_follow_from_faults(&self) -> bool {
+        !self.is_undecided() && matches!(self.kind, GapKind::NoEffect | GapKind::NoEvidence | GapKind::Other)
+    }
+
+    /// Returns `undecided` or `warning`.
+    #[must_use]
+    pub fn label(&self) -> &'static str {
+        if self.is_undecided() { "undecided" } else { "warning" }
+    }
+
+    /// Returns the gap as a line of a report: `warning: a.txt:2: …`.
+    pub fn in_script(&self, script: impl fmt::Display) -> String {
+        format!("{}: {}", self.label(), self.located(script))
+    }
+
+    /// Returns the message after its place: `a.txt:2: …`.
+    pub fn located(&self, script: impl fmt::Display) -> String {
+        let line = self.line.map(|line| format!(":{line}")).unwrap_or_default();
+        format!("{script}{line}: {self}")
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{NodeName, Time, counted};
+use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::{Exhibit, LostElement, Problem, WriteConflict};
 
 use crate::words::visible;
@@ -209,6 +210,16 @@ impl Diagram {
         let finding =
             DrawnFinding { moment, line: None, text: text.to_owned(), problems: vec![text.to_owned().into()] };
         self.findings.insert(self.findings.partition_point(|other| other.moment <= moment), finding);
+    }
+
+    /// Adds a gap that is not an event, as a warning.
+    pub fn add_gap(&mut self, moment: TimePoint, gap: &Gap) {
+        let text = gap.line.map_or_else(|| gap.to_string(), |line| format!("line {line}: {gap}"));
+        if gap.is_undecided() && self.undecided.is_none() {
+            self.undecided = text.lines().next().map(str::to_owned);
+        }
+        let index = self.notes.partition_point(|other| other.moment <= moment);
+        self.notes.insert(index, Note { moment, kind: NoteKind::Warning, text });
     }
 
     /// Returns the class with which pages and pictures colour the verdict: `wrong`, `undecided` or `right`.

@@ -12,6 +12,7 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use splitbrain_checker::history::error_code;
 use splitbrain_core::base::{NodeName, Span, Time};
+use splitbrain_core::gap::Gap;
 use splitbrain_core::gateway::SERVER_FIELD;
 use splitbrain_core::store;
 use splitbrain_core::trace::{Exhibit, FailureKind, FaultChange, Problem, SavedTrace, TraceError, upgrade_finding};
@@ -120,6 +121,8 @@ struct Line<'a> {
     faults: Vec<FaultChange>,
     #[serde(default)]
     undecided: bool,
+    #[serde(default)]
+    gaps: Vec<Gap>,
 }
 
 /// What a line says about the request of a workload.
@@ -164,6 +167,9 @@ impl Reader {
         self.diagram.end = self.diagram.end.max(line.at);
         // The disk of a node may be ready for a delayed message before this event.
         self.send_delayed(moment);
+        for gap in &line.gaps {
+            self.diagram.add_gap(moment, gap);
+        }
         match (line.kind, line.node) {
             ("step", Some(node)) => self.step(moment, node, line)?,
             ("started", Some(node)) => {

@@ -28,6 +28,7 @@
 mod action;
 mod coverage;
 mod faults;
+mod gaps;
 mod headline;
 #[cfg(test)]
 mod invariant_tests;
@@ -56,6 +57,7 @@ mod testbed;
 mod traffic;
 
 pub use coverage::Coverage;
+pub use gaps::{GapTally, SearchGap};
 pub use live::{LiveRun, RunEnd};
 pub use panics::catch_quietly;
 pub use plan::{ScheduleCheck, ScheduleFault, SchedulePlan};

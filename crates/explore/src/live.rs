@@ -56,9 +56,9 @@ impl LiveRun {
         Self { runner, protocol, parser, actions: Vec::new(), early_judgments: 0, supports_power_loss: false }
     }
 
-    /// Returns the runner, and the script.
-    pub(super) fn finish(self) -> (Runner, String) {
-        (self.runner, script_of(&self.actions))
+    /// Returns the runner, and the actions that it has executed.
+    pub(super) fn finish(self) -> (Runner, Vec<Action>) {
+        (self.runner, self.actions)
     }
 
     /// Marks the start of the faults. Checks that have passed so far say nothing about them.
@@ -120,6 +120,7 @@ impl LiveRun {
         );
         self.actions.push(action);
         let statement = parse(&mut self.parser, self.actions.len(), &line)?;
+        self.runner.report_gaps(self.parser.take_warnings().gaps())?;
         self.runner.prepare(std::slice::from_ref(&statement));
         self.runner.run(&statement)?;
         self.stop_on_finding()
@@ -146,8 +147,10 @@ impl LiveRun {
 
     /// Executes a check that takes no time and changes nothing. The script gets its line only if it fails.
     pub(super) fn probe(&mut self, check: CheckAction) -> Result<(), RunEnd> {
+        let gaps = self.runner.gaps().len();
         self.perform(check)?;
         self.actions.pop();
+        self.runner.truncate_gaps(gaps);
         Ok(())
     }
 

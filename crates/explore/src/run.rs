@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::{fmt, io};
 
 use splitbrain_core::base::{SystemError, Time, Verdict};
+use splitbrain_core::gap::{Gap, GapKind, Impact};
 use splitbrain_core::trace::{Observer, Sink};
 use splitbrain_core::wording::{identifies_exit, identifies_unready_server};
 use splitbrain_protocols::Protocol;
@@ -14,7 +15,8 @@ use splitbrain_sim::experiment::{
     OnFinding, OutputForm, RunOptions, Runner, ScriptOutcome, SnapshotOutput, run_script_with_promises,
 };
 
-use crate::action::{Action, LinkAction};
+use crate::action::{Action, LinkAction, script_of};
+use crate::gaps::SearchGap;
 use crate::headline::HeadlineRecorder;
 use crate::live::{LiveRun, RunEnd, SCRIPT_NAME, parse_schedule};
 use crate::panics::catch_quietly;
@@ -123,6 +125,8 @@ pub struct ScheduleOutcome {
     pub states: BTreeSet<StateCode>,
     /// What has happened in the run.
     pub tally: Tally,
+    /// What the run could not test. A search adds it to the tally, with the seed.
+    pub gaps: Vec<SearchGap>,
     /// Whether a program ran in real time, so that the run may not repeat.
     pub uses_wall_clock: bool,
     /// Whether `--faults power` applies to the servers of a program.
@@ -150,6 +154,9 @@ pub const KIND_PANIC: &str = "a server panics";
 pub const KIND_NODE_FAULT: &str = "a server fails";
 /// The kind of a failure if a run reaches a limit instead of its end.
 pub const KIND_LIMIT_REACHED: &str = "the run has no end";
+
+const NOTHING_TO_CHECK: &str =
+    "there was nothing to check during or after the faults; add a check after them, or lengthen the workload";
 
 /// The options for executing a script.
 pub struct RunConfig<'i> {
@@ -215,7 +222,8 @@ impl RunConfig<'_> {
             None
         });
         let (early_judgments, supports_power_loss) = (run.early_judgments(), run.supports_power_loss);
-        let (mut runner, script) = run.finish();
+        let (mut runner, actions) = run.finish();
+        let script = script_of(&actions);
         let (mut is_supervised_timeout, mut unready_line) = (false, None);
         let finish = || {
             let result = match end {
@@ -238,11 +246,15 @@ impl RunConfig<'_> {
         let failure = panic.or_else(|| catching_panics(protocol, finish));
         let checks = runner.passed_checks().map(|name| (name.to_owned(), 1)).collect();
         let (steps, uses_wall_clock) = (runner.events(), runner.cluster().goes_by_wall_clock());
-        let known = || runner.cluster().assertions.known();
-        // An SDK reports only the first evaluation, so an assertion counts as a check for the whole run.
-        let has_assertions = known().any(|it| it.kind.can_fail() && (it.has_held || !it.kind.must_hold_once()));
-        let unjudged = u64::from(failure.is_none() && runner.judgments() == early_judgments && !has_assertions);
-        let assertions = known().filter(|it| it.kind.must_hold_once());
+        let assertions = &runner.cluster().assertions;
+        let is_unjudged = failure.is_none() && runner.judgments() == early_judgments && !assertions.can_fail();
+        let mut gaps: Vec<_> =
+            runner.gaps().iter().filter_map(|gap| SearchGap::of_run(gap.clone(), &actions)).collect();
+        if is_unjudged && runner.verdict() == Verdict::Passed {
+            gaps.push(Gap::new(GapKind::NoEvidence, Impact::Undecided, NOTHING_TO_CHECK).into());
+        }
+        let unjudged = u64::from(is_unjudged);
+        let assertions = assertions.known().filter(|it| it.kind.must_hold_once());
         let assertions =
             assertions.map(|it| (it.message.clone(), AssertionTally { kind: it.kind, schedules: it.has_held.into() }));
         let tally = Tally { checks, unjudged, assertions: assertions.collect(), ..Tally::default() };
@@ -251,6 +263,7 @@ impl RunConfig<'_> {
             failure,
             steps,
             tally,
+            gaps,
             uses_wall_clock,
             supports_power_loss,
             is_supervised_timeout,
@@ -263,7 +276,12 @@ impl RunConfig<'_> {
     pub fn draw(self, driver: &RandomDriver<'_>, watch: Option<Box<dyn Observer>>) -> ScheduleOutcome {
         let (traffic, states) = (TrafficObserver::default(), StateObserver::default());
         let observers: [Box<dyn Observer>; 2] = [Box::new(traffic.clone()), Box::new(states.clone())];
-        let outcome = self.drive(&mut |run| driver(run, traffic.clone()), observers.into_iter().chain(watch).collect());
+        let mut outcome =
+            self.drive(&mut |run| driver(run, traffic.clone()), observers.into_iter().chain(watch).collect());
+        // In real time, packets are not events.
+        if !outcome.uses_wall_clock {
+            outcome.gaps.extend(traffic.gap().map(SearchGap::from));
+        }
         let Tally { messages, events, .. } = traffic.tally();
         let tally = Tally { messages, events, ..outcome.tally };
         ScheduleOutcome { tally, states: states.take(), ..outcome }
@@ -413,7 +431,7 @@ fn failure_of(ScriptOutcome { verdict, findings, stopped, .. }: &ScriptOutcome) 
             findings.first().map(|finding| Flaw { kind: finding.identifier.clone(), text: finding.to_string() })
         }
         Verdict::NodeFault => stopped(KIND_NODE_FAULT),
-        // `stopped` is empty if no limit was reached, but a check could not decide. That proves nothing.
+        // `stopped` is empty if no limit was reached, but a check could not decide. The gaps say why.
         Verdict::Undecided => stopped(KIND_LIMIT_REACHED),
         Verdict::Mistake | Verdict::Environment => stopped(verdict.name()),
         Verdict::Passed | Verdict::Interrupted => None,

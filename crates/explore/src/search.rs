@@ -133,7 +133,8 @@ pub fn search<R: Send>(search: &Search<'_, R>) -> (Vec<R>, u64) {
         let _ends = EndsInPanic(&progress);
         let mut runner = (search.runner)();
         while let Some((position, seed)) = progress.next(search) {
-            let outcome = runner(seed);
+            let mut outcome = runner(seed);
+            outcome.tally.gaps.add_schedule(seed, &outcome.gaps);
             if outcome.failure.is_none() && (search.is_over)() {
                 // The run may have been ended early. That it has found nothing proves nothing then.
                 return progress.end();

@@ -8,6 +8,8 @@ use std::fmt::{self, Display, Formatter};
 use serde::{Deserialize, Serialize};
 use splitbrain_core::wire::assertion::AssertionKind;
 
+use crate::gaps::GapTally;
+
 /// How many types of messages a tally lists at most. A program may invent any number of types.
 pub(super) const MAX_TYPES: usize = 64;
 
@@ -30,6 +32,9 @@ pub struct Tally {
     /// The assertions of programs that must hold in some schedule, by their messages.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub assertions: BTreeMap<String, AssertionTally>,
+    /// What the schedules could not test.
+    #[serde(default, skip_serializing_if = "GapTally::is_empty")]
+    pub gaps: GapTally,
 }
 
 /// How often an assertion has held.
@@ -72,6 +77,7 @@ impl Tally {
             sum.deaths += counts.deaths;
         }
         self.unjudged += other.unjudged;
+        self.gaps.add(&other.gaps);
         for (message, AssertionTally { kind, schedules }) in &other.assertions {
             let none = AssertionTally { kind: *kind, schedules: 0 };
             self.assertions.entry(message.clone()).or_insert(none).schedules += schedules;

@@ -9,6 +9,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use splitbrain_core::base::{NodeName, Span, SystemError, Time};
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{
     Death, Event, EventHeader, Measure, MessageEvent, MessageName, NodeEvent, Observer, OperationEvent,
 };
@@ -84,6 +85,8 @@ struct TrafficNotes {
     /// Messages that end the wait too, by sender and type.
     also_awaited: Vec<(NodeName, TypeIndex)>,
     is_reached: bool,
+    /// Whether a fault has hit a message or a node.
+    has_fault: bool,
 }
 
 #[derive(Debug)]
@@ -142,6 +145,13 @@ impl TrafficObserver {
         (0..notes.types.len()).filter(|question| notes.types[*question].reactions.contains(&answer)).collect()
     }
 
+    /// Returns a warning if no fault has had an effect.
+    pub(super) fn gap(&self) -> Option<Gap> {
+        const MESSAGE: &str =
+            "no fault had an effect; choose other --faults, or let the nodes exchange messages meanwhile";
+        (!self.0.borrow().has_fault).then(|| Gap::warning(GapKind::NoEffect, MESSAGE))
+    }
+
     /// Returns what has happened so far. The checks are left to the caller.
     pub(super) fn tally(&self) -> Tally {
         let notes = self.0.borrow();
@@ -156,6 +166,7 @@ impl TrafficObserver {
 impl Observer for TrafficObserver {
     fn observe(&mut self, header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         let mut notes = self.0.borrow_mut();
+        notes.has_fault |= is_effect_of_fault(event);
         match event {
             Event::Node(node, event) => notes.note_node(header.at, *node, event),
             Event::Message(message, event) => notes.note_fate(*message, *event),
@@ -186,6 +197,11 @@ impl Observer for TrafficObserver {
     fn wants_measures(&self) -> bool {
         true
     }
+}
+
+fn is_effect_of_fault(event: &Event<'_>) -> bool {
+    use NodeEvent::{ClockFault, Died, Paused, Stalled};
+    matches!(event, Event::Message(..) | Event::Node(_, Died { .. } | Paused | Stalled(_) | ClockFault(_)))
 }
 
 impl TrafficNotes {

@@ -9,7 +9,6 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::rc::{Rc, Weak};
-use std::sync::Once;
 
 use nix::unistd::{Pid, gettid};
 use splitbrain_container::{
@@ -22,6 +21,7 @@ use splitbrain_host::fixed_modes;
 use splitbrain_protocols::node::DATA_FOLDER;
 use splitbrain_sim::cluster::{Beginning, Interruption, ServerProgram, fill_in};
 
+use crate::fallbacks::HostFallbacks;
 use crate::file_times::FileTimesJournal;
 use crate::hash_seed::hash_seed;
 use crate::moved_files::NodeDirectories;
@@ -29,7 +29,7 @@ use crate::node_process::NodeProcess;
 use crate::pipes::NodePipes;
 use crate::processors::leave_this_processor;
 use crate::shims::ShimFiles;
-use crate::timekeeping::{ProgramTimekeeping, Timekeeping};
+use crate::timekeeping::{ProgramTimekeeping, TimeMode, Timekeeping};
 use crate::wall_clock_host::WallClockHost;
 use crate::watchdog::Watchdog;
 
@@ -51,6 +51,7 @@ pub(super) struct Launcher {
     pub shims: Rc<ShimFiles>,
     pub file_times: Rc<FileTimesJournal>,
     pub timekeeping: ProgramTimekeeping,
+    pub fallbacks: HostFallbacks,
     pub watchdog: Rc<Watchdog>,
     pub interruption: Interruption,
     pub planted_bug: Option<&'static str>,
@@ -128,6 +129,9 @@ impl Launcher {
 
     /// Notes how the program keeps time, for its next starts.
     pub fn note(&self, timekeeping: Timekeeping) {
+        if timekeeping == Timekeeping::Shim && self.timekeeping.mode != TimeMode::Shims {
+            self.fallbacks.note_shim();
+        }
         self.user_program().into_iter().for_each(|command| self.timekeeping.note(command, timekeeping));
     }
 
@@ -203,7 +207,7 @@ impl Launcher {
             let reason = String::from_utf8_lossy(&reason[..length]);
             match folders.needed_by {
                 Some(option) => return Err(unusable_option(option, &reason)),
-                None => warn_of_common_folders(&reason),
+                None => self.fallbacks.note_shared_directories(&reason),
             }
         }
         Ok(files.try_into().ok().map(|directories| (pipes, directories)))
@@ -378,17 +382,6 @@ fn spawn_with_socket(mut command: Command, kept_tmp: Option<&OwnedFd>) -> io::Re
 /// Returns the error for an option of `run` that cannot work in this run.
 pub(super) fn unusable_option(option: &str, reason: &str) -> SystemError {
     SystemError { attempt: format!("apply the `run` option `{option}`"), source: io::Error::other(reason.to_owned()) }
-}
-
-/// Tells the user, once for all runs, that nodes have no private folders. This is no warning of the script: the same run on
-/// another machine has the same transcript.
-fn warn_of_common_folders(reason: &str) {
-    static SAID: Once = Once::new();
-    SAID.call_once(|| {
-        eprintln!(
-            "warning: {reason}, so all nodes share `/tmp`, `/run`, `/dev/shm` and System V memory with this machine"
-        );
-    });
 }
 
 /// The variables of the user's environment that nodes keep. They name the places of programs, toolchains, libraries and

@@ -24,6 +24,7 @@
 //!   `project_copy.rs` gives a node its own copy of the working directory.
 
 mod activity;
+mod fallbacks;
 mod file_times;
 mod hash_seed;
 mod idle;

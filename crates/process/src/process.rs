@@ -17,6 +17,7 @@ use std::time::Duration;
 use splitbrain_container::{FOLDER_OF_NODES, NodeUser, PROJECT_FOLDER, node_command};
 use splitbrain_core::addresses::{SHARED_ADDRESS, address_of};
 use splitbrain_core::base::{NodeKind, NodeName, SystemError};
+use splitbrain_core::gap::Gap;
 use splitbrain_core::gateway::{Access, ClientCommands};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::wire::program_disk::DiskSetup;
@@ -27,6 +28,7 @@ use splitbrain_sim::cluster::{
     ProgramNetwork, ReadinessProbe, ServerProgram, Spawner, Transport, WorkingDirectory,
 };
 
+use crate::fallbacks::HostFallbacks;
 use crate::file_times::FileTimesJournal;
 use crate::idle::IdleNodes;
 use crate::launcher::{Confinement, Launcher, PrivateFolders, fix_environment, unusable_option};
@@ -73,6 +75,7 @@ pub struct Processes {
     renames_nodes: bool,
     /// Whether the kernel has refused to give a node in virtual time private folders.
     refuses_folders: bool,
+    fallbacks: HostFallbacks,
     hosts: HostsFile,
     /// Why programs with a network cannot run in virtual time here, if somebody has asked: the inner `None` means that they
     /// can.
@@ -120,6 +123,7 @@ impl Processes {
             user_files: Rc::new(RefCell::new(UserFiles::new())),
             renames_nodes: false,
             refuses_folders: false,
+            fallbacks: HostFallbacks::default(),
             hosts: HostsFile::new(absolute.join("hosts")),
             refusal_of_steps: Rc::default(),
             idle: None,
@@ -186,6 +190,7 @@ impl Processes {
             shims: Rc::clone(&self.shims),
             file_times: Rc::clone(&self.file_times),
             timekeeping: self.timekeeping.clone(),
+            fallbacks: self.fallbacks.clone(),
             idle: self.idle.clone(),
             planted_bug: self.planted_bug,
             worker: self.worker,
@@ -270,6 +275,7 @@ impl Processes {
             shims: Rc::clone(&self.shims),
             file_times: Rc::clone(&self.file_times),
             timekeeping: self.timekeeping.clone(),
+            fallbacks: self.fallbacks.clone(),
             watchdog: self.watchdog()?,
             interruption: self.interruption.clone(),
             planted_bug: self.planted_bug,
@@ -301,6 +307,10 @@ impl Processes {
 impl Spawner for Processes {
     fn run_begins_by_wall_clock(&self) -> bool {
         self.timekeeping.mode == TimeMode::Wall
+    }
+
+    fn fallbacks(&self) -> Vec<Gap> {
+        self.fallbacks.gaps()
     }
 
     fn runs_nodes_in_parallel(&self) -> bool {
@@ -462,7 +472,11 @@ impl Processes {
                 let attempt = "run a TCP or UDP program in virtual time".to_owned();
                 Err(SystemError { attempt, source: io::Error::other(reason.clone()) })
             }
-            Some(reason) => in_real_time(&format!("this host does not support that: {reason}")),
+            Some(reason) => {
+                in_real_time(&format!("this host does not support that: {reason}"))?;
+                self.fallbacks.note_real_time(reason);
+                Ok(false)
+            }
             None => Ok(true),
         }
     }

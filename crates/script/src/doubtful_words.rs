@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use splitbrain_core::base::input_text::{first_disguised, name_of_disguised};
+use splitbrain_core::gap::{Gap, GapKind};
 
 use crate::excerpt::in_backquotes;
 use crate::source_line::SourceLine;
@@ -46,13 +47,13 @@ impl DoubtfulWords {
         self.0.entry(doubt).and_modify(|first| first.more += 1).or_insert(first);
     }
 
-    /// Returns the warnings as lines for standard error, in the order of the script.
-    pub fn lines(&self, source_name: &str) -> impl Iterator<Item = String> {
+    /// Returns the warnings in the order of the script.
+    pub fn gaps(&self) -> impl Iterator<Item = Gap> {
         let mut places: Vec<_> = self.0.values().collect();
         places.sort_by_key(|place| place.line);
         places.into_iter().map(move |FirstPlace { line, text, more }| {
             let more = if *more > 0 { format!(" (and {more} more like it)") } else { String::new() };
-            format!("warning: {source_name}:{line}: {text}{more}")
+            Gap::warning(GapKind::Other, format!("{text}{more}")).at(*line)
         })
     }
 }

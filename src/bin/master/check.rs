@@ -10,12 +10,13 @@ use splitbrain_checker::workload::{ConsistencyModel, MODELS, SavedWorkload, drop
 use splitbrain_container::follow_parent;
 use splitbrain_core::base::input_text::decode;
 use splitbrain_core::base::{ShellCommand, SystemError, Verdict};
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_sim::cluster::Interruption;
 use splitbrain_tools::console::{HISTORY, TRACE};
 
 use crate::arguments::CheckArguments;
 use crate::check_process::{CheckProcess, Judged};
-use crate::common::{Failure, is_standard_input, listen, print, print_for_reader, prose, tell};
+use crate::common::{Failure, conclude, is_standard_input, listen, print, print_for_reader, prose, tell};
 
 /// The names of histories in a folder: those of a record, of Maelstrom and of Jepsen.
 const HISTORIES: [&str; 4] = [HISTORY, "history.edn", "history.txt", "jepsen.log"];
@@ -45,7 +46,7 @@ pub fn check(arguments: &CheckArguments) -> Result<Verdict, Failure> {
     }
     let interruption = listen()?;
     let mut process = CheckProcess::new(arguments);
-    let mut worst = Verdict::Passed;
+    let (mut worst, mut gaps) = (Verdict::Passed, Vec::new());
     for path in &arguments.histories {
         let path = history_in(path);
         let name = path.display();
@@ -58,7 +59,11 @@ pub fn check(arguments: &CheckArguments) -> Result<Verdict, Failure> {
         // The time limit is for one history. The next one gets a limit of its own.
         drop((checking, limit));
         let Some(judged) = judged else { return Ok(Verdict::Interrupted) };
-        judged.warnings.iter().for_each(|warning| tell(format_args!("warning: {name}: {warning}")));
+        for warning in judged.warnings {
+            let gap = Gap::warning(GapKind::Other, warning);
+            tell(gap.in_script(&name));
+            gaps.push(gap);
+        }
         match judged.parts {
             Ok(parts) => {
                 for (verdict, text) in parts {
@@ -72,7 +77,7 @@ pub fn check(arguments: &CheckArguments) -> Result<Verdict, Failure> {
             }
         }
     }
-    Ok(worst)
+    Ok(conclude(worst, &gaps, arguments.warnings))
 }
 
 /// Judges each history, and prints a line of JSON for it: this is the process of [`CheckProcess`].

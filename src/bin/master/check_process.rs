@@ -90,7 +90,8 @@ impl<'a> CheckProcess<'a> {
 
     /// Starts a process for the histories that were not asked for yet.
     fn start(&self) -> io::Result<(Child, Receiver<String>)> {
-        let CheckArguments { histories, model, initial, consistency, order, limits, parent: _ } = self.arguments;
+        let CheckArguments { histories, model, initial, consistency, order, limits, parent: _, warnings: _ } =
+            self.arguments;
         let limit = limits.run.map(|seconds| seconds.to_string());
         let options = [("model", model), ("initial", initial), ("consistency", consistency), ("wall-limit", &limit)];
         let mut child = Command::new(OWN_PROGRAM)

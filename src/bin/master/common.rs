@@ -8,16 +8,17 @@ use std::time::Duration;
 use clap::CommandFactory as _;
 use splitbrain_core::base::input_text::without_mark;
 use splitbrain_core::base::{ShellCommand, SystemError, Verdict, limits};
+use splitbrain_core::gap::{Gap, verdict_with};
 use splitbrain_process::listen_for_signals;
 use splitbrain_process::{Processes, Removal, TimeMode};
 use splitbrain_script::{DiagnosticReport, Notation, Source, nearest};
 use splitbrain_sim::cluster::{InMemory, Interruption, Spawner, Waits};
-use splitbrain_sim::experiment::{Script, TABLE};
+use splitbrain_sim::experiment::TABLE;
 use splitbrain_tools::console::colour::standard_error;
 use splitbrain_tools::console::{TRACE, fitted};
 use splitbrain_tools::golden::{Mode, SCRIPTS};
 
-use crate::arguments::{MasterArguments, WallLimits};
+use crate::arguments::{MasterArguments, WallLimits, WarningOptions};
 use crate::repeat::can_be_read_again;
 
 /// The path of this program, from which it starts its own processes. It stays valid if the file is replaced.
@@ -147,18 +148,13 @@ fn test_command(directory: &Path) -> ShellCommand {
     }
 }
 
-/// Prints warnings about keys and values that were probably not meant as they are written.
-pub fn warn_of_words(script: &Script) {
-    script.warnings.lines(&script.source_name).for_each(tell);
-}
-
-/// Prints warnings about keys and values that were probably not meant as they are written, and about a script without
-/// commands.
-pub fn warn_of(script: &Script) {
-    warn_of_words(script);
-    if script.statements.is_empty() {
-        tell(format_args!("warning: {}: the script contains no commands", script.source_name));
+/// Returns the final verdict, and says so if only --deny-warnings makes it a failure.
+pub fn conclude<'g>(verdict: Verdict, gaps: impl IntoIterator<Item = &'g Gap>, options: WarningOptions) -> Verdict {
+    let concluded = verdict_with(verdict, gaps, options.policy());
+    if concluded == Verdict::Failed && verdict == Verdict::Passed {
+        tell("failed: there are warnings, and --deny-warnings is set");
     }
+    concluded
 }
 
 /// Returns the line of a script that makes servers run this command.

@@ -16,7 +16,7 @@ use splitbrain_sim::experiment::{
 };
 
 use crate::arguments::{CompareArguments, ReportFormat};
-use crate::common::{Extent, Failure, listen, print, read_source, remove_at_exit, spawner, tell, warn_of};
+use crate::common::{Extent, Failure, conclude, listen, print, read_source, remove_at_exit, spawner, tell};
 use crate::repeat::repeat_under_line;
 
 /// Compares protocols. Before the first run it checks that the script can run under each of them.
@@ -33,7 +33,6 @@ pub fn compare(arguments: &CompareArguments) -> Result<Verdict, Failure> {
         names => names.iter().filter_map(|name| Protocol::named(name)).collect(),
     };
     refuse_impossible(&source, &script, &protocols)?;
-    warn_of(&script);
     let comparison = carry_out_under(arguments, &script, &protocols)?;
     let verdict = comparison.verdict();
     if verdict != Verdict::Interrupted {
@@ -109,15 +108,16 @@ fn carry_out_once(
         err: Sink::new("memory", said.clone()),
     };
     let limit = arguments.limits.limit(interruption)?;
-    let verdict = run_script(script, options, [statistics.clone()]).verdict;
+    let outcome = run_script(script, options, [statistics.clone()]);
     drop(limit);
     let said = said.text();
     // Warnings and failures were collected in memory, so that they follow the name of the protocol.
     if !said.is_empty() {
         tell(format_args!("under {}:\n{}", protocol.name, said.trim_end()));
     }
+    let verdict = conclude(outcome.verdict, &outcome.gaps, arguments.warnings);
     if !matches!(verdict, Verdict::Passed | Verdict::Interrupted) {
         tell(format_args!("repeat: {}", repeat_under_line(arguments, protocol)));
     }
-    Ok(ProtocolResult { protocol, verdict, figures: statistics.figures() })
+    Ok(ProtocolResult { protocol, verdict, gaps: outcome.gaps, figures: statistics.figures() })
 }

@@ -15,7 +15,7 @@ use splitbrain_tools::crashes::{CrashReport, CrashScript, CrashSweep, SweepError
 
 use crate::arguments::{CrashesArguments, ReportFormat, WallLimits};
 use crate::common::{
-    Extent, Failure, is_standard_input, listen, print, processes, read_source, remove_at_exit, tell, warn_of_words,
+    Extent, Failure, conclude, is_standard_input, listen, print, processes, read_source, remove_at_exit, tell,
 };
 use crate::findings::{check_out, save_new};
 use crate::search_progress::{ProgressLine, in_words};
@@ -25,7 +25,7 @@ pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, Failure> {
     check_out(&arguments.out)?;
     let (source, _) = read_source(Some(&arguments.script), None, Extent::Whole)?;
     let script = parse_checked(&source, |statements| check(statements, None))?;
-    warn_of_words(&script);
+    let name = script.source_name.clone();
     let script = CrashScript::new(&script)?;
     let orphans = Orphans::adopt()?;
     let interruption = listen()?;
@@ -55,11 +55,14 @@ pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, Failure> {
         ReportFormat::Human => report.to_string(),
         ReportFormat::Json => serde_json::to_string(&report).expect("texts and numbers") + "\n",
     })?;
+    for gap in &report.gaps {
+        tell(gap.in_script(&name));
+    }
     if report.tested < report.points {
         tell("notice: stopped before all crash points were tested; --calls and --shard select a part of them");
     }
     report.advice().into_iter().for_each(|advice| tell(format_args!("notice: {advice}")));
-    Ok(match report.verdict() {
+    Ok(match conclude(report.verdict(), &report.gaps, arguments.warnings) {
         Verdict::Undecided if interruption.happened() => Verdict::Interrupted,
         verdict => verdict,
     })

@@ -17,7 +17,9 @@ use splitbrain_host::temporary::TemporaryDirectory;
 use splitbrain_process::listen_for_signals;
 use splitbrain_process::{Processes, WallLimit};
 use splitbrain_protocols::{Protocol, raft};
+use splitbrain_script::Source;
 use splitbrain_sim::cluster::Interruption;
+use splitbrain_sim::experiment::{Script, check, parse_checked};
 use splitbrain_tools::search::{ProgramRunner, ReportedSchedule, SearchReport, SearchedPart, is_same_on_processes};
 
 use crate::arguments::{ExploreArguments, ExploreCommand, WallLimits, value_of_faults};
@@ -51,7 +53,11 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, Failure> {
     let folder =
         TemporaryDirectory::new().map_err(SystemError::while_trying(|| "create a temporary directory".to_owned()))?;
     let removal = remove_at_exit(folder.path(), &interruption);
-    let explored = match program_schedule(arguments)? {
+    let source = arguments.script.as_deref().map(|path| read_source(Some(path), None, Extent::Whole)).transpose()?;
+    let source = source.map(|(source, _)| source);
+    let script =
+        source.as_ref().map(|source| parse_checked(source, |statements| check(statements, None))).transpose()?;
+    let explored = match program_schedule(arguments, source.as_ref())? {
         Some(schedule) => Explored::Program { schedule, folder: folder.path() },
         None => {
             let named = arguments.protocol.as_deref().and_then(Protocol::named).unwrap_or(&raft::PROTOCOL);
@@ -60,11 +66,11 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, Failure> {
         }
     };
     warn_of_useless(arguments, &explored);
-    let report = explored.search(arguments, &interruption);
+    let report = explored.search(arguments, script.as_ref(), &interruption);
     drop((removal, orphans));
     let (report, supports_power_loss) = report?;
     print_report(&report, arguments.format)?;
-    if let (Explored::Program { schedule, .. }, Verdict::Passed) = (&explored, verdict_of(&report)) {
+    if let (Explored::Program { schedule, .. }, Verdict::Passed) = (&explored, report.verdict()) {
         let omitted = schedule.omitted_faults();
         name_omitted_faults(arguments, ProgramFaults { power: omitted.power && supports_power_loss, ..omitted });
     }
@@ -74,7 +80,7 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, Failure> {
         let (next, last) = (report.first + report.schedules, report.last);
         tell(format_args!("notice: the search stopped early; continue it with `--seeds {next}..{last}`"));
     }
-    Ok(match verdict_of(&report) {
+    Ok(match verdict_of(&report, arguments.warnings) {
         Verdict::Passed | Verdict::Undecided if interruption.happened() => Verdict::Interrupted,
         verdict => verdict,
     })
@@ -132,15 +138,14 @@ fn warn_of_useless(arguments: &ExploreArguments, explored: &Explored<'_>) {
 }
 
 /// Returns the schedules for a program or a script of the user's, if the command line names one.
-fn program_schedule(arguments: &ExploreArguments) -> Result<Option<ProgramSchedule>, Failure> {
-    let schedule = all_schedules(arguments)?.map(|schedule| schedule.with_faults(arguments.program_faults()));
+fn program_schedule(arguments: &ExploreArguments, source: Option<&Source>) -> Result<Option<ProgramSchedule>, Failure> {
+    let schedule = all_schedules(arguments, source)?.map(|schedule| schedule.with_faults(arguments.program_faults()));
     schedule.transpose().map_err(|error| Failure::Mistake(format!("error: {error}")))
 }
 
-fn all_schedules(arguments: &ExploreArguments) -> Result<Option<ProgramSchedule>, Failure> {
-    if let Some(path) = &arguments.script {
-        let (source, _) = read_source(Some(path), None, Extent::Whole)?;
-        return ProgramSchedule::of_script(&source)
+fn all_schedules(arguments: &ExploreArguments, source: Option<&Source>) -> Result<Option<ProgramSchedule>, Failure> {
+    if let Some(source) = source {
+        return ProgramSchedule::of_script(source)
             .map(Some)
             .map_err(|mistake| Failure::Mistake(format!("error: {mistake}")));
     }
@@ -195,6 +200,7 @@ impl Explored<'_> {
     fn search(
         &self,
         arguments: &ExploreArguments,
+        script: Option<&Script>,
         interruption: &Interruption,
     ) -> Result<(SearchReport, bool), Failure> {
         let shard = arguments.shard.unwrap_or(Shard::WHOLE);
@@ -225,8 +231,13 @@ impl Explored<'_> {
         });
         drop(progress);
         let found = found.into_iter().collect::<Result<_, _>>()?;
-        let part =
-            SearchedPart { release: SearchedPart::release(), search: search_line(arguments, self), seeds, findings };
+        let part = SearchedPart {
+            release: SearchedPart::release(),
+            search: search_line(arguments, self),
+            script_digest: script.map(SearchedPart::digest_of),
+            seeds,
+            findings,
+        };
         let Reached { coverage, tally, supports_power_loss } = reached.into_inner().expect("no thread panics with it");
         Ok((SearchReport::new(part, schedules, found, coverage).with_tally(tally), supports_power_loss))
     }

@@ -10,8 +10,8 @@ use splitbrain_core::base::{ShellCommand, SystemError, Verdict, shell_word};
 use splitbrain_explore::ServersUnderTest;
 use splitbrain_tools::search::{ReportedSchedule, SearchReport};
 
-use crate::arguments::ReportFormat;
-use crate::common::{Failure, print, prose};
+use crate::arguments::{ReportFormat, WarningOptions};
+use crate::common::{Failure, conclude, print, prose};
 
 /// Prints the result of a search.
 pub fn print_report(report: &SearchReport, format: ReportFormat) -> Result<Verdict, Failure> {
@@ -21,13 +21,9 @@ pub fn print_report(report: &SearchReport, format: ReportFormat) -> Result<Verdi
     }
 }
 
-/// Returns the verdict of a search. It is undecided if nothing was judged.
-pub fn verdict_of(report: &SearchReport) -> Verdict {
-    match report.found.is_empty() {
-        false => Verdict::Failed,
-        true if report.undecided.is_some() => Verdict::Undecided,
-        true => Verdict::Passed,
-    }
+/// Returns the final verdict of a search.
+pub fn verdict_of(report: &SearchReport, options: WarningOptions) -> Verdict {
+    conclude(report.verdict(), report.gaps.iter().map(|it| &it.gap), options)
 }
 
 fn text_of(report: &SearchReport) -> String {
@@ -45,14 +41,11 @@ fn text_of(report: &SearchReport) -> String {
     text.extend(report.early_shards().map(|shard| shard + "\n"));
     let found = report.found.len() + report.found_later.len();
     text.extend(report.tried.iter().filter(|_| *schedules > 0).map(|tally| format!("{tally}\n")));
-    // A few schedules without a successful operation are normal.
-    let unjudged = report.tried.as_ref().map_or(0, |tally| tally.unjudged);
-    match report.undecided {
-        Some(reason) => text += &prose(&format!("undecided: {reason}\n")),
-        None if unjudged > schedules / 2 => {
-            text += &format!("warning: {unjudged} of {schedules} schedules had nothing to check\n");
-        }
-        None => {}
+    for gap in &report.gaps {
+        text += &prose(&format!("{gap}\n"));
+    }
+    if let Some(reason) = report.undecided {
+        text += &prose(&format!("undecided: {reason}\n"));
     }
     text + &format!("schedules: {schedules}{of_all}, found: {found}, states: {states}\ndigest: {}\n", report.digest())
 }

@@ -10,7 +10,7 @@ use splitbrain_sim::experiment::parse_checked;
 use splitbrain_tools::golden::write_whole;
 
 use crate::arguments::FormatArguments;
-use crate::common::{Extent, Failure, is_standard_input, print, read_source, warn_of_words};
+use crate::common::{Extent, Failure, is_standard_input, print, read_source, tell};
 
 /// Writes a script on standard output, or in place.
 pub fn fmt(arguments: &FormatArguments) -> Result<Verdict, Failure> {
@@ -25,7 +25,9 @@ pub fn fmt(arguments: &FormatArguments) -> Result<Verdict, Failure> {
         )));
     }
     let script = parse_checked(&source, |_| Vec::new())?;
-    warn_of_words(&script);
+    for gap in script.warnings.gaps() {
+        tell(gap.in_script(&script.source_name));
+    }
     let text = script::print(&script, arguments.to.unwrap_or(source.notation));
     match path.filter(|_| arguments.write) {
         Some(path) if text.as_bytes() != bytes => write_whole(path, &text)?,

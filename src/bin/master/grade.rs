@@ -12,7 +12,7 @@ use splitbrain_tools::grade::{
 };
 
 use crate::arguments::{GradeArguments, OnOrOff};
-use crate::common::{Failure, print_for_reader, tell};
+use crate::common::{Failure, conclude, print_for_reader, tell};
 use crate::search_progress::ProgressLine;
 
 /// The most seeds of one script.
@@ -73,11 +73,17 @@ pub fn grade(arguments: &GradeArguments) -> Result<Verdict, Failure> {
             counted(using_services, "submission")
         ));
     }
+    for line in book.gap_lines() {
+        tell(line);
+    }
     let ungraded = book.submissions.iter().filter(|marks| marks.earned().is_none()).count() as u64;
     if ungraded > 0 {
         tell(format_args!("error: could not grade {}; use --resume to retry", counted(ungraded, "submission")));
     }
-    printed.map(|()| if ungraded > 0 { Verdict::Environment } else { Verdict::Passed })
+    printed?;
+    let verdict = if ungraded > 0 { Verdict::Environment } else { Verdict::Passed };
+    // An undecided run earns no points, and lost points do not fail this command by default.
+    Ok(if arguments.warnings.deny_warnings { conclude(verdict, book.gaps(), arguments.warnings) } else { verdict })
 }
 
 fn time_left(seconds: u64) -> String {

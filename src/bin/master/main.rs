@@ -42,18 +42,19 @@ use answers::broken_promise;
 use arguments::{MaelstromCommand, MasterArguments, MasterCommand, RunArguments, ShownPackets};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory as _, Parser as _};
-use common::{Extent, Failure, is_standard_input, listen, mode, read_source, remove_at_exit, spawner, tell, warn_of};
+use common::{Extent, Failure, conclude, is_standard_input, listen, mode, read_source, remove_at_exit, spawner, tell};
 use mimalloc::MiMalloc;
 use repeat::{can_be_read_again, record_line, repeat_line};
 use snapshots::FinishedRun;
 use splitbrain_container::{Orphans, follow_parent};
 use splitbrain_core::base::{ShellCommand, SystemError, Verdict};
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{
     ConnectionCounts, Observer, PacketCapture, PacketLog, Sink, TakenSnapshots, TraceHash, WRITTEN_BY,
 };
 use splitbrain_host::signals;
 use splitbrain_host::whole_file::may_be_replaced;
-use splitbrain_protocols::{Consistency, Protocol};
+use splitbrain_protocols::Protocol;
 use splitbrain_script::Source;
 use splitbrain_sim::cluster::Interruption;
 use splitbrain_sim::experiment::{
@@ -173,7 +174,9 @@ fn run(arguments: &RunArguments) -> Result<Verdict, Failure> {
             return Err(Failure::Mistake(format!("error: {option} cannot be used at the interactive prompt")));
         }
         return recorded(arguments, mode, (RunSource::Prompt, None), |recording| {
-            prompt(options(arguments, recording), recording.readers()?, recording.record.script())
+            let (verdict, gaps) =
+                prompt(options(arguments, recording), recording.readers()?, recording.record.script())?;
+            Ok(conclude(verdict, &gaps, arguments.warnings))
         });
     }
     let (source, bytes) = read_source(arguments.script.as_deref(), arguments.format, Extent::UpToExit)?;
@@ -214,7 +217,6 @@ fn run_parsed(
         other => other,
     };
     recorded(arguments, mode, (kind, Some(&script)), |recording| {
-        warn_of(&script);
         recording.record.script().bytes(bytes)?;
         recording.record.script().flush()?;
         let _limit = arguments.limits.limit(&recording.interruption)?;
@@ -224,7 +226,9 @@ fn run_parsed(
         }
         let (mut readers, sent) = (recording.readers()?, SentTypes::default());
         readers.extend(arguments.sent.is_some().then(|| Box::new(sent.clone()) as Box<dyn Observer>));
-        let outcome = run_script_in_revision(&script, options, readers, arguments.revision.unwrap_or_default());
+        let mut outcome = run_script_in_revision(&script, options, readers, arguments.revision.unwrap_or_default());
+        look(&recording.record.nodes())?;
+        let verdict = judge_answers(recording, &mut outcome, arguments.strict)?;
         recording.outcome.set(Some(outcome.clone()));
         if let Some(path) = &arguments.sent {
             create(path)?.bytes(sent.to_json().as_bytes())?;
@@ -233,28 +237,29 @@ fn run_parsed(
             let json = serde_json::to_string(&outcome).expect("an outcome has text keys only");
             create(path)?.bytes(json.as_bytes())?;
         }
-        look(&recording.record.nodes())?;
-        let verdict = match outcome.unjudged_promise {
-            Some(promise) => judge_answers(recording, promise, arguments.strict)?,
-            None => Verdict::Passed,
-        };
-        Ok(judge_unanswered(outcome, arguments.strict).max(verdict))
+        let verdict = judge_unanswered(&outcome, arguments.strict).max(verdict);
+        Ok(conclude(verdict, &outcome.gaps, arguments.warnings))
     })
 }
 
 /// Prints how many operations have no answer although they should. With `--strict` there is no verdict then.
-fn judge_unanswered(ScriptOutcome { verdict, unanswered, .. }: ScriptOutcome, is_strict: bool) -> Verdict {
-    let Some(unanswered) = unanswered else { return verdict };
+fn judge_unanswered(outcome: &ScriptOutcome, is_strict: bool) -> Verdict {
+    let verdict = outcome.verdict;
+    let Some(unanswered) = &outcome.unanswered else { return verdict };
     tell(format_args!("{UNANSWERED}{unanswered}"));
     if is_strict { verdict.max(Verdict::Undecided) } else { verdict }
 }
 
-/// Prints a warning if clients got an impossible answer. With `--strict` the run fails then.
-fn judge_answers(recording: &Recording, promise: Consistency, is_strict: bool) -> Result<Verdict, SystemError> {
+/// Adds a warning if clients got an impossible answer. With `--strict` the run fails then.
+fn judge_answers(recording: &Recording, outcome: &mut ScriptOutcome, is_strict: bool) -> Result<Verdict, SystemError> {
+    let Some(promise) = outcome.unjudged_promise else { return Ok(Verdict::Passed) };
     let Some(flaw) = recording.record.history()?.and_then(|history| broken_promise(&history, promise)) else {
         return Ok(Verdict::Passed);
     };
     tell(format_args!("{}: {}", if is_strict { "failed" } else { "warning" }, flaw.replace('\n', "\n  ")));
+    outcome
+        .gaps
+        .insert(0, Gap::warning(GapKind::Other, flaw.lines().map(str::trim).take(2).collect::<Vec<_>>().join(" ")));
     Ok(if is_strict { Verdict::Failed } else { Verdict::Passed })
 }
 

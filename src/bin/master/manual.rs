@@ -44,6 +44,7 @@ const PAGES: &[(&str, &str)] = pages![
     "threads",
     "troubleshooting",
     "upgrading",
+    "verdicts",
     "virtual-time",
     "your-own-nodes",
 ];

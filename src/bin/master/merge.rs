@@ -31,7 +31,7 @@ pub fn merge_results(arguments: &MergeArguments) -> Result<Verdict, Failure> {
         }
     }
     print_report(&report, arguments.format)?;
-    Ok(verdict_of(&report))
+    Ok(verdict_of(&report, arguments.warnings))
 }
 
 /// Returns the results in a file. If it has several, each name gets a number.

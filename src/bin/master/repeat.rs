@@ -55,6 +55,7 @@ fn run_line(arguments: &RunArguments, with_out: impl FnOnce(ShellCommand) -> She
         packets: _,
         format,
         limits,
+        warnings,
     } = arguments;
     let time_name = TIME_MODES.iter().find(|(_, mode)| mode == time && *mode != TimeMode::Auto).map(|(name, _)| name);
     let command = ShellCommand::new("master")
@@ -65,7 +66,8 @@ fn run_line(arguments: &RunArguments, with_out: impl FnOnce(ShellCommand) -> She
         .flag("--in-process", *in_process)
         .optional("--time", time_name)
         .flag("--fail-fast", *fail_fast)
-        .flag("--strict", *strict);
+        .flag("--strict", *strict)
+        .flag("--deny-warnings", warnings.deny_warnings);
     let command = snapshots
         .iter()
         .fold(with_out(command), |command, folder| command.option("--snapshots", folder))
@@ -78,11 +80,12 @@ fn run_line(arguments: &RunArguments, with_out: impl FnOnce(ShellCommand) -> She
 
 /// Returns the command line that runs the script of a comparison under one protocol.
 pub fn repeat_under_line(arguments: &CompareArguments, protocol: &Protocol) -> String {
-    let CompareArguments { script, protocols: _, seed, in_process, format: _, limits } = arguments;
+    let CompareArguments { script, protocols: _, seed, in_process, format: _, limits, warnings } = arguments;
     let command = ShellCommand::new("master")
         .optional("--seed", seed.as_ref())
         .option("--protocol", protocol.name)
-        .flag("--in-process", *in_process);
+        .flag("--in-process", *in_process)
+        .flag("--deny-warnings", warnings.deny_warnings);
     with_script(command, limits, script.as_deref())
 }
 

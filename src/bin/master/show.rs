@@ -8,12 +8,13 @@ use anstyle::{AnsiColor, Style};
 use splitbrain_container::Orphans;
 use splitbrain_core::base::wrap::wrapped;
 use splitbrain_core::base::{NodeName, ShellCommand, SystemError, Time, Verdict};
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{Memory, Sink, TraceError, TraceLines};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_diagram::{
     DISK_CALL_TYPE, Diagram, DiagramLength, DrawnOperation, Judgement, MAX_PICTURE_HEIGHT, PAGE_MARK, PICTURE_MARK,
-    Tone, View, columns, comparison_page, log_as_text, message_types, page, past, picture, read_diagram, read_states,
-    side_by_side, visible,
+    TimePoint, Tone, View, columns, comparison_page, log_as_text, message_types, page, past, picture, read_diagram,
+    read_states, side_by_side, visible,
 };
 use splitbrain_explore::planted::PlantedBug;
 use splitbrain_host::temporary::TemporaryDirectory;
@@ -29,7 +30,7 @@ use splitbrain_tools::console::{TRACE, width};
 
 use crate::arguments::ShowArguments;
 use crate::common::{
-    Extent, Failure, listen, open_trace, print_for_reader, read_source, remove_at_exit, spawner, tell, warn_of,
+    Extent, Failure, conclude, listen, open_trace, print_for_reader, read_source, remove_at_exit, spawner, tell,
 };
 use crate::picture_watch::PictureWatch;
 
@@ -196,16 +197,22 @@ fn draw(
     // Which operation `--why` and `--around` mean is known only at the end of the run.
     let is_watched = arguments.svg.is_some() && arguments.why.is_none() && arguments.around.is_none();
     let watch = is_watched.then(|| PictureWatch::new(chosen_part(arguments)));
-    let (trace, verdict) = match saved_trace(run.source) {
+    let (trace, verdict, gaps) = match saved_trace(run.source) {
+        Some(_) if arguments.warnings.deny_warnings => {
+            return Err(Failure::Mistake(
+                "error: --deny-warnings needs a script; a saved run is only shown".to_owned(),
+            ));
+        }
         Some(trace) => {
             watch.iter().for_each(|watch| watch.read(&trace));
-            (trace, Verdict::Passed)
+            (trace, Verdict::Passed, Vec::new())
         }
         None => {
             fs::create_dir(folder).map_err(SystemError::while_trying(|| format!("create {}", folder.display())))?;
             let trace = folder.join(TRACE);
-            let verdict = record(run, (arguments, errors.clone(), watch.as_ref()), (&trace, folder), interruption)?;
-            (trace, verdict)
+            let (verdict, gaps) =
+                record(run, (arguments, errors.clone(), watch.as_ref()), (&trace, folder), interruption)?;
+            (trace, verdict, gaps)
         }
     };
     if watch.is_some_and(|watch| watch.is_too_high()) {
@@ -218,6 +225,12 @@ fn draw(
         }),
         _ => Failure::Mistake(format!("error: {}: {error}", trace.display())),
     })?;
+    // The trace omits what depends on the host.
+    for gap in gaps.iter().filter(|gap| gap.kind == GapKind::HostFallback) {
+        if !diagram.notes.iter().any(|note| note.text == gap.message) {
+            diagram.add_gap(TimePoint { event: 0, at: Time(0) }, gap);
+        }
+    }
     let servers = arguments.plant.as_deref().or(run.protocol.map(|protocol| protocol.name));
     let choices = [run.seed.map(|seed| format!(" seed {seed}")), servers.map(|name| format!(" {name}"))];
     let name = format!("{}{}", run.source.display(), choices.into_iter().flatten().collect::<String>());
@@ -246,10 +259,9 @@ fn record(
     (arguments, errors, watch): (&ShowArguments, Option<Memory>, Option<&PictureWatch>),
     (trace, folder): (&Path, &Path),
     interruption: &Interruption,
-) -> Result<Verdict, Failure> {
+) -> Result<(Verdict, Vec<Gap>), Failure> {
     let (source, _) = read_source(Some(run.source), None, Extent::UpToExit)?;
     let script = parse_checked(&source, |statements| check(statements, run.protocol))?;
-    warn_of(&script);
     // Nodes in memory are faster, and behave like processes. Only programs of the user's need processes.
     let in_process = own_program(&script.statements).is_none();
     if !in_process && arguments.plant.is_some() {
@@ -279,7 +291,8 @@ fn record(
         },
     };
     let _limit = arguments.limits.limit(interruption)?;
-    Ok(run_script(&script, options, [lines]).verdict)
+    let outcome = run_script(&script, options, [lines]);
+    Ok((conclude(outcome.verdict, &outcome.gaps, arguments.warnings), outcome.gaps))
 }
 
 /// Returns what starts the nodes of a run, with the planted bug if there is one.

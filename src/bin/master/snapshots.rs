@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 
 use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::gap::{Gap, GapKind, verdict_with};
 use splitbrain_core::trace::{Sink, TakenSnapshots};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_host::temporary::TemporaryDirectory;
@@ -16,7 +17,7 @@ use splitbrain_sim::experiment::{
 use splitbrain_tools::golden::{self, ComparedRun, EarlierRules, Mode};
 
 use crate::arguments::RunArguments;
-use crate::common::{name_of, spawner, tell};
+use crate::common::{conclude, name_of, spawner, tell};
 
 /// A run that has ended.
 pub struct FinishedRun<'a> {
@@ -86,7 +87,10 @@ impl FinishedRun<'_> {
                 0 => (format!("golden file `{first}` was"), "it"),
                 more => (format!("{} golden files, including `{first}`, were", more + 1), "them"),
             };
-            tell(format_args!("warning: {name}: {files} not compared, because no `snapshot` command names {them}"));
+            let text = format!("{files} not compared, because no `snapshot` command names {them}");
+            let gap = Gap::warning(GapKind::NoEvidence, text);
+            tell(gap.in_script(&name));
+            verdict = conclude(verdict, [&gap], self.arguments.warnings);
         }
         failures.iter().for_each(|failure| tell(format_args!("failed: {failure}")));
         Ok(if failures.is_empty() { verdict } else { verdict.max(Verdict::Failed) })
@@ -142,6 +146,7 @@ impl FinishedRun<'_> {
         let taken = TakenSnapshots::default();
         let outcome = run_script_in_revision(script, options, [taken.clone()], revision);
         let is_undecided = arguments.strict && outcome.unanswered.is_some();
-        Ok((outcome.verdict == Verdict::Passed && !is_undecided).then_some(taken))
+        let verdict = verdict_with(outcome.verdict, &outcome.gaps, arguments.warnings.policy());
+        Ok((verdict == Verdict::Passed && !is_undecided).then_some(taken))
     }
 }

@@ -47,6 +47,7 @@ pub fn test(arguments: &TestArguments) -> Result<Verdict, Failure> {
 
 fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
     let strict = arguments.strict.then(|| "--strict".to_owned());
+    let deny_warnings = arguments.warnings.deny_warnings.then(|| "--deny-warnings".to_owned());
     Suite {
         selection: ScriptSelection {
             scripts: arguments.scripts.clone(),
@@ -62,7 +63,7 @@ fn suite(arguments: &TestArguments, mode: Mode) -> Suite {
         mode,
         earlier_rules: EarlierRules::unless(arguments.no_earlier_rules),
         new_goldens: arguments.golden,
-        run_options: strict.into_iter().chain(limit_options(&arguments.limits)).collect(),
+        run_options: strict.into_iter().chain(deny_warnings).chain(limit_options(&arguments.limits)).collect(),
     }
 }
 

@@ -5,6 +5,7 @@
 use std::any::Any;
 
 use crate::base::{NodeName, SystemError, Time};
+use crate::gap::Gap;
 use crate::machine::Payload;
 use crate::trace::{Event, FaultChange, MessageName, PacketFate};
 
@@ -54,6 +55,9 @@ pub trait Observer {
     /// Receives the changes of the faults of links since the last event, if the observer wants them.
     fn note_link_faults(&mut self, _faults: &[FaultChange]) {}
 
+    /// Receives a gap that is not an event.
+    fn note_gap(&mut self, _gap: &Gap) {}
+
     /// Returns whether the observer wants the changes of the faults of links.
     fn wants_link_faults(&self) -> bool {
         false
@@ -91,6 +95,10 @@ impl Observer for Box<dyn Observer> {
 
     fn note_link_faults(&mut self, faults: &[FaultChange]) {
         (**self).note_link_faults(faults);
+    }
+
+    fn note_gap(&mut self, gap: &Gap) {
+        (**self).note_gap(gap);
     }
 
     fn wants_link_faults(&self) -> bool {
@@ -222,6 +230,13 @@ impl Trace {
     /// Passes changes of the faults of links to every observer.
     pub fn note_link_faults(&mut self, faults: &[FaultChange]) {
         self.observers.iter_mut().for_each(|observer| observer.note_link_faults(faults));
+    }
+
+    /// Passes a gap that is not an event to every observer.
+    pub fn note_gap(&mut self, gap: &Gap) {
+        for observer in &mut self.observers {
+            observer.note_gap(gap);
+        }
     }
 
     /// Passes a measure to every observer that wants measures.

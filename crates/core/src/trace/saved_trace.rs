@@ -14,6 +14,7 @@ use serde_json::value::RawValue;
 
 use crate::base::{NodeName, SystemError};
 use crate::fault::ThreadPlan;
+use crate::gap::{Gap, GapKind};
 use crate::trace::json_line::JsonLine;
 use crate::trace::migration::Migration;
 use crate::trace::recording::{FORMAT, MachineStart, RECORDING_VERSION};
@@ -39,6 +40,8 @@ pub struct TraceLines {
     command: String,
     /// The changes of the faults of links since the last event.
     faults: Vec<FaultChange>,
+    /// The gaps that are not events. The last line gets them, because no record omits that one.
+    gaps: Vec<Gap>,
 }
 
 impl TraceLines {
@@ -50,7 +53,7 @@ impl TraceLines {
     pub fn new(sink: Sink) -> Result<Self, SystemError> {
         let mut line = JsonLine::default();
         sink.bytes(line.begin().field("format", FORMAT).field("version", TRACE_VERSION).end())?;
-        Ok(Self { sink, line, command: String::new(), faults: Vec::new() })
+        Ok(Self { sink, line, command: String::new(), faults: Vec::new(), gaps: Vec::new() })
     }
 
     /// Creates an observer that writes to memory, and returns that memory too.
@@ -69,8 +72,17 @@ impl Observer for TraceLines {
         }
         let line = self.line.begin().field("event", header.event).field("at", header.at);
         let faults = Some(std::mem::take(&mut self.faults)).filter(|faults| !faults.is_empty());
-        self.sink.bytes(event.visit(line).field_if_any("faults", faults).end())?;
-        if matches!(event, Event::Stopped { .. } | Event::End { .. }) { self.sink.flush() } else { Ok(()) }
+        let is_last = matches!(event, Event::Stopped { .. } | Event::End { .. });
+        let gaps = (is_last && !self.gaps.is_empty()).then(|| std::mem::take(&mut self.gaps));
+        self.sink.bytes(event.visit(line).field_if_any("faults", faults).field_if_any("gaps", gaps).end())?;
+        if is_last { self.sink.flush() } else { Ok(()) }
+    }
+
+    fn note_gap(&mut self, gap: &Gap) {
+        // A trace is the same on every host.
+        if gap.kind != GapKind::HostFallback {
+            self.gaps.push(gap.clone());
+        }
     }
 
     fn wants_lines(&self) -> bool {

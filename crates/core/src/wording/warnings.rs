@@ -1,6 +1,7 @@
 //! The warnings of a run. Never change a `frozen` text: the golden files of users contain it.
 
 use crate::base::{NodeName, Span, Time};
+use crate::gap::GapKind;
 use crate::wording::listed;
 
 two_texts! {
@@ -239,9 +240,49 @@ two_texts! {
             frozen("ended by Ctrl-C at {at} s; the cluster stays")
             message("interrupted by Ctrl-C at {at} s; the cluster keeps running")
         // A run with this warning does not pass, so no golden file has the reason, and its wording is free.
-        Undecided(reason: String) =>
+        Undecided(kind: GapKind, reason: String) =>
             frozen("{reason}")
             message("{reason}")
+    }
+}
+
+impl RunWarning {
+    /// Returns what the warning says was not tested.
+    #[must_use]
+    pub fn gap_kind(&self) -> GapKind {
+        match self {
+            Self::Undecided(kind, _) => *kind,
+            Self::AtNode(warning, _) => warning.gap_kind(),
+            Self::SwitchToRealTime(..) => GapKind::HostFallback,
+            Self::StateNotShown(..)
+            | Self::StateOfPaused(..)
+            | Self::StateOfDead(..)
+            | Self::EmptySnapshot
+            | Self::RoleNotReported(..)
+            | Self::RoleOfDead(..)
+            | Self::AgreementUnknown
+            | Self::NotStarted(..)
+            | Self::ResultNotAwaited(..)
+            | Self::OutputNotAwaited(..) => GapKind::NoEvidence,
+            Self::JoinsPartition(..)
+            | Self::InputUnread(..)
+            | Self::DiskExit(..)
+            | Self::WriteLost(..)
+            | Self::MajorityJoinsLater(..)
+            | Self::FirstChoiceDead(..)
+            | Self::WriteFailed(..)
+            | Self::WriteFailedWithCode(..)
+            | Self::WriteTimedOut(..)
+            | Self::WriteTimedOutWithCode(..)
+            | Self::NoResponse(..)
+            | Self::RepeatedElements(..)
+            | Self::InNoGroup(..)
+            | Self::Cancelled(..)
+            | Self::ConnectionOfDead(..)
+            | Self::LinksOfDead(..) => GapKind::Other,
+            // The rest say that a command did not do what it asks for.
+            _ => GapKind::NoEffect,
+        }
     }
 }
 

@@ -102,7 +102,7 @@ fn words_that_were_probably_meant_otherwise_are_stored_with_a_warning() {
     let script = super::super::parse(&TABLE, &source).unwrap();
     let canonical: String = script.statements.iter().map(|statement| statement.canonical() + "\n").collect();
     assert!(canonical.starts_with(text.split_once("c2:").unwrap().0), "{canonical}");
-    insta::assert_snapshot!(script.warnings.lines("a.txt").collect::<Vec<_>>().join("\n"), @r#"
+    insta::assert_snapshot!(script.warnings.gaps().map(|gap| gap.in_script("a.txt")).collect::<Vec<_>>().join("\n"), @r#"
     warning: a.txt:5: `1;` is stored with its trailing `;`; arguments are separated by spaces (and 1 more like it)
     warning: a.txt:6: `'b'` is stored with its quotes (and 1 more like it)
     warning: a.txt:7: the key or value `c d` contains a no-break space (U+00A0)

@@ -8,6 +8,7 @@ mod object;
 mod table;
 
 use splitbrain_core::base::Verdict;
+use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::Figures;
 use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 use splitbrain_script::Diagnostic;
@@ -29,6 +30,8 @@ pub struct ProtocolResult {
     pub protocol: &'static Protocol,
     /// How the run ended.
     pub verdict: Verdict,
+    /// What the run could not test.
+    pub gaps: Vec<Gap>,
     /// The statistics of the run. If it stopped early, they cover the time until then.
     pub figures: Figures,
 }

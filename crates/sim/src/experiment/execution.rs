@@ -89,8 +89,8 @@ pub fn with_nodes_ahead<T>(
 /// that the event triggered, starts the next operations of clients, and continues the workload. Returns whether there was
 /// anything besides exits.
 fn react(experiment: &mut Experiment) -> Result<bool, RunError> {
-    experiment.hints.warn_of_storm(&experiment.cluster)?;
-    experiment.hints.warn_of_preemptions(&experiment.cluster)?;
+    let hints = experiment.hints.take_urgent(&experiment.cluster);
+    experiment.report_gaps(hints)?;
     experiment.follow_compared_outputs()?;
     let has_ended = experiment.node_commands.update(&mut experiment.cluster)?;
     if !experiment.cluster.has_news() && experiment.client_links.lost_servers.is_empty() {

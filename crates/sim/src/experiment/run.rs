@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use splitbrain_checker::workload::Service;
 use splitbrain_core::base::{NodeName, Span, Verdict};
 use splitbrain_core::fault::UnusedFault;
+use splitbrain_core::gap::{Gap, GapKind, Impact, WarningPolicy, verdict_with};
 use splitbrain_core::trace::{Event, Observer, ScriptEvent, Sink, StopReason, Trace};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_core::wording::{NoEffect, RunWarning};
@@ -29,7 +30,7 @@ use crate::experiment::inspection::names;
 use crate::experiment::membership::{check_join, deferred_node};
 use crate::experiment::output::{PlainOutput, SnapshotOutput, Warnings, shows_warnings_twice};
 use crate::experiment::state::{
-    DEFAULT_SEED, Evidence, Experiment, Hints, ScriptFinding, Settings, UnansweredOperations, certificate_hint,
+    DEFAULT_SEED, Evidence, Experiment, GapLog, ScriptFinding, Settings, UnansweredOperations, certificate_hint,
 };
 use crate::experiment::summary::LinkFaults;
 use crate::experiment::transcript::Transcript;
@@ -92,7 +93,7 @@ pub struct RunOptions {
 /// The result of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScriptOutcome {
-    /// How the run ended.
+    /// How the run ended, if warnings are allowed.
     pub verdict: Verdict,
     /// The findings, in the order in which checks reported them.
     pub findings: Vec<ScriptFinding>,
@@ -109,9 +110,8 @@ pub struct ScriptOutcome {
     pub unjudged_promise: Option<Consistency>,
     /// The first storm of messages, if there was one. It comes before whatever has stopped the run.
     pub storm: Option<MessageStorm>,
-    /// Signs of bugs that no finding mentions, such as an exception in a thread.
-    #[serde(default)]
-    pub hints: Vec<String>,
+    /// What the run could not test, and its other warnings.
+    pub gaps: Vec<Gap>,
     /// The number of messages among servers and services.
     pub server_messages: u64,
     /// The built-in services that servers have used, and that implement what clients asked of the servers.
@@ -124,6 +124,18 @@ pub struct ScriptOutcome {
     /// How many workloads were undecided only because no write was acknowledged.
     #[serde(skip)]
     pub unacknowledged_workloads: u64,
+}
+
+impl ScriptOutcome {
+    /// Notes that the output of the run is compared with a golden file, which therefore rests on what was cut off.
+    pub fn note_golden_file(&mut self) {
+        for gap in &mut self.gaps {
+            if gap.kind == GapKind::TruncatedOutput {
+                gap.impact = Impact::Undecided;
+            }
+        }
+        self.verdict = verdict_with(self.verdict, &self.gaps, WarningPolicy::Allow);
+    }
 }
 
 /// Runs a whole script, and reports every error to the user. `observers` also get the events of the trace.
@@ -169,7 +181,7 @@ fn run_configured<R: Observer + 'static>(
         runner.add_observer(observer);
     }
     runner.prepare(&script.statements);
-    let result = runner.run_all(&script.statements, on_finding, &err).and_then(|()| runner.end());
+    let result = runner.run_all(script, on_finding, &err).and_then(|()| runner.end());
     let has_reader_left = matches!(&result, Err(RunError::System(error)) if error.is_closed_output());
     let outcome = runner.outcome(result);
     if let Some(reason) = outcome.stopped.as_ref().filter(|_| !has_reader_left) {
@@ -192,7 +204,7 @@ impl Runner {
     #[must_use]
     pub fn new(options: RunOptions, script_name: &str) -> Self {
         let RunOptions { seed, protocol, form, snapshots, on_finding: _, spawner, interruption, out, err } = options;
-        let (mut trace, hints) = (Trace::default(), Hints::new(err.clone(), script_name));
+        let (mut trace, gaps) = (Trace::default(), GapLog::new(err.clone(), script_name));
         // A transcript contains the warnings too. On a terminal the user would see them twice.
         if form == OutputForm::Plain || !shows_warnings_twice(&out, &err) {
             trace.add(Warnings::new(err, script_name));
@@ -204,7 +216,7 @@ impl Runner {
         let seed_or_default = seed.unwrap_or(DEFAULT_SEED);
         let cluster = SimulatedCluster::new(ClusterSettings { seed: seed_or_default, spawner, trace, interruption });
         let mut experiment = Experiment::new(cluster, Settings::new(seed, protocol));
-        experiment.hints = hints;
+        experiment.gaps = gaps;
         Self { experiment, script_name: script_name.to_owned(), has_checked_majority: false }
     }
 
@@ -337,6 +349,7 @@ impl Runner {
         if !(is_one_of_several && self.experiment.cluster.may_delay_events()) {
             settle(&mut self.experiment)?;
         }
+        self.experiment.report_checked_gaps()?;
         self.experiment.cluster.record(ScriptEvent::Settled)
     }
 
@@ -351,7 +364,12 @@ impl Runner {
     }
 
     /// Executes all commands. With [`OnFinding::SkipRest`] it stops after the first finding.
-    fn run_all(&mut self, statements: &[Statement], on_finding: OnFinding, err: &Sink) -> Result<(), RunError> {
+    fn run_all(&mut self, script: &Script, on_finding: OnFinding, err: &Sink) -> Result<(), RunError> {
+        let statements = &script.statements;
+        self.report_gaps(script.warnings.gaps())?;
+        if statements.is_empty() {
+            self.report_gaps([Gap::warning(GapKind::NoEvidence, "the script contains no commands")])?;
+        }
         // The index of the first command that `start_together` has not examined yet.
         let mut unseen = 0;
         for (index, statement) in statements.iter().enumerate() {
@@ -360,7 +378,7 @@ impl Runner {
             }
             let next = statements.get(index + 1);
             self.run_followed_by(statement, next)?;
-            if let (OnFinding::SkipRest, Verdict::Failed, Some(next)) = (on_finding, self.verdict(), next) {
+            if let (OnFinding::SkipRest, true, Some(next)) = (on_finding, self.has_findings(), next) {
                 let (script, line) = (&self.script_name, next.place.line);
                 return Ok(err.line(format_args!(
                     "stopped: {script}:{line}: skipping the rest of the script \
@@ -436,11 +454,14 @@ impl Runner {
         unused.sort_by_key(|unused| unused.line);
         experiment.warn_of_unused(unused)?;
         report_final_gaps(experiment)?;
-        experiment.hints.warn_of_rest(&experiment.cluster)?;
+        let hints = experiment.hints.take_rest(&experiment.cluster);
+        experiment.report_gaps(hints)?;
         let silent = experiment.cluster.confirm_starts()?;
         if !silent.is_empty() {
-            experiment.hints.warn(&format!("the run ended without a response to `init` from {}", names(&silent)))?;
+            let text = format!("the run ended without a response to `init` from {}", names(&silent));
+            experiment.report_gap(Gap::warning(GapKind::Other, text))?;
         }
+        experiment.report_last_gaps()?;
         experiment.cluster.shut_down()
     }
 
@@ -454,6 +475,13 @@ impl Runner {
 
     /// Returns the result of a run that has [ended](Self::end), or that has stopped with an error.
     pub fn outcome(&mut self, result: Result<(), RunError>) -> ScriptOutcome {
+        // Errors are ignored here: if standard error is closed, nobody can be told. The error of a node needs no hints,
+        // because it shows the log.
+        if matches!(result, Err(RunError::Limit(_) | RunError::Interrupted)) {
+            let hints = self.experiment.hints.take_rest(&self.experiment.cluster);
+            let _ = self.report_gaps(hints);
+        }
+        let _ = self.experiment.report_last_gaps();
         let mut outcome = ScriptOutcome {
             verdict: self.verdict(),
             findings: self.experiment.reports.findings.clone(),
@@ -462,7 +490,7 @@ impl Runner {
             unanswered: None,
             unjudged_promise: None,
             storm: self.cluster().conduct().storm().cloned(),
-            hints: self.experiment.hints.unexplained.clone(),
+            gaps: self.gaps().to_vec(),
             server_messages: self.cluster().server_messages(),
             tested_services: self.tested_services(),
             depends_on_revision: self.cluster().depends_on_revision && !self.cluster().goes_by_wall_clock(),
@@ -475,11 +503,6 @@ impl Runner {
                 outcome.unjudged_promise = self.unjudged_promise();
             }
             Err(error) => {
-                // The error of a node shows its log already.
-                if matches!(error, RunError::Limit(_) | RunError::Interrupted) {
-                    // An error is ignored here: if standard error is closed, nobody can be told.
-                    let _ = self.experiment.hints.warn_of_rest(&self.experiment.cluster);
-                }
                 outcome.stopped = Some(self.explain(&error));
                 outcome.verdict = outcome.verdict.max(error.verdict());
                 // An error is ignored here: if standard output is closed, nobody can be told.
@@ -628,7 +651,27 @@ impl Runner {
     /// Returns the worst verdict so far.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
-        self.experiment.reports.verdict
+        let of_checks = if self.has_findings() { Verdict::Failed } else { Verdict::Passed };
+        verdict_with(of_checks, self.gaps(), WarningPolicy::Allow)
+    }
+
+    /// Returns what the run could not test so far.
+    #[must_use]
+    pub fn gaps(&self) -> &[Gap] {
+        self.experiment.gaps.listed()
+    }
+
+    /// Forgets all gaps but the first `count`, because their command will not be in the script.
+    pub fn truncate_gaps(&mut self, count: usize) {
+        self.experiment.gaps.truncate(count);
+    }
+
+    /// Reports gaps that were found outside the run, such as in the text of its script.
+    ///
+    /// # Errors
+    /// If standard error cannot be written.
+    pub fn report_gaps(&mut self, gaps: impl IntoIterator<Item = Gap>) -> Result<(), RunError> {
+        self.experiment.report_gaps(gaps)
     }
 }
 

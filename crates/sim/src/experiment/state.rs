@@ -23,6 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use client_links::ClientLinks;
 pub use evidence::Evidence;
+pub use gaps::GapLog;
 pub use hints::{Hints, certificate_hint};
 pub use node_commands::{CommandEnd, CommandOrder, CommandTicket, EndedCommand, NodeCommands, StartedCommands};
 pub use operations::{NamedOperation, OperationCommand, OperationTicket, PendingOperations};
@@ -67,6 +68,7 @@ pub struct Experiment {
     /// The evidence of the run so far, if a command will judge it.
     pub evidence: Option<Evidence>,
     pub reports: Reports,
+    pub gaps: GapLog,
     pub hints: Hints,
     has_begun: bool,
 }
@@ -120,6 +122,7 @@ impl Experiment {
             repetitions: Repetitions::default(),
             evidence: None,
             reports: Reports::default(),
+            gaps: GapLog::default(),
             hints: Hints::default(),
             has_begun: false,
         }
@@ -245,7 +248,10 @@ impl Experiment {
             config.members = self.members_under(*agreement);
         }
         let was_virtual = !self.cluster.goes_by_wall_clock();
-        self.cluster.start(node, program, &config)?;
+        let started = self.cluster.start(node, program, &config);
+        // A fallback may explain why the start has failed.
+        self.report_gaps(self.cluster.host_fallbacks())?;
+        started?;
         let is_networked = matches!(program, ServerProgram::Networked(_));
         // A program with a network of its own never runs in virtual time, so the user expects no other clock there.
         if was_virtual && !is_networked && self.cluster.goes_by_wall_clock() {
@@ -258,8 +264,7 @@ impl Experiment {
     fn warn_of_ignored_date(&mut self, node: NodeName) -> Result<(), RunError> {
         let is_ignored = node.is_server() && self.cluster.is_alive(node) && !self.cluster.is_supervised(node);
         let Some(line) = self.settings.date_line.take_if(|_| is_ignored) else { return Ok(()) };
-        let warning = &RunWarning::DateIgnored(node);
-        self.cluster.record(ScriptEvent::Warning { line, warning, details: "", is_undecided: false })
+        self.warn_at(line, &RunWarning::DateIgnored(node), "")
     }
 
     /// Returns the configuration that a server gets when it starts.

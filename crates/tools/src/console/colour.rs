@@ -28,10 +28,11 @@ const BOLD: Style = Style::new().bold();
 const FAINT: Style = Style::new().dimmed();
 
 /// The words before the colon at the beginning of a message, with their styles.
-const KINDS: [(&str, Style); 10] = [
+const KINDS: [(&str, Style); 11] = [
     ("error", BAD),
     ("failed", BAD),
     ("warning", ODD),
+    ("undecided", ODD),
     ("stopped", ODD),
     ("note", HELP),
     ("repeat", FAINT),

@@ -18,6 +18,7 @@ use std::sync::mpsc::{self, Receiver, Sender};
 
 use splitbrain_core::base::input_text::typed;
 use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::{Observer, Sink};
 use splitbrain_script::{Diagnostic, DiagnosticReport, LineCompletion, LineParser, Source, UsedKeys};
 use splitbrain_sim::cluster::{Interruption, Quoted, RunError, SignalEffect};
@@ -54,7 +55,7 @@ pub fn prompt<R: Observer + 'static>(
     options: RunOptions,
     readers: impl IntoIterator<Item = R>,
     script: Sink,
-) -> Result<Verdict, SystemError> {
+) -> Result<(Verdict, Vec<Gap>), SystemError> {
     let typing = Typing::new(PROMPT);
     let OpenedInput { lines, printer: _, terminal } = InputLines::open(&typing, "master")?;
     let interruption = options.interruption.clone();
@@ -65,10 +66,11 @@ pub fn prompt<R: Observer + 'static>(
     session.say(GREETING)?;
     let end = session.attend(&TypedLines::begin(lines, &interruption)?);
     terminal.restore();
-    match end {
-        Ok(verdict) => session.leave(verdict),
-        Err(stop) => session.stop(&stop),
-    }
+    let verdict = match end {
+        Ok(verdict) => session.leave(verdict)?,
+        Err(stop) => session.stop(&stop)?,
+    };
+    Ok((verdict, session.runner.gaps().to_vec()))
 }
 
 /// An event for which the prompt waits.
@@ -266,9 +268,7 @@ impl Session {
         // A line with a mistake must not change the parser: it may have begun or ended a block.
         let before = self.parser.clone();
         let parsed = self.parser.parse_line(self.lines, line);
-        for warning in self.parser.take_warnings().lines(NAME) {
-            self.err.line(warning)?;
-        }
+        self.runner.report_gaps(self.parser.take_warnings().gaps())?;
         match parsed {
             Ok(None) => Ok(self.keep(line)?),
             Ok(Some(statement)) => {
@@ -435,7 +435,7 @@ impl Session {
 
     /// Ends the run. `verdict` says how the user left. An open block and deferred joins still run, unless the user has
     /// interrupted the prompt.
-    fn leave(mut self, verdict: Verdict) -> Result<Verdict, SystemError> {
+    fn leave(&mut self, verdict: Verdict) -> Result<Verdict, SystemError> {
         if verdict == Verdict::Interrupted {
             self.drop_block()?;
         } else if self.block.is_some()

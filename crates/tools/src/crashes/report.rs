@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 use splitbrain_core::base::{NodeName, Shard, ShellCommand, Verdict, counted, shell_word};
+use splitbrain_core::gap::{Gap, WarningPolicy, verdict_with};
 use splitbrain_core::wire::program_disk::{CrashOutcome, DiskCall, DiskLoss, KeptChanges};
 
 use crate::crashes::outcomes::OutcomeRun;
@@ -17,6 +18,8 @@ const LISTED_SEEDS: usize = 3;
 const LISTED_RANGES: usize = 10;
 /// A run of at least this many hexadecimal digits in a file name is a number.
 const HEXADECIMAL_DIGITS: usize = 8;
+/// The most gaps in a report.
+const MAX_GAPS: usize = 20;
 const KIND_UNDECIDED: &str = "a check cannot decide";
 const KIND_NOT_REPEATED: &str = "the run does not repeat";
 
@@ -33,6 +36,9 @@ pub struct CrashReport {
     undecided: u64,
     /// Why the sweep proves nothing, although no point may have failed.
     vacuous: Option<String>,
+    /// What the sweep could not test, apart from undecided points.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub gaps: Vec<Gap>,
     seeds: Vec<CountedSeed>,
     /// The points that have not passed, in the order of each group's first point.
     pub groups: Vec<PointGroup>,
@@ -114,6 +120,7 @@ pub(super) struct PointResults {
     pub failed: u64,
     undecided: u64,
     groups: BTreeMap<GroupKey, GrowingGroup>,
+    gaps: BTreeSet<Gap>,
 }
 
 #[derive(Default)]
@@ -123,9 +130,21 @@ struct GrowingGroup {
 }
 
 impl PointResults {
+    /// Adds gaps of the whole sweep.
+    pub fn add_gaps<'g>(&mut self, gaps: impl IntoIterator<Item = &'g Gap>) {
+        self.gaps.extend(gaps.into_iter().cloned());
+        while self.gaps.len() > MAX_GAPS {
+            let least = self.gaps.iter().rfind(|gap| !gap.is_undecided()).or(self.gaps.last()).cloned();
+            self.gaps.retain(|gap| Some(gap) != least.as_ref());
+        }
+    }
+
     /// Counts a point by the first of its runs that has failed, or else by the first that is undecided.
     pub fn add(&mut self, plan: &SeedPlan, point: &PlannedPoint, runs: &[OutcomeRun]) {
         self.tested += 1;
+        // An early crash makes commands miss their server, so such warnings count only in the unchanged script.
+        let gaps = runs.iter().flat_map(|one| &one.run.gaps);
+        self.add_gaps(gaps.filter(|gap| !gap.is_undecided() && !gap.may_follow_from_faults()));
         let failed = runs.iter().find_map(|one| Some((one, one.run.failure.clone()?)));
         let worst = failed.or_else(|| runs.iter().find_map(|one| Some((one, doubt(plan, point, &one.run)?))));
         let Some((OutcomeRun { outcome, lines, run, lost }, PointFailure { kind, line, text })) = worst else {
@@ -166,14 +185,14 @@ fn doubt(plan: &SeedPlan, point: &PlannedPoint, run: &ObservedRun) -> Option<Poi
         }
         // An early crash leaves a workload nothing to read back. The restart is then the whole test.
         Some(_) if run.has_nothing_to_lose && plan.has_writes => return None,
-        _ => (KIND_UNDECIDED, run.undecided.first()?.clone()),
+        _ => (KIND_UNDECIDED, run.gaps.iter().find(|gap| gap.is_undecided())?.to_string()),
     };
     Some(PointFailure { kind: kind.to_owned(), line: None, text })
 }
 
 impl CrashReport {
     pub(super) fn new(plans: &[SeedPlan], (shard, points): (Shard, u64), results: PointResults) -> Self {
-        let PointResults { tested, failed, undecided, groups } = results;
+        let PointResults { tested, failed, undecided, groups, gaps } = results;
         let mut groups: Vec<_> = groups.into_iter().filter_map(|(key, group)| PointGroup::new(key, group)).collect();
         groups.sort_by_key(|group| (group.first.seed, group.first.number));
         let seeds = plans.iter().map(|SeedPlan { seed, rewrite, numbers, .. }| CountedSeed {
@@ -184,7 +203,17 @@ impl CrashReport {
             last: *numbers.end(),
         });
         let vacuous = why_vacuous(plans, (shard, points));
-        Self { shard: shard.to_string(), points, tested, failed, undecided, vacuous, seeds: seeds.collect(), groups }
+        Self {
+            shard: shard.to_string(),
+            points,
+            tested,
+            failed,
+            undecided,
+            vacuous,
+            gaps: gaps.into_iter().collect(),
+            seeds: seeds.collect(),
+            groups,
+        }
     }
 
     /// Returns what to try next, if the result may mislead.
@@ -207,7 +236,7 @@ impl CrashReport {
         match self.failed {
             1.. => Verdict::Failed,
             0 if self.undecided > 0 || self.vacuous.is_some() || self.tested < self.points => Verdict::Undecided,
-            0 => Verdict::Passed,
+            0 => verdict_with(Verdict::Passed, &self.gaps, WarningPolicy::Allow),
         }
     }
 }

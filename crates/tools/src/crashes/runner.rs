@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::rc::Rc;
 
-use splitbrain_core::base::{NodeName, SystemError, Verdict};
+use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::fault::DiskFault;
+use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::{Death, Event, EventHeader, NodeEvent, Observer, ScriptEvent, Sink, StopReason};
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wire::program_disk::{DiskCall, DiskLoss};
-use splitbrain_core::wording::RunWarning;
 use splitbrain_explore::{KIND_LIMIT_REACHED, KIND_NODE_FAULT};
 use splitbrain_process::Processes;
 use splitbrain_sim::cluster::Interruption;
@@ -39,9 +39,9 @@ pub(super) struct ObservedRun {
     pub failure: Option<PointFailure>,
     /// The last lines that the first failed command has printed.
     output: VecDeque<String>,
-    /// Why checks could not decide.
-    pub undecided: Vec<String>,
-    /// Whether the only reason for that is that no write was acknowledged.
+    /// What the run could not test.
+    pub gaps: Vec<Gap>,
+    /// Whether the run is undecided only because no write was acknowledged.
     pub has_nothing_to_lose: bool,
 }
 
@@ -111,11 +111,9 @@ impl PointRunner<'_> {
         }
         let mut run = run.take();
         run.failure = failure_of(&outcome, &run.output, &self.script.name)?;
-        run.has_nothing_to_lose =
-            !run.undecided.is_empty() && run.undecided.len() as u64 == outcome.unacknowledged_workloads;
-        if outcome.verdict == Verdict::Undecided && run.undecided.is_empty() {
-            run.undecided.push("a check could not decide".to_owned());
-        }
+        let undecided = outcome.gaps.iter().filter(|gap| gap.is_undecided()).count() as u64;
+        run.has_nothing_to_lose = undecided > 0 && undecided == outcome.unacknowledged_workloads;
+        run.gaps = outcome.gaps;
         Ok(Some(run))
     }
 }
@@ -186,7 +184,6 @@ impl CrashRecorder {
                 run.output.drain(..excess);
             }
             ScriptEvent::Finding { .. } => self.has_failed = true,
-            ScriptEvent::Warning { warning: RunWarning::Undecided(reason), .. } => run.undecided.push(reason.clone()),
             _ => {}
         }
     }

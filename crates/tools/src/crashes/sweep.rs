@@ -76,10 +76,10 @@ impl CrashSweep<'_> {
     /// # Errors
     /// The script fails before its crash or does not fit the options, or the environment fails.
     pub fn run(&self) -> Result<CrashReport, SweepError> {
-        let plans = self.plan()?;
+        let results = Mutex::new(PointResults::default());
+        let plans = self.plan(&results)?;
         let all = plans.iter().flat_map(|plan| plan.points.iter().map(move |point| (plan, point)));
         let own: Vec<_> = all.enumerate().filter(|(position, _)| self.shard.holds(*position)).collect();
-        let results = Mutex::new(PointResults::default());
         self.for_each(&own, &|runner, (_, (plan, point))| {
             let Some(runs) = test_point(runner, plan, point.number)? else { return Ok(()) };
             let mut results = results.lock().expect("no thread panics with it");
@@ -93,12 +93,13 @@ impl CrashSweep<'_> {
     }
 
     /// Runs the script once for each seed. Returns no plan if that was interrupted.
-    fn plan(&self) -> Result<Vec<SeedPlan>, SweepError> {
+    fn plan(&self, results: &Mutex<PointResults>) -> Result<Vec<SeedPlan>, SweepError> {
         let seeds: Vec<_> = self.seeds.clone().unwrap_or(self.script.seed..=self.script.seed).collect();
         let (plans, points) = (Mutex::new(BTreeMap::new()), AtomicUsize::new(0));
         self.for_each(&seeds, &|runner, seed| {
             let Some(run) = runner.count(*seed)? else { return Ok(()) };
             let mut plan = SeedPlan::new(self.script, (*seed, &run), self.node, &self.calls)?;
+            results.lock().expect("no thread panics with it").add_gaps(&run.gaps);
             plan.rewrite.is_torn |= self.is_torn;
             if points.fetch_add(plan.points.len(), Ordering::Relaxed) + plan.points.len() > MOST_POINTS {
                 let most = grouped(MOST_POINTS as u64);

@@ -151,13 +151,21 @@ impl CaseRunner<'_> {
             }
         }
         outcome.status = CaseStatus::of_end(first.end);
-        if outcome.status == CaseStatus::Passed && self.mode != Mode::Compare {
-            // Otherwise a traceback would become the expected output unnoticed.
-            first.outcome.iter().flat_map(|run| &run.hints).for_each(|hint| outcome.add_notice(hint));
-            if self.new_goldens.is_some_and(|kind| kind != outcome.golden) {
-                let path = outcome.case.golden.join(TRANSCRIPT);
-                outcome.add_notice(&format!("--golden applies only to new files; delete {} first", path.display()));
+        if outcome.status == CaseStatus::Passed
+            && outcome.golden != GoldenKind::Expectations
+            && let Some(run) = &mut outcome.run
+        {
+            run.note_golden_file();
+            if run.verdict == Verdict::Undecided {
+                outcome.status = CaseStatus::Undecided;
             }
+        }
+        if outcome.status == CaseStatus::Passed
+            && self.mode != Mode::Compare
+            && self.new_goldens.is_some_and(|kind| kind != outcome.golden)
+        {
+            let path = outcome.case.golden.join(TRANSCRIPT);
+            outcome.add_notice(&format!("--golden applies only to new files; delete {} first", path.display()));
         }
         if outcome.status != CaseStatus::Passed {
             outcome.stderr = stderr_of_script(&first);

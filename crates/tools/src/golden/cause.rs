@@ -6,6 +6,7 @@
 use std::ops::Range;
 use std::path::Path;
 
+use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::{FailureKind, StopReason};
 use splitbrain_sim::experiment::{ScriptFinding, ScriptOutcome};
 
@@ -97,21 +98,28 @@ struct RunCause {
     lines: Vec<String>,
 }
 
-/// Returns what stopped the run, or else its first finding, or else its unanswered operations. A script that was not
+/// Returns what stopped the run, or else its first finding, or else its worst gap or its unanswered operations.
+/// A script that was not
 /// executed has a mistake, which only standard error contains.
 fn cause_of_run(run: Option<&ScriptOutcome>, script: &Path, stderr: &str) -> Option<RunCause> {
-    let Some(ScriptOutcome { findings, stopped, stop_reason, unanswered, .. }) = run else {
+    let Some(ScriptOutcome { findings, stopped, stop_reason, unanswered, gaps, .. }) = run else {
         let mistake = stderr.lines().find(|line| line.starts_with("error: "))?;
         return Some(RunCause { text: mistake.to_owned(), lines: vec![mistake.to_owned()] });
     };
+    let of_gap = |gap: &Gap| RunCause {
+        lines: vec![gap.in_script(script.display())],
+        ..cause_in_words("", &gap.located(script.display()), None)
+    };
+    let undecided = gaps.iter().find(|gap| gap.is_undecided());
     match (stopped, findings.first(), unanswered) {
         (Some(reason), _, _) => Some(cause_in_words("error: ", reason, *stop_reason)),
         (None, Some(finding), _) => Some(cause_of_failure(finding, script)),
+        (None, None, _) if undecided.is_some() => undecided.map(of_gap),
         (None, None, Some(unanswered)) => {
             let text = format!("{UNANSWERED}{unanswered}");
             Some(RunCause { lines: vec![text.clone()], text })
         }
-        (None, None, None) => None,
+        (None, None, None) => gaps.first().map(of_gap),
     }
 }
 
@@ -264,7 +272,7 @@ mod tests {
             stop_reason: None,
             unanswered,
             unjudged_promise: None,
-            hints: Vec::new(),
+            gaps: Vec::new(),
             storm: None,
             server_messages: 0,
             tested_services: [].into(),

@@ -4,6 +4,8 @@ use std::path::PathBuf;
 use std::process::ExitStatus;
 
 use splitbrain_core::base::{Verdict, counted};
+use splitbrain_core::gap::Gap;
+use splitbrain_diagram::visible;
 use splitbrain_sim::experiment::{ScriptOutcome, UnansweredOperations};
 
 use crate::golden::case::Case;
@@ -30,7 +32,7 @@ pub enum CaseStatus {
     Failed,
     /// A node exited by itself, or broke the protocol.
     NodeFault,
-    /// A limit was reached, so that the run has no verdict.
+    /// A check rests on a gap, or a limit was reached.
     Undecided,
     /// The script has a mistake.
     Mistake,
@@ -100,6 +102,9 @@ impl CaseStatus {
     }
 }
 
+/// The most warnings of one case in a report for people.
+pub(super) const WARNINGS_SHOWN: usize = 10;
+
 /// The prefix of the line on standard error that counts the operations which were unexpectedly not answered.
 pub const UNANSWERED: &str = "unanswered: ";
 
@@ -134,6 +139,23 @@ pub struct CaseOutcome {
 }
 
 impl CaseOutcome {
+    /// Returns what the run could not test.
+    pub(super) fn gaps(&self) -> &[Gap] {
+        self.run.as_ref().map_or(&[], |run| &run.gaps)
+    }
+
+    /// Returns a line for each of the first gaps. There are none if the run did not pass, because reports then show its
+    /// standard error.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let gaps = if self.stderr.is_empty() { self.gaps() } else { &[] };
+        let line = |gap: &Gap| visible(&gap.in_script(self.case.script.display()));
+        let mut lines: Vec<_> = gaps.iter().take(WARNINGS_SHOWN).map(line).collect();
+        if gaps.len() > lines.len() {
+            lines.push(format!("… and {}", counted((gaps.len() - lines.len()) as u64, "more warning")));
+        }
+        lines
+    }
+
     pub(super) fn add_notice(&mut self, text: &str) {
         self.notice = Some(self.notice.take().map_or_else(|| text.to_owned(), |earlier| format!("{earlier}; {text}")));
     }

@@ -239,6 +239,7 @@ impl Grading<'_> {
                 points: script.points,
                 runs: seeds().map(|seed| (seed, result(seed).grade.clone())).collect(),
                 services: seeds().flat_map(|seed| result(seed).services.clone()).collect(),
+                gaps: seeds().flat_map(|seed| result(seed).gaps.clone()).collect(),
             }
         });
         let marks = SubmissionMarks { name: self.submissions[index].name.clone(), scripts: scripts.collect() };

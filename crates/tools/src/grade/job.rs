@@ -19,6 +19,7 @@ use splitbrain_container::{
 };
 use splitbrain_core::base::traceback::exception_in_file;
 use splitbrain_core::base::{NodeName, SystemError, Verdict, beginning};
+use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::{
     Death, Event, EventHeader, Memory, NodeEvent, Observer, Sink, TakenSnapshots, TraceLines,
 };
@@ -51,6 +52,8 @@ const STEP_FACTOR: u64 = 10;
 /// So many messages may be what has used up the CPU time, even if they came too slowly to be a storm. Fewer are not
 /// named, because their number at the limit depends on the machine.
 const MANY_MESSAGES: u64 = 1_000;
+/// The most gaps that are kept of one run.
+const MAX_GAPS: usize = 10;
 /// The most characters of a reason.
 const REASON_LETTERS: usize = 300;
 /// The most bytes that are kept of the beginning of a log, and of what a run has printed.
@@ -145,7 +148,7 @@ impl Job {
                     run.save(&results.join(evidence), reason).map_err(SystemError::while_trying(attempt))?;
                     *saved = Some(evidence.clone());
                 }
-                Ok(Some(RunResult { grade, services: run.outcome.tested_services }))
+                Ok(Some(RunResult { grade, gaps: run.gaps(), services: run.outcome.tested_services }))
             }
         }
     }
@@ -278,7 +281,10 @@ impl<'j> GradedRun<'j> {
             Box::new(output.clone()),
             Box::new(exited.clone()),
         ];
-        let outcome = run_script(&parsed, options, observers);
+        let mut outcome = run_script(&parsed, options, observers);
+        if script.golden.is_some() {
+            outcome.note_golden_file();
+        }
         let run = Self { script, boxes, outcome, transcript, printed, errors, snapshots, output, exited, trace };
         Ok(Some(run).filter(|_| !interruption.happened()))
     }
@@ -311,6 +317,17 @@ impl<'j> GradedRun<'j> {
                 Ok(failed(&if self.outcome.stopped.is_some() { self.after_storm(&reason) } else { reason }))
             }
         }
+    }
+
+    /// Returns the worst gaps, unless the run has failed. They have no lines, because the teacher's file may be YAML.
+    fn gaps(&self) -> Vec<Gap> {
+        if self.outcome.verdict > Verdict::Undecided {
+            return Vec::new();
+        }
+        let mut gaps: Vec<_> = self.outcome.gaps.iter().collect();
+        gaps.sort_by_key(|gap| !gap.is_undecided());
+        let shown = |gap: &Gap| Gap::new(gap.kind, gap.impact, visible(&self.without_paths(&gap.message)));
+        gaps.into_iter().take(MAX_GAPS).map(shown).collect()
     }
 
     /// Returns who has gone over a limit, after the messages that may have led to it.

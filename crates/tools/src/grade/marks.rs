@@ -2,12 +2,14 @@
 //!
 //! Marks have no time of day and no path of the machine, so equal runs give equal reports.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-use splitbrain_core::base::{NodeName, decimal};
+use splitbrain_core::base::{NodeName, counted, decimal};
+use splitbrain_core::gap::Gap;
+use splitbrain_diagram::visible;
 
 /// The names of the script and of the page in the evidence of a run that has failed.
 pub(super) const SCRIPT_FILE: &str = "script.txt";
@@ -40,6 +42,8 @@ pub struct ScriptMarks {
     pub runs: Vec<(u64, RunGrade)>,
     /// The [services](RunResult::services) of all runs.
     pub services: BTreeSet<NodeName>,
+    /// The [gaps](RunResult::gaps) of all runs.
+    pub gaps: BTreeSet<Gap>,
 }
 
 /// The grade of a run, and what the teacher should know besides.
@@ -50,11 +54,14 @@ pub(super) struct RunResult {
     /// The built-in services that the program used although they implement what the script tests. A grade that was saved
     /// without this field cannot be read, so `--resume` repeats its run.
     pub services: BTreeSet<NodeName>,
+    /// What a run without a failure could not test.
+    #[serde(default)]
+    pub gaps: Vec<Gap>,
 }
 
 impl From<RunGrade> for RunResult {
     fn from(grade: RunGrade) -> Self {
-        Self { grade, services: BTreeSet::new() }
+        Self { grade, services: BTreeSet::new(), gaps: Vec::new() }
     }
 }
 
@@ -97,7 +104,46 @@ impl fmt::Display for Points {
     }
 }
 
+impl Gradebook {
+    /// Returns the gaps of all submissions.
+    pub fn gaps(&self) -> impl Iterator<Item = &Gap> {
+        self.submissions.iter().flat_map(|marks| &marks.scripts).flat_map(|script| &script.gaps)
+    }
+
+    /// Returns a line for each script and kind of gap. One that most submissions have points to the script.
+    #[must_use]
+    pub fn gap_lines(&self) -> Vec<String> {
+        let mut groups = BTreeMap::new();
+        for marks in &self.submissions {
+            for script in &marks.scripts {
+                for gap in &script.gaps {
+                    let (_, _, names) = groups.entry((&script.name, gap.kind, gap.impact)).or_insert((
+                        gap,
+                        &marks.name,
+                        BTreeSet::new(),
+                    ));
+                    names.insert(&marks.name);
+                }
+            }
+        }
+        let mut lines = Vec::new();
+        for ((script, ..), (gap, first, names)) in groups {
+            let others = match names.len() as u64 - 1 {
+                0 => String::new(),
+                more => format!(" and {}", counted(more, "other")),
+            };
+            lines.push(visible(&gap.in_script(format_args!("{script} ({first}{others})"))));
+        }
+        lines
+    }
+}
+
 impl ScriptMarks {
+    /// Returns a line for each warning.
+    pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
+        self.gaps.iter().filter(|gap| !gap.is_undecided()).map(|gap| format!("warning: {gap}"))
+    }
+
     /// Returns the number of runs that passed.
     #[must_use]
     pub fn passed(&self) -> usize {
@@ -140,7 +186,13 @@ mod tests {
     fn parts_of_points_are_rounded_only_when_they_are_written() {
         let failed = RunGrade::Failed { reason: String::new(), evidence: None };
         let runs = vec![(1, RunGrade::Passed), (2, failed.clone()), (3, failed)];
-        let third = ScriptMarks { name: String::new(), points: Points::ONE, runs, services: BTreeSet::new() };
+        let third = ScriptMarks {
+            name: String::new(),
+            points: Points::ONE,
+            runs,
+            services: BTreeSet::new(),
+            gaps: BTreeSet::new(),
+        };
         let mut marks = SubmissionMarks { name: String::new(), scripts: vec![third; 3] };
         assert_eq!(
             [marks.scripts[0].earned(), marks.earned()].map(|points| points.unwrap().to_string()),

@@ -29,7 +29,11 @@ pub(super) struct ProgramEnds {
 /// Returns why a run has not passed.
 pub(super) fn reason(outcome: &ScriptOutcome, diagram: &Diagram, ends: &ProgramEnds) -> String {
     let Some(finding) = diagram.findings.first() else {
-        return format!("no verdict: {}", diagram.undecided.as_deref().unwrap_or("a check could not be decided"));
+        let cause = outcome.gaps.iter().find(|gap| gap.is_undecided()).and_then(|gap| gap.message.lines().next());
+        return format!(
+            "no verdict: {}",
+            diagram.undecided.as_deref().or(cause).unwrap_or("a check could not be decided")
+        );
     };
     let (headline, is_stop) = (finding.headline(diagram), finding.line.is_none());
     // The exceptions of other nodes are mostly consequences: their connections to this one fail.

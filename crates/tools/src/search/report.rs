@@ -8,12 +8,14 @@ use std::fmt::Display;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-use splitbrain_core::base::Shard;
+use splitbrain_core::base::{Shard, Verdict};
+use splitbrain_core::gap::{GapKind, WarningPolicy, verdict_with};
 use splitbrain_core::wire::Digest;
 use splitbrain_explore::{
-    Coverage, FailingSchedule, FailureCount, Flaw, NOTHING_JUDGED, SeedRange, Tally, script_of_seed,
+    Coverage, FailingSchedule, FailureCount, Flaw, NOTHING_JUDGED, SearchGap, SeedRange, Tally, script_of_seed,
 };
 use splitbrain_protocols::PROTOCOLS;
+use splitbrain_sim::experiment::{Script, Statement};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 /// The version of the format.
@@ -27,6 +29,9 @@ pub struct SearchReport {
     pub release: String,
     /// The command line that searches all seeds on one machine.
     pub search: String,
+    /// A digest of the commands of the searched script, whose path alone does not identify it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub script_digest: Option<Digest>,
     /// The shard that was searched, if it was not the whole search.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shard: Option<String>,
@@ -55,9 +60,12 @@ pub struct SearchReport {
     /// machine then, and their counts would not add up to its own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tried: Option<Tally>,
-    /// Why the search proves nothing, if it has found nothing and judged nothing.
+    /// Why a search without findings does not pass.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub undecided: Option<UndecidedSearch>,
+    /// What the search could not test.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub gaps: Vec<SearchGap>,
     digest: Digest,
 }
 
@@ -71,6 +79,9 @@ pub enum UndecidedSearch {
     /// All schedules are [unjudged](Tally::unjudged).
     #[error("{NOTHING_JUDGED}")]
     NothingJudged,
+    /// Checks rest on [gaps](SearchReport::gaps).
+    #[error("not every schedule could be decided; to repeat one, add `--seeds SEED`")]
+    Gaps,
 }
 
 /// A schedule that failed.
@@ -108,6 +119,8 @@ pub struct SearchedPart {
     pub release: String,
     /// See [`SearchReport::search`].
     pub search: String,
+    /// See [`SearchReport::script_digest`].
+    pub script_digest: Option<Digest>,
     /// The seeds that were to be tried.
     pub seeds: SeedRange,
     /// See [`SearchReport::findings`].
@@ -118,6 +131,13 @@ pub struct SearchedPart {
 const SAMPLE: std::ops::RangeInclusive<u64> = 1..=3;
 
 impl SearchedPart {
+    /// Returns the digest of a script. Comments and layout do not change it.
+    #[must_use]
+    pub fn digest_of(script: &Script) -> Digest {
+        let lines: Vec<_> = script.statements.iter().map(Statement::canonical).collect();
+        Digest(xxh3_128(lines.join("\n").as_bytes()))
+    }
+
     /// Returns the release of this program, with a digest of some of its schedules. Two releases that draw different
     /// schedules differ in it.
     #[must_use]
@@ -132,12 +152,13 @@ impl SearchReport {
     /// Creates the report of a search, with its digest.
     #[must_use]
     pub fn new(part: SearchedPart, schedules: u64, found: Vec<ReportedSchedule>, coverage: Coverage) -> Self {
-        let SearchedPart { release, search, seeds: SeedRange { first, last, shard }, findings } = part;
+        let SearchedPart { release, search, script_digest, seeds: SeedRange { first, last, shard }, findings } = part;
         let shard = Some(shard).filter(|shard| *shard != Shard::WHOLE).map(|shard| shard.to_string());
         Self {
             version: REPORT_VERSION,
             release,
             search,
+            script_digest,
             shard,
             first,
             last,
@@ -150,6 +171,7 @@ impl SearchReport {
             coverage,
             tried: None,
             undecided: None,
+            gaps: Vec::new(),
             digest: Digest::default(),
         }
         .with_digest()
@@ -158,12 +180,29 @@ impl SearchReport {
     /// Adds what has happened in the schedules, unless the search has ended with its findings.
     #[must_use]
     pub fn with_tally(self, tally: Tally) -> Self {
+        let mut gaps = tally.gaps.of_search(self.schedules);
+        if !self.found.is_empty() {
+            // There is no pass to qualify, but a fallback may explain a finding.
+            gaps.retain(|it| it.gap.kind == GapKind::HostFallback);
+        }
+        let verdict = verdict_with(Verdict::Passed, gaps.iter().map(|it| &it.gap), WarningPolicy::Allow);
         let undecided = match self.schedules {
             _ if !self.found.is_empty() => None,
             0 => Some(UndecidedSearch::NoSchedule),
-            schedules => (tally.unjudged == schedules).then_some(UndecidedSearch::NothingJudged),
+            schedules if tally.unjudged == schedules => Some(UndecidedSearch::NothingJudged),
+            _ => (verdict == Verdict::Undecided).then_some(UndecidedSearch::Gaps),
         };
-        Self { tried: Some(tally).filter(|_| self.found.len() < self.findings), undecided, ..self }
+        Self { tried: Some(tally).filter(|_| self.found.len() < self.findings), undecided, gaps, ..self }
+    }
+
+    /// Returns the verdict, if warnings are allowed.
+    #[must_use]
+    pub fn verdict(&self) -> Verdict {
+        match self.undecided {
+            _ if !self.found.is_empty() => Verdict::Failed,
+            Some(_) => Verdict::Undecided,
+            None => Verdict::Passed,
+        }
     }
 
     /// Returns the digest of the result.
@@ -313,6 +352,12 @@ fn check_same_search(
             one.release, first.release
         )));
     }
+    if one.script_digest != first.script_digest {
+        return Err(MergeError(format!(
+            "{file} and {other} are from different versions of the script; run all shards with the same script and \
+             release"
+        )));
+    }
     if shard.count() != other_shard.count() {
         return Err(MergeError(format!(
             "{file} is shard {shard}, but {other} is shard {other_shard}; the number of shards must be the same"
@@ -327,7 +372,7 @@ fn joined(shards: &[SearchReport]) -> SearchReport {
     found.sort_by_key(|found| found.seed);
     let mut coverage = Coverage::default();
     shards.iter().for_each(|shard| coverage.join(&shard.coverage));
-    let SearchReport { release, search, first, last, findings, .. } = shards[0].clone();
+    let SearchReport { release, search, script_digest, first, last, findings, .. } = shards[0].clone();
     let counts: Vec<_> = shards.iter().map(|shard| shard.schedules).collect();
     // One machine would stop at the last finding that was asked for. Shards may have gone further.
     let end = findings.checked_sub(1).and_then(|index| found.get(index)).map(|found| found.seed);
@@ -340,7 +385,7 @@ fn joined(shards: &[SearchReport]) -> SearchReport {
         }
         None => (counts.iter().sum(), Vec::new()),
     };
-    let part = SearchedPart { release, search, seeds: SeedRange::all(first, last), findings };
+    let part = SearchedPart { release, search, script_digest, seeds: SeedRange::all(first, last), findings };
     let mut tally = Tally::default();
     shards.iter().flat_map(|shard| &shard.tried).for_each(|tried| tally.add(tried));
     let report = SearchReport::new(part, schedules, found, coverage).with_tally(tally);
@@ -391,7 +436,13 @@ mod tests {
             keep: &|found| ReportedSchedule::new(found, None),
             is_over: &|| tried.load(std::sync::atomic::Ordering::Relaxed) >= ends_after,
         });
-        let part = SearchedPart { release: "1".to_owned(), search: "explore".to_owned(), seeds, findings };
+        let part = SearchedPart {
+            release: "1".to_owned(),
+            search: "explore".to_owned(),
+            script_digest: None,
+            seeds,
+            findings,
+        };
         SearchReport::new(part, schedules, found, coverage.into_inner().unwrap()).with_tally(Tally::default())
     }
 

@@ -9,7 +9,7 @@ use splitbrain_core::base::{NodeName, Shard, grouped, whole_number};
 use splitbrain_tools::crashes::MOST_SEEDS;
 
 use crate::arguments::explore::FOUND;
-use crate::arguments::shared::{ReportFormat, first_and_last};
+use crate::arguments::shared::{ReportFormat, WarningOptions, first_and_last};
 
 #[derive(Args)]
 #[command(after_help = "Examples:
@@ -60,6 +60,8 @@ pub struct CrashesArguments {
     /// Stop after this many seconds of real time, and report the failures found so far.
     #[arg(long, value_name = "SECONDS", allow_negative_numbers = true, value_parser = whole_number::<u64>(1..=u64::MAX))]
     pub wall_limit: Option<u64>,
+    #[command(flatten)]
+    pub warnings: WarningOptions,
 }
 
 /// Parses a server's name. As in scripts, `2` stands for `s2`.

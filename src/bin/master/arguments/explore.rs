@@ -12,7 +12,7 @@ use splitbrain_explore::{ProgramFaults, SeedRange};
 use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
 
-use crate::arguments::shared::{ReportFormat, first_and_last, time_modes, workloads};
+use crate::arguments::shared::{ReportFormat, WarningOptions, first_and_last, time_modes, workloads};
 
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
@@ -33,8 +33,8 @@ Exit codes:
   1    at least one schedule failed a check
   2    invalid script or options, or the program under test failed to start
   4    system error
-  5    undecided: no schedule ran to completion, or the runs produced nothing
-       that could be checked
+  5    undecided: no schedule ran to completion, most had nothing to check, or
+       a check could not be decided
   130  interrupted")]
 pub struct ExploreArguments {
     #[command(subcommand)]
@@ -96,7 +96,7 @@ pub struct ExploreArguments {
     /// Test every sequence of client operations and faults up to a given size, instead of random sequences. BOUNDS sets
     /// the number of servers and the maximum numbers of operations and faults (see `master help manual scopes`)
     /// [default: servers=3,operations=2,faults=2].
-    #[arg(long, value_name = "BOUNDS", num_args = 0..=1, default_missing_value = "servers=3,operations=2,faults=2", conflicts_with_all = ["seeds", "shard", "run", "script", "guided", "findings", "faults", "servers", "workload", "gateway"])]
+    #[arg(long, value_name = "BOUNDS", num_args = 0..=1, default_missing_value = "servers=3,operations=2,faults=2", conflicts_with_all = ["seeds", "shard", "run", "script", "guided", "findings", "faults", "servers", "workload", "gateway", "deny_warnings"])]
     pub scope: Option<splitbrain_explore::Scope>,
     /// Directory in which to save the scripts that reproduce the failures.
     #[arg(long, value_name = "DIR", default_value = FOUND)]
@@ -110,6 +110,8 @@ pub struct ExploreArguments {
     /// Stop the search after this many seconds of real time, and save the failures found so far.
     #[arg(long, value_name = "SECONDS", allow_negative_numbers = true, value_parser = whole_number::<u64>(1..=u64::MAX))]
     pub wall_limit: Option<u64>,
+    #[command(flatten)]
+    pub warnings: WarningOptions,
 }
 
 impl ExploreArguments {
@@ -168,6 +170,8 @@ pub struct MergeArguments {
     /// Output format.
     #[arg(long, value_enum, default_value_t = ReportFormat::Human)]
     pub format: ReportFormat,
+    #[command(flatten)]
+    pub warnings: WarningOptions,
 }
 
 /// The default folder of found scripts.

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use splitbrain_core::base::whole_number;
 
-use crate::arguments::shared::first_and_last;
+use crate::arguments::shared::{WarningOptions, first_and_last};
 
 #[derive(Args)]
 #[command(after_help = "Examples:
@@ -69,6 +69,8 @@ pub struct GradeArguments {
     /// Maximum amount of data that each node may write to files.
     #[arg(long, value_name = "MB", default_value_t = 128, value_parser = whole_number::<u64>(1..=MAX_OF_LIMIT))]
     pub disk_limit: u64,
+    #[command(flatten)]
+    pub warnings: WarningOptions,
 }
 
 /// The greatest number of seconds, megabytes or processes in a limit of `master grade`.

@@ -9,7 +9,7 @@ use splitbrain_core::base::{decimal, limits, parse_decimal, whole_number};
 use splitbrain_process::TimeMode;
 
 use crate::arguments::run::{RunArguments, ShownPackets};
-use crate::arguments::shared::{WallLimits, possible_model, time_modes, workloads};
+use crate::arguments::shared::{WallLimits, WarningOptions, possible_model, time_modes, workloads};
 
 #[derive(Subcommand)]
 pub enum MaelstromCommand {
@@ -115,6 +115,8 @@ pub struct MaelstromArguments {
     pub limits: WallLimits,
     /// Arguments to pass to the --bin program. If any argument starts with `-`, put `--` before the arguments.
     pub arguments: Vec<String>,
+    #[command(flatten)]
+    pub warnings: WarningOptions,
 }
 
 impl MaelstromArguments {
@@ -130,6 +132,7 @@ impl MaelstromArguments {
             force: self.force,
             packets: ShownPackets { sent: self.log_net_send, received: self.log_net_recv },
             limits,
+            warnings: self.warnings,
             ..RunArguments::default()
         }
     }

@@ -10,7 +10,7 @@ use splitbrain_core::base::{NodeName, Span, limits, whole_number};
 use splitbrain_explore::planted::BUGS;
 use splitbrain_protocols::Protocol;
 
-use crate::arguments::shared::{ReportFormat, WallLimits, possible_model};
+use crate::arguments::shared::{ReportFormat, WallLimits, WarningOptions, possible_model};
 
 #[derive(Args)]
 #[command(after_help = "Examples:
@@ -41,6 +41,8 @@ pub struct CompareArguments {
     pub format: ReportFormat,
     #[command(flatten)]
     pub limits: WallLimits,
+    #[command(flatten)]
+    pub warnings: WarningOptions,
 }
 
 #[derive(Args)]
@@ -133,6 +135,8 @@ pub struct ShowArguments {
     pub failed_test: Option<String>,
     #[command(flatten)]
     pub limits: WallLimits,
+    #[command(flatten)]
+    pub warnings: WarningOptions,
 }
 
 #[derive(Args)]
@@ -173,6 +177,8 @@ pub struct CheckArguments {
     /// Check the histories for the process with this pid, and exit when it exits (internal).
     #[arg(long, value_name = "PROCESS", hide = true)]
     pub parent: Option<i32>,
+    #[command(flatten)]
+    pub warnings: WarningOptions,
 }
 
 #[derive(Args)]

@@ -10,7 +10,7 @@ use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
 use splitbrain_script::Notation;
 
-use crate::arguments::shared::{WallLimits, time_modes};
+use crate::arguments::shared::{WallLimits, WarningOptions, time_modes};
 
 #[derive(Args, Default)]
 pub struct RunArguments {
@@ -99,6 +99,8 @@ pub struct RunArguments {
     pub packets: ShownPackets,
     #[command(flatten)]
     pub limits: WallLimits,
+    #[command(flatten)]
+    pub warnings: WarningOptions,
 }
 
 /// Which messages are printed on standard error, as nodes send and receive them.

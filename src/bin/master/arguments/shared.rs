@@ -4,6 +4,7 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use splitbrain_checker::workload::{ConsistencyModel, WORKLOADS};
 use splitbrain_core::base::{SystemError, limits, whole_number};
+use splitbrain_core::gap::WarningPolicy;
 use splitbrain_process::{TimeMode, WallLimit};
 use splitbrain_sim::cluster::Interruption;
 
@@ -36,6 +37,21 @@ pub(super) fn workloads() -> PossibleValuesParser {
 /// Returns the value for a model. The help lists only the isolation levels.
 pub(super) fn possible_model(model: &ConsistencyModel) -> PossibleValue {
     PossibleValue::new(model.name).hide(!model.is_level())
+}
+
+/// What warnings mean for the exit code.
+#[derive(Args, Clone, Copy, Default)]
+pub struct WarningOptions {
+    /// Exit with code 1 instead of 0 if there is a warning, such as one about a fault that hit nothing (see `master help
+    /// manual verdicts`).
+    #[arg(long)]
+    pub deny_warnings: bool,
+}
+
+impl WarningOptions {
+    pub fn policy(self) -> WarningPolicy {
+        if self.deny_warnings { WarningPolicy::Deny } else { WarningPolicy::Allow }
+    }
 }
 
 /// How long a run may take.

@@ -9,7 +9,7 @@ use splitbrain_core::base::{Shard, whole_number};
 use splitbrain_protocols::Protocol;
 use splitbrain_tools::golden::{GoldenKind, SCRIPTS, SNAPSHOTS};
 
-use crate::arguments::shared::WallLimits;
+use crate::arguments::shared::{WallLimits, WarningOptions};
 
 #[derive(Args)]
 #[command(after_help = "Examples:
@@ -84,6 +84,8 @@ pub struct TestArguments {
     pub snapshots: PathBuf,
     #[command(flatten)]
     pub limits: WallLimits,
+    #[command(flatten)]
+    pub warnings: WarningOptions,
 }
 
 #[derive(Clone, Copy, ValueEnum)]

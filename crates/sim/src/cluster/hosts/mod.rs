@@ -414,6 +414,11 @@ pub trait Spawner {
         false
     }
 
+    /// Returns the fallbacks that the host has forced so far.
+    fn fallbacks(&self) -> Vec<Gap> {
+        Vec::new()
+    }
+
     /// Returns whether nodes work in parallel with the master.
     fn runs_nodes_in_parallel(&self) -> bool {
         false

@@ -77,4 +77,11 @@ impl Assertions {
     pub fn known(&self) -> impl Iterator<Item = &KnownAssertion> {
         self.by_id.values()
     }
+
+    /// Returns whether an assertion checks the run. An SDK reports only the first evaluation, so that holds for the whole
+    /// run.
+    #[must_use]
+    pub fn can_fail(&self) -> bool {
+        self.known().any(|it| it.kind.can_fail() && (it.has_held || !it.kind.must_hold_once()))
+    }
 }

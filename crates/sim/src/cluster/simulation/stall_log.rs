@@ -30,7 +30,7 @@ impl StallLog {
             let Some((stall, line)) = commands.iter().min_by_key(|(_, line)| **line) else { continue };
             let others = if commands.len() > 1 { format!(" (and {} more)", commands.len() - 1) } else { String::new() };
             let message = format!("`{stall}`{others} {what} search again with `master explore --faults threads`");
-            gaps.push(Gap { line: Some(*line), ..Gap::new(GapKind::StaleStall, Impact::Undecided, message) });
+            gaps.push(Gap::new(GapKind::StaleStall, Impact::Undecided, message).at(*line));
         }
         gaps
     }

@@ -190,6 +190,17 @@ impl SimulatedCluster {
         }
     }
 
+    /// Passes a gap that is not an event to the observers.
+    pub fn note_gap(&mut self, gap: &Gap) {
+        self.trace.note_gap(gap);
+    }
+
+    /// Returns the fallbacks that the host has forced so far.
+    #[must_use]
+    pub fn host_fallbacks(&self) -> Vec<Gap> {
+        self.spawner.fallbacks()
+    }
+
     /// Returns the time of the last event, which is the current time in virtual time.
     #[must_use]
     pub fn now(&self) -> Time {

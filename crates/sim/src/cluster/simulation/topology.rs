@@ -76,7 +76,7 @@ impl SimulatedCluster {
                     id.command()
                 );
                 let gap = Gap::new(GapKind::NoEffect, Impact::Warning, message);
-                self.unreported_gaps.push(Gap { line: Some(id.line()), ..gap });
+                self.unreported_gaps.push(gap.at(id.line()));
             }
         }
     }

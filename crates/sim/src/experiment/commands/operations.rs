@@ -293,11 +293,15 @@ pub fn warn_of_error(
 
 /// Warns of a `get` whose client has no server, unless the command must fail. Only standard error has this warning,
 /// because golden files have none for a `get`.
-fn hint_at_reconnection(experiment: &Experiment, command: &OperationCommand, code: ErrorCode) -> Result<(), RunError> {
+fn hint_at_reconnection(
+    experiment: &mut Experiment,
+    command: &OperationCommand,
+    code: ErrorCode,
+) -> Result<(), RunError> {
     let advice = how_to_reconnect(experiment, command.client, code).filter(|_| !experiment.expects_failure());
     let Some(advice) = advice else { return Ok(()) };
     let text = format!("`{}` failed: the client is not connected to any server; {advice}", quoted(&command.text));
-    experiment.hints.warn_at(experiment.current_line(), &text)
+    experiment.report_gap(Gap::warning(GapKind::Other, text))
 }
 
 /// Returns the commands that give a client a server again, if `code` says that it had none, and it still has none.

@@ -10,6 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use splitbrain_core::base::{NodeName, Span, Time, limits};
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::wire::ServerRole;
 use splitbrain_core::wire::control::{Control, StabilizeRound};
 use splitbrain_core::wording::{CommandFailure, Disagreement};
@@ -70,7 +71,10 @@ pub fn stabilize(experiment: &mut Experiment) -> Result<(), RunError> {
         })?;
     } else if components.is_empty() {
         // Not an event, so that the transcripts of such scripts stay as they are.
-        experiment.hints.warn("`stabilize` had nothing to compare: no server is running")?;
+        experiment.report_gap(Gap::warning(
+            GapKind::NoEvidence,
+            "`stabilize` had nothing to compare: no server is running",
+        ))?;
     }
     end_rounds(experiment, &components)
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use splitbrain_core::base::{NodeName, Span, Time, limits};
 use splitbrain_core::fault::{STALLED_SYSCALLS, SYSCALL_PREFIX, StallCommand, ThreadPlan};
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_script::{
     Choice, Choices, CommandInfo, Count, Diagnostic, Duration, Name, Number, SourceSpan, Text, arguments,
 };
@@ -91,9 +92,8 @@ impl Command for StallThread {
                 Ok(())
             }
             // This occurs only at the prompt, where no whole script is checked.
-            None => {
-                experiment.hints.warn_at(statement.place.line, &format!("`stall` has no effect here; {WHERE_TO_PUT}"))
-            }
+            None => experiment
+                .report_gap(Gap::warning(GapKind::NoEffect, format!("`stall` has no effect here; {WHERE_TO_PUT}"))),
         }
     }
 

@@ -12,7 +12,7 @@ mod recovery;
 use splitbrain_checker::consistency::{Guarantee, verdict_word};
 use splitbrain_checker::workload::{NO_SUCCESSFUL_READ, has_only_failed_reads};
 use splitbrain_core::base::{Verdict, counted};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::gap::{Gap, GapKind, Impact, REMEDIES};
 use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::Consistency;
@@ -301,18 +301,17 @@ fn judge_promises(experiment: &mut Experiment, evidence: &Evidence) -> Result<()
     let lacks_evidence = wants_more && experiment.reports.judgments == judgments && has_only_failures(evidence);
     match verdicts.iter().max() {
         Some(Verdict::Passed) if lacks_evidence => {
-            tell(experiment, ALL, &RunVerdict::undecided("no operation succeeded, so only the network was checked"))?;
+            tell(experiment, ALL, &RunVerdict::nothing("no operation succeeded, so only the network was checked"))?;
         }
-        None => tell(experiment, ALL, &RunVerdict::undecided("nothing happened that could be checked"))?,
+        None => tell(experiment, ALL, &RunVerdict::nothing("nothing happened that could be checked"))?,
         Some(Verdict::Passed) => {
             let (checks, exercised) = (counted(verdicts.len() as u64, "check"), evidence.notes().exercised());
             tell(experiment, ALL, &RunVerdict::holds(format!("{checks}; the run had {exercised}")))?;
             if had_only_failures && !skipped.is_empty() {
                 let skipped = skipped.join(", ");
                 // Not an event, so that the transcripts of such scripts stay as they are.
-                experiment
-                    .hints
-                    .warn(&format!("all: no operation in the script succeeded, so `verify` skipped {skipped}"))?;
+                let text = format!("all: no operation in the script succeeded, so `verify` skipped {skipped}");
+                experiment.report_gap(Gap::warning(GapKind::NoEvidence, text))?;
             }
         }
         // The checks that did not pass were reported one by one.
@@ -347,6 +346,7 @@ fn tell(
     name: &str,
     RunVerdict { verdict, text: reason, problems, kind }: &RunVerdict,
 ) -> Result<(), RunError> {
+    let has_evidence = verdict.is_some();
     // Without evidence the verdict is `undecided`.
     let verdict = verdict.unwrap_or(Verdict::Undecided);
     let text = format!("{name}: {}: {}", verdict_word(verdict), reason.replace('\n', "\n  "));
@@ -357,9 +357,12 @@ fn tell(
             let text = violation_in_words(name, reason, problems);
             experiment.report(FailureReport { check: name, kind, text, frozen: name.to_owned(), problems })
         }
-        other => {
-            experiment.raise_verdict(other);
-            experiment.warn(&RunWarning::Undecided(text))
+        _ if has_evidence => {
+            experiment.warn_with_details(&RunWarning::Undecided(GapKind::Inconclusive, text), REMEDIES)
+        }
+        _ => {
+            let remedy = "put the check after operations that succeed, on servers to which it applies";
+            experiment.warn_with_details(&RunWarning::Undecided(GapKind::NoEvidence, text), remedy)
         }
     }
 }

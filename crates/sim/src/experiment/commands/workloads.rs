@@ -7,9 +7,9 @@ use splitbrain_checker::workload::{
     WorkloadKind, WorkloadOptions, WriteEvidence, common_figures, has_only_failed_reads, is_conclusive, number_above,
     what_never_succeeded, workload_of_request,
 };
-use splitbrain_core::base::{NodeName, Span, Time, Verdict, beginning, counted, limits};
+use splitbrain_core::base::{NodeName, Span, Time, beginning, counted, limits};
 use splitbrain_core::fault::{FaultRule, FilterAction, LinkFault};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::gap::{Gap, GapKind, Impact, REMEDIES};
 use splitbrain_core::trace::{FailureKind, Problem, WorkloadTag};
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
@@ -36,6 +36,7 @@ const ADAPTER_RETRIES: usize = 3;
 const READERS: usize = 4;
 /// What to do about a workload that had too little to check.
 const MORE_REQUESTS: &str = "increase `rate` or `time`";
+const MORE_SUCCESSES: &str = "increase `rate` or `time`, and check that the servers respond once the faults are over";
 
 arguments! {
     /// `workload NAME [rate=RATE] [time=TIME] [clients=CLIENTS] …`
@@ -202,9 +203,8 @@ impl Command for BeginWorkload {
         };
         let mut workload = (self.name.make)(&options);
         for option in self.given_options().filter(|option| !workload.used_options().contains(option)) {
-            experiment
-                .hints
-                .warn(&format!("the option `{option}` has no effect on the {} workload", self.name.name))?;
+            let text = format!("the option `{option}` has no effect on the {} workload", self.name.name);
+            experiment.report_gap(Gap::warning(GapKind::NoEffect, text))?;
         }
         experiment.reports.tested_workloads.insert(self.name.name);
         workload.note_others(&experiment.workloads.other_calls);
@@ -390,6 +390,8 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     if is_silence_unproven {
         report.excuse_final_silence();
     }
+    // The reasons that follow only say that too few requests succeeded.
+    let is_inconclusive = !report.unknown.is_empty();
     let is_excused = |server: &NodeName| {
         is_silence_unproven
             || is_hindered(experiment, &*run.workload, *server)
@@ -425,13 +427,11 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     }
     let writes = WriteEvidence::of(&*run.workload, &run.operations, &others);
     if report.unknown.is_empty() && writes == WriteEvidence::NoneAcknowledged {
-        report.unknown.push(format!("{NO_ACKNOWLEDGED_WRITE}; {MORE_REQUESTS}"));
+        report.unknown.push(NO_ACKNOWLEDGED_WRITE.to_owned());
         experiment.reports.unacknowledged_workloads += 1;
     }
     if report.unknown.is_empty() && has_only_failed_reads(&run.operations) {
-        report
-            .unknown
-            .push(format!("{NO_SUCCESSFUL_READ}; check that the servers answer reads once the faults are over"));
+        report.unknown.push(NO_SUCCESSFUL_READ.to_owned());
     }
     let is_idle = run.operations.iter().all(|call| call.is_last);
     experiment.workloads.other_calls.append(&mut run.operations);
@@ -450,15 +450,19 @@ pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     if !report.problems.is_empty() {
         report_problems(experiment, name, &report.problems)?;
     } else if !report.unknown.is_empty() {
-        experiment.raise_verdict(Verdict::Undecided);
-        report.unknown.into_iter().try_for_each(|unknown| experiment.warn(&RunWarning::Undecided(unknown)))?;
+        let (kind, remedy) =
+            if is_inconclusive { (GapKind::Inconclusive, REMEDIES) } else { (GapKind::NoEvidence, MORE_SUCCESSES) };
+        for (index, reason) in report.unknown.into_iter().enumerate() {
+            experiment.warn_with_details(&RunWarning::Undecided(kind, reason), if index == 0 { remedy } else { "" })?;
+        }
     } else {
         experiment.reports.passed_checks.insert(name);
         experiment.reports.judgments += u64::from(writes == WriteEvidence::Acknowledged);
         if is_idle || writes == WriteEvidence::NoneRequested {
             let what = if is_idle { "sent only its final requests" } else { "sent no write that could succeed" };
             // Not an event, so that transcripts do not depend on it.
-            experiment.hints.warn(&format!("the {name} workload {what}, so it proves little; {MORE_REQUESTS}"))?;
+            let text = format!("the {name} workload {what}, so it proves little; {MORE_REQUESTS}");
+            experiment.report_gap(Gap::warning(GapKind::NoEvidence, text))?;
         }
     }
     experiment.set_current(interrupted);

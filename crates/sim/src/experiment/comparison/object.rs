@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use splitbrain_core::base::Span;
+use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::{Latencies, Traffic};
 
 use crate::experiment::comparison::ProtocolResult;
@@ -23,6 +24,8 @@ struct ProtocolObject<'a> {
     protocol: &'static str,
     verdict: &'static str,
     exit_code: u8,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    gaps: &'a [Gap],
     operations: OperationsObject,
     /// `None` for protocols without a leader, and so is `leader_changes`.
     time_without_leader_us: Option<Span>,
@@ -63,12 +66,13 @@ pub(super) fn render(results: &[ProtocolResult]) -> String {
 }
 
 fn protocol(result: &ProtocolResult) -> ProtocolObject<'_> {
-    let ProtocolResult { protocol, verdict, figures } = result;
+    let ProtocolResult { protocol, verdict, gaps, figures } = result;
     let has_leaders = result.has_leaders();
     ProtocolObject {
         protocol: protocol.name,
         verdict: verdict.name(),
         exit_code: verdict.exit_code(),
+        gaps,
         operations: OperationsObject {
             answered: figures.answered,
             unknown: figures.unknown,

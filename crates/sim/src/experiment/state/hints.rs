@@ -1,15 +1,15 @@
 //! Tells the user of mistakes of a program that no check names, such as an exception in a thread.
 //!
-//! Each hint is told once: below the next finding, or else as a warning on standard error. Such a warning is no event, so
+//! Each hint is told once: below the next finding, or else as a gap. That is no event, so
 //! the transcript and the trace of a run that passes do not depend on hints.
 
 use std::collections::BTreeSet;
 
 use splitbrain_core::base::{NodeName, counted};
-use splitbrain_core::trace::Sink;
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::wire::supervisor::SpinLoop;
 
-use crate::cluster::{RunError, SimulatedCluster};
+use crate::cluster::SimulatedCluster;
 
 /// The most different exceptions that are told in a run.
 const MAX_EXCEPTIONS: usize = 3;
@@ -38,13 +38,9 @@ fn after_comma(text: Option<&str>) -> String {
     text.map(|text| format!(", {text}")).unwrap_or_default()
 }
 
-/// The hints that were told, and where further ones go.
+/// The hints that were told.
 #[derive(Default)]
 pub struct Hints {
-    /// Standard error, and the name of the script.
-    warnings: Option<(Sink, String)>,
-    /// The hints that no finding has taken. A run that passes has them too.
-    pub unexplained: Vec<String>,
     looks: usize,
     told_exceptions: BTreeSet<String>,
     told_loops: BTreeSet<SpinLoop>,
@@ -57,11 +53,6 @@ pub struct Hints {
 }
 
 impl Hints {
-    /// Creates hints that are written to `err` unless a finding takes them.
-    pub fn new(err: Sink, script_name: &str) -> Self {
-        Self { warnings: Some((err, script_name.to_owned())), ..Self::default() }
-    }
-
     /// Returns the new hints as further lines of a finding, and why requests seem to have no answers if a hint says so.
     /// `certificate_error` is the node whose last command has rejected a certificate for its dates, if there is one.
     pub fn for_finding(
@@ -85,14 +76,11 @@ impl Hints {
         (lines, hints.into_iter().find_map(|hint| hint.cause))
     }
 
-    /// Warns of the mistakes that no finding has told.
-    pub fn warn_of_rest(&mut self, cluster: &SimulatedCluster) -> Result<(), RunError> {
-        self.warn_of_preemptions(cluster)?;
-        for hint in self.take_mistakes(cluster) {
-            self.warn(&hint.text)?;
-            self.unexplained.push(hint.text);
-        }
-        Ok(())
+    /// Returns the hints that no finding has shown, as warnings.
+    pub fn take_rest(&mut self, cluster: &SimulatedCluster) -> Vec<Gap> {
+        let mut gaps = self.take_urgent(cluster);
+        gaps.extend(self.take_mistakes(cluster).into_iter().map(|hint| Gap::warning(GapKind::Other, hint.text)));
+        gaps
     }
 
     /// Returns the last stalls, which may explain a race.
@@ -110,16 +98,15 @@ impl Hints {
         hints
     }
 
-    /// Warns of a storm of messages as soon as there is one, because the run may never reach its end.
-    pub fn warn_of_storm(&mut self, cluster: &SimulatedCluster) -> Result<(), RunError> {
-        match cluster.conduct().storm() {
-            Some(storm) if !std::mem::replace(&mut self.has_told_storm, true) => self.warn(&storm.with_hint()),
-            Some(_) | None => Ok(()),
+    /// Returns new warnings about a storm of messages, and about loops that were preempted in real time. They cannot wait,
+    /// because the run may never reach its end.
+    pub fn take_urgent(&mut self, cluster: &SimulatedCluster) -> Vec<Gap> {
+        let mut gaps = Vec::new();
+        if let Some(storm) = cluster.conduct().storm()
+            && !std::mem::replace(&mut self.has_told_storm, true)
+        {
+            gaps.push(Gap::warning(GapKind::Other, storm.with_hint()));
         }
-    }
-
-    /// Warns of each new loop that has been preempted in real time.
-    pub fn warn_of_preemptions(&mut self, cluster: &SimulatedCluster) -> Result<(), RunError> {
         for (found, node) in cluster.conduct().spin_loops() {
             if let SpinLoop::Preempted(place) = found
                 && self.told_loops.insert(found.clone())
@@ -129,23 +116,10 @@ impl Hints {
                      loop block or sleep",
                     after_comma(place.as_deref())
                 );
-                self.warn(&hint)?;
-                self.unexplained.push(hint);
+                gaps.push(Gap::warning(GapKind::HostFallback, hint));
             }
         }
-        Ok(())
-    }
-
-    /// Writes a warning to standard error only.
-    pub fn warn(&self, hint: &str) -> Result<(), RunError> {
-        let Some((err, script)) = &self.warnings else { return Ok(()) };
-        Ok(err.line(format_args!("warning: {script}: {hint}"))?)
-    }
-
-    /// Writes a warning about a line of the script to standard error only.
-    pub fn warn_at(&self, line: usize, hint: &str) -> Result<(), RunError> {
-        let Some((err, script)) = &self.warnings else { return Ok(()) };
-        Ok(err.line(format_args!("warning: {script}:{line}: {hint}"))?)
+        gaps
     }
 
     fn take_mistakes(&mut self, cluster: &SimulatedCluster) -> Vec<Hint> {

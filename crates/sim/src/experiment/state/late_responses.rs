@@ -65,7 +65,7 @@ impl Experiment {
             return Ok(());
         };
         let gap = Gap::new(GapKind::NoEvidence, impact, format!("{what}; put a `wait` before the check"));
-        self.report_gap(Gap { line: Some(line), ..gap })
+        self.report_gap(gap.at(line))
     }
 
     fn read_compared_outputs(&mut self) -> Result<(), RunError> {

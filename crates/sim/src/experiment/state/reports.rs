@@ -1,4 +1,4 @@
-//! Records the output, warnings and findings of commands, each for the command that caused it.
+//! Records the output and findings of commands, each for the command that caused it.
 //!
 //! A command may be interrupted: by a `when` command whose condition comes true, or by a wrong answer to a workload.
 //! Reports during the interruption belong to the other command.
@@ -7,8 +7,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use splitbrain_core::base::{NodeName, Verdict, limits};
-use splitbrain_core::fault::UnusedFault;
+use splitbrain_core::base::{NodeName, limits};
 use splitbrain_core::ledger::BlockRecord;
 use splitbrain_core::ledger::chain::verify;
 use splitbrain_core::trace::{FailureKind, Problem, ScriptEvent};
@@ -35,8 +34,8 @@ pub struct Reports {
     /// The output of a line of a `par` block. It is printed when all earlier lines have printed theirs. `None` while no
     /// output is kept back.
     pub buffer: Option<Vec<BufferedOutput>>,
-    /// The worst verdict so far.
-    pub verdict: Verdict,
+    /// How many lines and snapshots commands have printed.
+    pub printed_outputs: u64,
     pub findings: Vec<ScriptFinding>,
     /// The names of the checks of `verify`, and of the workloads, that have held.
     pub passed_checks: BTreeSet<&'static str>,
@@ -218,11 +217,6 @@ impl Experiment {
 
 /// The results of the run so far.
 impl Experiment {
-    /// Makes `verdict` the verdict of the run, unless that is worse already.
-    pub fn raise_verdict(&mut self, verdict: Verdict) {
-        self.reports.verdict = self.reports.verdict.max(verdict);
-    }
-
     /// Returns the operations that were not answered, and that the script did not expect to fail. Returns `None` if
     /// there are none.
     pub fn unanswered(&self, script_name: &str) -> Option<UnansweredOperations> {
@@ -248,6 +242,7 @@ impl Experiment {
     /// Records output of a command: at once, or for a line of a `par` block when its turn comes. The output of a
     /// command that must fail goes to the transcript only.
     pub fn output(&mut self, output: CommandOutput) -> Result<(), RunError> {
+        self.reports.printed_outputs += u64::from(!matches!(output, CommandOutput::Transcribed(_)));
         let output = match (&mut self.reports.expected_failure, output) {
             (Some(failure), CommandOutput::Printed(text) | CommandOutput::Transcribed(text)) => {
                 failure.note_output(&text);
@@ -262,26 +257,6 @@ impl Experiment {
             }
             None => self.cluster.record(output.event()),
         }
-    }
-
-    /// Warns the user. The run continues.
-    pub fn warn(&mut self, warning: &RunWarning) -> Result<(), RunError> {
-        self.warn_with_details(warning, "")
-    }
-
-    /// Warns the user. Only standard error shows `details`, such as a line number or a line of a node's log:
-    /// transcripts must not depend on them.
-    pub fn warn_with_details(&mut self, warning: &RunWarning, details: &str) -> Result<(), RunError> {
-        let line = self.current_line();
-        let is_undecided = self.reports.verdict == Verdict::Undecided;
-        self.cluster.record(ScriptEvent::Warning { line, warning, details, is_undecided })
-    }
-
-    /// Warns of faults that had no effect, each at the line of the command that set it.
-    pub fn warn_of_unused(&mut self, faults: impl IntoIterator<Item = UnusedFault>) -> Result<(), RunError> {
-        faults.into_iter().try_for_each(|UnusedFault { line, warning }| {
-            self.cluster.record(ScriptEvent::Warning { line, warning: &warning, details: "", is_undecided: false })
-        })
     }
 
     /// Warns that the current command is not executed. If it must fail, this counts as its failure instead.
@@ -344,7 +319,6 @@ impl Experiment {
         if self.expects_failure() {
             return self.fail_as_expected(&frozen);
         }
-        self.raise_verdict(Verdict::Failed);
         let (hints, cause) = self.hints.for_finding(&self.cluster, certificate_error);
         let text = &(text + &hints);
         let line = self.current_line();

@@ -114,6 +114,16 @@ fn unreferenced_count(summary: &Summary) -> String {
     format!("{} that no script produces", counted(summary.unreferenced.len() as u64, "golden file"))
 }
 
+/// Returns the first warnings of a suite with their heading, or `None` if there are none.
+pub(super) fn warning_list(warnings: &[String]) -> Option<(&'static str, Vec<String>)> {
+    const MAX_LINES: usize = 200;
+    let mut lines = warnings[..warnings.len().min(MAX_LINES)].to_vec();
+    if warnings.len() > MAX_LINES {
+        lines.push("… see the output of `master test` for the rest".to_owned());
+    }
+    (!lines.is_empty()).then_some(("warnings", lines))
+}
+
 /// Returns the lists of files that belong to no case, each with its heading.
 pub(super) fn stray_files(summary: &Summary) -> impl Iterator<Item = (&'static str, Vec<String>)> {
     let unreferenced = unreferenced_goldens(&summary.unreferenced).map(|lines| (UNREFERENCED, lines));

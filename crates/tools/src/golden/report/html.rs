@@ -20,7 +20,9 @@ use crate::golden::difference::{DiffSide, visible};
 use crate::golden::evidence::{MAX_PAGE_BYTES, MAX_PAGES, MissingPage, RunPage};
 use crate::golden::folder::entries;
 use crate::golden::outcome::{CaseOutcome, UNANSWERED};
-use crate::golden::report::description::{Detail, commands, details, headline, help_command, stray_files, totals};
+use crate::golden::report::description::{
+    Detail, commands, details, headline, help_command, stray_files, totals, warning_list,
+};
 use crate::golden::report::{ReportError, Reporter};
 use crate::golden::suite::Summary;
 
@@ -46,6 +48,7 @@ pub struct HtmlReporter {
     sections: String,
     /// How many failures have no section.
     without_details: usize,
+    warnings: Vec<String>,
 }
 
 impl HtmlReporter {
@@ -62,6 +65,7 @@ impl HtmlReporter {
             failed: Vec::new(),
             sections: String::new(),
             without_details: 0,
+            warnings: Vec::new(),
         })
     }
 
@@ -92,7 +96,7 @@ impl HtmlReporter {
             body.push_str(&list(&self.failed));
         }
         body.push_str(&self.sections);
-        for (heading, lines) in stray_files(summary) {
+        for (heading, lines) in warning_list(&self.warnings).into_iter().chain(stray_files(summary)) {
             body.push_str(&format!("<section>\n<h2>{heading}</h2>\n{}</section>\n", output(&lines)));
         }
         let unfinished = &self.unfinished[self.passed.len() + self.failed.len()..];
@@ -128,6 +132,7 @@ impl Reporter for HtmlReporter {
     }
 
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
+        self.warnings.extend(outcome.warnings());
         if !outcome.status.is_passed() {
             return self.add_failure(outcome);
         }

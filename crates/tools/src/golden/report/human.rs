@@ -138,6 +138,9 @@ impl Reporter for HumanReporter {
         if let Some(notice) = &outcome.notice {
             self.out.line(format_args!("{:STATUS_WIDTH$} notice: {notice}", ""))?;
         }
+        for warning in outcome.warnings() {
+            self.out.line(self.wrapped(&" ".repeat(STATUS_WIDTH + 1), &warning))?;
+        }
         for Finding { path, what } in findings.iter().filter(|finding| finding.what.is_change()) {
             self.out.line(format_args!("{:STATUS_WIDTH$} {} {}", "", what.sentence(), path.display()))?;
         }

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 use splitbrain_core::base::SystemError;
+use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::Sink;
 
 use crate::golden::divergence::Origin;
@@ -48,6 +49,8 @@ enum Object<'a> {
         stderr: &'a str,
         logs: &'a str,
         unanswered: u64,
+        #[serde(skip_serializing_if = "<[_]>::is_empty")]
+        gaps: &'a [Gap],
         #[serde(skip_serializing_if = "Option::is_none")]
         notice: Option<&'a str>,
         accept: Option<&'a str>,
@@ -132,6 +135,7 @@ impl Reporter for JsonReporter {
             stderr,
             logs: &evidence.logs,
             unanswered: outcome.unanswered().map_or(0, |unanswered| unanswered.count),
+            gaps: outcome.gaps(),
             notice: notice.as_deref(),
             accept: accept.as_deref(),
             repeat,

@@ -68,8 +68,11 @@ impl Reporter for JunitReporter {
         if status.is_passed() && evidence.divergence.is_some() {
             children.push(Element::text("system-out", &divergence_and_commands(outcome)));
         }
-        let said = format!("{stderr}{}", evidence.logs);
-        if !status.is_passed() && !said.is_empty() {
+        let mut said: String = outcome.warnings().into_iter().map(|line| line + "\n").collect();
+        if !status.is_passed() {
+            said.extend([stderr.as_str(), &evidence.logs]);
+        }
+        if !said.is_empty() {
             children.push(Element::text("system-err", &said));
         }
         // Some readers skip cases with an empty class name.
@@ -110,6 +113,7 @@ fn properties(outcome: &CaseOutcome) -> Element {
         ("script", Some(outcome.case.script.display().to_string())),
         ("protocol", outcome.case.protocol.map(|protocol| protocol.name.to_owned())),
         ("unanswered", outcome.unanswered().map(|unanswered| unanswered.count.to_string())),
+        ("gaps", (!outcome.gaps().is_empty()).then(|| outcome.gaps().len().to_string())),
         ("notice", outcome.notice.clone()),
     ];
     let property = |(name, value): (&str, Option<String>)| {

@@ -14,7 +14,9 @@ use crate::golden::cause::cause;
 use crate::golden::difference::{escaped, visible};
 use crate::golden::outcome::CaseOutcome;
 use crate::golden::report::Reporter;
-use crate::golden::report::description::{Detail, commands, details, headline, help_command, stray_files, totals};
+use crate::golden::report::description::{
+    Detail, commands, details, headline, help_command, stray_files, totals, warning_list,
+};
 use crate::golden::suite::Summary;
 
 /// The size of the whole file, in bytes. GitHub shows nothing of a larger one.
@@ -36,6 +38,7 @@ pub struct MarkdownReporter {
     left_out: usize,
     /// The notices about cases that passed, each with the name of its case.
     notices: Vec<String>,
+    warnings: Vec<String>,
 }
 
 impl MarkdownReporter {
@@ -45,7 +48,16 @@ impl MarkdownReporter {
     /// The file can be neither opened nor made.
     pub fn new(path: PathBuf, shard: Option<Shard>) -> Result<Self, SystemError> {
         let file = open_to_append(&path).map_err(SystemError::while_trying(|| format!("write {}", path.display())))?;
-        Ok(Self { path, file, shard, sections: Vec::new(), bytes: 0, left_out: 0, notices: Vec::new() })
+        Ok(Self {
+            path,
+            file,
+            shard,
+            sections: Vec::new(),
+            bytes: 0,
+            left_out: 0,
+            notices: Vec::new(),
+            warnings: Vec::new(),
+        })
     }
 
     /// Returns the verdict and the totals, and as many sections as fit into `room` bytes.
@@ -59,7 +71,7 @@ impl MarkdownReporter {
         };
         let left_out = self.left_out + self.sections.iter().filter(|section| !add(section)).count();
         // The totals count unreferenced goldens, so a list that does not fit needs no remark.
-        for (heading, lines) in stray_files(summary) {
+        for (heading, lines) in warning_list(&self.warnings).into_iter().chain(stray_files(summary)) {
             add(&format!("\n### {heading}\n{}", fenced("text", &lines)));
         }
         if !self.notices.is_empty() {
@@ -78,6 +90,7 @@ impl MarkdownReporter {
 impl Reporter for MarkdownReporter {
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
         self.notices.extend(outcome.notice.iter().map(|notice| format!("{}: {notice}", outcome.case.name)));
+        self.warnings.extend(outcome.warnings());
         if outcome.status.is_passed() {
             return Ok(());
         }

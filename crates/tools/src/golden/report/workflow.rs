@@ -11,7 +11,7 @@ use splitbrain_core::trace::Sink;
 
 use crate::golden::case::Case;
 use crate::golden::cause::explanation;
-use crate::golden::outcome::CaseOutcome;
+use crate::golden::outcome::{CaseOutcome, WARNINGS_SHOWN};
 use crate::golden::report::Reporter;
 use crate::golden::report::description::{commands, help_command};
 use crate::golden::suite::Summary;
@@ -67,8 +67,12 @@ impl WorkflowReporter {
 
 impl Reporter for WorkflowReporter {
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
+        let file = property(&self.checkout.path_within(&outcome.case.script).display().to_string());
+        for gap in outcome.gaps().iter().filter(|gap| !gap.is_undecided()).take(WARNINGS_SHOWN) {
+            let line = gap.line.map(|line| format!(",line={line}")).unwrap_or_default();
+            self.out.line(format_args!("::warning file={file}{line}::{}", data(&gap.message)))?;
+        }
         if let Some(notice) = &outcome.notice {
-            let file = property(&self.checkout.path_within(&outcome.case.script).display().to_string());
             self.out.line(format_args!("::notice file={file}::{}", data(notice)))?;
         }
         if outcome.status.is_passed() {

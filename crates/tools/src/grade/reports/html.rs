@@ -20,6 +20,9 @@ const LEGEND: &str = "✓ all seeds passed · ✗ a seed failed · ? a system er
 pub(super) fn index(book: &Gradebook) -> String {
     let sections: String = book.submissions.iter().enumerate().map(|(place, marks)| section(place, marks)).collect();
     let (overview, notes, table) = (overview(book), service_notes(book), table(book));
+    let gaps: String =
+        book.gap_lines().iter().map(|line| format!("<p class=\"text ungraded\">{}</p>\n", escaped(line))).collect();
+    let notes = notes + &gaps;
     let body = format!(
         "<main>\n<h1>Grades</h1>\n<p>{overview}</p>\n{notes}<p class=\"faint\">{LEGEND}</p>\n{table}{sections}</main>\n"
     );

@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use serde_json::{Number, Value, json};
 use splitbrain_core::base::{NodeName, beginning, parse_decimal};
+use splitbrain_core::gap::Gap;
 use splitbrain_diagram::visible;
 
 use crate::grade::marks::{Gradebook, Points, RunGrade, ScriptMarks, SubmissionMarks};
@@ -45,6 +46,8 @@ struct SavedScript<'a> {
     runs: Vec<SavedRun>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     services: &'a BTreeSet<NodeName>,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    gaps: &'a BTreeSet<Gap>,
 }
 
 #[derive(Serialize)]
@@ -74,7 +77,14 @@ fn saved_script(script: &ScriptMarks) -> SavedScript<'_> {
         SavedRun { seed, grade }
     });
     let (points, possible) = (script.earned().map(number), number(script.points));
-    SavedScript { name: &script.name, points, possible, runs: runs.collect(), services: &script.services }
+    SavedScript {
+        name: &script.name,
+        points,
+        possible,
+        runs: runs.collect(),
+        services: &script.services,
+        gaps: &script.gaps,
+    }
 }
 
 /// Returns `results.json` for Gradescope.
@@ -99,6 +109,7 @@ pub(super) fn gradescope(marks: &SubmissionMarks) -> String {
 fn gradescope_test(script: &ScriptMarks) -> Value {
     let mut lines = vec![seeds_passed(script)];
     lines.extend(service_note(script));
+    lines.extend(script.warnings());
     lines.extend(failed_runs(script).iter().map(|runs| format!("{}: {}", runs.label(), visible(&runs.reason))));
     json!({
         "name": visible(&script.name),

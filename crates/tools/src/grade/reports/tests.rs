@@ -23,6 +23,7 @@ fn submission(name: &str, failures: &[(usize, u64, RunGrade)]) -> SubmissionMark
         points: Points(points * Points::ONE.0),
         runs: vec![(1, RunGrade::Passed), (2, RunGrade::Passed)],
         services: BTreeSet::new(),
+        gaps: BTreeSet::new(),
     };
     let mut scripts = [("1-echo", 1), ("2-broadcast", 2), ("3-kafka", 5)].map(script).to_vec();
     for (script, seed, grade) in failures {
@@ -108,7 +109,13 @@ fn a_script_without_points_is_no_reason() {
 #[test]
 fn the_scores_for_classroom_add_up_to_the_total() {
     let runs = vec![(1, RunGrade::Passed), (2, failed("", "")), (3, failed("", ""))];
-    let third = ScriptMarks { name: String::new(), points: Points::ONE, runs, services: BTreeSet::new() };
+    let third = ScriptMarks {
+        name: String::new(),
+        points: Points::ONE,
+        runs,
+        services: BTreeSet::new(),
+        gaps: BTreeSet::new(),
+    };
     let marks = SubmissionMarks { name: String::new(), scripts: vec![third; 3] };
     let result = parsed(&json::classroom(&marks));
     assert_eq!([0, 1, 2].map(|at| result["tests"][at]["score"].clone()), [json!(0.33), json!(0.34), json!(0.33)]);

@@ -62,6 +62,7 @@ fn script_lines(script: &ScriptMarks) -> Vec<String> {
         script.earned().map_or_else(|| NO_GRADE.to_owned(), |earned| format!("{earned} of {} points", script.points));
     let mut lines = vec![format!("{} {}: {points}, {}", sign(script), script.name, seeds_passed(script))];
     lines.extend(service_note(script).map(|note| format!("    note: the program {note}")));
+    lines.extend(script.warnings().map(|warning| format!("    {warning}")));
     for failure in failed_runs(script) {
         lines.push(format!("    {}: {}", failure.label(), failure.reason));
         if let Some(evidence) = failure.evidence {
