@@ -51,10 +51,15 @@ const SHARED_NAMES: &[&str] = &[
 
 /// The identifiers that bring in wall-clock time or randomness, each with the only files and directories that may use it.
 const NONDETERMINISM: &[(&str, &[&str])] = &[
-    // The output of standalone nodes is never compared. File times identify moved files, for a warning.
+    // The output of standalone nodes is never compared. File times only tell a file from another one with its inode.
     (
         "SystemTime",
-        &["crates/host/src/original_file.rs", "crates/process/src/user_files.rs", "crates/realtime/src/system.rs"],
+        &[
+            "crates/disk/src/outside.rs",
+            "crates/host/src/original_file.rs",
+            "crates/process/src/user_files.rs",
+            "crates/realtime/src/system.rs",
+        ],
     ),
     // The duration of golden tests and the progress of a search are only displayed. The supervisor enforces the step timeout.
     (

@@ -1,6 +1,7 @@
 //! No check passes, or blames a program, without evidence.
 
 mod faults;
+mod gaps;
 mod grading;
 mod hints;
 mod replays;

@@ -1,0 +1,263 @@
+//! Crosses each kind of gap with each subcommand and report, and with the library.
+
+use std::process::Command;
+
+use splitbrain::base::Verdict;
+use splitbrain::{GapKind, Options};
+use test_needs::needs;
+
+use super::{Directory, assert_says};
+use crate::support::binary::{Run, golden};
+
+/// A way to get a gap from a program.
+struct Row {
+    kind: GapKind,
+    /// Further options of `run`, and the lines before and after a crash.
+    options: &'static str,
+    before: &'static str,
+    after: &'static str,
+    /// The exit code without --deny-warnings.
+    code: i32,
+    /// A part of the message.
+    words: &'static str,
+}
+
+const SOUND: Row = Row { kind: GapKind::Other, options: "", before: "", after: "", code: 0, words: "" };
+
+const ROWS: [Row; 10] = [
+    Row { kind: GapKind::NoEffect, before: "resume s1", words: "not paused", ..SOUND },
+    Row { kind: GapKind::NoEvidence, after: "snapshot end", code: 5, words: "captures nothing", ..SOUND },
+    Row {
+        kind: GapKind::Inconclusive,
+        options: "read=\"false {key}\" write=\"true {key} {value}\"",
+        after: "workload durable rate=2 time=1s clients=1\nrequire availability >= 0",
+        code: 5,
+        words: "may be lost",
+        ..SOUND
+    },
+    Row {
+        kind: GapKind::TruncatedOutput,
+        after: "expect not exec s1 \"seq 200000\" contains CORRUPT",
+        code: 5,
+        words: "MiB",
+        ..SOUND
+    },
+    Row {
+        kind: GapKind::UnreadableAssertion,
+        after: "exec s1 \"sh -c 'echo broken >$ANTITHESIS_SDK_LOCAL_OUTPUT'\"",
+        code: 5,
+        words: "assertion",
+        ..SOUND
+    },
+    Row {
+        kind: GapKind::DiskModelLimit,
+        before: "exec s1 \"rm -r {data}\"",
+        code: 5,
+        words: "the crash of s1",
+        ..SOUND
+    },
+    Row {
+        kind: GapKind::DataOutsideDisk,
+        options: "env=\"STORE=/tmp/store\"",
+        code: 5,
+        words: "a crash affects only {data}",
+        ..SOUND
+    },
+    Row {
+        kind: GapKind::StaleStall,
+        options: "threads=scripted\nstall s1 for 1ms at \"nowhere\"",
+        code: 5,
+        words: "no thread",
+        ..SOUND
+    },
+    Row { kind: GapKind::HostFallback, words: "all nodes share", ..SOUND },
+    Row { kind: GapKind::Other, options: "env=\"RAISE=1\"", words: "logged an exception", ..SOUND },
+];
+
+const SERVER: &str = r#"
+[ -z "$STORE" ] || { cat "$STORE"; echo value >"$STORE"; }
+[ -z "$RAISE" ] || printf 'Traceback (most recent call last):\n  File "a.py", line 1, in f\nKeyError: 1\n' >&2
+exec sleep 1000
+"#;
+
+/// The subcommands that run a script with a program, each with the reports that it writes.
+const COLUMNS: [(&str, &[&str]); 10] = [
+    ("run scripts/s.txt", &[]),
+    ("show scripts/s.txt", &[]),
+    ("test --junit j.xml --html h --summary s.md", &["j.xml", "h/index.html", "s.md"]),
+    ("test --format json", &[]),
+    ("test --format github", &[]),
+    ("explore --script scripts/s.txt --seeds 1", &[]),
+    ("explore --script scripts/s.txt --seeds 1 --format json", &[]),
+    ("crashes scripts/s.txt --calls 3", &[]),
+    ("crashes scripts/s.txt --calls 3 --format json", &[]),
+    (
+        "grade --box off --scripts scripts --out g --resume ada",
+        &["g/grades.json", "g/index.html", "g/ada/report.txt", "g/ada/results.json"],
+    ),
+];
+
+impl Row {
+    fn directory(&self) -> Directory {
+        let Self { options, before, after, .. } = self;
+        let directory = Directory::with_script("");
+        let script = format!(
+            "run \"sh server.sh\" network=ip {options}\ncluster servers=1\nwait 1s\n\
+             exec s1 \"sh -c 'echo a >{{data}}/a'\"\n{before}\ncrash s1\nrestart s1\nwait 1s\n{after}\n\
+             nemesis for 1ms\nexpect exec s1 \"echo a\" == a\n"
+        );
+        directory.write("scripts/s.txt", &script);
+        directory.write("server.sh", SERVER);
+        directory.write("ada/server.sh", SERVER);
+        directory
+    }
+
+    fn master(&self, directory: &Directory, arguments: &str) -> String {
+        let mut command = Command::new("env");
+        if self.kind == GapKind::HostFallback {
+            command.args(["setpriv", "--bounding-set", "-sys_admin"]);
+        }
+        command.arg(env!("CARGO_BIN_EXE_master")).args(arguments.split(' ')).current_dir(directory.0.path());
+        golden(&Run::begin(command.env("COLUMNS", "0").env("SPLITBRAIN_KEEP_MB", "0"), "").end())
+    }
+
+    /// Returns what is wrong with the cells of this row.
+    fn wrong_cells(&self) -> Vec<String> {
+        let (directory, mut wrong) = (self.directory(), Vec::new());
+        for (arguments, reports) in COLUMNS {
+            let is_grade = arguments.starts_with("grade");
+            let mut cells = vec![(arguments.to_owned(), if is_grade { 0 } else { self.code })];
+            if self.code == 0 || is_grade {
+                cells.push((format!("{arguments} --deny-warnings"), self.code.max(1)));
+            }
+            for (arguments, code) in cells {
+                let output = self.master(&directory, &arguments);
+                let annotates = |line: &str| line.starts_with("::") && line.contains(self.words);
+                let is_right = output.starts_with(&format!("exit code: {code}\n"))
+                    && output.split_whitespace().collect::<Vec<_>>().join(" ").contains(self.words)
+                    && (!arguments.contains("json") || output.contains(&format!("\"kind\":\"{}\"", self.name())))
+                    && (!arguments.contains("github") || output.lines().any(annotates))
+                    && reports.iter().all(|report| directory.read(report).contains(self.words));
+                if !is_right {
+                    wrong.push(format!("{}, `master {arguments}`: {output}", self.name()));
+                }
+            }
+        }
+        wrong
+    }
+
+    fn name(&self) -> String {
+        serde_json::json!(self.kind).as_str().expect("a name").to_owned()
+    }
+}
+
+#[needs(root, setpriv, namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn each_gap_reaches_the_verdict_and_the_reports_of_each_subcommand() {
+    let wrong: Vec<_> = ROWS.iter().flat_map(Row::wrong_cells).collect();
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn a_sound_script_passes_each_subcommand_with_denied_warnings() {
+    let directory = SOUND.directory();
+    for (arguments, _) in COLUMNS {
+        let output = SOUND.master(&directory, &format!("{arguments} --deny-warnings"));
+        assert!(output.starts_with("exit code: 0\n") && !output.contains("warning:"), "{arguments}: {output}");
+    }
+}
+
+#[test]
+fn the_table_has_every_kind_and_every_subcommand() {
+    let source = include_str!("../../../crates/core/src/gap.rs");
+    let body = source.split_once("pub enum GapKind {").unwrap().1.split_once("\n}").unwrap().0;
+    let kinds: Vec<_> =
+        body.lines().filter(|it| !it.contains("//")).filter_map(|it| it.trim().strip_suffix(',')).collect();
+    assert_eq!(kinds, ROWS.map(|row| format!("{:?}", row.kind)));
+    for row in ROWS {
+        assert!(include_str!("../../../docs/verdicts.md").contains(&format!("\n| `{}` |", row.name())));
+    }
+    // The first three have tests below. The others have no checks.
+    let others = ["compare", "maelstrom", "check", "replay", "fmt", "history", "help", "completions", "man"];
+    let help = Directory::with_script("").master("--help");
+    let list = help.split_once("Commands:\n").unwrap().1.split_once("\n\n").unwrap().0;
+    for name in list.lines().filter(|it| !it.starts_with("   ")).filter_map(|it| it.split_whitespace().next()) {
+        assert!(others.contains(&name) || COLUMNS.iter().any(|(it, _)| it.starts_with(name)), "{name}");
+    }
+}
+
+#[test]
+fn gaps_of_built_in_servers_reach_compare_the_html_report_and_the_library() {
+    for (kind, lines, verdict) in [
+        (GapKind::NoEffect, "crash leader", Verdict::Passed),
+        (GapKind::Other, "put c1 x 1;", Verdict::Passed),
+        (GapKind::NoEvidence, "put c1 x a\nexpect not get c1 x == \"a\"", Verdict::Undecided),
+        (GapKind::Inconclusive, "put c1 x 1\nkill all\ndisk all wipe\nverify durable", Verdict::Undecided),
+    ] {
+        let script = format!("cluster servers=3 clients=1 protocol=raft\n{lines}\n");
+        let outcome = splitbrain::run(&script, &Options::default());
+        assert_eq!((outcome.verdict, outcome.gaps.last().map(|gap| gap.kind)), (verdict, Some(kind)), "{lines}");
+        let denied = outcome.deny_warnings().verdict;
+        assert_eq!(denied, if verdict == Verdict::Passed { Verdict::Failed } else { verdict });
+
+        let (directory, name) = (Directory::with_script(&script), serde_json::json!(kind).to_string());
+        for (option, expected) in [("", verdict), (" --deny-warnings", denied)] {
+            let output = directory.master(&format!("compare s.txt --protocols raft --format json{option}"));
+            assert_says(&output, expected.exit_code().into(), &name);
+        }
+        directory.master("show s.txt --html s.html");
+        assert_eq!(directory.read("s.html").contains("? no verdict"), verdict == Verdict::Undecided, "{lines}");
+    }
+}
+
+#[test]
+fn check_denies_warnings_about_a_history() {
+    let directory = Directory::with_script("");
+    let event = |kind| format!("{{:process 0, :type :{kind}, :f :write, :value 1}}\n");
+    directory.write("h.edn", &(["invoke", "ok"].map(event).concat() + "{:process"));
+    assert_says(&directory.master("check h.edn"), 0, "warning: ");
+    assert_says(&directory.master("check h.edn --deny-warnings"), 1, "warning: ");
+}
+
+#[needs(ptrace)]
+#[test]
+fn maelstrom_denies_warnings() {
+    let directory = Directory::with_script("");
+    let reply = r#"s/"src"/"from"/; s/"dest"/"src"/; s/"from"/"dest"/; s/msg_id/in_reply_to/; s/"type":"[a-z]*/&_ok/"#;
+    directory.write("echo.sed", reply);
+    let test = "maelstrom test -w echo --node-count 1 --time-limit 1 --key-count 2 --bin /bin/sed";
+    assert_says(&directory.master(&format!("{test} -- -uf echo.sed")), 0, "has no effect");
+    assert_says(&directory.master(&format!("{test} --deny-warnings -- -uf echo.sed")), 1, "has no effect");
+}
+
+#[test]
+fn merged_shards_name_the_seeds_of_a_gap_and_need_the_same_script() {
+    let directory = Directory::with_script("");
+    let search = |shard: &str, first_line: &str| {
+        let rest = "cluster servers=1 clients=1\nput c1 x 1\nnemesis for 1s\nexpect alive s1\n";
+        directory.write("s.txt", &format!("{first_line}\n{rest}"));
+        let arguments = format!("explore --script s.txt --faults network --seeds 1..2 --format json --shard {shard}/2");
+        let output = Run::start_in(directory.0.path(), &arguments.split(' ').collect::<Vec<_>>(), "").end();
+        directory.write(&format!("shards/{shard}.json"), &String::from_utf8_lossy(&output.stdout));
+    };
+    search("1", "");
+    search("2", "# a comment");
+    assert_says(&directory.master("explore merge shards"), 0, "(seeds 1, 2): no fault had an effect");
+    assert_says(&directory.master("explore merge shards --deny-warnings"), 1, "no fault had an effect");
+    search("2", "protocol raft");
+    assert_says(&directory.master("explore merge shards"), 2, "different versions of the script");
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn truncated_output_is_not_accepted_as_a_golden_file() {
+    let directory = Directory::with_script("");
+    let print = "exec s1 \"seq -f %01000g 1100\"";
+    directory.write("scripts/s.txt", &format!("run \"sleep 9\" network=ip\ncluster servers=1\n{print}\n"));
+    let mut master = crate::support::binary::master_in(directory.0.path());
+    let output = Run::begin(master.args(["test", "--accept"]).env("SPLITBRAIN_KEEP_MB", "0"), "").end();
+    assert_says(&golden(&output), 5, "undecided");
+    assert!(!directory.0.path().join("snapshots/s").exists());
+}
