@@ -8,7 +8,7 @@ use std::sync::Mutex;
 use std::thread::available_parallelism;
 
 use splitbrain_core::base::{NodeName, Verdict};
-use splitbrain_core::gap::{GapKind, WarningPolicy, verdict_with};
+use splitbrain_core::gap::{WarningPolicy, verdict_with};
 use splitbrain_core::machine::{AnyMachine, Machine, Message as _, Setup};
 use splitbrain_explore::{
     FailingSchedule, FirstFailure, NOTHING_JUDGED, ScheduleCheck, ScheduleFault, SchedulePlan, Search, SeedRange,
@@ -244,11 +244,8 @@ impl Cluster {
 
     /// Returns as an error why a search without findings is undecided, or else prints its warnings.
     fn check_gaps(&self, tally: &Tally, schedules: u64) -> Result<(), String> {
-        let mut gaps = tally.gaps.of_search(schedules);
-        if !self.plan.checks_servers() || !self.invariants.is_empty() {
-            // Invariants and panics need no evidence from clients.
-            gaps.retain(|it| it.gap.kind != GapKind::NoEvidence);
-        } else if tally.unjudged == schedules {
+        let gaps = tally.gaps.of_search(schedules);
+        if tally.unjudged == schedules && self.plan.checks_servers() && self.invariants.is_empty() {
             return Err(NOTHING_JUDGED.to_owned());
         }
         let lines: String = gaps.iter().map(|gap| format!("{gap}\n")).collect();
@@ -264,8 +261,8 @@ impl Cluster {
     ///
     /// # Panics
     /// If a schedule fails. The message has its flaw, its script, and the path of its
-    /// [page](crate::Drawing::save_page). Also if a check was inconclusive, or if checks are on and most schedules
-    /// gave them nothing to examine, unless there is an invariant.
+    /// [page](crate::Drawing::save_page). Also if a check was inconclusive, or if checks are on and no schedule
+    /// gave them anything to examine, unless there is an invariant.
     #[track_caller]
     pub fn assert_survives(&self, seeds: RangeInclusive<u64>) {
         match self.search(seeds) {

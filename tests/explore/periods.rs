@@ -93,7 +93,7 @@ fn a_search_warns_unless_a_check_follows_a_mark() {
         assert!(search(lines).contains("only unexpected exits and failed assertions can be found"), "{lines}");
     }
     let checked = search("nemesis for 1s\nexpect alive s1");
-    assert!(checked.starts_with("exit code: 0\n") && !checked.contains("warning"), "{checked}");
+    assert!(checked.starts_with("exit code: 0\n") && !checked.contains("checks nothing"), "{checked}");
 }
 
 #[test]

@@ -169,18 +169,33 @@ fn equal_outputs_are_whole_responses() {
         SHELLS,
         &[
             ("all: true\nexpect outputs equal", 5),
-            ("all: echo Unknown command\nexpect outputs equal", 5),
+            ("all: echo Unknown command; echo Type help\nexpect outputs equal", 5),
             ("all: sleep 0.1; echo $1\nexpect outputs equal", 5),
             ("all: sleep 0.1; echo $1\nexpect outputs equal within 1s", 1),
             ("all: sleep 0.$1; echo a\nexpect outputs equal within 1s", 0),
             ("all: echo a; sleep 2; echo $1\nexpect outputs equal", 5),
             ("all: echo a; sleep $1; echo b\nexpect outputs equal", 0),
-            ("all: echo a; (sleep 0.5; echo $1) &\nexpect outputs equal\nwait 5s", 5),
+            ("all: echo a; (sleep 0.5; echo $1) &\nexpect outputs equal\nwait 5s", 0),
             ("all: echo a; (sleep 3; echo $1) &\nexpect outputs equal\nwait 5s", 0),
             ("all: echo a\nexpect outputs equal\nall: echo $1", 0),
             ("all: echo a\nexpect outputs equal s1", 1),
         ],
     );
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn doubtful_passes_on_consoles_are_warnings() {
+    for lines in
+        ["all: echo a; (sleep 0.5; echo $1) &\nexpect outputs equal\nwait 5s", "s1: kill -SEGV $$\nexpect exit s1"]
+    {
+        let script = format!("{SHELLS}{lines}\n");
+        Project::new().check(&[], &script, 0);
+        Project::new().check(&["--deny-warnings"], &script, 1);
+    }
+    let silent = "run \"sleep 9\" network=ip\ncluster servers=1\nexpect not output s1 contains PANIC\n";
+    Project::new().check(&[], silent, 0);
+    Project::new().check(&["--deny-warnings"], silent, 1);
 }
 
 #[test]

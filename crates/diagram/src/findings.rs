@@ -212,8 +212,19 @@ impl Diagram {
         self.findings.insert(self.findings.partition_point(|other| other.moment <= moment), finding);
     }
 
+    /// Adds the warnings of the run that its trace omits, after the last note.
+    pub fn add_missing_warnings(&mut self, gaps: &[Gap]) {
+        let moment = self.notes.last().map_or(TimePoint { event: 0, at: Time(0) }, |note| note.moment);
+        for gap in gaps {
+            let is_same = |note: &Note| note.kind == NoteKind::Warning && gap.message.starts_with(&note.text);
+            if !gap.is_undecided() && !self.notes.iter().any(is_same) {
+                self.add_gap(moment, gap);
+            }
+        }
+    }
+
     /// Adds a gap that is not an event, as a warning.
-    pub fn add_gap(&mut self, moment: TimePoint, gap: &Gap) {
+    pub(super) fn add_gap(&mut self, moment: TimePoint, gap: &Gap) {
         let text = gap.line.map_or_else(|| gap.to_string(), |line| format!("line {line}: {gap}"));
         if gap.is_undecided() && self.undecided.is_none() {
             self.undecided = text.lines().next().map(str::to_owned);

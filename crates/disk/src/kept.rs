@@ -56,7 +56,7 @@ pub enum Subject {
 
 /// Orders kept changes and the starts of syncs. They take no positions, because torn crashes depend on those.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct LogPosition(Position, u64);
+pub struct KeptOrder(Position, u64);
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct KeptLog {
@@ -67,12 +67,12 @@ pub struct KeptLog {
 #[derive(Serialize, Deserialize)]
 struct Entry {
     change: KeptChange,
-    latest: LogPosition,
+    latest: KeptOrder,
     /// Matters only for data.
     pages: PageSet,
 }
 
-impl LogPosition {
+impl KeptOrder {
     /// Returns the moment of a change in the log.
     pub fn at(position: Position) -> Self {
         Self(position, 0)
@@ -90,12 +90,12 @@ impl Subject {
 
 impl KeptLog {
     /// Returns a moment after all earlier ones.
-    pub fn now(&mut self, last: Position) -> LogPosition {
+    pub fn now(&mut self, last: Position) -> KeptOrder {
         self.moments += 1;
-        LogPosition(last, self.moments)
+        KeptOrder(last, self.moments)
     }
 
-    pub fn add(&mut self, subject: Subject, range: &Range<u64>, moment: LogPosition, path: &str, limit: LogLimit) {
+    pub fn add(&mut self, subject: Subject, range: &Range<u64>, moment: KeptOrder, path: &str, limit: LogLimit) {
         let entry = self.entries.entry(subject).or_insert_with(|| Entry {
             change: KeptChange { path: path.to_owned(), limit },
             latest: moment,
@@ -106,11 +106,11 @@ impl KeptLog {
     }
 
     /// Removes what a sync that began at `start` has saved.
-    pub fn sync(&mut self, start: LogPosition, is_saved: impl Fn(Subject) -> bool) {
+    pub fn sync(&mut self, start: KeptOrder, is_saved: impl Fn(Subject) -> bool) {
         self.entries.retain(|subject, entry| entry.latest > start || !is_saved(*subject));
     }
 
-    pub fn sync_data(&mut self, id: FileId, range: &Range<u64>, start: LogPosition) {
+    pub fn sync_data(&mut self, id: FileId, range: &Range<u64>, start: KeptOrder) {
         if let Some(entry) = self.entries.get_mut(&Subject::Data(id))
             && entry.latest <= start
         {

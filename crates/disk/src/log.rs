@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use splitbrain_core::wire::program_disk::DiskModel;
 
 use crate::file_log::{Edit, EditKind, FileLog, Position};
-use crate::kept::{KeptChange, KeptLog, LogLimit, LogPosition, Subject};
+use crate::kept::{KeptChange, KeptLog, KeptOrder, LogLimit, Subject};
 use crate::names::{NameChange, NameEntry, NameLog, Removed, Slot};
 use crate::page_set::{WHOLE_FILE, pages_around};
 use crate::pages::{PAGE_BYTES, Pages};
@@ -129,7 +129,7 @@ pub struct StartedSync {
     /// The inode may belong to another file when the sync ends.
     id: Option<FileId>,
     last: Position,
-    start: LogPosition,
+    start: KeptOrder,
 }
 
 impl SyncTarget {
@@ -585,7 +585,7 @@ impl UndoLog {
                 (NameChange::Resize(id), _) => _ = last_resizes.insert(*id, entry.position),
                 (NameChange::Flush(id), _) => {
                     self.change_file(*id, |log| log.sync(entry.position));
-                    self.kept.sync_data(*id, &WHOLE_FILE, LogPosition::at(entry.position));
+                    self.kept.sync_data(*id, &WHOLE_FILE, KeptOrder::at(entry.position));
                 }
                 (_, Some(Removed::File(id))) => self.note_durable_removal(*id),
                 (_, Some(Removed::Directory(..)) | None) => {}
@@ -618,16 +618,16 @@ impl UndoLog {
         for (id, log) in &mut self.files {
             for edit in log.edits.iter().take_while(|edit| edit.position <= last) {
                 let subject = if edit.is_resize() { Subject::Inode(*id) } else { Subject::Data(*id) };
-                self.kept.add(subject, &edit.range(), LogPosition::at(edit.position), &log.path, limit);
+                self.kept.add(subject, &edit.range(), KeptOrder::at(edit.position), &log.path, limit);
             }
             let dropped_pages = log.dropped.len();
             log.dropped.retain(|_, edits| edits.iter().any(|edit| edit.position > last));
             if log.dropped.len() < dropped_pages {
-                self.kept.add(Subject::DroppedData(*id), &WHOLE_FILE, LogPosition::at(last), &log.path, limit);
+                self.kept.add(Subject::DroppedData(*id), &WHOLE_FILE, KeptOrder::at(last), &log.path, limit);
             }
         }
         for entry in self.names.0.iter().take_while(|entry| entry.position <= last) {
-            self.kept.add(entry.change.subject(), &WHOLE_FILE, LogPosition::at(entry.position), &entry.path, limit);
+            self.kept.add(entry.change.subject(), &WHOLE_FILE, KeptOrder::at(entry.position), &entry.path, limit);
         }
         self.sync_all(last);
     }

@@ -51,6 +51,8 @@ impl SearchGap {
         let action = gap.line.take().and_then(|line| actions.get(line.checked_sub(1)?));
         let command = match action {
             Some(Action::Opaque(line)) => Some(line.clone()),
+            // The search has chosen this check, and counts the schedules in which no check has evidence.
+            Some(Action::Check(_)) if gap.kind == GapKind::NoEvidence => return None,
             Some(Action::Setup(_) | Action::Check(_)) | None => None,
             Some(_) if gap.may_follow_from_faults() => return None,
             Some(_) => None,

@@ -250,7 +250,8 @@ impl RunConfig<'_> {
         let is_unjudged = failure.is_none() && runner.judgments() == early_judgments && !assertions.can_fail();
         let mut gaps: Vec<_> =
             runner.gaps().iter().filter_map(|gap| SearchGap::of_run(gap.clone(), &actions)).collect();
-        if is_unjudged && runner.verdict() == Verdict::Passed {
+        // With state machines the search also chooses the operations, so a user has no remedy.
+        if is_unjudged && protocol.is_none() && runner.verdict() == Verdict::Passed {
             gaps.push(Gap::new(GapKind::NoEvidence, Impact::Undecided, NOTHING_TO_CHECK).into());
         }
         let unjudged = u64::from(is_unjudged);
@@ -276,8 +277,17 @@ impl RunConfig<'_> {
     pub fn draw(self, driver: &RandomDriver<'_>, watch: Option<Box<dyn Observer>>) -> ScheduleOutcome {
         let (traffic, states) = (TrafficObserver::default(), StateObserver::default());
         let observers: [Box<dyn Observer>; 2] = [Box::new(traffic.clone()), Box::new(states.clone())];
-        let mut outcome =
-            self.drive(&mut |run| driver(run, traffic.clone()), observers.into_iter().chain(watch).collect());
+        let mut has_disks = false;
+        let mut drive = |run: &mut LiveRun| {
+            let end = driver(run, traffic.clone());
+            let cluster = run.cluster();
+            has_disks = cluster.node_names().iter().any(|node| cluster.has_program_disk(*node));
+            end
+        };
+        let mut outcome = self.drive(&mut drive, observers.into_iter().chain(watch).collect());
+        if has_disks {
+            outcome.gaps.extend(traffic.gap_of_disks().map(SearchGap::from));
+        }
         // In real time, packets are not events.
         if !outcome.uses_wall_clock {
             outcome.gaps.extend(traffic.gap().map(SearchGap::from));

@@ -87,6 +87,7 @@ struct TrafficNotes {
     is_reached: bool,
     /// Whether a fault has hit a message or a node.
     has_fault: bool,
+    has_disk_call: bool,
 }
 
 #[derive(Debug)]
@@ -152,6 +153,13 @@ impl TrafficObserver {
         (!self.0.borrow().has_fault).then(|| Gap::warning(GapKind::NoEffect, MESSAGE))
     }
 
+    /// Returns a warning if no program has used its simulated disk.
+    pub(super) fn gap_of_disks(&self) -> Option<Gap> {
+        const MESSAGE: &str =
+            "no server changed anything in {data}, so a crash could lose nothing; keep the data there";
+        (!self.0.borrow().has_disk_call).then(|| Gap::warning(GapKind::NoEffect, MESSAGE))
+    }
+
     /// Returns what has happened so far. The checks are left to the caller.
     pub(super) fn tally(&self) -> Tally {
         let notes = self.0.borrow();
@@ -167,6 +175,7 @@ impl Observer for TrafficObserver {
     fn observe(&mut self, header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         let mut notes = self.0.borrow_mut();
         notes.has_fault |= is_effect_of_fault(event);
+        notes.has_disk_call |= matches!(event, Event::Node(_, NodeEvent::DiskCall(_)));
         match event {
             Event::Node(node, event) => notes.note_node(header.at, *node, event),
             Event::Message(message, event) => notes.note_fate(*message, *event),

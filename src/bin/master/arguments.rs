@@ -40,13 +40,15 @@ pub use test::{Format, TestArguments};
 
 Exit codes:
   0    passed
-  1    an `expect` command or a check failed, or a golden file did not match
+  1    an `expect` command or a check failed, a golden file did not match, or
+       --deny-warnings found a warning
   2    invalid script or command line; nothing was started
   3    a node exited unexpectedly or violated the node protocol
        (see `master help manual node-protocol`)
   4    system error: a file or process operation failed, or stdout was closed
-  5    undecided: the run reached a limit such as --wall-limit, or --strict
-       found an operation that got no response
+  5    undecided: a check lacked evidence (see `master help manual verdicts`),
+       the run reached a limit such as --wall-limit, or --strict found an
+       operation that got no response
   130  interrupted
 A failed run is saved in a temporary directory, and the last line of output says
 how to view that run. Use --out to save any run permanently

@@ -176,6 +176,10 @@ fn run(arguments: &RunArguments) -> Result<Verdict, Failure> {
         return recorded(arguments, mode, (RunSource::Prompt, None), |recording| {
             let (verdict, gaps) =
                 prompt(options(arguments, recording), recording.readers()?, recording.record.script())?;
+            // The cause of the exit code may have scrolled away.
+            if let Some(gap) = gaps.iter().find(|gap| gap.is_undecided()) {
+                tell(gap.in_script("prompt"));
+            }
             Ok(conclude(verdict, &gaps, arguments.warnings))
         });
     }

@@ -8,13 +8,13 @@ use anstyle::{AnsiColor, Style};
 use splitbrain_container::Orphans;
 use splitbrain_core::base::wrap::wrapped;
 use splitbrain_core::base::{NodeName, ShellCommand, SystemError, Time, Verdict};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::gap::Gap;
 use splitbrain_core::trace::{Memory, Sink, TraceError, TraceLines};
 use splitbrain_core::wire::control::Revision;
 use splitbrain_diagram::{
     DISK_CALL_TYPE, Diagram, DiagramLength, DrawnOperation, Judgement, MAX_PICTURE_HEIGHT, PAGE_MARK, PICTURE_MARK,
-    TimePoint, Tone, View, columns, comparison_page, log_as_text, message_types, page, past, picture, read_diagram,
-    read_states, side_by_side, visible,
+    Tone, View, columns, comparison_page, log_as_text, message_types, page, past, picture, read_diagram, read_states,
+    side_by_side, visible,
 };
 use splitbrain_explore::planted::PlantedBug;
 use splitbrain_host::temporary::TemporaryDirectory;
@@ -225,12 +225,7 @@ fn draw(
         }),
         _ => Failure::Mistake(format!("error: {}: {error}", trace.display())),
     })?;
-    // The trace omits what depends on the host.
-    for gap in gaps.iter().filter(|gap| gap.kind == GapKind::HostFallback) {
-        if !diagram.notes.iter().any(|note| note.text == gap.message) {
-            diagram.add_gap(TimePoint { event: 0, at: Time(0) }, gap);
-        }
-    }
+    diagram.add_missing_warnings(&gaps);
     let servers = arguments.plant.as_deref().or(run.protocol.map(|protocol| protocol.name));
     let choices = [run.seed.map(|seed| format!(" seed {seed}")), servers.map(|name| format!(" {name}"))];
     let name = format!("{}{}", run.source.display(), choices.into_iter().flatten().collect::<String>());

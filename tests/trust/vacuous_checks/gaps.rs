@@ -71,12 +71,16 @@ const ROWS: [Row; 10] = [
         ..SOUND
     },
     Row { kind: GapKind::HostFallback, words: "all nodes share", ..SOUND },
-    Row { kind: GapKind::Other, options: "env=\"RAISE=1\"", words: "logged an exception", ..SOUND },
+    Row {
+        kind: GapKind::Other,
+        before: "joinServer 2\njoinServer 3\npartition s1 | s2\nheal",
+        words: "in no group",
+        ..SOUND
+    },
 ];
 
 const SERVER: &str = r#"
 [ -z "$STORE" ] || { cat "$STORE"; echo value >"$STORE"; }
-[ -z "$RAISE" ] || printf 'Traceback (most recent call last):\n  File "a.py", line 1, in f\nKeyError: 1\n' >&2
 exec sleep 1000
 "#;
 
@@ -193,7 +197,8 @@ fn gaps_of_built_in_servers_reach_compare_the_html_report_and_the_library() {
     for (kind, lines, verdict) in [
         (GapKind::NoEffect, "crash leader", Verdict::Passed),
         (GapKind::Other, "put c1 x 1;", Verdict::Passed),
-        (GapKind::NoEvidence, "put c1 x a\nexpect not get c1 x == \"a\"", Verdict::Undecided),
+        (GapKind::NoEvidence, "verify linearizable", Verdict::Undecided),
+        (GapKind::Inconclusive, "put c1 x a\nexpect not get c1 x == \"a\"", Verdict::Undecided),
         (GapKind::Inconclusive, "put c1 x 1\nkill all\ndisk all wipe\nverify durable", Verdict::Undecided),
     ] {
         let script = format!("cluster servers=3 clients=1 protocol=raft\n{lines}\n");
@@ -215,8 +220,8 @@ fn gaps_of_built_in_servers_reach_compare_the_html_report_and_the_library() {
 #[test]
 fn check_denies_warnings_about_a_history() {
     let directory = Directory::with_script("");
-    let event = |kind| format!("{{:process 0, :type :{kind}, :f :write, :value 1}}\n");
-    directory.write("h.edn", &(["invoke", "ok"].map(event).concat() + "{:process"));
+    let event = |kind| format!("{{:index 1, :process 0, :type :{kind}, :f :write, :value 1}}\n");
+    directory.write("h.edn", &["invoke", "ok"].map(event).concat());
     assert_says(&directory.master("check h.edn"), 0, "warning: ");
     assert_says(&directory.master("check h.edn --deny-warnings"), 1, "warning: ");
 }
@@ -248,6 +253,14 @@ fn merged_shards_name_the_seeds_of_a_gap_and_need_the_same_script() {
     assert_says(&directory.master("explore merge shards --deny-warnings"), 1, "no fault had an effect");
     search("2", "protocol raft");
     assert_says(&directory.master("explore merge shards"), 2, "different versions of the script");
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn a_power_search_warns_if_nothing_was_on_the_disk() {
+    let script = "run \"sleep 99\" network=ip\ncluster servers=1\nnemesis for 2s\nexec s1 \"true\"\n";
+    let output = Directory::with_script(script).master("explore --script s.txt --faults power --seeds 1..2");
+    assert_says(&output, 0, "a crash could lose nothing");
 }
 
 #[needs(namespaces, ptrace)]

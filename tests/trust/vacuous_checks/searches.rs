@@ -20,7 +20,8 @@ fn shards_that_have_judged_nothing_merge_to_undecided() {
     }
     assert_says(&directory.master("explore merge shards"), 5, "undecided: nothing was checked");
     let json = directory.master("explore merge shards --format json");
-    assert_says(&json, 5, r#""unjudged":2},"undecided":"nothing_judged""#);
+    assert_says(&json, 5, r#""unjudged":2,"#);
+    assert_says(&json, 5, r#""undecided":"nothing_judged""#);
 }
 
 #[test]

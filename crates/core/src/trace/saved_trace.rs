@@ -14,7 +14,7 @@ use serde_json::value::RawValue;
 
 use crate::base::{NodeName, SystemError};
 use crate::fault::ThreadPlan;
-use crate::gap::{Gap, GapKind};
+use crate::gap::Gap;
 use crate::trace::json_line::JsonLine;
 use crate::trace::migration::Migration;
 use crate::trace::recording::{FORMAT, MachineStart, RECORDING_VERSION};
@@ -40,7 +40,7 @@ pub struct TraceLines {
     command: String,
     /// The changes of the faults of links since the last event.
     faults: Vec<FaultChange>,
-    /// The gaps that are not events. The last line gets them, because no record omits that one.
+    /// The undecided gaps that are not events. The last line gets them, because no record omits that one.
     gaps: Vec<Gap>,
 }
 
@@ -79,8 +79,8 @@ impl Observer for TraceLines {
     }
 
     fn note_gap(&mut self, gap: &Gap) {
-        // A trace is the same on every host.
-        if gap.kind != GapKind::HostFallback {
+        // Warnings may depend on the host. The others explain a verdict, as findings do.
+        if gap.is_undecided() {
             self.gaps.push(gap.clone());
         }
     }

@@ -56,8 +56,10 @@ impl SteppedHost {
                 }
             }
             SupervisorEvent::ProgramExited { wait_status, is_expected, crash_signal } => {
-                self.program_end =
-                    Some(ProgramEnd { is_expected, crash_signal, ..ProgramEnd::from_wait_status(wait_status) });
+                let end = ProgramEnd::from_wait_status(wait_status);
+                // The script may have sent the fatal signal itself, which only the supervisor knows.
+                let crash_signal = if is_expected { crash_signal } else { crash_signal.or(end.crash_signal) };
+                self.program_end = Some(ProgramEnd { is_expected, crash_signal, ..end });
             }
             SupervisorEvent::Listening { addresses } => self.readiness.ports.report(addresses),
             SupervisorEvent::PortsChanged(changes) => self.own_ports.extend(changes),

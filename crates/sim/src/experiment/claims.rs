@@ -56,7 +56,7 @@ impl CheckResult {
     pub fn depending_on_quotes(word: &str) -> Self {
         let (word, bare) = (quoted(word), quoted(without_punctuation(word)));
         let found = format!("`{bare}`, but the check is about `{word}`, with the punctuation; write `{bare}`");
-        Self::undecided(GapKind::NoEvidence, found)
+        Self::undecided(GapKind::Inconclusive, found)
     }
 
     /// Adds the first lines of the state that decided the result. `unit` is what a line describes.

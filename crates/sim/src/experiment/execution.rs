@@ -190,9 +190,9 @@ pub fn handle_node_exits(experiment: &mut Experiment) -> Result<(), RunError> {
             } else {
                 // Only standard error shows the line number. Transcripts have none, so that a comment added to a script
                 // does not change its golden file.
+                let how = how.map(|how| format!(" ({how})")).unwrap_or_default();
                 let colon = if stderr_line.is_empty() { "" } else { ": " };
-                experiment
-                    .warn_with_details(&warning, &format!("caused by line {line}{colon}{stderr_line} ({how})"))?;
+                experiment.warn_with_details(&warning, &format!("caused by line {line}{colon}{stderr_line}{how}"))?;
             }
         }
         match surprise {

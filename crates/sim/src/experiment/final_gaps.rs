@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::wire::assertion::{ASSERTION_VARIABLES, ASSERTIONS_FILE};
 
 use crate::cluster::{RunError, ServerProgram};
@@ -42,7 +42,7 @@ fn disabled_assertions(experiment: &Experiment) -> Option<Gap> {
         "the assertions in `{file}` were not checked, because it ran in real time, with a shim or in lockstep; run it \
          under the supervisor (`master help manual assertions`)"
     );
-    Some(Gap::new(GapKind::UnreadableAssertion, Impact::Warning, message))
+    Some(Gap::warning(GapKind::UnreadableAssertion, message))
 }
 
 fn has_assertions(path: &str, max_bytes: u64) -> bool {

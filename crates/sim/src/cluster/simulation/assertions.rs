@@ -70,7 +70,7 @@ impl Assertions {
              each line, and declare an assertion at startup",
             node_with(AssertionOutput::Empty)?
         );
-        Some(Gap::new(GapKind::UnreadableAssertion, Impact::Warning, message))
+        Some(Gap::warning(GapKind::UnreadableAssertion, message))
     }
 
     /// Returns all assertions that were declared or evaluated.

@@ -4,7 +4,7 @@
 
 use serde_json::json;
 use splitbrain_core::base::{NodeName, Time};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{Event, NodeEvent};
 
 use crate::cluster::console::{AwaitedResponse, ConsoleOutput, NodeConsole, ResponseCause};
@@ -141,7 +141,7 @@ impl SimulatedCluster {
         if std::mem::take(&mut console.has_skipped_output) && console.kind == ConsoleKind::Terminal {
             let message =
                 format!("{name} printed more than 16 MiB at once, and the transcript has only the end; print less");
-            self.unreported_gaps.push(Gap::new(GapKind::TruncatedOutput, Impact::Warning, message));
+            self.unreported_gaps.push(Gap::warning(GapKind::TruncatedOutput, message));
         }
         lines.iter().try_for_each(|text| self.record(Event::Node(name, NodeEvent::Printed { text })))
     }

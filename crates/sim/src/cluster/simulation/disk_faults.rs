@@ -2,7 +2,7 @@
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::fault::{DiskFault, UnusedFault};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{Event, NodeEvent};
 use splitbrain_core::wire::program_disk::{DiskOrder, FailingCalls, FilePattern};
 use splitbrain_core::wording::NoEffect;
@@ -79,7 +79,7 @@ impl SimulatedCluster {
             "{file:?} of {name} has a hard link outside its data directory, so `flip` has changed a copy, which open \
              descriptors do not see and whose earlier writes survive a crash; copy the file instead of linking it"
         );
-        self.unreported_gaps.push(Gap::new(GapKind::DiskModelLimit, Impact::Warning, message));
+        self.unreported_gaps.push(Gap::warning(GapKind::DiskModelLimit, message));
     }
 
     /// Returns whether a fault of this server's disk is in force that can be lifted.

@@ -3,7 +3,7 @@
 use serde_json::json;
 use splitbrain_core::base::{Incarnation, NodeName, SystemError, Time};
 use splitbrain_core::fault::{CrashPoint, UnusedFault};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::machine::{AnyInput, Payload};
 use splitbrain_core::trace::{Death, Event, LossReason, Measure, NodeEvent};
 use splitbrain_core::wire::control::{Init, LOCKSTEP, ProtocolOptions, Timeouts};
@@ -163,7 +163,7 @@ impl SimulatedCluster {
             let message = format!(
                 "{name} keeps the disk model of its earlier `run` line until its next crash; give both lines the same `disk=`"
             );
-            self.unreported_gaps.push(Gap::new(GapKind::NoEffect, Impact::Warning, message));
+            self.unreported_gaps.push(Gap::warning(GapKind::NoEffect, message));
         }
         node.disk.note_setup(disk);
         node.program = Some(program.clone());
@@ -379,6 +379,8 @@ impl SimulatedCluster {
         };
         let stderr_line = node.host.as_ref().and_then(|host| host.last_stderr_lines().pop());
         let stderr_line = stderr_line.unwrap_or_else(|| "its log is empty".to_owned());
+        let is_program = !matches!(self.program_of(name), Some(ServerProgram::Protocol(_)));
+        let how = is_program.then_some(how);
         self.end_node(name, Death::Refused, Some(DiskExit { cause, how, stderr_line, received }))
     }
 

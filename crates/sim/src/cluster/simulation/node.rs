@@ -87,8 +87,8 @@ impl NodeExit {
 pub struct DiskExit {
     /// The fault that caused the exit.
     pub cause: FaultSource,
-    /// The signal or exit status, in words.
-    pub how: String,
+    /// The signal or exit status of a user's program, in words. A state machine in memory has none.
+    pub how: Option<String>,
     /// The last line of the node's standard error, or a remark that there is none.
     pub stderr_line: String,
     /// The number of the message that the node was handling, if its input was a message.

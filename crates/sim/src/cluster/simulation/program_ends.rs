@@ -4,7 +4,7 @@
 use nix::sys::signal::Signal;
 use serde_json::json;
 use splitbrain_core::base::NodeName;
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::{Death, Event, NodeEvent};
 use splitbrain_core::wire::supervisor::CRASH_SIGNALS;
 use splitbrain_core::wording::CommandFailure;
@@ -108,7 +108,7 @@ impl SimulatedCluster {
         let has_disk = self.has_program_disk(name);
         let cause = (is_surprise && has_disk).then(|| self.node(name).disk.exit_cause(NodeState::Running)).flatten();
         let stderr_line = log.last().cloned().unwrap_or_default();
-        let disk_exit = cause.map(|cause| DiskExit { cause, how: end.how.clone(), stderr_line, received: None });
+        let disk_exit = cause.map(|cause| DiskExit { cause, how: Some(end.how.clone()), stderr_line, received: None });
         let failure =
             if self.responds_to_line(name) { CommandFailure::ExitAfterInput } else { CommandFailure::UnexpectedExit };
         let surprise = (is_surprise && disk_exit.is_none()).then(|| failure(name, end.how.clone(), log));
@@ -121,6 +121,11 @@ impl SimulatedCluster {
     fn shutdown_crash(&mut self, name: NodeName, end: &ProgramEnd) -> Option<CommandFailure> {
         let signal = Signal::try_from(end.crash_signal?).ok()?.as_str();
         if !end.is_expected && self.node(name).stop_signal.is_none() {
+            // `expect exit` accepts any status.
+            if self.node(name).end_is_expected || self.responds_to_line(name) {
+                self.unreported_gaps
+                    .push(Gap::warning(GapKind::Other, format!("{name} crashed with {signal}; see its log")));
+            }
             return None;
         }
         if self.has_program_disk(name)
@@ -130,7 +135,7 @@ impl SimulatedCluster {
                 "{name} crashed with {signal} while it shut down, which the disk fault of line {} excuses; see its log",
                 cause.line
             );
-            self.unreported_gaps.push(Gap::new(GapKind::NoEvidence, Impact::Warning, message));
+            self.unreported_gaps.push(Gap::warning(GapKind::NoEvidence, message));
             return None;
         }
         Some(CommandFailure::CrashDuringShutdown(name, signal, self.log_since_start(name)))
@@ -145,7 +150,7 @@ impl SimulatedCluster {
                 "{name} exited with code {code} after SIGTERM, so its shutdown may have failed; see its log, and exit \
                  with 0 after a clean shutdown"
             );
-            self.unreported_gaps.push(Gap::new(GapKind::NoEvidence, Impact::Warning, message));
+            self.unreported_gaps.push(Gap::warning(GapKind::NoEvidence, message));
         }
     }
 }

@@ -5,7 +5,7 @@
 
 use splitbrain_core::base::{NodeKind, NodeName};
 use splitbrain_core::fault::MessageFilter;
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::gap::{Gap, GapKind};
 
 use crate::cluster::hosts::ServerProgram;
 use crate::cluster::simulation::link_usage::Exemption;
@@ -75,7 +75,7 @@ impl SimulatedCluster {
                      and only after `nodes`; to select just the links between servers, write `all`, as in `cut 1 all`",
                     id.command()
                 );
-                let gap = Gap::new(GapKind::NoEffect, Impact::Warning, message);
+                let gap = Gap::warning(GapKind::NoEffect, message);
                 self.unreported_gaps.push(gap.at(id.line()));
             }
         }

@@ -1,7 +1,7 @@
 //! Commands of clients: `joinClient` and `leave`.
 
 use splitbrain_core::base::{NodeKind, NodeName};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{Client, CommandInfo, ConsoleForm, ConsoleShape, NewClient, Server, arguments};
@@ -119,7 +119,7 @@ impl Command for Leave {
             let client = self.client;
             let message =
                 format!("`leave` had no effect: {client} opens its own connections; use `isolate {client}` instead");
-            experiment.report_gap(Gap::new(GapKind::NoEffect, Impact::Warning, message))?;
+            experiment.report_gap(Gap::warning(GapKind::NoEffect, message))?;
         }
         // The client's process stays alive. If it ended, an operation in progress could not be told from one that is
         // never answered.

@@ -1,7 +1,7 @@
 //! `type`, which is usually written `s1: TEXT`, and the checks of what programs print and of their exits.
 
 use splitbrain_core::base::{NodeName, Span, Time, counted, limits};
-use splitbrain_core::gap::GapKind;
+use splitbrain_core::gap::{Gap, GapKind};
 use splitbrain_core::trace::Death;
 use splitbrain_core::wire::assertion::without_sdk_banner;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
@@ -82,7 +82,13 @@ pub fn check_output(
         Ok(cluster.console_output(nodes[index])?.map(|output| searches[index].proceed(view(output), wanted)))
     })?;
     for node in nodes {
-        experiment.cluster.console_output(*node)?.into_iter().for_each(ConsoleOutput::note_check);
+        let Some(output) = experiment.cluster.console_output(*node)? else { continue };
+        output.note_check();
+        if sense == ClaimSense::HoldsNot && output.all().end == 0 && !output.has_had_input() {
+            let message =
+                format!("{node} has printed nothing at all; if it buffers its output, use `console=terminal`");
+            experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
+        }
     }
     let undecided = nodes.iter().zip(&searches).find(|(_, search)| search.is_undecided());
     let has_failed = |search: &OutputSearch| {
@@ -215,7 +221,8 @@ fn compare_outputs(cluster: &mut SimulatedCluster, servers: &[NodeName]) -> Resu
 /// Returns whether a response is the usual one to a misspelled command.
 fn rejects_command(response: &str) -> bool {
     const PHRASES: [&str; 4] = ["unknown command", "invalid command", "unrecognized command", "command not found"];
-    !response.contains('\n') && PHRASES.iter().any(|phrase| response.to_lowercase().contains(phrase))
+    let first = response.lines().next().unwrap_or_default().to_lowercase();
+    PHRASES.iter().any(|phrase| first.contains(phrase))
 }
 
 /// Returns whether the output matches, given that it did not when it ended at `before`.

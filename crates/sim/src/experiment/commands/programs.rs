@@ -95,7 +95,7 @@ pub fn report_commands(experiment: &mut Experiment, started: &StartedCommands) -
                 "`{}` printed more than 1 MiB on {node}, and transcripts and golden files lack the rest; {SHORTEN_OUTPUT}",
                 quoted(&started.command)
             );
-            experiment.report_gap(Gap::new(GapKind::TruncatedOutput, Impact::Warning, message))?;
+            experiment.report_gap(Gap::warning(GapKind::TruncatedOutput, message))?;
         }
         report_failure(experiment, (node, started), &ended)?;
     }

@@ -284,7 +284,8 @@ fn judge_promises(experiment: &mut Experiment, evidence: &Evidence) -> Result<()
     let program = experiment.settings.server_program.clone();
     let (mut verdicts, judgments) = (Vec::new(), experiment.reports.judgments);
     // This is noted before `progress` adds operations of its own.
-    let (had_only_failures, mut skipped) = (has_only_failures(evidence), Vec::new());
+    let had_no_success = evidence.operations().is_empty() || has_only_failures(evidence);
+    let mut skipped = Vec::new();
     let promises = experiment.settings.promises.clone();
     let is_promised = |check: &&RunCheck| promises.get(check.name).copied().unwrap_or((check.is_promised)(&program));
     for check in CHECKS.iter().filter(is_promised) {
@@ -307,7 +308,7 @@ fn judge_promises(experiment: &mut Experiment, evidence: &Evidence) -> Result<()
         Some(Verdict::Passed) => {
             let (checks, exercised) = (counted(verdicts.len() as u64, "check"), evidence.notes().exercised());
             tell(experiment, ALL, &RunVerdict::holds(format!("{checks}; the run had {exercised}")))?;
-            if had_only_failures && !skipped.is_empty() {
+            if had_no_success && !skipped.is_empty() {
                 let skipped = skipped.join(", ");
                 // Not an event, so that the transcripts of such scripts stay as they are.
                 let text = format!("all: no operation in the script succeeded, so `verify` skipped {skipped}");

@@ -25,6 +25,8 @@ pub struct GapLog {
     known: BTreeSet<Gap>,
     /// The gaps that wait for a later check, each with the number of checks before it.
     pending: Vec<(Gap, u64)>,
+    /// The number of checks before the current command. A check may end before the gap that it has met is reported.
+    earlier_checks: u64,
 }
 
 impl GapLog {
@@ -70,7 +72,7 @@ impl Experiment {
         for gap in gaps {
             if gap.impact == Impact::LaterChecks {
                 if self.gaps.pending.len() < MAX_GAPS {
-                    self.gaps.pending.push((gap, self.checks_so_far()));
+                    self.gaps.pending.push((gap, self.gaps.earlier_checks));
                 }
             } else if self.gaps.add(&gap) {
                 self.cluster.note_gap(&gap);
@@ -90,9 +92,11 @@ impl Experiment {
         Ok(())
     }
 
-    /// Reports the pending gaps that a check has followed.
+    /// Reports the pending gaps that a check has followed, at the end of a command.
     pub fn report_checked_gaps(&mut self) -> Result<(), RunError> {
-        let checks = self.checks_so_far();
+        // Printed output counts as a check, because golden files are compared with it.
+        let checks = self.reports.judgments + self.reports.printed_outputs;
+        self.gaps.earlier_checks = checks;
         let count = self.gaps.pending.partition_point(|(_, before)| *before < checks);
         self.report_pending_gaps(count, Impact::Undecided)
     }
@@ -111,11 +115,6 @@ impl Experiment {
             gap.impact = impact;
         }
         self.report_gaps(gaps)
-    }
-
-    /// Printed output counts as a check, because golden files are compared with it.
-    fn checks_so_far(&self) -> u64 {
-        self.reports.judgments + self.reports.printed_outputs
     }
 }
 

@@ -58,13 +58,15 @@ impl Experiment {
         let longest = servers.iter().map(|it| it.response.as_str()).max_by_key(|it| it.len()).unwrap_or_default();
         let agrees = |it: &ComparedOutput| it.response == longest || is_unfinished && longest.starts_with(&it.response);
         let (impact, what) = if is_continued && !servers.iter().all(agrees) {
-            (Impact::Undecided, "the servers printed different lines right after `expect outputs equal`")
+            // Idle servers may just have printed periodic log lines.
+            let impact = if was_early { Impact::Undecided } else { Impact::Warning };
+            (impact, "the servers printed different lines right after `expect outputs equal`")
         } else if is_unfinished {
             (Impact::Warning, "a server had not finished its response at `expect outputs equal`")
         } else {
             return Ok(());
         };
-        let gap = Gap::new(GapKind::NoEvidence, impact, format!("{what}; put a `wait` before the check"));
+        let gap = Gap::new(GapKind::Inconclusive, impact, format!("{what}; put a `wait` before the check"));
         self.report_gap(gap.at(line))
     }
 
