@@ -30,15 +30,14 @@ impl Supervisor {
 
     /// Handles a seccomp stop if it is an `isatty` on a node without a terminal. Such a stop must not count, because
     /// that would change the schedules of programs without assertions.
-    pub fn handle_uncounted_isatty(&self, tid: Tid) -> io::Result<bool> {
+    pub fn handle_uncounted_isatty(&self, tid: Tid, syscall: &Registers) -> io::Result<bool> {
         if self.terminal.is_some() {
             return Ok(false);
         }
-        let syscall = Registers::of(tid)?;
-        if self.is_isatty_of_assertions(tid, &syscall) {
+        if self.is_isatty_of_assertions(tid, syscall) {
             syscall.returning(0).store(tid)?;
         }
-        Ok(is_isatty(&syscall))
+        Ok(is_isatty(syscall))
     }
 }
 

@@ -33,26 +33,26 @@ impl Supervisor {
             if self.network.is_none() {
                 self.streams.expect_output();
             }
-            let Some(status) = self.await_stop(tid, &resume)? else { break };
+            let Some(stop) = self.await_stop(tid, &resume)? else { break };
             // A thread that calls `execve` takes over the tid of its leader.
-            tid = status.tid();
-            next = match status {
+            tid = stop.status.tid();
+            next = match stop.status {
                 WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_SECCOMP) if is_over => {
-                    Some(Resume::WithRegisters(Registers::of(tid)?.rewound()))
+                    Some(Resume::WithRegisters(stop.registers()?.rewound()))
                 }
-                _ => self.on_stop(status, resume)?,
+                WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_SECCOMP) => {
+                    self.on_syscall_entry(tid, stop.registers()?)?
+                }
+                _ => self.on_stop(stop.status, resume)?,
             };
         }
         Ok(())
     }
 
-    /// Handles a stop of the thread that was resumed by `last`. Returns `None` if its turn is over.
+    /// Handles a non-seccomp stop of the thread that was resumed by `last`. Returns `None` if its turn is over.
     fn on_stop(&mut self, status: WaitStatus, last: Resume) -> io::Result<Option<Resume>> {
-        use libc::{
-            PTRACE_EVENT_CLONE, PTRACE_EVENT_EXEC, PTRACE_EVENT_FORK, PTRACE_EVENT_SECCOMP, PTRACE_EVENT_VFORK,
-        };
+        use libc::{PTRACE_EVENT_CLONE, PTRACE_EVENT_EXEC, PTRACE_EVENT_FORK, PTRACE_EVENT_VFORK};
         match (status, last) {
-            (WaitStatus::PtraceEvent(tid, PTRACE_EVENT_SECCOMP), _) => self.on_syscall_entry(tid),
             (WaitStatus::PtraceSyscall(tid), Resume::ToSyscallExit(syscall, on_exit)) => {
                 self.on_syscall_exit(tid, syscall, on_exit)
             }
@@ -122,8 +122,7 @@ impl Supervisor {
     }
 
     /// Handles a syscall at which the seccomp filter has stopped a thread.
-    fn on_syscall_entry(&mut self, tid: Tid) -> io::Result<Option<Resume>> {
-        let mut syscall = Registers::of(tid)?;
+    fn on_syscall_entry(&mut self, tid: Tid, mut syscall: Registers) -> io::Result<Option<Resume>> {
         if let Some(original) = syscall.without_trap_mark() {
             original.store(tid)?;
             syscall = original;

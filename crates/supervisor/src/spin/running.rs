@@ -34,13 +34,35 @@ enum Sequel {
     EndTurn,
 }
 
+/// A stop for the caller to handle.
+pub struct ThreadStop {
+    pub status: WaitStatus,
+    /// Set if they have been read at this stop, which saves a ptrace call for each syscall.
+    registers: Option<Registers>,
+}
+
+impl ThreadStop {
+    fn new(status: WaitStatus) -> Self {
+        Self { status, registers: None }
+    }
+
+    pub fn registers(&self) -> io::Result<Registers> {
+        match self.registers {
+            Some(registers) => Ok(registers),
+            None => Ok(Registers::of(self.status.tid())?),
+        }
+    }
+}
+
 impl Supervisor {
     /// Waits for the next stop of a thread that has been resumed like this. Returns `None` if its turn is over.
-    pub fn await_stop(&mut self, tid: Tid, resume: &Resume) -> io::Result<Option<WaitStatus>> {
+    pub fn await_stop(&mut self, tid: Tid, resume: &Resume) -> io::Result<Option<ThreadStop>> {
         self.watchdog.on_resume(self.tasks[tid].pid, tid);
         let stop = match resume {
             // The thread executes no loop before it stops again.
-            Resume::IntoHandler(_) | Resume::ToSyscallExit(..) => self.await_stop_in_kernel(tid, resume).map(Some),
+            Resume::IntoHandler(_) | Resume::ToSyscallExit(..) => {
+                self.await_stop_in_kernel(tid, resume).map(ThreadStop::new).map(Some)
+            }
             Resume::Continue | Resume::WithRegisters(_) | Resume::WithSignal(_) => self.await_stop_or_park(tid),
         };
         self.watchdog.on_stop();
@@ -58,7 +80,7 @@ impl Supervisor {
         }
     }
 
-    fn await_stop_or_park(&mut self, tid: Tid) -> io::Result<Option<WaitStatus>> {
+    fn await_stop_or_park(&mut self, tid: Tid) -> io::Result<Option<ThreadStop>> {
         let (mut event, mut failed_probes) = (self.await_event(tid, Some(self.trigger(tid)))?, 0);
         loop {
             let sequel = match event {
@@ -73,9 +95,11 @@ impl Supervisor {
                 TraceEvent::Stop(WaitStatus::Stopped(_, Signal::SIGTRAP)) if self.is_at_site(tid)? => {
                     self.on_site(tid)?
                 }
-                TraceEvent::Stop(WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_SECCOMP))
-                    if self.handle_uncounted_isatty(tid)? =>
-                {
+                TraceEvent::Stop(status @ WaitStatus::PtraceEvent(_, libc::PTRACE_EVENT_SECCOMP)) => {
+                    let syscall = Registers::of(tid)?;
+                    if !self.handle_uncounted_isatty(tid, &syscall)? {
+                        return Ok(Some(ThreadStop { status, registers: Some(syscall) }));
+                    }
                     Sequel::Resume
                 }
                 TraceEvent::Stop(status) => Sequel::Deliver(status),
@@ -87,7 +111,7 @@ impl Supervisor {
                     self.await_event(tid, Some(self.trigger(tid)))?
                 }
                 Sequel::Handle(event) => event,
-                Sequel::Deliver(status) => return Ok(Some(status)),
+                Sequel::Deliver(status) => return Ok(Some(ThreadStop::new(status))),
                 Sequel::EndTurn => return Ok(None),
             };
         }
