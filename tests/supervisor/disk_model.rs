@@ -150,6 +150,23 @@ fn commands_may_keep_records_outside_the_disk_but_not_the_store() {
 
 #[needs(namespaces, ptrace)]
 #[test]
+fn a_file_behind_a_link_in_the_data_directory_is_not_a_record() {
+    let links = shell("mkdir /tmp/linked; ln -s /tmp/linked wal; ln -s /tmp/linked/f file; echo 1 > db; sync");
+    for (write, read, expected) in [
+        ("echo 1 > {data}/wal/f", "/tmp/linked/f", Undecided),
+        ("echo 1 > file", "/tmp/linked/f", Undecided),
+        ("echo 1 > /tmp/linked/f", "wal/f", Undecided),
+        ("echo 1 > wal/f; sync", "wal/f", Warning),
+        ("echo 1 > /tmp/linked/keys", "/tmp/linked/keys", Clean),
+    ] {
+        let check = format!("expect {} == 1\n", shell(&format!("cat {read}")).trim_end());
+        let script = [IDLE, &links, &shell(write), CRASH, &check].concat();
+        assert_outcome(tempfile::tempdir().unwrap().path(), &script, expected);
+    }
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
 fn the_commands_of_a_workload_belong_to_the_store() {
     let script = r#"run "sleep infinity" network=ip read="cat /tmp/{key}" write="sh -c 'echo {value} | tee {data}/last > /tmp/{key}'"
 cluster servers=1

@@ -81,6 +81,8 @@ struct OutsideFile {
     is_synchronous: bool,
     /// Stores need no syscall, so such a file may be unsynced at any time.
     is_mapped: bool,
+    /// It was opened through a symbolic link in the data directory, so it is part of the store, and not a record.
+    is_linked: bool,
     /// Set while it has content from before a crash.
     survival: Option<Survival>,
 }
@@ -107,7 +109,15 @@ impl OutsideFiles {
         }
         let path = path.to_owned();
         if self.files.len() < MAX_OUTSIDE_FILES {
-            let file = OutsideFile { path, created, writer: None, is_synchronous, is_mapped: false, survival: None };
+            let file = OutsideFile {
+                path,
+                created,
+                writer: None,
+                is_synchronous,
+                is_mapped: false,
+                is_linked: false,
+                survival: None,
+            };
             self.files.insert(inode, file);
         } else {
             self.first_not_followed.get_or_insert(path);
@@ -139,6 +149,11 @@ impl OutsideFiles {
             path.clone_into(&mut file.path);
             self.unsynced_names.insert(inode, directory);
         }
+    }
+
+    /// Notes that a file was opened through a symbolic link in the data directory.
+    pub fn note_linked(&mut self, inode: HostInode) {
+        self.files.entry(inode).and_modify(|file| file.is_linked = true);
     }
 
     /// Notes a write. Returns whether the file was opened for synchronous writes.
@@ -232,8 +247,9 @@ impl OutsideFiles {
             (Actor::System, Actor::System) => data,
             // The script has provided an input, or reads a record of what has happened.
             (Actor::Script, Actor::System) => return None,
-            (_, Actor::Script) if had_data_on_disk => return None,
             (Actor::System, Actor::Script) if is_log(&file.path) => return None,
+            (_, Actor::Script) if file.is_linked => data,
+            (_, Actor::Script) if had_data_on_disk => return None,
             (Actor::Script, Actor::Script) if self.has_listened => OutsideUse::PossibleData,
             (_, Actor::Script) => data,
         };

@@ -56,6 +56,17 @@ impl Supervisor {
             && self.inodes.mounts.of_device(file.dev()).is_persistent()
         {
             disk.notes.outside.note_opened(&file, &shown(&real), flags.bits().cast_signed() & libc::O_DSYNC != 0);
+            self.note_outside_path(path, HostInode::of(&file));
+        }
+    }
+
+    /// Notes whether the path of a followed file leads through a symbolic link in the data directory.
+    fn note_outside_path(&mut self, path: &Path, inode: HostInode) {
+        let Some(disk) = &mut self.disk else { return };
+        if disk.notes.outside.follows(inode)
+            && path.ancestors().any(|entry| entry.is_symlink() && disk.name_of_entry(entry).is_some())
+        {
+            disk.notes.outside.note_linked(inode);
         }
     }
 
@@ -120,6 +131,7 @@ impl Supervisor {
         let Some(outside) = self.outside_files() else { return };
         let is_for_logging = flags.contains(OFlags::APPEND) && outside.may_be_log(inode);
         if !flags.intersects(OFlags::WRONLY | OFlags::TRUNC | OFlags::EXCL) && !is_for_logging {
+            self.note_outside_path(path, inode);
             self.note_outside_read(tid, inode, path);
         }
     }

@@ -131,6 +131,7 @@ fn open_host_file(
 }
 
 fn create_file(supervisor: &mut Supervisor, open: Registers, mut path: HostPath, flags: OFlags) -> Handled {
+    let opened = path.for_supervisor.clone();
     if path.last_link == LastLink::Follow {
         path.for_supervisor = end_of_links(path.for_supervisor);
     }
@@ -138,7 +139,7 @@ fn create_file(supervisor: &mut Supervisor, open: Registers, mut path: HostPath,
     on_success(open, move |supervisor, fd| {
         supervisor.finish_change(change);
         supervisor.note_new_entry(&path);
-        supervisor.follow_if_outside(&path.for_supervisor, flags);
+        supervisor.follow_if_outside(&opened, flags);
         supervisor.note_outside_name(&path.for_supervisor);
         Ok(fd)
     })
