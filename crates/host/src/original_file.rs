@@ -2,6 +2,7 @@
 //!
 //! The master describes the files that it can list in advance, and a supervisor those that its program removes.
 
+use std::fmt::Display;
 use std::fs::{File, Metadata};
 use std::hash::{DefaultHasher, Hasher as _};
 use std::io::Read as _;
@@ -16,6 +17,12 @@ use serde::{Deserialize, Serialize};
 pub const REMOVED_FILES: &str = "removed-files";
 /// How much of a file a sample covers.
 const SAMPLE_BYTES: u64 = 4_096;
+
+/// Returns where a supervisor copies files that may be the user's, before its program removes them from `{data}`.
+#[must_use]
+pub fn removed_data_directory(nodes: &Path, node: impl Display) -> PathBuf {
+    nodes.join(format!("removed-from-{node}"))
+}
 
 /// A file as it was in its original place.
 #[derive(Debug, Serialize, Deserialize)]

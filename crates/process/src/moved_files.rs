@@ -14,7 +14,7 @@ use splitbrain_container::PRIVATE_DIRECTORIES;
 use splitbrain_core::base::{NodeName, counted};
 use splitbrain_core::run_directory::OwnerAccess;
 use splitbrain_host::fixed_modes;
-use splitbrain_host::original_file::Fingerprint;
+use splitbrain_host::original_file::{Fingerprint, removed_data_directory};
 
 use crate::user_files::{UserFiles, files_below};
 
@@ -64,7 +64,7 @@ impl NodeDirectories {
 
     /// Saves the moved files in `{data}`.
     pub fn save_data(&self) {
-        self.save_moved_files([self.data_directory()]);
+        self.save_moved_files(self.data_directories());
     }
 
     fn private_directories(&self) -> impl Iterator<Item = Directory> {
@@ -73,8 +73,8 @@ impl NodeDirectories {
         self.private.iter().flatten().map(path_of).zip(PRIVATE_DIRECTORIES)
     }
 
-    fn data_directory(&self) -> Directory {
-        (self.data.clone(), "{data}")
+    fn data_directories(&self) -> [Directory; 2] {
+        [(self.data.clone(), "{data}"), (removed_data_directory(&self.nodes, self.node), "{data}.removed")]
     }
 
     fn save_moved_files(&self, directories: impl IntoIterator<Item = Directory>) {
@@ -114,7 +114,9 @@ impl NodeDirectories {
 
 impl Drop for NodeDirectories {
     fn drop(&mut self) {
-        self.save_moved_files(self.private_directories().chain([self.data_directory()]));
+        self.save_moved_files(self.private_directories().chain(self.data_directories()));
+        // It depends on the host, so it must not stay in the record.
+        let _ = fs::remove_dir_all(removed_data_directory(&self.nodes, self.node));
     }
 }
 

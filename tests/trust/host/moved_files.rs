@@ -66,6 +66,30 @@ fn own_files_copies_and_files_that_were_moved_back_bring_no_warning() {
 
 #[needs(ptrace, namespaces)]
 #[test]
+fn a_moved_file_is_saved_before_a_tool_replaces_it() {
+    for way in ["mv ada/notes {data}", "cp ada/notes {data}; rm ada/notes"] {
+        for (tool, fault) in
+            [("sed -i s/only/a/ notes", "crash s1\nrestart s1"), ("tr o a < notes > new; rm notes", "")]
+        {
+            let (_workspace, outcome) =
+                run("virtual", &format!("exec s1 \"sh -c '{way}; cd {{data}}; {tool}'\"\n{fault}"));
+            assert_eq!(outcome.text.matches("moved 1 file").count(), 1, "{way}; {tool}: {outcome:?}");
+            assert_eq!(saved_file(&outcome, "{data}.removed/notes"), "only copy\n");
+        }
+    }
+}
+
+#[needs(ptrace, namespaces)]
+#[test]
+fn deleted_scratch_files_and_copies_bring_no_warning() {
+    let commands = "exec s1 \"sh -c 'rm ada/old; cp -p ada/notes {data}; ln ada/notes {data}/link; cd {data}; \
+                    echo scratch > own; sync; sed -i s/c/b/ *; rm *'\"\ncrash s1\nrestart s1\nexec s1 \"sh -c 'rm {data}/*'\"";
+    let (_workspace, outcome) = run("virtual", commands);
+    assert!(!outcome.text.contains("moved"), "{outcome:?}");
+}
+
+#[needs(ptrace, namespaces)]
+#[test]
 fn a_file_from_outside_the_working_directory_is_saved() {
     let outside = Workspace::with(&[("far away", "only copy\n")]);
     let (_workspace, outcome) = run("virtual", &format!("exec s1 \"mv '{}/far away' /run\"", outside.path().display()));

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::Timestamps;
 use splitbrain_core::base::{Draw, NodeName};
+use splitbrain_host::original_file::OriginalFile;
 
 use crate::machine::journal::{Journal, JournalEntry};
 use crate::machine::mounts::Mounts;
@@ -61,6 +62,7 @@ pub(super) struct Record {
 
 /// All files that a node has looked at or changed.
 pub struct Inodes {
+    pub(super) node: NodeName,
     pub mounts: Mounts,
     records: BTreeMap<InodeKey, Record>,
     /// How many files have got their number from each name, by the hash of that.
@@ -71,6 +73,8 @@ pub struct Inodes {
     journal: Option<Journal>,
     /// The directory of the journal, which holds all files of the run.
     pub directory_of_nodes: Option<PathBuf>,
+    /// The user's files that this node has removed, by length.
+    pub(super) removed_originals: BTreeMap<u64, Vec<OriginalFile>>,
     /// What has changed in this step.
     changed: BTreeSet<InodeKey>,
     has_read_journal: bool,
@@ -81,6 +85,7 @@ impl Inodes {
     pub fn new(node: NodeName, incarnation: u64) -> Self {
         let range = (node.kind as u64 * 1_000 + u64::from(node.number % 1_000)) * 1_024 + incarnation % 1_024;
         Self {
+            node,
             mounts: Mounts::of_this_process(),
             records: BTreeMap::new(),
             namesakes: BTreeMap::new(),
@@ -88,6 +93,7 @@ impl Inodes {
             last_created: (range + 1) << 29,
             journal: None,
             directory_of_nodes: None,
+            removed_originals: BTreeMap::new(),
             changed: BTreeSet::new(),
             has_read_journal: false,
         }

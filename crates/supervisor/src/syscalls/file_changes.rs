@@ -44,6 +44,7 @@ pub fn remove(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Han
     let (file, parent) = (path.metadata().ok(), path.parent_metadata());
     let change = supervisor.begin_name_change(FileChange::Remove(&path.for_supervisor))?;
     if let Some(file) = &file {
+        supervisor.keep_if_moved(&path.for_supervisor, file);
         supervisor.report_removal(&path.for_supervisor, file);
     }
     on_success(supervisor.with_host_path(tid, syscall, arg, &path)?, move |supervisor, result| {
@@ -75,6 +76,13 @@ pub fn link_or_rename(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers
         (false, true) => FileChange::Exchange(from, to),
         (false, false) => FileChange::Rename { from, to },
     })?;
+    let may_replace = !is_link && (number != libc::SYS_renameat2 || syscall.args()[4] as u32 == 0);
+    if may_replace
+        && file.is_some()
+        && let Some(replaced) = &replaced
+    {
+        supervisor.keep_if_moved(to, replaced);
+    }
     on_success(supervisor.with_host_path(tid, syscall, old_arg, &old)?, move |supervisor, result| {
         supervisor.finish_change(change);
         match replaced {
